@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import shlex
+import subprocess
+import sys
 from collections.abc import Iterable, Sequence
 
 MAX_NAMES = 12
@@ -105,3 +108,20 @@ def format_workers(workers: Iterable[int], kind: str = "") -> str:
         return f"the {len(numbers)} {kind} workers"
     shown = ", ".join(map(str, numbers[:8]))
     return f"workers {shown} and others" if len(numbers) > 8 else f"workers {shown}"
+
+
+def format_share(share: float) -> str:
+    """Format a share between 0 and 1, without rounding it to none or all."""
+    if share < 0.01:
+        return "under 1%"
+    return "over 99%" if 0.99 < share < 1 else f"{share:.0%}"
+
+
+def joined(parts: Sequence[str]) -> str:
+    """Join phrases, as in `a, b and c`."""
+    return f"{', '.join(parts[:-1])} and {parts[-1]}" if len(parts) > 1 else "".join(parts)
+
+
+def shell_line(words: list[str]) -> str:
+    """Join the words of a command, quoted for the shell of this platform."""
+    return subprocess.list2cmdline(words) if sys.platform == "win32" else shlex.join(words)

@@ -174,13 +174,36 @@ class Results(_AsTable):
         labels = labels_by_arm(diagnose(self))
         return standings.assign(diagnosis=[labels.get(arm, "") for arm in standings.index])
 
+    def speedups(self, arm: str | None = None) -> pd.DataFrame:
+        """Split the speedup of an arm over each other arm into two factors: samples per second, and samples needed.
+
+        `standings` says whether a speedup is significant. Without a target, the table is empty.
+
+        Args:
+            arm: The name of the arm; by default the first.
+
+        Returns:
+            One row per other arm. `speedup` is the ratio of the median times, and equals `throughput_ratio` divided
+            by `samples_ratio`. If one arm has no median, there are only a bound, `at_least` or `at_most`, and the
+            `throughput_ratio`. `unit` is `samples`, or `steps` if samples cannot be counted. All numbers are NaN if
+            one arm learned nothing or collapsed.
+
+        Raises:
+            InputError: If there is no such arm.
+        """
+        from .analysis.verdicts.factors import speedups
+        from .analysis.verdicts.paired import RunComparison
+
+        return speedups(RunComparison(self), arm)
+
     def diagnosis(self) -> pd.DataFrame:
         """Return what went wrong in each arm. The table of a healthy run is empty.
 
         Returns:
-            One row per `arm` and `kind` of finding: `failed`, `diverged`, `stalled`, `growing_distance`,
-            `discarded_updates`, `lost_weight` or `wrong_weight`. `seeds` are those in which it was found. `label`
-            describes the first of them in a few words, and `text` in full.
+            One row per `arm` and `kind` of finding: `failed`, `diverged`, `learned_nothing`, `collapsed`,
+            `target_not_held`, `stalled`, `growing_distance`, `discarded_updates`, `lost_weight` or `wrong_weight`.
+            `seeds` are those in which it was found. `label` describes the first of them in a few words, and `text` in
+            full.
         """
         from .analysis.diagnosis import Finding, diagnose
 

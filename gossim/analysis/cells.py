@@ -16,6 +16,7 @@ from ..problems.scoring.metrics import on_part, part_of
 from ..scenario.scenario import Scenario
 from ..scenario.vary import format_values, short_keys
 from ..tables.run_data import RunData
+from .samples import samples_at, why_uncounted
 from .significance import Times, by_median, compare_times, fewest_seeds, median
 from .summary import SPENT, TIME_TO_MODEL, final_columns, time_to_target
 from .target import is_higher_better
@@ -119,19 +120,12 @@ def probes_for(results: RunData, x: str) -> pd.DataFrame:
     probes = results.probes
     if x != "samples":
         return probes
-    for entry in results.manifest["runs"]:
-        if entry.get("chosen_samples") and entry["arm"] in results.scenario.arms:
-            raise InputError(f"x = samples: arm '{entry['arm']}' chooses its own samples, which are not counted")
     samples = pd.Series(math.nan, probes.index)
-    for name, arm in results.scenario.arms.items():
-        per_step = np.multiply(arm.batch_sizes, arm.accumulate)
+    for name in results.scenario.arms:
+        if reason := why_uncounted(results, name):
+            raise InputError(f"x = samples: arm '{name}' {reason}, so its samples are not counted")
         rows = probes[probes["arm"] == name]
-        if len(set(per_step)) == 1:
-            samples[rows.index] = rows["gradient_steps"] * per_step[0]
-            continue
-        workers = results.workers[results.workers["arm"] == name]
-        totals = (workers["steps"] * per_step[workers["worker"]]).groupby([workers["seed"], workers["time_s"]]).sum()
-        samples[rows.index] = totals.reindex(pd.MultiIndex.from_frame(rows[["seed", "time_s"]])).to_numpy()
+        samples[rows.index] = samples_at(results, name, rows)
     return probes.assign(samples=samples)
 
 

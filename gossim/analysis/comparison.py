@@ -23,6 +23,7 @@ import pandas as pd
 from numpy.typing import ArrayLike
 
 from ..tables.run_data import RunData
+from .diagnosis import diagnose, untrained_arms
 from .significance import paired_mean
 from .summary import TIME_TO_TARGET, is_higher_better, per_seed, time_to_target
 from .target import missed_until_s
@@ -89,7 +90,8 @@ def compare(results: RunData) -> pd.DataFrame:
 
     A ratio of times to target is reported only if both arms reached the target in all of these seeds. Dropping the
     other seeds would bias the ratio, because they would have the longest times. If one arm reached the target in every
-    seed and the other in none, `at_least` or `at_most` gives a bound on the ratio that holds in every seed.
+    seed and the other in none, `at_least` or `at_most` gives a bound on the ratio that holds in every seed. There is no
+    ratio if an arm learned nothing or collapsed.
 
     Args:
         results: The results of the run.
@@ -108,6 +110,7 @@ def compare(results: RunData) -> pd.DataFrame:
         - `at_least`, `at_most`: the bounds described above.
     """
     runs = finished_tasks(results, per_seed(results))
+    untrained = untrained_arms(diagnose(results))
     rows: list[dict[str, Any]] = []
     for first, second in itertools.combinations(results.scenario.arms, 2):
         both = runs[runs["arm"] == first].merge(runs[runs["arm"] == second], on="seed", suffixes=("_1", "_2"))
@@ -125,6 +128,8 @@ def compare(results: RunData) -> pd.DataFrame:
             for end, step_s in zip(("time_s_1", "time_s_2"), every_s, strict=True):
                 both[end] = missed_until_s(both[end], target, step_s)
             ratio = _time_ratio(both, target.measure, every_s)
+            if untrained.keys() & {first, second}:
+                ratio |= dict.fromkeys(["estimate", "low", "high", "at_least", "at_most"], math.nan)
             rows.append({**label, "measure": TIME_TO_TARGET, "kind": "ratio", **ratio})
     return pd.DataFrame(rows, columns=list(COLUMNS)).astype(COLUMNS)
 

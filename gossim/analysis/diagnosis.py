@@ -10,11 +10,14 @@ from typing import Any, Literal, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ..formatting import format_seconds, format_workers
+from ..formatting import format_seconds, format_share, format_workers
 from ..scenario.arm import Arm
+from ..scenario.scenario import Scenario
 from ..scenario.warnings import log_warnings
+from ..schema.violations import short
 from ..tables.run_data import RunData
 from .consensus_notes import ROUNDING_ERROR, weight_totals
+from .learning import judged_columns, target_not_held, untrained_seeds
 
 STALLED_FACTOR = 10
 """A worker has stalled if its last wait is this many times as long as any earlier wait, and as the slowest step."""
@@ -40,10 +43,24 @@ MIN_PROBES = 5
 ROUNDED_DISTANCE = 1e-4
 """A consensus distance up to this may consist of rounding errors, which grow by any factor."""
 
-Kind = Literal["failed", "diverged", "stalled", "growing_distance", "discarded_updates", "lost_weight", "wrong_weight"]
+Kind = Literal[
+    "failed",
+    "diverged",
+    "stalled",
+    "growing_distance",
+    "discarded_updates",
+    "lost_weight",
+    "wrong_weight",
+    "learned_nothing",
+    "collapsed",
+    "target_not_held",
+]
 
 ERRORS = ("failed", "diverged")
 """The kinds that a run also raises as errors."""
+
+UNTRAINED = ("learned_nothing", "collapsed")
+"""The kinds that leave an arm without a trained model. No speedup involves such an arm."""
 
 
 class Symptom(NamedTuple):
@@ -87,7 +104,18 @@ def diagnose(results: RunData) -> list[Finding]:
         for symptom in symptoms:
             by_arm[entry["arm"]].setdefault(symptom.kind, {})[entry["seed"]] = symptom
     seeds = Counter(entry["arm"] for entry in results.manifest["runs"])
-    return [_finding(arm, by_seed, seeds[arm]) for arm, kinds in by_arm.items() for by_seed in kinds.values()]
+    completed = _completed_probes(results)
+    findings = []
+    for arm, kinds in by_arm.items():
+        findings += [_finding(arm, by_seed, seeds[arm]) for by_seed in kinds.values()]
+        for finding in _loss_findings(results.scenario, arm, completed.get(arm, {}), seeds[arm]):
+            findings.append(finding._replace(text=finding.text + _rate_remark(results.scenario.arms[arm])))
+    return findings
+
+
+def untrained_arms(findings: list[Finding]) -> dict[str, str]:
+    """Return the arms that learned nothing or collapsed, each with the labels of these findings."""
+    return labels_by_arm([finding for finding in findings if finding.kind in UNTRAINED])
 
 
 def labels_by_arm(findings: list[Finding]) -> dict[str, str]:
@@ -115,6 +143,33 @@ def _finding(arm: str, by_seed: dict[int, Symptom], seeds: int) -> Finding:
     if len(by_seed) < seeds:
         label += f" in {len(by_seed)} of {seeds} seeds"
     return Finding(arm, kind, tuple(by_seed), label, text)
+
+
+def _completed_probes(results: RunData) -> dict[str, dict[int, pd.DataFrame]]:
+    """Return the losses of each completed task, by arm and seed."""
+    completed = {(entry["arm"], entry["seed"]) for entry in results.manifest["runs"] if entry["status"] == "complete"}
+    by_arm: dict[Any, dict[Any, pd.DataFrame]] = {}
+    pieces = results.pieces("probes", judged_columns(results.scenario))
+    for (arm, seed), probes in pd.concat(pieces).groupby(["arm", "seed"]):
+        if (arm, seed) in completed:
+            by_arm.setdefault(arm, {})[seed] = probes
+    return by_arm
+
+
+def _loss_findings(scenario: Scenario, arm: str, by_seed: dict[int, pd.DataFrame], seeds: int) -> Iterator[Finding]:
+    troubles = untrained_seeds(scenario, arm, by_seed)
+    for kind in UNTRAINED:
+        if symptoms := {seed: Symptom(*trouble) for seed, trouble in troubles.items() if trouble.kind == kind}:
+            yield _finding(arm, symptoms, seeds)
+    if not troubles and (not_held := target_not_held(scenario, by_seed)):
+        missing, trouble = not_held
+        yield Finding(arm, trouble.kind, tuple(missing), trouble.label, trouble.text)
+
+
+def _rate_remark(arm: Arm) -> str:
+    if arm.optimizer is None:
+        return ""
+    return f"; its learning rate is {short(arm.optimizer.learning_rate)}, and `gossim tune` can try others"
 
 
 def _ends_s(results: RunData) -> dict[Any, float]:
@@ -192,14 +247,14 @@ def _discarded(entry: Mapping[str, Any], arm: Arm) -> Iterator[Symptom]:
             text += ", for example because they came after timeout_s"
         if never:
             text += f"; no update of {format_workers(never)} ever counted"
-        yield Symptom("discarded_updates", f"{_percent(share)} of updates discarded", text)
+        yield Symptom("discarded_updates", f"{format_share(share)} of updates discarded", text)
 
 
 def _stranded(entry: Mapping[str, Any]) -> Iterator[Symptom]:
     share = entry.get("stranded_weight") or 0.0
     if share >= STRANDED_SHARE:
-        text = f"{_percent(share)} of the mixing weight was sent to workers that had finished, and was never merged"
-        yield Symptom("lost_weight", f"{_percent(share)} of the weight lost", text)
+        text = f"{format_share(share)} of the mixing weight was sent to workers that had finished, and was never merged"
+        yield Symptom("lost_weight", f"{format_share(share)} of the weight lost", text)
 
 
 def _weight(totals: Mapping[Any, float]) -> Iterator[Symptom]:
@@ -213,11 +268,4 @@ def _weight(totals: Mapping[Any, float]) -> Iterator[Symptom]:
     elif lost > 0:
         remaining = f"1 − {lost:.2g}" if lost < 0.001 else f"{totals['alpha_sum']:.3g}"
         text = f"mixing weight was lost with messages or failed workers, so Σα fell from 1 to {remaining}"
-        yield Symptom("lost_weight", f"{_percent(lost)} of the weight lost", text)
-
-
-def _percent(share: float) -> str:
-    """Format a share between 0 and 1, without rounding it to none or all."""
-    if share < 0.01:
-        return "under 1%"
-    return "over 99%" if 0.99 < share < 1 else f"{share:.0%}"
+        yield Symptom("lost_weight", f"{format_share(lost)} of the weight lost", text)

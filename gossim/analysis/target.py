@@ -36,6 +36,11 @@ def missed_until_s(ends_s: Any, target: Target, every_s: float) -> Any:
     return np.maximum(ends_s - (target.hold_probes - 1) * every_s, 0)
 
 
+def is_met(values: Any, goal: float, higher: bool) -> Any:
+    """Return whether a value, or each of an array, meets a goal. NaN does not."""
+    return values >= goal if higher else values <= goal
+
+
 class Streak:
     """Counts the consecutive probes that meet a target. This class alone decides when a target is reached.
 
@@ -55,8 +60,7 @@ class Streak:
 
     def add(self, value: float) -> None:
         """Count the next probe, at which the measure has this value, or NaN if it has none."""
-        is_met = value >= self.goal if self.higher else value <= self.goal
-        self.length = self.length + 1 if is_met else 0
+        self.length = self.length + 1 if is_met(value, self.goal, self.higher) else 0
 
     @property
     def is_held(self) -> bool:

@@ -3,48 +3,34 @@
 from __future__ import annotations
 
 import os
-import shlex
-import subprocess
-import sys
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from ..errors import InputError
-
-if TYPE_CHECKING:
-    from ..scenario.scenario import Scenario
+from ..formatting import shell_line
 
 
-def controls_command(scenario: Scenario, path: Path, options: dict[str, Any]) -> str | None:
-    """Return the command that adds controls to a run, or None if the run compares nothing or cannot have controls.
+def controls_command(path: Path, options: dict[str, Any]) -> str:
+    """Return the command that adds controls to a run.
 
     Args:
-        scenario: The scenario of the run.
         path: The scenario as the user named it.
         options: The user's options by flag: a value, a list of values, True for a switch, or None or False if it was
             not given. `--out` gets a suffix, because its directory already holds another run.
     """
-    from ..analysis.controls.arms import CONTROLS, ControlRules
-
-    if len(scenario.arms) == 1 or set(CONTROLS) & set(scenario.arms):
-        return None
-    try:
-        ControlRules(scenario)
-    except InputError:
-        return None
-    words = ["gossim", "run", f"./{path}" if str(path).startswith("-") else str(path)]
+    words = ["gossim", "run", as_argument(path)]
     for flag, given in options.items():
         if given is True:
             words.append(flag)
         elif given and flag == "--out":
-            named = os.path.abspath(given) if given.name in ("", "..") else given
-            words += [flag, f"{named},controls"]
+            words += [flag, f"{as_argument(given)},controls"]
         elif given:
             for value in given if isinstance(given, list) else [given]:
                 words += [flag, str(value)]
     return shell_line([*words, "--controls"])
 
 
-def shell_line(words: list[str]) -> str:
-    """Join the words of a command, quoted for the shell of this platform."""
-    return subprocess.list2cmdline(words) if sys.platform == "win32" else shlex.join(words)
+def as_argument(path: Path) -> str:
+    """Write a path so that it is not taken for an option, and so that a suffix gives the name of a sibling."""
+    if path.name in ("", ".."):
+        return os.path.abspath(path)
+    return f"./{path}" if str(path).startswith("-") else str(path)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Callable
 from enum import StrEnum
@@ -95,7 +96,11 @@ def parse_vary_option(options: list[str], flag: str = "--vary") -> dict[str, lis
 
     grid: dict[str, list[Any]] = {}
     for option in options:
-        key, equals, values = map(str.strip, option.partition("="))
+        # The name of a varied arm contains `=`, as in `arms.push (workers=8).optimizer.learning_rate=0.1,0.2`.
+        varied_arm = re.match(r"arms\.[^=]* \(.*\)\.", option)
+        prefix = varied_arm[0] if varied_arm else ""
+        key, equals, values = map(str.strip, option.removeprefix(prefix).partition("="))
+        key = prefix + key
         if not equals or not all(key.split(".")):
             raise InputError(f"{flag} {_truncate(option)}: must be KEY=V1,V2, as in {flag} workers=8,16")
         if key in grid:

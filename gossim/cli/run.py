@@ -33,7 +33,7 @@ from .options import (
 )
 from .overrides import default_name, load_with_changes
 from .real import Patience, Real, TimesOf, Verify, preface, real_processes
-from .show_results import computed_on, show_arms, show_overview, write_files
+from .show_results import computed_on, show_arms, show_controls_command, show_overview, write_files
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -154,11 +154,12 @@ def run_command(
     assert store is not None
     with _errors_prefixed_with_path(scenario):
         results, failure = _run_with_bars(plan, store, notes)
-    offers_controls = not (failure or controls or any(against_controls.values()))
     console = new_console(quiet=quiet)
-    show_arms(console, results, controls_command(loaded, scenario, repeated) if offers_controls else None)
+    show_arms(console, results, store.path)
     write = partial(write_files, results, store, jobs, report, log)
     _write_and_exit(results, failure, write, store, stopwatch, console)
+    if not any(against_controls.values()):
+        show_controls_command(console, results, controls_command(scenario, repeated))
 
 
 def _in_stored_form(path: Path, load: Callable[..., Scenario], out: Path, times_of: Path | None) -> Scenario:

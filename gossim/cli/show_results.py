@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Iterable, Mapping
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ..errors import InputError, RunError
-from ..formatting import listed
-from .next_command import shell_line
+from ..formatting import listed, shell_line
+from .next_command import as_argument
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -17,8 +18,8 @@ if TYPE_CHECKING:
     from ..tables.run_directory import RunDirectory
 
 
-def show_arms(console: Console, results: Results, with_controls: str | None) -> None:
-    """Print the table of the arms, their comparison, the command `with_controls`, and the notes on consensus."""
+def show_arms(console: Console, results: Results, directory: Path) -> None:
+    """Print the table of the arms, their comparison, and the notes on consensus."""
     from ..analysis.consensus_notes import distance_note, weight_note
     from ..analysis.shown_table import shown_table
     from ..schema.violations import short
@@ -34,25 +35,37 @@ def show_arms(console: Console, results: Results, with_controls: str | None) -> 
     if rate is not None:
         advice = "which may favor some of them; `gossim tune` finds the best for each"
         console.print(f"All arms have the learning rate {short(rate)}, {advice}.", highlight=False, markup=False)
-    show_verdicts(console, results)
-    if with_controls:
-        console.print("To try stronger baselines, such as well-run synchronous SGD:", highlight=False)
-        console.print(f"  {with_controls}", highlight=False, markup=False, soft_wrap=True)
+    show_verdicts(console, results, directory)
     if notes := list(filter(None, [weight_note(results), distance_note(results, summary)])):
         wrapped = [textwrap.fill(note, console.width, break_on_hyphens=False) for note in notes]
-        console.print("\n".join(["", *wrapped, ""]), highlight=False, markup=False)
+        console.print("\n".join(["", *wrapped]), highlight=False, markup=False)
     if checks := [entry["verified"] for entry in results.manifest["runs"] if "verified" in entry]:
         snapshots, sums, errors = ([check[key] for check in checks] for key in ("snapshots", "sums", "sum_error"))
         within = f", and {sum(sums):,} all-reduces are within {max(errors):.1g} of it" if any(sums) else ""
         console.print(f"verified: {sum(snapshots):,} snapshots match their replay bit for bit{within}", highlight=False)
 
 
-def show_verdicts(console: Console, results: Results) -> None:
-    """Print the diagnosis, and the sentences that compare the arms."""
+def show_verdicts(console: Console, results: Results, directory: Path) -> None:
+    """Print the diagnosis with its remedy, and the sentences that compare the arms."""
+    from ..analysis.verdicts.next_steps import tune_command
+    from ..analysis.verdicts.paired import RunComparison
     from ..analysis.verdicts.sentences import paragraphs
 
-    for paragraph in paragraphs(results):
+    comparison = RunComparison(results)
+    for finding in comparison.findings:
+        console.print(f"Diagnosis of {finding.sentence}", highlight=False, markup=False)
+    if command := tune_command(results.scenario, comparison.findings, as_argument(directory)):
+        console.print(f"  {command}", highlight=False, markup=False, soft_wrap=True)
+    for paragraph in paragraphs(comparison):
         console.print(paragraph, highlight=False, markup=False)
+
+
+def show_controls_command(console: Console, results: Results, command: str) -> None:
+    """Print why and how to add controls, if the run has a use for them."""
+    from ..analysis.verdicts.next_steps import controls_advice
+
+    if advice := controls_advice(results):
+        console.print(f"{advice}\n  {command}", highlight=False, markup=False, soft_wrap=True)
 
 
 def computed_on(manifests: Iterable[Mapping[str, Any]]) -> str:

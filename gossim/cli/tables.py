@@ -27,7 +27,7 @@ def terminal_table(table: ShownTable, name: str = "") -> Table:
     """Convert a formatted table to a rich table with the title `name`."""
     title = escape(printable(name)) or None
     caption, headings, rows = table
-    style: dict[str, Any] = {"box": box.HORIZONTALS, "padding": (0, 1, 0, 0), "pad_edge": False, "show_lines": True}
+    style: dict[str, Any] = {"box": box.HORIZONTALS, "padding": (0, 1, 0, 0), "pad_edge": False}
     rendered = Table(title=title, caption=escape(caption), **style)
     rendered.add_column("arm", no_wrap=True)
     for heading in headings:

@@ -197,7 +197,7 @@ def _show(tuning: Callable[..., Any], store: Path, quiet: bool) -> None:
         chosen = ", ".join(f"{key} = {value}" for key, value in values.items())
         console.print(f"{arm}: {chosen}", highlight=False, markup=False)
     show(console, comparison(tuned.results))
-    show_verdicts(console, tuned.results)
+    show_verdicts(console, tuned.results, store)
     show_warnings(list(tuned.warnings), quiet)
     locations = f"tables and figures in {store}, all trials in {store / 'trials.parquet'}"
     console.print(computed_on([tuned.results.manifest]) + locations, highlight=False, markup=False, soft_wrap=True)

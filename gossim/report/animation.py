@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
+from ..analysis.verdicts.causes import describe_shares, time_shares
 from ..analysis.weights.alpha_history import AlphaHistory, Changes, NoHistory, alpha_history
 from ..errors import RunError
 from ..files.trust import Trust, trusting
@@ -152,7 +153,7 @@ def _slow_workers(states: pd.DataFrame) -> list[int]:
 
 
 def _arm_caption(results: RunData, name: str) -> str:
-    """Describe the waiting time and total throughput of an arm's workers."""
+    """Describe where the time of an arm's workers goes, and their total throughput."""
     last = of_first_seed(results, "probes", name).iloc[-1]
     spent = of_first_seed(results, "activities", name)
     if not last["time_s"] or spent.empty:
@@ -160,10 +161,7 @@ def _arm_caption(results: RunData, name: str) -> str:
     rate = f"{round_significant(last.gradient_steps / last.time_s, 2):,g} steps per second"
     if len(spent) == 1:
         return f"The single worker takes {rate}."
-    waiting = (spent["waiting_s"] + spent["sending_s"]).mean() / last["time_s"]
-    share = f"{waiting:.0%}" if waiting >= 0.01 else "under 1%"
-    waits = f"Workers wait {share} of the time" if waiting else "Workers never wait"
-    return f"{waits}; together they take {rate}."
+    return f"Workers spend {describe_shares(time_shares(results, name))}; together they take {rate}."
 
 
 def _typical_step_s(results: RunData, arms: list[str]) -> float | None:

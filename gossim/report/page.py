@@ -13,7 +13,9 @@ from plotly.offline import get_plotlyjs
 from ..analysis.diagnosis import diagnose
 from ..analysis.shown_table import ShownTable, shown_table
 from ..analysis.summary import summarise
-from ..analysis.verdicts.sentences import verdict_sentences
+from ..analysis.verdicts.next_steps import controls_advice, tune_command
+from ..analysis.verdicts.paired import RunComparison
+from ..analysis.verdicts.sentences import paragraphs
 from ..compat.deprecated import warn_deprecated
 from ..errors import InputError
 from ..files.atomic import write_text
@@ -61,7 +63,7 @@ def page(results: RunData, lead: str = "", lead_charts: Sequence[Chart] = ()) ->
         "lead": lead,
         "about": html.escape(_run_info_line(results)),
         "table": html_table(shown_table(summarise(results), results.scenario)),
-        "sentences": "".join(f"<li>{html.escape(sentence)}</li>" for sentence in verdict_sentences(results)),
+        "sentences": _verdict_items(results, offers_controls=not lead),
         "diagnosis": _diagnosis_section(results),
         "animation": asset("animation.html") if animation_data else "",
         "beside": chart_containers(side_charts),
@@ -111,11 +113,22 @@ def asset(name: str) -> str:
     return (files(__package__) / name).read_text(encoding="utf-8")
 
 
+def _verdict_items(results: RunData, offers_controls: bool) -> str:
+    """Return the verdicts that the terminal shows, as list items."""
+    items = [html.escape(paragraph) for paragraph in paragraphs(RunComparison(results))]
+    if offers_controls and (advice := controls_advice(results)):
+        items.append(f"{advice} add <code>--controls</code> to <code>gossim run</code>.")
+    return "".join(f"<li>{item}</li>" for item in items)
+
+
 def _diagnosis_section(results: RunData) -> str:
     """Return the section with the findings of the diagnosis, or an empty string for a healthy run."""
-    items = "".join(f"<li>{html.escape(finding.sentence)}</li>" for finding in diagnose(results))
+    findings = diagnose(results)
+    items = "".join(f"<li>{html.escape(finding.sentence)}</li>" for finding in findings)
     if not items:
         return ""
+    if command := tune_command(results.scenario, findings, "RUN"):
+        items += f"<li>To tune, where RUN is the run directory: <code>{html.escape(command)}</code></li>"
     return f'<section aria-labelledby="diagnosis-name"><h2 id="diagnosis-name">Diagnosis</h2><ul>{items}</ul></section>'
 
 

@@ -13,6 +13,7 @@ from typing import Self
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TextColumn, TimeElapsedColumn, TimeRemainingColumn
 
+from ..formatting import counted
 from ..scenario.arm import Arm
 from ..scenario.scenario import Scenario
 from ..scenario.sweep import Point
@@ -22,6 +23,9 @@ MANY_TASKS = 10_000
 
 SHOWN_EVERY_S = 0.1
 """Seconds of wall time between updates of the bars."""
+
+LINE_EVERY_S = 20.0
+"""Without a terminal, the shortest wall time between two lines. It grows to half of the elapsed time."""
 
 
 class _Bars:
@@ -42,7 +46,7 @@ class _Bars:
 class LiveProgress(_Bars):
     """One bar per arm with its simulated time and gradient steps, and one overall bar with the remaining time.
 
-    If the output is not a terminal, it prints one line per finished task instead.
+    If the output is not a terminal, it prints a line from time to time instead, and one at the end.
 
     Args:
         scenario: The scenario being run.
@@ -74,6 +78,8 @@ class LiveProgress(_Bars):
         self.has_begun = False
         self.begun_s = time.perf_counter()
         self.due_s = 0.0
+        self.line_due_s = self.begun_s + LINE_EVERY_S
+        self.reused = 0
         if runs >= MANY_TASKS:
             console.print(f"preparing {runs:,} runs: every arm with every seed", highlight=False)
 
@@ -86,8 +92,8 @@ class LiveProgress(_Bars):
         self.finished[name] += 1
         self.before += 1
         self.bars.update(self.tasks[name], completed=self.finished[name])
-        if not self.console.is_terminal:
-            self.console.print(f"{name}, seed {seed}: done before", highlight=False, markup=False)
+        self.reused += 1
+        self._print_line("")
 
     def resumed(self, time_s: float, gradient_steps: int, seconds: float) -> None:
         self.now.time_s = time_s
@@ -97,8 +103,8 @@ class LiveProgress(_Bars):
     def advance(self, time_s: float, gradient_steps: int) -> None:
         self.now.time_s = time_s
         self.now.steps = gradient_steps
-        if self.console.is_terminal and time.perf_counter() >= self.due_s:
-            self._show()
+        if time.perf_counter() >= self.due_s:
+            self._print_line(self._show())
 
     def done(self, message: str | None) -> None:
         now = self.running.pop((self.now.name, self.now.seed))
@@ -106,9 +112,20 @@ class LiveProgress(_Bars):
         left = self._show()
         if message:
             self.console.print(message, style="bold red", highlight=False, markup=False)
-        elif not self.console.is_terminal:
-            line = f"{now.name}, seed {now.seed}: {now.time_s:g} {self.unit}, {now.steps} steps"
-            self.console.print(f"{line}; {left}" if left else line, highlight=False, markup=False, soft_wrap=True)
+        self._print_line(left)
+
+    def _print_line(self, left: str) -> None:
+        """Without a terminal, print how many tasks have finished, if all have or a line is due."""
+        now_s = time.perf_counter()
+        total = len(self.tasks) * self.repeats
+        finished = self.finished.total()
+        if self.console.is_terminal or (finished < total and now_s < self.line_due_s):
+            return
+        self.line_due_s = now_s + max(LINE_EVERY_S, (now_s - self.begun_s) / 2)
+        line = f"{finished:,} of {counted(total, 'task')} finished"
+        if self.reused:
+            line += f", {self.reused:,} of them done before"
+        self.console.print(f"{line}; {left}" if left else line, highlight=False, soft_wrap=True)
 
     def warn(self, message: str) -> None:
         self.console.print(f"warning: {message}", style="yellow", highlight=False, markup=False, soft_wrap=True)
@@ -142,7 +159,7 @@ class StageProgress(LiveProgress):
 
     def _show(self) -> str:
         left = super()._show()
-        if left and not self.lines.is_terminal and time.perf_counter() > self.printed_s + 20:
+        if left and not self.lines.is_terminal and time.perf_counter() > self.printed_s + LINE_EVERY_S:
             self.printed_s = time.perf_counter()
             self.lines.print(f"  {left.removesuffix(' in total')} of this stage", highlight=False)
         return left

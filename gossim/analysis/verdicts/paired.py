@@ -13,6 +13,7 @@ from ...scenario.scenario import Scenario
 from ...tables.run_data import RunData
 from ..comparison import finished_tasks
 from ..controls.arms import WITHOUT_COMMUNICATION
+from ..diagnosis import unraised, untrained_arms
 from ..significance import Times, Verdict, compare_times, ended_early, median, verdict
 from ..summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed_with_notes
 from ..target import is_higher_better, missed_until_s
@@ -27,12 +28,14 @@ class PairedTasks:
     Attributes:
         runs: One row per task, as in `finished_tasks`.
         time: The column by which times are compared.
+        untrained: The arms that are known to have learned nothing or collapsed, each with those words.
     """
 
     def __init__(self, scenario: Scenario, runs: pd.DataFrame, time: str):
         self.scenario = scenario
         self.runs = runs
         self.time = time
+        self.untrained: dict[str, str] = {}
         self._by_arm = {arm: runs[runs["arm"] == arm].set_index("seed") for arm in scenario.arms}
 
     def paired(self, first: str, second: str) -> tuple[pd.DataFrame, pd.DataFrame]:
@@ -69,7 +72,12 @@ class PairedTasks:
     def verdict(self, arm: str, reference: str, measure: str, comparisons: int) -> Verdict:
         """Compare the `signed` values of two arms: times by their ratio, and other measures by their difference."""
         if measure == self.time:
-            return compare_times(self._times(arm, reference), self._times(reference, arm), comparisons)
+            found = compare_times(self._times(arm, reference), self._times(reference, arm), comparisons)
+            if self.untrained.keys() & {arm, reference}:  # such an arm can lose, but by no particular factor
+                winner = arm if found.outcome == "lower" else reference
+                outcome = "unresolved" if winner in self.untrained else found.outcome
+                return Verdict(math.nan, math.nan, math.nan, outcome, found.seeds_needed)
+            return found
         values, others = (self.signed(rows, measure) for rows in self.paired(arm, reference))
         return verdict(values, others, comparisons, ratio=False)
 
@@ -122,12 +130,16 @@ class PairedTasks:
         values = self.signed(self._by_arm[arm], measure)
         return measure, median(values), int((~np.isfinite(values)).sum())
 
+    def named_arm(self, argument: str, name: str | None) -> str:
+        """Return the arm that an argument names, by default the first. Raises InputError."""
+        arms = self.scenario.arms
+        if name is not None and name not in arms:
+            raise InputError(f"{argument} = {name!r}: there is no such arm{nearest(name, arms)}")
+        return next(iter(arms)) if name is None else name
+
     def standings(self, reference: str | None = None) -> pd.DataFrame:
         """Return the table of `Results.standings`. Raises InputError if there is no arm `reference`."""
-        arms = self.scenario.arms
-        reference = next(iter(arms)) if reference is None else reference
-        if reference not in arms:
-            raise InputError(f"reference = {reference!r}: there is no such arm{nearest(reference, arms)}")
+        reference = self.named_arm("reference", reference)
         comparable_arms = self.comparable_arms(reference)
         own = self.measure(reference, reference)
         rows = []
@@ -154,9 +166,13 @@ class RunComparison(PairedTasks):
 
     Attributes:
         unknown: For each arm whose final average is unknown, the reason.
+        findings: The diagnosis, except for the errors that the run has raised.
     """
 
     def __init__(self, results: RunData):
         by_seed, self.unknown = per_seed_with_notes(results)
         time = TIME_TO_TARGET if self.unknown else TIME_TO_MODEL
         super().__init__(results.scenario, finished_tasks(results, by_seed), time)
+        self.results = results
+        self.findings = unraised(results)
+        self.untrained = untrained_arms(self.findings)

@@ -1,0 +1,183 @@
+"""Judge from its loss whether an arm has learned, and whether it stays at its target."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from typing import Literal, NamedTuple
+
+import numpy as np
+import pandas as pd
+
+from ..formatting import format_3_digits, format_seconds
+from ..scenario.scenario import Scenario
+from .summary import time_to_target
+from .target import is_higher_better, is_met
+
+MIN_STEPS = 20
+"""With fewer steps per worker, a task is too short to be judged, unless its loss has exploded."""
+
+EXPLOSION = 1.0
+"""The loss has exploded if it has risen by this multiple of its initial magnitude."""
+
+CLEAR_DECREASE = 0.05
+"""A loss that has fallen by this share of its initial magnitude shows that the model has learned."""
+
+CLEAR_ACCURACY_GAIN = 0.15
+"""So does an accuracy that has risen by this much."""
+
+COLLAPSE_SHARE = 0.8
+"""Training has collapsed if the loss ends after giving back this share of its largest decrease."""
+
+RECENT_SHARE = 0.1
+"""A loss is still falling if this share of its decrease came after the middle third of the run."""
+
+LAST_PROBES = 3
+"""The end of a task is the median over this many probes, so that a single spike is not a collapse."""
+
+MISSED_SHARE = 1 / 3
+MIN_MISSES = 3
+"""An arm does not stay at its target if it misses more than that share of the later probes, and at least this many."""
+
+State = Literal["learned", "slow", "learned_nothing", "collapsed"]
+
+
+class Trouble(NamedTuple):
+    """How the training of a task went wrong. `label` says it in a few words, and `text` in full."""
+
+    kind: Literal["learned_nothing", "collapsed", "target_not_held"]
+    label: str
+    text: str
+
+
+def judged_columns(scenario: Scenario) -> list[str]:
+    """Return the columns of `probes` that this module reads."""
+    columns = ["arm", "seed", "time_s", "gradient_steps", "train_loss", "test_loss", "test_accuracy"]
+    if scenario.target and scenario.target.measure in scenario.measured:
+        columns.append(scenario.target.measure)
+    return list(dict.fromkeys(columns))
+
+
+def untrained_seeds(scenario: Scenario, name: str, by_seed: Mapping[int, pd.DataFrame]) -> dict[int, Trouble]:
+    """Return the seeds in which an arm learned nothing or collapsed, given the probes of its completed tasks."""
+    arm = scenario.arms[name]
+    if arm.optimizer is None or not (scenario.target or np.any(arm.optimizer.learning_rate)):
+        return {}  # it is not meant to learn
+    workers = arm.algorithm.training_at_once(arm.workers)
+    curves = {seed: _Curve(probes) for seed, probes in by_seed.items()}
+    states: dict[int, State] = {}
+    for seed, curve in curves.items():
+        states[seed] = "learned" if _has_earned_target(scenario, curve) else curve.state(workers)
+    if 2 * list(states.values()).count("slow") > len(states):  # noise can hide slow progress in the other seeds
+        states = {seed: state for seed, state in states.items() if state == "collapsed"}
+    troubles = {}
+    for seed, state in states.items():
+        if state == "collapsed":
+            troubles[seed] = curves[seed].collapse()
+        elif state == "learned_nothing":
+            troubles[seed] = curves[seed].lack_of_progress()
+    return troubles
+
+
+def target_not_held(scenario: Scenario, by_seed: Mapping[int, pd.DataFrame]) -> tuple[list[int], Trouble] | None:
+    """If an arm does not stay at the target that it has reached, return the seeds that miss it again, and how often."""
+    target = scenario.target
+    if target is None or target.measure not in scenario.measured:
+        return None
+    higher = is_higher_better(scenario, target.measure)
+    misses = {}
+    later = 0
+    for seed, probes in by_seed.items():
+        values = probes.loc[probes["time_s"] > time_to_target(probes, target, higher), target.measure].dropna()
+        misses[seed] = int((~is_met(values, target.goal, higher)).sum())
+        later += len(values)
+    missed = sum(misses.values())
+    if missed < MIN_MISSES or missed <= MISSED_SHARE * later:
+        return None
+    text = f"does not stay at {target.goal_words}: it misses it at {missed / later:.0%} of {later:,} later probes"
+    seeds = [seed for seed, count in misses.items() if count]
+    return seeds, Trouble("target_not_held", "does not stay at the target", text)
+
+
+def _has_earned_target(scenario: Scenario, curve: _Curve) -> bool:
+    """Return whether a task ends at a target that it did not meet at the start, whatever its loss does."""
+    target = scenario.target
+    if target is None or target.measure not in curve.probes:
+        return False
+    higher = is_higher_better(scenario, target.measure)
+    values = curve.probes[target.measure].to_numpy(dtype=float)
+    return bool(is_met(_end(values), target.goal, higher) and not is_met(values[0], target.goal, higher))
+
+
+def _end(values: np.ndarray) -> float:
+    count = LAST_PROBES if len(values) > 2 * LAST_PROBES else 1
+    return float(np.median(values[-count:]))
+
+
+class _Curve:
+    """The loss of one task. It is the training loss, if that is measured, so that overfitting is not a collapse."""
+
+    def __init__(self, probes: pd.DataFrame):
+        self.probes = probes
+        column = "train_loss" if probes["train_loss"].notna().all() else "test_loss"
+        self.words = column.replace("_", " ")
+        self.losses = probes[column].to_numpy(dtype=float)
+        self.accuracies = probes["test_accuracy"].to_numpy(dtype=float)  # NaN if it is not measured
+        self.start = float(self.losses[0])
+        self.end = _end(self.losses)
+        self.gains_accuracy = _end(self.accuracies) > self.accuracies[0] + CLEAR_ACCURACY_GAIN
+
+    def state(self, workers: float) -> State:
+        """Classify the task, in which this many workers train at a time. One that cannot be judged is `slow`."""
+        scale = abs(self.start)
+        if not scale or np.isnan(self.losses).any():  # it starts at the optimum, or has no loss
+            return "slow"
+        decrease = self.start - self.end
+        has_exploded = -decrease > EXPLOSION * scale
+        if self.probes["gradient_steps"].iloc[-1] < MIN_STEPS * workers and not has_exploded:
+            return "slow"
+        if self._has_collapsed():
+            return "collapsed"
+        if decrease > CLEAR_DECREASE * scale:
+            return "learned"
+        # Without an accuracy, a small decrease may be all that the problem allows.
+        if decrease > 0 and (self.gains_accuracy or math.isnan(self.accuracies[0])):
+            return "slow"
+        return "slow" if not has_exploded and self._is_falling() else "learned_nothing"
+
+    def _has_collapsed(self) -> bool:
+        largest = self.start - self.losses.min()
+        peak_gain = self.accuracies.max() - self.accuracies[0]
+        had_learned = largest > 2 * CLEAR_DECREASE * abs(self.start) or peak_gain > 2 * CLEAR_ACCURACY_GAIN
+        keeps_accuracy = self.gains_accuracy and _end(self.accuracies) - self.accuracies[0] > peak_gain / 2
+        has_returned = self.end >= self.losses.min() + COLLAPSE_SHARE * largest
+        return bool(had_learned and has_returned and not keeps_accuracy)
+
+    def _is_falling(self) -> bool:
+        _, middle, last = np.array_split(self.losses[1:], 3)
+        if not last.size:
+            return self.end < self.start
+        if self.end >= self.start:  # it may be recovering from an early overshoot
+            return bool((np.diff(np.concatenate([middle, last])) < 0).all())
+        return bool(np.median(middle) - self.end > RECENT_SHARE * (self.start - self.end))
+
+    def collapse(self) -> Trouble:
+        best = int(self.losses.argmin())
+        peak = f"its {self.words} fell from {format_3_digits(self.start)} to {format_3_digits(self.losses[best])}"
+        end = "but ends near"
+        if best == 0:
+            best = int(self.accuracies.argmax())
+            peak = f"its test accuracy rose to {self.accuracies[best]:.1%}"
+            end = f"but its {self.words} ends near"
+        time = format_seconds(self.probes["time_s"].iloc[best])
+        return Trouble("collapsed", "collapsed", f"collapsed: {peak} at {time}, {end} {self._ending()}")
+
+    def lack_of_progress(self) -> Trouble:
+        label = "did not lower its loss" if self.gains_accuracy else "learned nothing"
+        text = f"{label}: its {self.words} starts at {format_3_digits(self.start)} and ends near {self._ending()}"
+        return Trouble("learned_nothing", label, text)
+
+    def _ending(self) -> str:
+        accuracy = _end(self.accuracies)
+        loss = format_3_digits(self.end)
+        return loss if math.isnan(accuracy) else f"{loss}, with {accuracy:.1%} test accuracy"

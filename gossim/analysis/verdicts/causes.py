@@ -1,0 +1,151 @@
+"""What may explain a verdict: where an arm's time went, as measured, and the settings in which two arms differ."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+import pandas as pd
+
+from ...formatting import format_share, format_workers, joined, round_significant
+from ...scenario.arm import Arm
+from ...scenario.overrides import merged_arm
+from ...tables.run_data import RunData
+from ..samples import rows_at
+from .factors import counted_until
+from .paired import RunComparison
+
+ACTIVITIES = ("computing", "waiting", "sending", "down")
+
+NOTABLE_SHARE = 0.05
+"""A share of the workers' time below this explains nothing."""
+
+SLOW_FACTOR = 1.5
+"""A worker is slow if, in every seed, its steps take at least this many times as long as those of a fast worker."""
+
+MIN_STEPS = 5
+"""A worker's step time is known once it has taken this many steps."""
+
+IGNORED_SECTIONS = {"probe", "save_models", "device"}
+"""The sections that do not change how an arm trains."""
+
+MAX_SETTINGS = 6
+"""The number of differing settings that are shown."""
+
+
+def time_shares(results: RunData, name: str) -> dict[str, float]:
+    """Return the share of each activity in the time of an arm's workers, over all seeds. Empty if it is not stored."""
+    columns = [f"{activity}_s" for activity in ACTIVITIES]
+    pieces = results.pieces("activities", ["arm", *columns])
+    seconds = pd.concat([piece.loc[piece["arm"] == name, columns].sum() for piece in pieces], axis=1).sum(axis=1)
+    return dict(zip(ACTIVITIES, seconds / seconds.sum(), strict=True)) if seconds.sum() else {}
+
+
+def describe_shares(shares: Mapping[str, float]) -> str:
+    """Describe the shares of at least 1%, largest first, as in `62% of the time waiting and 38% computing`."""
+    largest, *others = sorted(shares, key=lambda activity: -shares[activity])
+    parts = [f"{format_share(shares[largest])} of the time {largest}"]
+    parts += [f"{format_share(shares[activity])} {activity}" for activity in others if shares[activity] >= 0.01]
+    return joined(parts)
+
+
+def where_time_went(comparison: RunComparison, name: str) -> str | None:
+    """Say how an arm's workers spent their time, and which of them were slow while others waited."""
+    results = comparison.results
+    workers = _workers_at_target(comparison, name)
+    if not workers["time_s"].sum():
+        return None
+    shares = time_shares(results, name)
+    computing = workers["busy_s"].sum() / workers["time_s"].sum()
+    if shares and abs(shares["computing"] - computing) < NOTABLE_SHARE:
+        text = f"{name} spends {describe_shares(shares)}"
+        waiting = shares["waiting"]
+    else:  # the whole run is not typical of the part that counts, and probes record only these two shares
+        waiting = 1 - computing
+        text = f"Until the target, {name} spends {describe_shares({'computing': computing, 'not computing': waiting})}"
+    if any("discarded" in entry for entry in results.manifest["runs"] if entry["arm"] == name):
+        return f"{text}."  # the time of discarded gradients belongs to no step
+    slowdowns = _slowdowns(workers)
+    slow = slowdowns[slowdowns >= SLOW_FACTOR].dropna().mean(axis=1)
+    if waiting < NOTABLE_SHARE or slow.empty:
+        return f"{text}."
+    factors = " to ".join(dict.fromkeys(map(_format_factor, (slow.min(), slow.max()))))
+    verb = "takes" if len(slow) == 1 else "take"
+    return f"{text}; {format_workers(slow.index, 'slowest')} {verb} {factors}× as long per step."
+
+
+def slow_single_worker(comparison: RunComparison, name: str, other: str) -> str | None:
+    """Say so if an arm has one worker, and that is slower than the fast workers of the `other` arm."""
+    alone = comparison.scenario.arms[name]
+    cluster = comparison.scenario.arms[other]
+    if alone.workers > 1 or cluster.workers == 1 or set(alone.batch_sizes) != set(cluster.batch_sizes):
+        return None
+    own_s = _fast_step_s(_workers_at_target(comparison, name)) / alone.accumulate
+    fast_s = _fast_step_s(_workers_at_target(comparison, other)) / cluster.accumulate
+    slowdown = (own_s / fast_s).dropna()
+    if slowdown.empty or slowdown.median() < SLOW_FACTOR:
+        return None
+    factor = _format_factor(slowdown.median())
+    return f"{name} runs on a slow worker, whose gradients take {factor}× as long as those of a fast one in {other}."
+
+
+def _workers_at_target(comparison: RunComparison, name: str) -> pd.DataFrame:
+    runs, _ = comparison.paired(name, name)
+    return rows_at(comparison.results, "workers", name, counted_until(runs), ["worker", "steps", "busy_s"])
+
+
+def _step_s(workers: pd.DataFrame) -> pd.DataFrame:
+    """Return the mean compute time of a step, by worker and seed."""
+    step_s = workers["busy_s"] / workers["steps"].where(workers["steps"] >= MIN_STEPS)
+    return workers.assign(step_s=step_s).pivot(index="worker", columns="seed", values="step_s")
+
+
+def _fast_step_s(workers: pd.DataFrame) -> pd.Series:
+    """Return the lower quartile of the workers' step times, by seed."""
+    return _step_s(workers).quantile(0.25, interpolation="lower")
+
+
+def _slowdowns(workers: pd.DataFrame) -> pd.DataFrame:
+    return _step_s(workers) / _fast_step_s(workers)
+
+
+def _format_factor(factor: float) -> str:
+    return f"{round_significant(factor, 2):,g}"
+
+
+def differing_settings(first: Arm, second: Arm) -> str | None:
+    """Name the settings in which two arms differ. Parameters of algorithms count only if both have the same one."""
+    ignored = IGNORED_SECTIONS if first.algorithm.name == second.algorithm.name else {*IGNORED_SECTIONS, "algorithm"}
+    common = {"workers": min(first.workers, second.workers)}
+    sections = []
+    for arm in (first, second):  # rules for workers that one arm lacks are no further difference
+        dumped = merged_arm(arm.model_dump(mode="json", exclude=ignored), common)
+        sections.append(dumped | {"workers": arm.workers})
+    found = list(_differences("", *sections))
+    if len(found) > MAX_SETTINGS:
+        found[MAX_SETTINGS - 1 :] = [f"{len(found) - MAX_SETTINGS + 1} more settings"]
+    return f"They differ in {joined(found)}." if found else None
+
+
+def _differences(key: str, first: Any, second: Any) -> Iterator[str]:
+    if first == second:
+        return
+    if isinstance(first, dict) and isinstance(second, dict):
+        inner_keys = list(first | second)
+        if first.get("name") != second.get("name"):
+            yield f"{key} ({first.get('name')} vs {second.get('name')})"
+            inner_keys = ["learning_rate"]
+        for inner in inner_keys:
+            # The keys of these sections are clear without their section.
+            is_clear = key in ("", "algorithm", "optimizer", "problem", "network")
+            yield from _differences(inner if is_clear else f"{key}.{inner}", first.get(inner), second.get(inner))
+    elif isinstance(first, dict | list) or isinstance(second, dict | list):
+        yield key
+    else:
+        yield f"{key} ({_format_value(first)} vs {_format_value(second)})"
+
+
+def _format_value(value: object) -> str:
+    if isinstance(value, float):
+        return f"{value:.12g}"
+    return value if isinstance(value, str) else str(value).lower()

@@ -1,0 +1,91 @@
+"""Split a speedup into its two factors: the samples that an arm processes per second, and the samples that it needs."""
+
+from __future__ import annotations
+
+import math
+from typing import NamedTuple
+
+import numpy as np
+import pandas as pd
+
+from ..samples import rows_at, samples_at, why_uncounted
+from ..significance import ROUNDING, median
+from ..summary import TIME_TO_TARGET
+from .paired import RunComparison
+
+
+class Speedup(NamedTuple):
+    """How much faster an arm reaches the target than another: `speedup` = `throughput_ratio` / `samples_ratio`.
+
+    Attributes:
+        speedup: The other arm's median time divided by this arm's. NaN if one of them has no median.
+        at_least: If only this arm has a median, the lower bound that the ends of the other's runs give.
+        at_most: If only the other arm has a median, the upper bound.
+        throughput_ratio: This arm's median samples divided by its median time, relative to the same of the other.
+        samples_ratio: This arm's median samples until the target, relative to the other's. NaN with a bound.
+        unit: `samples`, or `steps` if the samples of one arm cannot be counted.
+    """
+
+    speedup: float = math.nan
+    at_least: float = math.nan
+    at_most: float = math.nan
+    throughput_ratio: float = math.nan
+    samples_ratio: float = math.nan
+    unit: str = "samples"
+
+
+def speedup_of(comparison: RunComparison, arm: str, other: str) -> Speedup:
+    """Return the speedup of an arm over another. It is empty if one learned nothing or collapsed."""
+    is_uncounted = any(why_uncounted(comparison.results, name) for name in (arm, other))
+    found = Speedup(unit="steps" if is_uncounted else "samples")
+    if comparison.measure(arm, other) != comparison.time or comparison.untrained.keys() & {arm, other}:
+        return found
+    runs, other_runs = comparison.paired(arm, other)
+    time_s = median(runs[comparison.time])
+    other_s = median(other_runs[comparison.time])
+    if any((rows[TIME_TO_TARGET] == 0).any() for rows in (runs, other_runs)) or min(time_s, other_s) == math.inf:
+        return found
+    if max(time_s, other_s) < math.inf:
+        found = found._replace(speedup=other_s / time_s)
+    else:
+        sooner, later = (arm, other) if time_s < other_s else (other, arm)
+        bound = comparison.least_median_s(later, sooner) / min(time_s, other_s)
+        if not bound > 1 + ROUNDING:
+            return found
+        found = found._replace(at_least=bound) if sooner == arm else found._replace(at_most=1 / bound)
+        if bound == math.inf:  # the other arm has diverged
+            return found
+    needed, per_s = _work(comparison, arm, runs, found.unit)
+    other_needed, other_per_s = _work(comparison, other, other_runs, found.unit)
+    if not (per_s and other_per_s):
+        return found
+    return found._replace(throughput_ratio=per_s / other_per_s, samples_ratio=needed / other_needed)
+
+
+def speedups(comparison: RunComparison, arm: str | None) -> pd.DataFrame:
+    """Return the table of `Results.speedups`."""
+    arm = comparison.named_arm("arm", arm)
+    others = [other for other, measure in comparison.comparable_arms(arm).items() if measure == comparison.time]
+    rows = [speedup_of(comparison, arm, other) for other in others]
+    return pd.DataFrame(rows, columns=list(Speedup._fields), index=pd.Index(others, name="over"))
+
+
+def counted_until(runs: pd.DataFrame) -> pd.DataFrame:
+    """Return the `seed` and the `time_s` at which each completed task reached the target, or else ended."""
+    time_s = runs[TIME_TO_TARGET].fillna(runs["time_s"]) if TIME_TO_TARGET in runs else runs["time_s"]
+    return time_s.dropna().astype(float).rename("time_s").reset_index()
+
+
+def _work(comparison: RunComparison, name: str, runs: pd.DataFrame, unit: str) -> tuple[float, float]:
+    """Return the median samples or steps that an arm needs, or NaN if it has no median time, and those per second."""
+    probes = rows_at(comparison.results, "probes", name, counted_until(runs), ["gradient_steps"])
+    if unit == "samples":
+        used = samples_at(comparison.results, name, probes)
+    else:
+        used = probes["gradient_steps"].to_numpy(dtype=float)
+    time_s = median(runs[comparison.time])
+    if time_s == math.inf:
+        return math.nan, float(np.median(used) / probes["time_s"].median())
+    by_seed = pd.Series(used, probes["seed"]).reindex(runs.index)
+    needed = median(by_seed.where(runs[TIME_TO_TARGET].notna()))
+    return needed, needed / time_s

@@ -1,0 +1,266 @@
+"""Describe the verdict on two arms. An arm is called faster or better only if that is significant."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+
+import pandas as pd
+
+from ...formatting import counted, format_seconds
+from ...settings import Target
+from ..diagnosis import UNTRAINED
+from ..shown_table import VISIBLE_CHARGE
+from ..significance import ROUNDING, Verdict, median
+from ..summary import TIME_TO_TARGET
+from .causes import differing_settings, slow_single_worker, where_time_went
+from .factors import speedup_of
+from .paired import RunComparison
+
+NOTABLE_FACTOR = 1.25
+"""If a difference is not significant, its factors are given only if the throughputs differ by this factor."""
+
+COARSE_RESOLUTION = 0.05
+"""The time resolution is reported if the probe interval exceeds this fraction of the time to target."""
+
+
+class Pair:
+    """Builds the sentence about two arms. Its verdict is that of the second arm, with the first as the reference."""
+
+    def __init__(self, comparison: RunComparison, first: str, second: str, measure: str, comparisons: int):
+        self.comparison = comparison
+        self.names = (first, second)
+        self.measure = measure
+        self.runs = dict(zip(self.names, comparison.paired(first, second), strict=True))
+        self.seeds = len(self.runs[first])
+        self.medians = {name: median(comparison.signed(runs, measure)) for name, runs in self.runs.items()}
+        self.verdict = comparison.verdict(second, first, measure, comparisons)
+        self.speedup = speedup_of(comparison, first, second)
+
+    @property
+    def slower(self) -> str | None:
+        """The arm that needs longer for the target, if the verdict gives the factors of a speedup."""
+        throughput = self.speedup.throughput_ratio
+        if math.isnan(throughput):
+            return None
+        is_tie = self.verdict.outcome == "unresolved" and not self.verdict.seeds_needed
+        if is_tie and 1 / NOTABLE_FACTOR < throughput < NOTABLE_FACTOR:
+            return None
+        return max(reversed(self.names), key=self.medians.__getitem__)
+
+    def paragraph(self, with_time: bool) -> str:
+        """Return the verdict and what may explain it. `with_time` adds where the time of the `slower` arm went."""
+        comparison = self.comparison
+        first, second = self.names
+        parts: list[str | None] = [self._sentence()]
+        if self.slower:
+            parts.append(self._factors())
+        if self.slower and with_time:
+            parts.append(where_time_went(comparison, self.slower))
+        parts.append(slow_single_worker(comparison, first, second) or slow_single_worker(comparison, second, first))
+        parts.append(differing_settings(comparison.scenario.arms[first], comparison.scenario.arms[second]))
+        parts.append(self._caution())
+        return " ".join(filter(None, parts))
+
+    def _factors(self) -> str:
+        found = self.speedup
+        subject = self.names[0] if self.verdict.outcome == "unresolved" else "It"
+        text = f"{subject} processes {_format_factor(found.throughput_ratio)}× as many {found.unit} per second"
+        if any(map(self._visible_charge_s, self.names)):
+            text += ", counting the time of the final average"
+        if not math.isnan(found.samples_ratio):
+            text += f", and needs {_format_factor(found.samples_ratio)}× as many"
+        return f"{text}." if found.unit == "samples" else f"{text} (samples cannot be counted here)."
+
+    def _caution(self) -> str | None:
+        cautions = []
+        for finding in self.comparison.findings:
+            is_said = finding.kind in UNTRAINED and self.measure == self.comparison.time
+            if finding.arm in self.names and not is_said:
+                is_predicate = finding.kind in (*UNTRAINED, "target_not_held")
+                cautions.append(
+                    f"{finding.arm} {finding.label}" if is_predicate else f"in {finding.arm}, {finding.label}"
+                )
+        return f"Caution: {'; '.join(cautions)}." if cautions else None
+
+    def _sentence(self) -> str:
+        target = self.comparison.scenario.target if self.measure == self.comparison.time else None
+        if unmeasured := self._unmeasured(target.measure if target else self.measure):
+            return unmeasured
+        return self._times(target) if target else self._finals(self.measure.replace("_", " "))
+
+    def _unmeasured(self, measure: str) -> str | None:
+        """Return a sentence if an arm completed but its problem does not define `measure`."""
+        complete = {name: runs.loc[runs["status"] == "complete", measure] for name, runs in self.runs.items()}
+        lacking = [name for name, values in complete.items() if len(values) and not values.count()]
+        if not lacking:
+            return None
+        words = measure.replace("_", " ")
+        reason = f"{lacking[0]} has no {words}" if len(lacking) == 1 else f"neither has a {words}"
+        return f"{' and '.join(self.names)} cannot be compared: {reason}."
+
+    def _finals(self, words: str) -> str:
+        first, second = self.names
+        found = self.verdict
+        sign = self.comparison.sign(self.measure)
+        failures = [
+            f"{name}: {text} of {counted(self.seeds, 'seed')}" for name in self.names if (text := self._failures(name))
+        ]
+        if math.isnan(found.estimate):
+            return f"{first} and {second} cannot be compared ({'; '.join(failures) or f'no finite {words}'})."
+        if not failures and self.runs[first][self.measure].equals(self.runs[second][self.measure]):
+            return f"{first} and {second} have the same final {words} ({counted(self.seeds, 'seed')})."
+        difference = -sign * found.estimate  # first − second
+        direction = -sign * (-1 if difference < 0 else 1)
+        interval = self._interval(direction * found.low, direction * found.high, "{:.3g}".format)
+        medians = " and ".join(f"{sign * m:.3g}" if m < math.inf else "none" for m in self.medians.values())
+        details = "; ".join([interval, f"medians {medians}", *failures])
+        size = f"{abs(difference):.3g}" if math.isfinite(difference) else ""
+        if found.seeds_needed:
+            return self._untested(f"final {words}", "; ".join([f"{self._median_word}{medians}", *failures]))
+        if found.outcome == "unresolved":
+            details = f"a difference of {size}, {details}" if size else details
+            return self._unresolved(f"final {words}", details, "")
+        side = f"{size} {'lower' if difference < 0 else 'higher'}".lstrip()
+        return f"The final {words} of {first} is {side} than that of {second} ({details})."
+
+    def _times(self, target: Target) -> str:
+        goal = target.words
+        first, second = self.names
+        found = self.verdict
+        if any((runs[TIME_TO_TARGET] == 0).any() for runs in self.runs.values()):
+            return f"{goal} is met before the first step: the times of {first} and {second} cannot be compared."
+        untrained = self.comparison.untrained
+        if reasons := [f"{name} {untrained[name]}" for name in self.names if name in untrained]:
+            return f"{first} vs {second}: no speedup is given, because {', and '.join(reasons)}."
+        if not any(runs[TIME_TO_TARGET].count() or self._failures(name) for name, runs in self.runs.items()):
+            ends = " and ".join(dict.fromkeys(map(self._end, self.names)))
+            seeds = f"in any of {self.seeds} seeds" if self.seeds > 1 else "(1 seed)"
+            return f"Neither {first} nor {second} reached {goal} by {ends} {seeds}."
+        sooner, later = sorted(self.names, key=self.medians.__getitem__)
+        longer = longer_runs(later) if self.comparison.ended_early(first, second, self.measure) else ""
+        factor = self._factor(sooner, later)
+        if not factor:
+            reached = "; ".join(self._reached(name, goal) for name in self.names)
+            return f"{reached}: their times cannot be compared{f', and {longer}' if longer else ''}."
+        low, high = (end if sooner == first else 1 / end if end else math.inf for end in (found.low, found.high))
+        details = [self._interval(low, high, _format_ratio), *self._time_notes()]
+        if found.outcome == "unresolved":
+            ratio = f"a ratio of {factor}, " if factor != "inf" else ""
+            if found.seeds_needed and not longer:
+                return self._untested(f"time to {goal}", ratio + "; ".join(self._time_notes()))
+            return self._unresolved(f"time to {goal}", ratio + "; ".join(details), longer)
+        word = "faster" if sooner == first else "slower"
+        if factor != "inf":
+            word = f"{factor}× {word}"
+        return f"{first} reaches {target.goal_words} {word} than {second} ({'; '.join(details)})."
+
+    @property
+    def _median_word(self) -> str:
+        return "medians " if self.seeds > 1 else ""
+
+    def _untested(self, subject: str, values: str) -> str:
+        seeds = "One seed allows" if self.seeds == 1 else f"{self.seeds} seeds allow"
+        return f"{' vs '.join(self.names)}, {subject}: {values}. {seeds} no test: {too_few_seeds(self.verdict)}."
+
+    def _unresolved(self, subject: str, details: str, remedy: str) -> str:
+        outcome = "too few seeds for a test" if self.verdict.seeds_needed else "no significant difference"
+        start = f"{' vs '.join(self.names)}, {subject}: {outcome} ({details})"
+        return f"{start}; {remedy}." if remedy else f"{start}."
+
+    def _factor(self, sooner: str, later: str) -> str | None:
+        """Format the ratio of the medians, or a lower bound if `later` has none. Returns None if neither is known."""
+        if self.medians[later] < math.inf:
+            return _format_ratio(self.medians[later] / self.medians[sooner])
+        bound = speedup_of(self.comparison, sooner, later).at_least
+        if math.isnan(bound):
+            return None
+        if bound == math.inf:
+            return "inf"
+        decimals = 0 if bound >= 10 else max(2, _ratio_decimals(bound))
+        return f"at least {_format_decimal(math.floor(bound * 10**decimals) / 10**decimals, decimals)}"
+
+    def _time_notes(self) -> list[str]:
+        """Return the medians, and whatever a reader needs to know about them."""
+        shown = [format_seconds(time_s) if time_s < math.inf else "none" for time_s in self.medians.values()]
+        notes = [f"{self._median_word}{' and '.join(shown)}"]
+        for name, runs in self.runs.items():
+            charge_s = self._visible_charge_s(name)
+            if charge_s == math.inf:
+                notes.append(f"{name} cannot average its workers' parameters")
+            elif charge_s:
+                notes.append(f"{name} spends {format_seconds(charge_s)} on the final average")
+            if runs[self.measure].count() < self.seeds:
+                notes.append(self._reached(name, "it"))
+        every_s = self.comparison.resolution_s(*self.names)
+        if every_s > COARSE_RESOLUTION * min(self.medians.values()):
+            notes.append(f"resolution {every_s:g} s")
+        return notes
+
+    def _visible_charge_s(self, name: str) -> float:
+        """Return the median time of an arm's final average, or 0 if it does not matter."""
+        runs = self.runs[name]
+        charges = (runs[self.measure] - runs[TIME_TO_TARGET]).dropna()
+        charge_s = float(charges.median()) if len(charges) else 0.0
+        return charge_s if charge_s == math.inf or charge_s > VISIBLE_CHARGE * self.medians[name] else 0.0
+
+    def _interval(self, one: float, other: float, formatter: Callable[[float], str]) -> str:
+        if math.isnan(one):
+            return counted(self.seeds, "seed")
+        low, high = map(formatter, sorted((one, other)))
+        if low == high:
+            return f"the same in all {self.seeds} paired seeds"
+        if max(one, other) == math.inf:
+            return f"95% CI {low} or more, {self.seeds} paired seeds"
+        return f"95% CI {low}{'–' if min(one, other) >= 0 else ' to '}{high}, {self.seeds} paired seeds"
+
+    def _reached(self, name: str, goal: str) -> str:
+        runs = self.runs[name]
+        failures = self._failures(name)
+        by = f" by {self._end(name)}" if runs["time_s"].count() else ""
+        count = f"{runs[TIME_TO_TARGET].count()} of {counted(self.seeds, 'seed')}"
+        return f"{name} reached {goal} in {count}{by}{f', and {failures}' if failures else ''}"
+
+    def _failures(self, name: str) -> str:
+        """Describe how many of the arm's tasks diverged or failed. Returns an empty string if none did."""
+        statuses: pd.Series = self.runs[name]["status"]
+        counts = {status: (statuses == status).sum() for status in ("diverged", "failed")}
+        return ", ".join(f"{count} {status}" for status, count in counts.items() if count)
+
+    def _end(self, name: str) -> str:
+        """Describe the simulated time at which the arm's completed tasks finished."""
+        first, last = (format_seconds(end_s) for end_s in self.runs[name]["time_s"].agg(["min", "max"]))
+        return last if first == last else f"the end of its runs, at {first.removesuffix(' s')} to {last}"
+
+
+def too_few_seeds(found: Verdict) -> str:
+    """Name the fewest seeds that can give a verdict. Returns an empty string if the run has that many."""
+    return f"a significance test needs at least {found.seeds_needed} seeds" if found.seeds_needed else ""
+
+
+def longer_runs(name: str) -> str:
+    return f"a verdict needs longer runs of {name} (raise `until`)"
+
+
+def _ratio_decimals(ratio: float) -> int:
+    """Return the number of decimals needed to show a ratio's difference from 1 with two significant digits."""
+    return 1 + math.ceil(-math.log10(max(abs(ratio - 1), ROUNDING)))
+
+
+def _format_decimal(number: float, decimals: int) -> str:
+    """Format a number with at most `decimals` decimals, without trailing zeros."""
+    shown = f"{number:,.{decimals}f}"
+    return shown.rstrip("0").rstrip(".") if decimals else shown
+
+
+def _format_factor(factor: float) -> str:
+    return f"{factor:.2f}" if 0.9 < factor < 1.1 else _format_ratio(factor)
+
+
+def _format_ratio(ratio: float) -> str:
+    """Format a ratio with two significant digits, or with more if needed to show its difference from 1."""
+    if 0.9 < ratio < 1.1:
+        return f"{ratio:.2f}" if f"{ratio:.2f}" != "1.00" else _format_decimal(ratio, _ratio_decimals(ratio))
+    if ratio >= 10:
+        return f"{ratio:,.0f}" if ratio < 1e6 else f"{ratio:.2g}"
+    return f"{ratio:.1f}" if ratio > 1 else f"{ratio:.2g}"
