@@ -157,8 +157,11 @@ class _Curve:
         _, middle, last = np.array_split(self.losses[1:], 3)
         if not last.size:
             return self.end < self.start
+        changes = np.diff(np.concatenate([middle, last]))
         if self.end >= self.start:  # it may be recovering from an early overshoot
-            return bool((np.diff(np.concatenate([middle, last])) < 0).all())
+            return bool((changes < 0).all())
+        if self.start - self.end < changes.max():  # the whole decrease is within the noise
+            return False
         return bool(np.median(middle) - self.end > RECENT_SHARE * (self.start - self.end))
 
     def collapse(self) -> Trouble:
