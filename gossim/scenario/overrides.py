@@ -128,7 +128,7 @@ def _without_absent_workers(rules: Any, workers: float) -> Any:
     present = []
     for rule in rules:
         if isinstance(rule, Mapping) and isinstance(rule.get("workers"), list):
-            left = [worker for worker in rule["workers"] if not (type(worker) in (int, float) and worker >= workers)]
+            left = [worker for worker in rule["workers"] if type(worker) not in (int, float) or 0 <= worker < workers]
             present.append({**rule, "workers": left})  # kept even if empty: a rule's index selects its random stream
         else:
             present.append(rule)
