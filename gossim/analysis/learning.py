@@ -154,15 +154,19 @@ class _Curve:
         return bool(had_learned and has_returned and not keeps_accuracy)
 
     def _is_falling(self) -> bool:
-        _, middle, last = np.array_split(self.losses[1:], 3)
+        first, middle, last = np.array_split(self.losses[1:], 3)
         if not last.size:
             return self.end < self.start
-        changes = np.diff(np.concatenate([middle, last]))
+        later = np.concatenate([middle, last])
+        changes = np.diff(later)
         if self.end >= self.start:  # it may be recovering from an early overshoot
             return bool((changes < 0).all())
-        if self.start - self.end < changes.max():  # the whole decrease is within the noise
+        decrease = self.start - self.end
+        if min(self.start, first.min()) - later.mean() > RECENT_SHARE * decrease:  # it is leaving a plateau
+            return True
+        if decrease < changes.max():  # the whole decrease is within the noise
             return False
-        return bool(np.median(middle) - self.end > RECENT_SHARE * (self.start - self.end))
+        return bool(np.median(middle) - self.end > RECENT_SHARE * decrease)
 
     def collapse(self) -> Trouble:
         best = int(self.losses.argmin())
