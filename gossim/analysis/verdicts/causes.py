@@ -71,7 +71,9 @@ def where_time_went(comparison: RunComparison, name: str) -> str | None:
         return f"{text}."
     factors = " to ".join(dict.fromkeys(map(_format_factor, (slow.min(), slow.max()))))
     verb = "takes" if len(slow) == 1 else "take"
-    return f"{text}; {format_workers(slow.index, 'slowest')} {verb} {factors}× as long per step."
+    has_faster = slowdowns.mean(axis=1).min() <= 1 / SLOW_FACTOR  # a reader would take that worker as the reference
+    reference = " as a worker at the lower quartile" if has_faster else ""
+    return f"{text}; {format_workers(slow.index, 'slowest')} {verb} {factors}× as long per step{reference}."
 
 
 def slow_single_worker(comparison: RunComparison, name: str, other: str) -> str | None:

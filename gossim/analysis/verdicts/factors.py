@@ -41,6 +41,10 @@ def speedup_of(comparison: RunComparison, arm: str, other: str) -> Speedup:
     if comparison.measure(arm, other) != comparison.time or comparison.untrained.keys() & {arm, other}:
         return found
     runs, other_runs = comparison.paired(arm, other)
+    target = comparison.scenario.target
+    assert target is not None
+    if lacks(runs, target.measure) or lacks(other_runs, target.measure):
+        return found
     time_s = median(runs[comparison.time])
     other_s = median(other_runs[comparison.time])
     if any((rows[TIME_TO_TARGET] == 0).any() for rows in (runs, other_runs)) or min(time_s, other_s) == math.inf:
@@ -68,6 +72,12 @@ def speedups(comparison: RunComparison, arm: str | None) -> pd.DataFrame:
     others = [other for other, measure in comparison.comparable_arms(arm).items() if measure == comparison.time]
     rows = [speedup_of(comparison, arm, other) for other in others]
     return pd.DataFrame(rows, columns=list(Speedup._fields), index=pd.Index(others, name="over"))
+
+
+def lacks(runs: pd.DataFrame, measure: str) -> bool:
+    """Return whether an arm has completed tasks, but its problem does not define `measure`."""
+    values = runs.loc[runs["status"] == "complete", measure]
+    return not values.empty and not values.count()
 
 
 def counted_until(runs: pd.DataFrame) -> pd.DataFrame:

@@ -14,7 +14,7 @@ from ..shown_table import VISIBLE_CHARGE
 from ..significance import ROUNDING, Verdict, median
 from ..summary import TIME_TO_TARGET
 from .causes import differing_settings, slow_single_worker, where_time_went
-from .factors import speedup_of
+from .factors import lacks, speedup_of
 from .paired import RunComparison
 
 NOTABLE_FACTOR = 1.25
@@ -70,7 +70,14 @@ class Pair:
             text += ", counting the time of the final average"
         if not math.isnan(found.samples_ratio):
             text += f", and needs {_format_factor(found.samples_ratio)}× as many"
+        elif self._exceeds_throughput():
+            text += ", which alone does not explain the difference"
         return f"{text}." if found.unit == "samples" else f"{text} (samples cannot be counted here)."
+
+    def _exceeds_throughput(self) -> bool:
+        """Return whether the bound on the speedup is well beyond the ratio of the throughputs."""
+        throughput = self.speedup.throughput_ratio
+        return self.speedup.at_least > NOTABLE_FACTOR * throughput or self.speedup.at_most < throughput / NOTABLE_FACTOR
 
     def _caution(self) -> str | None:
         cautions = []
@@ -91,8 +98,7 @@ class Pair:
 
     def _unmeasured(self, measure: str) -> str | None:
         """Return a sentence if an arm completed but its problem does not define `measure`."""
-        complete = {name: runs.loc[runs["status"] == "complete", measure] for name, runs in self.runs.items()}
-        lacking = [name for name, values in complete.items() if len(values) and not values.count()]
+        lacking = [name for name, runs in self.runs.items() if lacks(runs, measure)]
         if not lacking:
             return None
         words = measure.replace("_", " ")
@@ -146,10 +152,10 @@ class Pair:
         low, high = (end if sooner == first else 1 / end if end else math.inf for end in (found.low, found.high))
         details = [self._interval(low, high, _format_ratio), *self._time_notes()]
         if found.outcome == "unresolved":
-            ratio = f"a ratio of {factor}, " if factor != "inf" else ""
+            ratio = [f"a ratio of {factor}"] if factor != "inf" else []
             if found.seeds_needed and not longer:
-                return self._untested(f"time to {goal}", ratio + "; ".join(self._time_notes()))
-            return self._unresolved(f"time to {goal}", ratio + "; ".join(details), longer)
+                return self._untested(f"time to {goal}", "; ".join(ratio + self._time_notes()))
+            return self._unresolved(f"time to {goal}", ", ".join([*ratio, "; ".join(details)]), longer)
         word = "faster" if sooner == first else "slower"
         if factor != "inf":
             word = f"{factor}× {word}"

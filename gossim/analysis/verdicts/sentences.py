@@ -8,8 +8,12 @@ from ...tables.run_data import RunData
 from ..controls.arms import CONTROLS, NO_COMMUNICATION, SYNC_NESTEROV, SYNCHRONOUS, unequal_sections
 from ..significance import Verdict
 from .baselines import synchronous_baseline
+from .factors import speedup_of
 from .pair import Pair, longer_runs, too_few_seeds
 from .paired import RunComparison
+
+SAME_SAMPLES = 0.01
+"""Two arms need the same samples if these differ by less than this share."""
 
 
 def sentences(results: RunData) -> list[str]:
@@ -40,9 +44,8 @@ def _verdicts(comparison: RunComparison) -> dict[str, str]:
     verdicts: dict[str, str] = {}
     explained = set()
     for arm in sorted(comparable_arms, key=lambda name: name != baseline):
-        twin = next((other for other in verdicts if _have_same_results(comparison, arm, other)), None)
-        if twin is not None:
-            verdicts[arm] = f"{arm} has the same results as {twin}."
+        if repeated := next(filter(None, (_same_as(comparison, arm, other) for other in verdicts)), None):
+            verdicts[arm] = repeated
             continue
         pair = Pair(comparison, first, arm, comparable_arms[arm], len(comparable_arms))
         verdicts[arm] = pair.paragraph(with_time=pair.slower not in explained)
@@ -50,9 +53,16 @@ def _verdicts(comparison: RunComparison) -> dict[str, str]:
     return verdicts
 
 
-def _have_same_results(comparison: RunComparison, arm: str, other: str) -> bool:
+def _same_as(comparison: RunComparison, arm: str, other: str) -> str | None:
+    """Return a sentence to replace the verdict on an arm, if that would repeat the one on the `other`."""
     runs, other_runs = (comparison.paired(name, name)[0].drop(columns="arm") for name in (arm, other))
-    return bool((runs["status"] == "complete").all() and runs.equals(other_runs))
+    if (runs["status"] == "complete").all() and runs.equals(other_runs):
+        return f"{arm} has the same results as {other}."
+    time = comparison.time
+    has_same_times = time in runs and runs[time].notna().all() and runs[time].equals(other_runs[time])
+    if has_same_times and abs(speedup_of(comparison, arm, other).samples_ratio - 1) < SAME_SAMPLES:
+        return f"{arm} reaches the target at the same time as {other} in every seed."
+    return None
 
 
 def _further_sentences(comparison: RunComparison) -> list[str]:

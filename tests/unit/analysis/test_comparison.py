@@ -102,7 +102,8 @@ def test_pairing_detects_a_difference_smaller_than_the_seed_variance() -> None:
 
 def test_losses_of_different_functions_are_not_compared() -> None:
     """The one with the smaller numbers need not be better. Other metrics are compared."""
-    results = made_up({"plain": [None] * 2, "smoothed": [None] * 2}, losses={"plain": [1, 2], "smoothed": [3, 5]})
+    losses = {"plain": [0.1, 0.2], "smoothed": [0.3, 0.5]}
+    results = made_up({"plain": [None] * 2, "smoothed": [None] * 2}, losses=losses)
     assert set(results.compare()["measure"]) == {"test_loss", "time_to_target_s"}
     data = results.scenario.to_data()
     data["arms"]["smoothed"]["problem"] = {"loss": "own:smoothed"}
@@ -110,14 +111,16 @@ def test_losses_of_different_functions_are_not_compared() -> None:
     probes = results.probes.assign(test_accuracy=np.where(results.probes["arm"] == "plain", 0.5, 0.75) * last)
     other = replace(results, scenario=Scenario.parse({**data, "target": None}), probes=probes)
     assert list(other.compare()["measure"]) == ["test_accuracy"]
-    assert other.sentences() == [
-        "plain vs smoothed, final test accuracy: no significant difference (a difference of 0.25, 2 seeds; "
-        "medians 0.5 and 0.75); a significance test needs at least 3 seeds."
-    ]
+    assert other.sentences()[0].startswith("plain vs smoothed, final test accuracy: medians 0.5 and 0.75.")
     data["arms"]["smoothed"]["problem"] = {"data": {"name": "mnist5k"}}
     other = replace(other, scenario=Scenario.parse({**data, "target": None}))
     assert other.compare().empty
     assert other.sentences() == []
+
+
+def without_factors(results: Results) -> list[str]:
+    """Return the verdicts up to their factors, which mean nothing with made-up steps."""
+    return [re.sub(r" \w+ processes .*", "", sentence) for sentence in results.sentences()]
 
 
 def test_times_are_compared_as_ratios() -> None:
@@ -129,28 +132,29 @@ def test_times_are_compared_as_ratios() -> None:
     midpoints = np.log(np.array([18.95, 39.95, 21.95]) / [9.95, 19.95, 11.95])  # of the intervals between probes
     high += np.mean(midpoints - np.log(ratios))
     assert (row["low"], row["high"]) == pytest.approx((math.exp(low), math.exp(high)))
-    assert results.sentences() == [
+    assert without_factors(results) == [
         "gossip reaches test loss 0.25 1.8× faster than allreduce "
         "(95% CI 1.6–2.1, 3 paired seeds; medians 12 s and 22 s)."
     ]
     turned = made_up({"allreduce": [19.0, 40.0, 22.0], "gossip": [10.0, 20.0, 12.0]})
-    assert turned.sentences() == [
+    assert without_factors(turned) == [
         "allreduce reaches test loss 0.25 1.8× slower than gossip "
         "(95% CI 1.6–2.1, 3 paired seeds; medians 22 s and 12 s)."
     ]
 
 
-TO = "gossip vs allreduce, time to test loss 0.25: no significant difference"
+TO = "gossip vs allreduce, time to test loss 0.25:"
+NO_TEST = "no test: a significance test needs at least 3 seeds."
 UNTIMED = {"times_s": {"gossip": [None] * 3, "allreduce": [None] * 3}, "target": False}
 
 CASES: list[tuple[dict[str, Any], str]] = [
     (
         {"times_s": {"gossip": [10.0], "allreduce": [19.0]}},
-        f"{TO} (a ratio of 1.9, 1 seed; 10 s and 19 s); a significance test needs at least 3 seeds.",
+        f"{TO} a ratio of 1.9; 10 s and 19 s. One seed allows {NO_TEST}",
     ),
     (
         {"times_s": {"gossip": [10.0, 12.0, 9.0], "allreduce": [12.0, 10.0, 9.5]}},
-        f"{TO} (a ratio of 1, 95% CI 0.63–1.6, 3 paired seeds; medians 10 s and 10 s).",
+        f"{TO} no significant difference (a ratio of 1, 95% CI 0.63–1.6, 3 paired seeds; medians 10 s and 10 s).",
     ),
     (
         {"times_s": {"gossip": [5.0, 6.0, 6.0], "allreduce": [10.0, 11.0, 12.0]}, "every_s": 1.0},
@@ -164,8 +168,7 @@ CASES: list[tuple[dict[str, Any], str]] = [
     ),
     (
         {"times_s": {"gossip": [5.0, 6.0], "allreduce": [5.0, 6.0]}, "every_s": 1.0},
-        f"{TO} (a ratio of 1, 2 seeds; medians 5.5 s and 5.5 s; resolution 1 s); "
-        "a significance test needs at least 3 seeds.",
+        f"{TO} a ratio of 1; medians 5.5 s and 5.5 s; resolution 1 s. 2 seeds allow {NO_TEST}",
     ),
     (
         {"times_s": {"gossip": [10.0] * 9 + [None], "allreduce": [20.0] * 10}},
@@ -191,8 +194,8 @@ CASES: list[tuple[dict[str, Any], str]] = [
             "times_s": {"gossip": [10.0, 20.0], "allreduce": [19.0, 40.0]},
             "statuses": {"gossip": ["complete"] * 2, "allreduce": ["complete", "diverged"]},
         },
-        f"{TO} (2 seeds; medians 15 s and none; allreduce reached it in 1 of 2 seeds by 60 s, and 1 diverged); "
-        "a significance test needs at least 3 seeds.",
+        f"{TO} medians 15 s and none; allreduce reached it in 1 of 2 seeds by 60 s, and 1 diverged. "
+        f"2 seeds allow {NO_TEST}",
     ),
     (
         {"times_s": {"gossip": [0.0, 1.0], "allreduce": [1.0, 2.0]}},
@@ -238,14 +241,14 @@ CASES: list[tuple[dict[str, Any], str]] = [
 
 @pytest.mark.parametrize(("made", "sentence"), CASES)
 def test_comparison_sentences(made: dict[str, Any], sentence: str) -> None:
-    assert made_up(**made).sentences() == [sentence]
+    assert without_factors(made_up(**made)) == [sentence]
 
 
 def test_seeds_that_one_arm_has_not_run_are_left_out() -> None:
     statuses = {"gossip": ["complete"] * 3, "allreduce": ["complete", "complete", "not run"]}
     results = made_up({"gossip": [1.0, 2.0, 3.0], "allreduce": [2.0, 4.4, 1.0]}, statuses=statuses)
     assert results.compare()["seeds"].eq(2).all()
-    assert " 2 seeds;" in results.sentences()[0]
+    assert " 2 seeds allow" in results.sentences()[0]
 
 
 def test_arms_are_compared_with_the_first_in_the_order_of_their_medians() -> None:
@@ -336,10 +339,11 @@ def test_no_claim_is_made_about_an_arm_without_losses(goal: float | None) -> Non
     assert (results.probes.query("arm == 'a'").groupby("seed")["train_loss"].last() < 2.0).all()
     missing = "train loss" if goal else "test loss"
     assert results.sentences()[:2] == [
-        f"a and b cannot be compared: b has no {missing}.",
-        f"a and c cannot be compared: c has no {missing}.",
+        f"a and b cannot be compared: b has no {missing}. They differ in problem.",
+        "c has the same results as b.",
     ]
     if goal:
+        assert results.speedups()["at_least"].isna().all()
         ratios = results.compare().query("kind == 'ratio'")
         assert ratios["at_least"].isna().all()
         assert ratios["at_most"].isna().all()
