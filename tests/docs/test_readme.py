@@ -118,6 +118,8 @@ def test_the_straggler_scenario_says_what_the_gallery_says(straggler: tuple[goss
 @pytest.mark.slow
 def test_the_straggler_scenario_ends_with_a_table_and_figures(straggler: tuple[gossim.Results, str, Path]) -> None:
     results, printed, out = straggler
+    assert results.diagnosis().empty
+    assert len(printed.splitlines()) <= 39
     for arm in results.scenario.arms:
         assert f" {arm} " in printed
         assert f"`{arm}`" in page("tutorials/first_run")
