@@ -88,7 +88,9 @@ def test_tuning_a_dictionary_shows_progress_and_names_the_untuned_arms(capsys):
     arms = ARMS | {"ring": ARMS["ring"] | {"optimizer": {"learning_rate": 0.1}}}
     found = gossim.tune({**BASE, "arms": arms}, {"optimizer.learning_rate": [0.0, 0.1]}, seeds=1)
     assert found.chosen == {"together": {"optimizer.learning_rate": 0.1}}
-    assert re.search("seed 1: .*arm 'ring': overrides optimizer.learning_rate", capsys.readouterr().err, re.DOTALL)
+    assert re.search(
+        "tasks finished.*arm 'ring': overrides optimizer.learning_rate", capsys.readouterr().err, re.DOTALL
+    )
     assert [name for name in dir(gossim) if name[0] != "_"] == gossim.__all__
 
 

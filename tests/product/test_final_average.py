@@ -52,7 +52,8 @@ def test_only_a_model_that_no_node_holds_is_charged():
     }.items():
         assert charged(results, column) == pytest.approx(dict.fromkeys(arms, 0) | {"alone": charge, "gossip": charge})
     assert "with final average" in repr(results)
-    assert all("alone spends 0.17 s on the final average" in sentence for sentence in results.sentences())
+    verdicts = results.sentences()[: len(arms) - 1]
+    assert all("alone spends 0.17 s on the final average" in verdict for verdict in verdicts)
 
 
 @pytest.mark.parametrize(("period", "charge"), [(5, 0), (1000, 2e-9)])

@@ -43,13 +43,9 @@ def in_one_line(text):
     return " ".join(text.split())
 
 
-def test_the_output_explains_the_baselines_the_weights_and_the_distance(tmp_path):
+def test_the_output_explains_the_weights_and_the_distance(tmp_path):
     output, results = printed(tmp_path, "--set", "title=it's $HOME; *", "--set", "probe.values=true")
     text = in_one_line(output)
-    by_arm = {arm: next(s for s in results.sentences() if arm in s) for arm in ("together", "alone")}
-    # A fast worker computes for 0.1 s of each round of 0.5 s.
-    lead = f"{by_arm['together']} together waits for the slow worker 3: the others spend 80% of their time waiting."
-    assert f"{lead} {by_arm['alone']} alone runs on one worker alone." in text
     error = (results.probes["alpha_sum"] - 1).abs().max()
     assert f"stayed 1 at every probe of push (largest error {error:.2g})." in text
     x = results.values("push")[-1].astype(float)
@@ -60,18 +56,37 @@ def test_the_output_explains_the_baselines_the_weights_and_the_distance(tmp_path
     assert shlex.split(command) == ["gossim", "run", "my run.yaml", *changes, "--out", "out,controls", "--controls"]
 
 
-def test_waiting_is_claimed_only_where_it_happens_and_lost_weight_is_reported(tmp_path):
-    arms = {
-        "lossy": PUSH | {"network": {"loss": 0.5}},
-        "backup": {"algorithm": {"name": "allreduce", "backup": 1}},
-        "timeout": {"algorithm": {"name": "allreduce", "timeout_s": 0.2}},
-        "equal": ALLREDUCE | {"compute": {"stragglers": []}},
-        "bursts": ALLREDUCE
-        | {"compute": {"stragglers": [{"name": "random_slowdown", "probability": 0.2, "factor": 3}]}},
-    }
+def test_the_terminal_and_the_report_say_where_the_time_went(tmp_path):
+    output, _ = printed(tmp_path, "--report", until={"time_s": 10}, target={"test_loss": 0.3})
+    # In each round of 0.5 s, three of the four workers wait for 0.4 s.
+    shares = "60% of the time waiting and 40% computing"
+    page = (tmp_path / "out" / "report.html").read_text(encoding="utf-8")
+    for text in (in_one_line(output), page):
+        assert f"together spends {shares}; worker 3 takes 5× as long per step." in text
+        assert "Synchronous SGD need not wait" in text
+    assert f"Workers spend {shares}" in page
+
+
+def test_the_verdict_against_the_best_synchronous_control_comes_first(tmp_path):
+    arms = ARMS | {"sync_best": ALLREDUCE, "sync_backup": {"algorithm": {"name": "allreduce", "backup": 1}}}
+    output, _ = printed(tmp_path, arms=arms)
+    assert re.findall(r"push vs (\w+)", output) == ["sync_backup", "alone", "together"]
+    assert "sync_best has the same results as together." in output
+
+
+@pytest.mark.parametrize("options", [[], pytest.param(["--vary", "workers=4,5"], marks=pytest.mark.slow)])
+def test_the_command_of_a_diagnosis_repairs_the_arm(tmp_path, options):
+    output, results = printed(tmp_path, *options, arms={"together": ALLREDUCE}, optimizer={"learning_rate": 0.5})
+    assert set(results.diagnosis()["kind"]) == {"learned_nothing"}  # a curvature of 10 needs a rate below 0.2
+    (command,) = re.findall(r"^ +gossim (tune .*)$", output, re.MULTILINE)
+    assert gossim_command(*shlex.split(command), "--jobs=1", cwd=tmp_path).returncode == 0
+    assert Results.open(tmp_path / "out,tuned").diagnosis().empty
+
+
+def test_lost_weight_is_reported(tmp_path):
+    arms = {"lossy": PUSH | {"network": {"loss": 0.5}}}
     output, results = printed(tmp_path, "--no-gradients", arms=arms, until={"time_s": 20}, repeats=2)
     text = in_one_line(output)
-    assert re.findall(r"(\w+) waits for the (\w+)", text) == [("bursts", "slowest")]
     last = results.probes.query("arm == 'lossy' and time_s == 20")["alpha_sum"]
     assert f"fell from 1 to {last.iloc[0]:.3g} (seed 0; found in 2 of 2 seeds)" in text
     assert "stayed 1" not in text
@@ -97,7 +112,7 @@ def test_controls_and_weights_are_not_mentioned_where_they_do_not_apply(tmp_path
 def test_the_suggested_command_runs_and_the_overview_is_named(tmp_path):
     with only("overview"):
         output, _ = printed(tmp_path, "--no-gradients", "--set", "title=a 'b'")
-    assert output.splitlines()[-1] == "Open out/figures/overview.png first."
+    assert output.splitlines()[-3] == "Open out/figures/overview.png first."
     (command,) = re.findall(r"^ +gossim (run .*)$", output, re.MULTILINE)
     assert gossim_command(*shlex.split(command), cwd=tmp_path).returncode == 0
     controlled = Results.open(tmp_path / "out,controls").scenario
@@ -134,13 +149,6 @@ def test_a_slow_worker_has_the_colour_that_the_legend_shows():
     patches = {text.get_text(): patch for text, patch in zip(legend.get_texts(), legend.legend_handles, strict=True)}
     band = weights.axes[0].collections[0]
     assert band.get_facecolor()[0] == pytest.approx(patches["a slow worker"].get_facecolor())
-
-
-@pytest.mark.slow
-def test_a_single_waiting_worker_is_named_in_the_singular(tmp_path):
-    slow = {"time_s": 0.1, "stragglers": [{"workers": [0], "factor": 5}]}
-    output, _ = printed(tmp_path, workers=2, compute=slow)
-    assert "the slow worker 0: the other worker spends 80% of its time waiting." in in_one_line(output)
 
 
 TIMING_ONLY = {"problem": "none", "workers": 40, "network": SECTIONS["network"] | {"message_bytes": 1000}}

@@ -35,7 +35,7 @@ def test_run_writes_where_it_says_and_compares_the_arms(small: Path) -> None:
     assert json.loads((out / "manifest.json").read_text())["status"] == "complete"
     assert "consens." in done.stdout
     assert "Traceback" not in done.stderr
-    assert "arm, seed 0: 2 s simulated" in done.stderr
+    assert done.stderr == "1 of 1 task finished\n"
     assert max(map(len, done.stdout.splitlines())) <= 80
     written = {path.name: path.stat().st_mtime_ns for path in out.iterdir()}
     again = gossim_command("run", small.name, cwd=small.parent)

@@ -149,3 +149,16 @@ def test_algorithms_without_weights_by_samples_reject_them_unless_there_is_one_w
 def test_a_problem_without_samples_cannot_count_them() -> None:
     with pytest.raises(ScenarioError, match="the model 'quadratic' has no samples to count"):
         only_arm(problem={"model": {"name": "quadratic", "dim": 2}, "weighting": "samples"})
+
+
+def test_weights_by_batch_give_the_gradient_of_the_concatenated_batch() -> None:
+    sizes = [1, 2, 4, 9]
+    problem = {"model": {"name": "logistic"}, "data": {"name": "digits"}, "batch_size": sizes, "weighting": "batches"}
+    arm = only_arm(algorithm={"name": "allreduce"}, until={"gradient_steps": 3 * M}, **UNEQUAL | {"problem": problem})
+    gradient = Taken(arm)
+    x = gradient.problem.initial().numpy()
+    for step in range(3):
+        sum_over_samples = sum(size * gradient(x, worker, step) for worker, size in enumerate(sizes))
+        x = x - ETA * sum_over_samples / 16
+    _, _, rows = trajectory(arm)
+    np.testing.assert_allclose(rows[-1].numpy(), np.tile(x, (M, 1)), rtol=1e-9, atol=1e-12)

@@ -127,7 +127,7 @@ def test_finished_runs_are_kept_if_a_process_is_lost(whom: str, tmp_path: Path) 
                 os.kill(lost, 0)
                 time.sleep(0.1)
     done = gossim_command(*command, "--jobs", "1", cwd=tmp_path)
-    assert (done.returncode, done.stderr.count("done before")) == (0, 3), done.stderr
+    assert (done.returncode, ", 3 of them done before" in done.stderr) == (0, True), done.stderr
     assert gossim_command(*command[:3], "one", "--jobs", "1", "--quiet", cwd=tmp_path).returncode == 0
     assert table_bytes(tmp_path / "one") == table_bytes(tmp_path / "two")
 

@@ -7,7 +7,8 @@ import yaml
 
 import gossim
 from gossim.analysis.controls.arms import describe_control, with_controls
-from gossim.compat.controls import ControlRules03
+from gossim.compat.controls import ControlRules03, ControlRules05
+from gossim.decide.map.entrants import entrants_of
 from support.commands import gossim_command
 from support.scenarios import BASE
 
@@ -216,3 +217,58 @@ def test_controls_with_another_optimizer_than_sgd_get_no_momentum():
     arms = with_controls(gossim.load(task | {"arms": {"arm": DILOCO}}))[0].arms
     assert list(arms) == PLAIN
     assert describe_control(arms["one_worker"]) == "sgd, workers = 1, learning_rate = 0.01"
+
+
+def test_fast_workers_get_larger_batches():
+    results = timed(
+        problem={"model": {"name": "logistic"}, "data": {"name": "digits"}, "batch_size": 3},
+        compute={"time_s": 0.25, "stragglers": [{"name": "per_worker", "factor": [1, 2, 3, 4]}]},
+        network={"latency_s": 0, "bandwidth_bytes_per_s": None},
+    )
+    arm = results.scenario.arms["sync_balanced"]
+    assert list(arm.batch_sizes) == [12, 6, 4, 3]  # each takes 1 s
+    assert arm.problem.weighting == "batches"
+    assert list(results.activities.query("arm == 'sync_balanced'")["computing_s"]) == pytest.approx([20] * 4)
+
+
+def test_gradients_are_accumulated_for_as_long_as_an_average_takes():
+    results = timed(compute={"time_s": 0.125}, network={"latency_s": 0.25, "bandwidth_bytes_per_s": None})
+    assert results.scenario.arms["sync_accumulate"].accumulate == 4  # two hops take 0.5 s
+    assert results.summary().loc["sync_accumulate", "steps_per_s"] == pytest.approx(4)
+
+
+BANDWIDTHS = {"up": [1e9, 100, 1e9, 1e9], "down": 1e9}
+ONE_SLOW_LINK = {
+    "compute": {"time_s": 0.1},
+    "network": {"latency_s": 0, "bandwidth_bytes_per_s": BANDWIDTHS, "sharing": "fair"},
+}
+
+
+def test_a_worker_with_a_slow_link_is_left_out():
+    assert timed(**ONE_SLOW_LINK).summary().loc["sync_without_slow", "gradient_steps"] == 3 * 199
+
+
+@pytest.mark.sample(0)
+@pytest.mark.parametrize(
+    ("command", "sections"),
+    [
+        ("run --controls --no-gradients", {}),
+        ("run --controls", {}),
+        ("tune --controls --seeds=1", {"sweep": {"network.latency_s": [0]}}),
+        ("map --vary network.latency_s=1ms --seeds=5", {}),
+    ],
+)
+def test_work_of_gossim_0_5_keeps_its_controls(command, sections, tmp_path, monkeypatch, caplog):
+    (tmp_path / "task.yaml").write_text(yaml.safe_dump(TASK | ONE_SLOW_LINK | sections))
+    words = [*command.split(), "task.yaml", "--jobs=1", "--out=out"]
+    with monkeypatch.context() as patch:
+        patch.setattr(with_controls, "__defaults__", (ControlRules05,))
+        patch.setattr(entrants_of, "__defaults__", (ControlRules05,))
+        assert gossim_command(*words, cwd=tmp_path).returncode == 0
+    for file in tmp_path.glob("out/cells/*/*.json"):
+        file.write_text(file.read_text().replace(gossim.__version__, "0.5.0.dev0"))
+    files = set(tmp_path.rglob("*"))
+    again = gossim_command(*words, cwd=tmp_path)
+    assert again.returncode == 0, again.stderr
+    assert ControlRules05.CAVEAT in " ".join((again.stdout + again.stderr + caplog.text).split())
+    assert set(tmp_path.rglob("*")) == files
