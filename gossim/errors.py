@@ -81,6 +81,11 @@ def user_place() -> str:
     return place_of(frame)
 
 
+def is_in_simulation() -> bool:
+    """Return whether the caller runs within an event of the timing plane."""
+    return any(frame.f_globals.get("__package__") == "simpy" for frame, _ in traceback.walk_stack(sys._getframe()))
+
+
 def is_engine(frame: FrameType) -> bool:
     """Return whether a frame belongs to the code that algorithms call."""
     return frame.f_code.co_filename.startswith(_ENGINE)

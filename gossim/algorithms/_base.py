@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Sequence
 from typing import Any, ClassVar
 
 from pydantic import model_validator
 
 from ..cluster.collectives.presets import Measured
 from ..cluster.topology import WeightUse
-from ..errors import AlgorithmError, user_place
+from ..errors import AlgorithmError, is_in_simulation, user_place
 from ..process.call_cache import warn_once
 from ..schema.fields import Frozen
 from ..schema.periods import reject_keys_for_epochs
@@ -17,24 +17,29 @@ from ..settings import Settings
 from ..sim.network.message import Message
 from ..sim.nodes.group import GroupOptions
 from ..sim.nodes.rpc import Reply
+from ..sim.nodes.server import has_server_process
 from ..sim.nodes.traits import Trait
 from ..sim.nodes.worker import Worker, methods_with
 from ..sim.state.capabilities import STANDARD_FIELDS, Capability, capabilities_of
+from ..sim.state.context import Call
 from ..sim.state.inspection import methods_used
 from ..sim.state.protocols import Process
 from ..sim.state.recipe import Recipe
 from ..sim.vectors.values import Value
 from ._compression import LowRank
-from ._rehearsal import Call, rehearse
+from ._preview import is_built_in as is_built_in
+from ._preview import preview
 from ._rules import (
     ROUND_METHODS,
-    RULES,
     Objection,
     compressions,
+    declared_weight_use,
     group_options,
     objections,
-    of_averaging_only_gradients,
 )
+
+LOCAL_METHODS = {*methods_with(Trait.LOCAL_WORK), "gradient", "log", "read", "step"}
+"""The methods that no rule concerns."""
 
 SHARED = "all workers share the algorithm, so keep their state in local variables"
 
@@ -50,7 +55,7 @@ class Algorithm(Frozen):
     `average(self, other, message, reply)` when the message reaches the node `other`.
 
     The class attributes below describe the algorithm. The fields `clients_per_round` and `client_sampling` of a class
-    that calls `w.invitation` mean the same as in `local_sgd`.
+    with a method `serve` mean the same as in `local_sgd`.
 
     Attributes:
         weighted: Whether workers carry mixing weights α. They start at 1/M and always sum to 1, including weight that
@@ -59,8 +64,7 @@ class Algorithm(Frozen):
             `w.counts_for`.
         one_rate: Why all workers need the same learning rate, as a phrase that follows the algorithm's name in an error
             message. Empty if the rates may differ.
-        clips_mean: Whether `optimizer.clip_norm` applies to the row that is passed to `step`, such as the mean of all
-            gradients. If not, it applies to each worker's gradient.
+        clips_mean: As the argument of `w.group`, for an algorithm without a group.
         own_epochs: Whether a period in epochs is proportional to each worker's number of samples, as in FedAvg. If not,
             it is the same number of steps for all workers.
         one_start: Why all workers must start at the same parameters, as a phrase like `one_rate`. Empty if it mixes
@@ -76,7 +80,7 @@ class Algorithm(Frozen):
         all_up: Whether it requires that no worker fails.
         all_messages: Whether it requires that every message eventually arrives.
         cannot_skip: Why it has these two requirements, as a phrase like `one_rate`.
-        uses_topology: Whether workers send only along the edges of the topology. If not, the topology has no effect.
+        uses_topology: If false, the topology is not checked before a run. The run warns if it is used nevertheless.
         uses_weights: What it does with a mixing matrix: `average` (x ← Wx), `convex` (the same, without negative
             weights), `push_sum`, or `none`. Weights that a scenario gives are checked for this use, or rejected. A
             class that calls `w.gossip` need not set it.
@@ -127,7 +131,8 @@ class Algorithm(Frozen):
         super().__init_subclass__(**options)
 
     def __setattr__(self, name: str, value: Any) -> None:
-        if name.startswith("_") and isinstance(value, Value):
+        is_state = isinstance(value, Value) or (getattr(self, name, None) is not None and is_in_simulation())
+        if name.startswith("_") and is_state:
             warn_once(f"{user_place()}: `self.{name} = …`: {SHARED}")
         super().__setattr__(name, value)
 
@@ -137,30 +142,27 @@ class Algorithm(Frozen):
         return f"{super()._why_frozen(name)}. {SHARED.capitalize()}"
 
     def _calls(self, settings: Settings) -> tuple[Call, ...]:
-        """Return the calls that the algorithm is known to make, as far as a rehearsal shows them."""
-        return rehearse(self, settings).calls
+        """Return the calls that the algorithm is known to make, as far as a preview shows them."""
+        return preview(self, settings).calls
 
     def _objections(self, settings: Settings) -> list[Objection]:
-        """Return what the rules of its methods have against these settings."""
-        rehearsal = rehearse(self, settings)
-        found = objections(self, settings, rehearsal.calls, self._calls(settings))
-        if rehearsal.averages_every_gradient:
-            found += of_averaging_only_gradients(self, settings)
-        return found
+        """Return what the rules of its methods have against these settings, before the run."""
+        return objections(self, settings, preview(self, settings).calls, self._calls(settings))
 
-    def _check_call(self, method: str, options: Mapping[str, Any], settings: Settings) -> list[str]:
-        """Return the warnings about a call during a run that were not given before it. Raises RunError."""
-        if method not in RULES and options.get("compression") is None and options.get("part") is None:
+    def _check_calls(self, calls: Sequence[Call], settings: Settings) -> list[str]:
+        """Return the warnings that the last of a run's calls adds to those that were given. Raises RunError."""
+        if calls[-1].method in LOCAL_METHODS:
             return []
-        found = objections(self, settings, [Call(method, options)])
+        found = objections(self, settings, calls)
         if not found:
             return []
-        known = {*(objection.text for objection in self._objections(settings)), *self.cautions(settings)}
+        earlier = [*self._objections(settings), *objections(self, settings, calls[:-1])]
+        known = {*(objection.text for objection in earlier), *self.cautions(settings)}
         new = [objection for objection in found if objection.text not in known]
         for objection in new:
             if objection.kind == "reject":
-                raise AlgorithmError(objection.text)
-        return [f"{user_place()}: {objection.text}" for objection in new]
+                raise AlgorithmError(objection.keyed_text)
+        return [f"{user_place()}: {objection.keyed_text}" for objection in new]
 
     def unfit(self, settings: Settings) -> str | None:
         """Return why the algorithm is incompatible with these settings, or None if it is compatible.
@@ -181,8 +183,10 @@ class Algorithm(Frozen):
 
     def peers_each(self, settings: Settings) -> float:
         """Return the number of neighbours to which a worker sends per round, or 0 if there are no such rounds."""
-        rounds = [call.options for call in self._calls(settings) if call.method in ROUND_METHODS]
-        if any(options.get("weights") is None for options in rounds):
+        calls = self._calls(settings)
+        rounds = [call.options for call in calls if call.method in ROUND_METHODS]
+        may_have_rounds = not calls and methods_used(type(self)) & ROUND_METHODS
+        if may_have_rounds or any(options.get("weights") is None for options in rounds):
             return settings.topology.mean_degree(settings.workers)
         return float(max((len(options["weights"]) for options in rounds), default=0))
 
@@ -210,8 +214,12 @@ class Algorithm(Frozen):
         return False
 
     def sends_along_topology(self) -> bool:
-        """Return whether the topology has an effect with these hyperparameters. By default, this is `uses_topology`."""
-        return self.uses_topology
+        """Return whether the topology is expected to have an effect. For custom code, this is `uses_topology`."""
+        if not is_built_in(type(self)):
+            return self.uses_topology
+        seen = preview(self)
+        is_undecided = "local_steps_until" in seen.methods  # a rare draw may not have succeeded yet
+        return seen.observed.used_graph or is_undecided
 
     def agrees_after_rounds(self, settings: Settings) -> bool:
         """Return whether all workers take the same parameters after every few local steps. Figures then say so."""
@@ -224,16 +232,14 @@ class Algorithm(Frozen):
     def reads_values(self) -> bool:
         """Return whether values may decide what happens, so that the timing cannot be simulated without gradients.
 
-        By default, this is whether the code calls `w.read`. Override it if that depends on a hyperparameter.
+        By default, this is whether the code may call `w.read`. Override it if that depends on a hyperparameter.
         """
         return "read" in methods_used(type(self))
 
     def weight_use(self) -> WeightUse:
-        """Return `uses_weights`, or `average` if the class does not set it and calls `w.gossip` or `w.weights`."""
-        is_declared = any("uses_weights" in vars(base) for base in type(self).__mro__ if base is not Algorithm)
-        if not is_declared and methods_used(type(self)) & methods_with(Trait.USES_WEIGHTS):
-            return "average"
-        return self.uses_weights
+        """Return `uses_weights`, or `average` if the class does not set it and may call `w.gossip` or `w.weights`."""
+        may_average = methods_used(type(self)) & methods_with(Trait.USES_WEIGHTS)
+        return declared_weight_use(self) or ("average" if may_average else "none")
 
     def without_effect(self) -> dict[str, str]:
         """Return the fields that are set but have no effect, each with a reason that starts with `because`."""
@@ -264,17 +270,11 @@ class Algorithm(Frozen):
         reply(other.row, alpha=other.halved(), version=other.version)
 
 
-def is_built_in(cls: type) -> bool:
-    """Return whether a class is one of the built-in algorithms."""
-    package, _, module = cls.__module__.rpartition(".")
-    return package == __package__ and not module.startswith("_")
-
-
 def samples_clients(algorithm: Algorithm, workers: int) -> bool:
     """Return whether a server draws the clients. It also does if it draws all, so that every count compares."""
     if workers == 1 or getattr(algorithm, "clients_per_round", None) is None:
         return False
-    return "invitation" in methods_used(type(algorithm))
+    return has_server_process(algorithm)
 
 
 def groups_of(algorithm: Algorithm, settings: Settings) -> list[GroupOptions]:
@@ -285,10 +285,24 @@ def groups_of(algorithm: Algorithm, settings: Settings) -> list[GroupOptions]:
 
 
 def averages_every_gradient(algorithm: Algorithm, settings: Settings) -> bool:
-    """Return whether each gradient goes unchanged into an all-reduce of all workers, who all step with the mean."""
+    """Predict whether each gradient goes unchanged into an all-reduce of all workers, who all step with the mean."""
     if Capability.AVERAGES_EVERY_GRADIENT in capabilities_of(algorithm):
         return True
-    return rehearse(algorithm, settings).averages_every_gradient and "x" not in methods_used(type(algorithm))
+    seen = preview(algorithm, settings)
+    is_plain = seen.methods - {"log"} == {"group", "compute_gradient", "all_mean", "step"}
+    has_plain_rounds = seen.observed.steps_only_with_means and not seen.observed.averaged_other_vectors
+    return is_plain and has_plain_rounds and "x" not in methods_used(type(algorithm))
+
+
+def is_known_to_read(algorithm: Algorithm, settings: Settings) -> bool:
+    """Return whether the algorithm says that it reads values, or has been seen to."""
+    is_stated = is_built_in(type(algorithm)) or type(algorithm).reads_values is not Algorithm.reads_values
+    return algorithm.reads_values() and (is_stated or "read" in preview(algorithm, settings).methods)
+
+
+def known_weight_use(algorithm: Algorithm) -> WeightUse | None:
+    """Return what the algorithm does with a mixing matrix, or None if only its run can show that."""
+    return algorithm.weight_use() if is_built_in(type(algorithm)) else declared_weight_use(algorithm)
 
 
 def waits_for_others(algorithm: Algorithm, settings: Settings) -> bool:

@@ -1,6 +1,6 @@
 """The rules of the methods that an algorithm calls: the scenarios under which a call cannot work, or may mislead.
 
-They apply to every algorithm alike. `objections` lists them before a run, for the calls that a rehearsal has found.
+They apply to every algorithm alike. A run checks them at each call, and validation for the calls of a preview.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from ..cluster.byzantine import most_faulty
 from ..cluster.collectives.standard import RingCollective
+from ..cluster.topology import WeightUse
 from ..schema.violations import short
 from ..settings import Settings
 from ..sim.collectives.registry import NO_NOISE_IN_COLLECTIVES
@@ -17,9 +18,8 @@ from ..sim.nodes.group import BACKWARD_SHARE, GroupOptions, gathering
 from ..sim.nodes.traits import Trait
 from ..sim.nodes.worker import methods_with
 from ..sim.state.capabilities import is_strict
-from ..sim.state.inspection import methods_used
+from ..sim.state.context import Call
 from ._compression import Compression, LowRank
-from ._rehearsal import Call
 
 if TYPE_CHECKING:
     from ._base import Algorithm
@@ -50,6 +50,11 @@ class Objection(NamedTuple):
     path: tuple[str | int, ...] = ("algorithm",)
     value: Any = None
 
+    @property
+    def keyed_text(self) -> str:
+        """The text, after its key unless that is the algorithm."""
+        return self.text if self.value is None else f"{'.'.join(map(str, self.path))} = {self.value}: {self.text}"
+
 
 def objections(
     algorithm: Algorithm, settings: Settings, calls: Sequence[Call], stated: Sequence[Call] = ()
@@ -58,7 +63,8 @@ def objections(
 
     A family class of an earlier release has `stated` further calls, whose own rules its `unfit` applies.
     """
-    found = [*_requirements(algorithm, settings), *_unused_fields(algorithm, settings)]
+    methods = {call.method for call in calls}
+    found = [*_requirements(algorithm, settings, methods), *_unused_fields(algorithm, settings, methods)]
     for call in calls:
         if call.method in RULES:
             found += RULES[call.method](call.options, algorithm, settings)
@@ -73,6 +79,11 @@ def objections(
             objection = objection._replace(text=f"{objection.text} (a built-in algorithm is rejected)", kind="warn")
         settled[objection.text] = objection
     return list(settled.values())
+
+
+def declared_weight_use(algorithm: Algorithm) -> WeightUse | None:
+    """Return `uses_weights`, or None if only the base class of all algorithms sets it."""
+    return algorithm.uses_weights if sum("uses_weights" in vars(base) for base in type(algorithm).__mro__) > 1 else None
 
 
 def may_fail(settings: Settings) -> bool:
@@ -95,7 +106,7 @@ def compressions(algorithm: Algorithm) -> list[Compression]:
 # What a class says that it needs.
 
 
-def _requirements(algorithm: Algorithm, settings: Settings) -> Iterator[Objection]:
+def _requirements(algorithm: Algorithm, settings: Settings, methods: set[str]) -> Iterator[Objection]:
     """Enforce the attributes `all_up`, `all_messages`, `static` and `undirected`."""
     if settings.workers == 1:
         return
@@ -107,23 +118,20 @@ def _requirements(algorithm: Algorithm, settings: Settings) -> Iterator[Objectio
         reason = algorithm.cannot_skip or "needs every message"
         rule = "so a timeout_s does not help: if messages can be lost, network.resend must be true"
         yield Objection(f"{reason}, {rule}", "strict")
-    if not algorithm.sends_along_topology():
+    if not (algorithm.static or algorithm.undirected) or not algorithm.sends_along_topology():
         return
     if algorithm.static and not topology.is_static:
         rule = "changes from round to round, but this algorithm needs a fixed graph"
         yield Objection(f"the topology '{topology.name}' {rule}", "strict")
-    if algorithm.undirected and topology.is_directed and not (topology.carries_replies and _asks(algorithm)):
+    sends_one_way = bool(methods & {*ROUND_METHODS, "push", "send", "spread", "tell"}) and "ask" not in methods
+    if algorithm.undirected and topology.is_directed and (sends_one_way or not topology.carries_replies):
         rule = "is directed, but this algorithm needs links in both directions"
         yield Objection(f"the topology '{topology.name}' {rule}", "strict")
 
 
-def _asks(algorithm: Algorithm) -> bool:
-    return "ask" in methods_used(type(algorithm))
-
-
-def _unused_fields(algorithm: Algorithm, settings: Settings) -> Iterator[Objection]:
+def _unused_fields(algorithm: Algorithm, settings: Settings, methods: set[str]) -> Iterator[Objection]:
     share = getattr(algorithm, "backward_share", BACKWARD_SHARE)
-    lacks_buckets = getattr(algorithm, "buckets", 0) is None and "group" in methods_used(type(algorithm))
+    lacks_buckets = getattr(algorithm, "buckets", 0) is None and "group" in methods
     if share != BACKWARD_SHARE and lacks_buckets:
         yield Objection("has no effect, because there are no buckets", "warn", ("algorithm", "backward_share"), share)
     is_low_rank = any(isinstance(each, LowRank) for each in compressions(algorithm))
@@ -190,15 +198,17 @@ def _mix(options: Options, algorithm: Algorithm, settings: Settings) -> Iterator
 
 def _weights(options: Options, algorithm: Algorithm, settings: Settings) -> Iterator[Objection]:
     """Averaging by the topology's weights must preserve the mean."""
-    averages = settings.workers > 1 and algorithm.weight_use() in ("average", "convex")
-    if averages and (reason := settings.topology.unfit_to_average()):
+    use = declared_weight_use(algorithm) or "average"
+    if reason := settings.topology.unfit_weights(settings.workers, use, algorithm.undirected):
+        yield Objection(reason, "reject")
+    elif settings.workers > 1 and use in ("average", "convex") and (reason := settings.topology.unfit_to_average()):
         yield Objection(reason, "strict")
 
 
 def _push_sum_by_gossip(algorithm: Algorithm, settings: Settings) -> Iterator[Objection]:
     topology = settings.topology
     has_its_weights = topology.gives_weights or getattr(topology, "mixing", None) == "push_sum"
-    if algorithm.weight_use() == "push_sum" and not has_its_weights and topology.unfit_to_average():
+    if algorithm.uses_weights == "push_sum" and not has_its_weights and topology.unfit_to_average():
         rule = "needs weights whose columns sum to 1, but `w.gossip` uses those of the topology"
         yield Objection(f"{rule}; set topology.mixing: push_sum", "strict")
 
@@ -245,7 +255,7 @@ def _invite(options: Options, algorithm: Algorithm, settings: Settings) -> Itera
 
 
 def _all_mean(options: Options, algorithm: Algorithm, settings: Settings) -> Iterator[Objection]:
-    if options["group"] is not None:
+    if options["group"]:
         return
     if may_fail(settings) and options["timeout_s"] is None:
         yield Objection(
@@ -263,13 +273,6 @@ def _group(options: Options, algorithm: Algorithm, settings: Settings) -> Iterat
     group = group_options(options, settings)
     if reason := _unfit_kind(group, settings) or _unfit_aggregate(group, settings) or unfit_group(group, settings):
         yield Objection(reason, "reject")
-
-
-def of_averaging_only_gradients(algorithm: Algorithm, settings: Settings) -> Iterator[Objection]:
-    """The rules of an algorithm that only steps with the mean gradient, and so never removes a difference in x."""
-    if may_fail(settings) and not algorithm.brings_back:
-        rule = "so a worker that recovers never gets the others' parameters; set `brings_back = True` in its class"
-        yield Objection(f"averages only gradients, {rule}", "warn")
 
 
 def _unfit_kind(group: GroupOptions, settings: Settings) -> str | None:
@@ -382,9 +385,8 @@ def _of_messages(algorithm: Algorithm, settings: Settings, calls: Sequence[Call]
                 yield Objection(f"'{algorithm.name}' {why}, {advice}", kind, ("byzantine", number, "name"), rule.name)
     if not settings.link_noise:
         return
-    used = methods_used(type(algorithm))
     place = ("network", "noise")
-    if any(call.method == "group" for call in calls) or ("all_mean" in used and "group" not in used):
+    if any(call.method in ("group", "all_mean") for call in calls):
         yield Objection(f"'{algorithm.name}' {NO_NOISE_IN_COLLECTIVES}", "reject", place, settings.link_noise)
     elif reason:
         rule_text = "but noise is defined only for vectors that are sent whole; set it to 0 in this arm"

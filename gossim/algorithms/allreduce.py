@@ -58,9 +58,6 @@ class AllReduce(Algorithm):
 
     family = "synchronous"
     waits_for = "all workers"
-    uses_topology = False
-    brings_back = True
-    clips_mean = True
     counts_samples = True
     one_rate = "applies the same mean gradient on all workers"
     one_start = "averages gradients, not parameters"
@@ -87,6 +84,8 @@ class AllReduce(Algorithm):
             compression=self.compression,
             error_feedback=self.error_feedback,
             aggregate=self.aggregate,
+            brings_back=True,
+            clips_mean=True,
         )
         while True:
             yield from w.checkpoint()

@@ -54,7 +54,6 @@ class AsyncLocalSGD(Algorithm):
     family = "local steps"
     waits_for = "the server, every few steps"
     servers = 1
-    uses_topology = False
     one_start = "replaces the workers' parameters by those of its server"
 
     name: Literal["async_local_sgd"] = "async_local_sgd"

@@ -60,7 +60,6 @@ class DecoupledDiLoCo(Algorithm):
 
     family = "local steps"
     servers = 1
-    uses_topology = False
     one_start = "averages the changes to one shared model"
 
     name: Literal["decoupled_diloco"] = "decoupled_diloco"

@@ -54,8 +54,6 @@ class DeMo(Algorithm):
 
     family = "synchronous"
     waits_for = "all workers"
-    uses_topology = False
-    brings_back = True
     one_rate = "applies the same update on all workers"
     one_start = "averages updates, not parameters"
     composite_messages = "sends only some coefficients"
@@ -71,7 +69,7 @@ class DeMo(Algorithm):
 
     def worker(self, w: Worker) -> Process:
         cosine = BlockCosine(w, self.chunk, self.sign)
-        group = yield from w.group(self.collective, timeout_s=self.timeout_s, aggregate=cosine)
+        group = yield from w.group(self.collective, timeout_s=self.timeout_s, aggregate=cosine, brings_back=True)
         momentum = w.zeros()
         while True:
             sent = yield from w.compute_gradient(group=group)

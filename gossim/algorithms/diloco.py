@@ -69,7 +69,6 @@ class DiLoCo(Algorithm):
 
     family = "local steps"
     waits_for = "all workers, every few steps"
-    uses_topology = False
     counts_samples = True
     one_start = "averages the changes to one shared model"
 

@@ -57,7 +57,6 @@ class DynamicAveraging(Algorithm):
 
     family = "local steps"
     waits_for = "all workers"
-    uses_topology = False
     one_start = "measures each worker's drift from a shared average"
     composite_messages = "sends norms as well as vectors"
 

@@ -44,7 +44,6 @@ class EagerSGD(Algorithm):
 
     family = "synchronous"
     waits_for = "the first worker, or a random one"
-    uses_topology = False
     all_up = True
     cannot_skip = "keeps all workers at the same x"
     one_rate = "applies the same mean gradient on all workers"

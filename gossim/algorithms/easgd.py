@@ -39,7 +39,6 @@ class EASGD(Algorithm):
     family = "server"
     waits_for = "the server"
     servers = 1
-    uses_topology = False
     sends_parameters = True
 
     name: Literal["easgd"] = "easgd"

@@ -35,7 +35,6 @@ class ELOracle(Algorithm):
     family = "gossip"
     waits_for = "its neighbours"
     sends_parameters = True
-    uses_topology = False
 
     name: Literal["el_oracle"] = "el_oracle"
     degree: Count | None = None

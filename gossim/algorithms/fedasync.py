@@ -39,7 +39,6 @@ class FedAsync(Algorithm):
     family = "local steps"
     waits_for = "the server, every few steps"
     servers = 1
-    uses_topology = False
     sends_parameters = True
     own_epochs = True
 

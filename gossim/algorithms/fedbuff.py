@@ -49,7 +49,6 @@ class FedBuff(Algorithm):
     family = "local steps"
     waits_for = "the server, every few steps"
     servers = 1
-    uses_topology = False
     own_epochs = True
     one_start = "replaces the workers' parameters by those of its server"
 

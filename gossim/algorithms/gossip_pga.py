@@ -48,6 +48,3 @@ class GossipPGA(Algorithm):
             else:
                 w.x = yield from w.all_mean(w.x, group=group, keeps_rest=True)
                 w.round += 1
-
-    def sends_along_topology(self) -> bool:
-        return self.period != 1

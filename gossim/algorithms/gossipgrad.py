@@ -39,7 +39,6 @@ class GossipGraD(Algorithm):
 
     family = "gossip"
     waits_for = "one other"
-    uses_topology = False
     sends_parameters = True
 
     name: Literal["gossipgrad"] = "gossipgrad"

@@ -32,7 +32,6 @@ class Hierarchical(Algorithm):
 
     family = "groups"
     waits_for = "its group"
-    uses_topology = False
     sends_parameters = True
     weighted = True
 

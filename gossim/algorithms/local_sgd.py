@@ -63,7 +63,6 @@ class LocalSGD(Algorithm):
 
     family = "local steps"
     waits_for = "all workers, every few steps"
-    uses_topology = False
     counts_samples = True
     own_epochs = True
 

@@ -49,7 +49,6 @@ class Moshpit(Algorithm):
 
     family = "groups"
     waits_for = "its group"
-    uses_topology = False
     sends_parameters = True
 
     name: Literal["moshpit"] = "moshpit"

@@ -36,7 +36,6 @@ class NoLoCo(Algorithm):
 
     family = "local steps"
     waits_for = "its partner, every few steps"
-    uses_topology = False
     sends_parameters = True
     composite_messages = "sends two vectors in each message"
 

@@ -30,7 +30,6 @@ class Prague(Algorithm):
 
     family = "groups"
     waits_for = "its group"
-    uses_topology = False
     sends_parameters = True
 
     name: Literal["prague"] = "prague"

@@ -47,7 +47,6 @@ class Ringleader(Algorithm):
     family = "server"
     waits_for = "the server"
     servers = 1
-    uses_topology = False
     one_rate = "runs the optimizer on its server"
     one_start = "replaces the workers' parameters by those of its server"
     all_up = True

@@ -43,7 +43,6 @@ class Scaffold(Algorithm):
     family = "local steps"
     waits_for = "the server, every few steps"
     servers = 1
-    uses_topology = False
     counts_samples = True
     own_epochs = True
     one_start = "replaces the workers' parameters by those of its server"

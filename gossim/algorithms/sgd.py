@@ -23,7 +23,6 @@ class SGD(Algorithm):
 
     family = "alone"
     counts_samples = True
-    uses_topology = False
 
     name: Literal["sgd"] = "sgd"
 

@@ -52,7 +52,6 @@ class Shatter(Algorithm):
     family = "gossip"
     waits_for = "its neighbours"
     sends_parameters = True
-    uses_topology = False
 
     name: Literal["shatter"] = "shatter"
     virtual_nodes: Count = 2

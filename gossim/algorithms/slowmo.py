@@ -65,6 +65,3 @@ class SlowMo(Algorithm):
                 w.x = yield from w.gossip(w.x, compression=self.compression, skip_after_s=self.timeout_s)
             else:
                 w.round += 1
-
-    def sends_along_topology(self) -> bool:
-        return self.base == "dpsgd" and self.period != 1

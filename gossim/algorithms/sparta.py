@@ -40,7 +40,6 @@ class SPARTA(Algorithm):
 
     family = "local steps"
     waits_for = "all workers"
-    uses_topology = False
     sends_parameters = True
     composite_messages = "sends only some coordinates"
 

@@ -44,7 +44,6 @@ class SSP(Algorithm):
     family = "server"
     waits_for = "the server and the slowest worker"
     servers = 1
-    uses_topology = False
     one_rate = "runs the optimizer on its server"
     one_start = "replaces the workers' parameters by those of its server"
     all_messages = True

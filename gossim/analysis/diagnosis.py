@@ -13,8 +13,9 @@ import pandas as pd
 from ..formatting import format_seconds, format_share, format_workers
 from ..scenario.arm import Arm
 from ..scenario.scenario import Scenario
-from ..scenario.warnings import log_warnings
+from ..scenario.warnings import log_warnings, observed_warnings
 from ..schema.violations import short
+from ..sim.core.summary import Observed
 from ..tables.run_data import RunData
 from .consensus_notes import ROUNDING_ERROR, weight_totals
 from .learning import judged_columns, target_not_held, untrained_seeds
@@ -48,6 +49,7 @@ Kind = Literal[
     "diverged",
     "stalled",
     "growing_distance",
+    "stays_apart",
     "discarded_updates",
     "lost_weight",
     "wrong_weight",
@@ -99,6 +101,7 @@ def diagnose(results: RunData) -> list[Finding]:
             *([growing[task]] if task in growing else []),
             *_discarded(entry, results.scenario.arms[entry["arm"]]),
             *_stranded(entry),
+            *_apart_after_recovery(entry, results),
             *(_weight(weights[task]) if task in weights else []),
         ]
         for symptom in symptoms:
@@ -131,8 +134,21 @@ def unraised(results: RunData) -> list[Finding]:
     return [finding for finding in diagnose(results) if finding.kind not in ERRORS]
 
 
+def late_warnings(results: RunData) -> list[str]:
+    """Return the warnings about the scenario that only the run could give: broken rules, and an unused graph."""
+    cautions = []
+    by_arm: dict[str, list[Observed]] = {}
+    for entry in results.manifest["runs"]:
+        cautions += [f"arm '{entry['arm']}': {text}" for text in entry.get("cautions", ())]
+        observed = Observed.of_entry(entry)
+        if observed and entry["status"] == "complete":
+            by_arm.setdefault(entry["arm"], []).append(observed)
+    return [*dict.fromkeys(cautions), *observed_warnings(results.scenario, by_arm)]
+
+
 def log_diagnosis(results: RunData, prefix: str = "") -> None:
     """Log the findings as warnings, except those that the run raises as errors."""
+    log_warnings([prefix + warning for warning in late_warnings(results)])
     log_warnings([f"{prefix}arm '{finding.arm}': {finding.text}" for finding in unraised(results)])
 
 
@@ -237,7 +253,8 @@ def _discarded(entry: Mapping[str, Any], arm: Arm) -> Iterator[Symptom]:
     total = counts["updates"] + counts["used"]
     share = counts["updates"] / total
     never = counts["never_counted"]
-    if arm.algorithm.discards_by_design():
+    observed = Observed.of_entry(entry)
+    if arm.algorithm.discards_by_design() or (observed and observed.had_backups):
         is_reported = bool(never) and not arm.is_iid
     else:
         is_reported = bool(never) or share >= DISCARDED_SHARE
@@ -248,6 +265,22 @@ def _discarded(entry: Mapping[str, Any], arm: Arm) -> Iterator[Symptom]:
         if never:
             text += f"; no update of {format_workers(never)} ever counted"
         yield Symptom("discarded_updates", f"{format_share(share)} of updates discarded", text)
+
+
+def _apart_after_recovery(entry: Mapping[str, Any], results: RunData) -> Iterator[Symptom]:
+    """Report workers that were equal until one recovered, and whose distance the later steps leave unchanged."""
+    observed = Observed.of_entry(entry)
+    if observed is None or observed.recovered_alone_s is None:
+        return
+    columns = ["time_s", "gradient_steps", "consensus_distance"]
+    probes = results.of_run("probes", entry["arm"], entry["seed"], columns).drop_duplicates("gradient_steps")
+    is_later = probes["time_s"] >= observed.recovered_alone_s
+    before = probes.loc[~is_later, "consensus_distance"]
+    last = probes.loc[is_later, "consensus_distance"].to_numpy()[-3:]
+    if (before == 0).all() and len(last) == 3 and last[0] > ROUNDED_DISTANCE and np.allclose(last, last[0], rtol=1e-4):
+        time = format_seconds(observed.recovered_alone_s)
+        text = f"the workers were equal until one recovered at {time}, and stay {last[-1]:.3g} apart since"
+        yield Symptom("stays_apart", "workers stay apart", text)
 
 
 def _stranded(entry: Mapping[str, Any]) -> Iterator[Symptom]:

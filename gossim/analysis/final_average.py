@@ -14,13 +14,13 @@ from typing import Any, NamedTuple
 import pandas as pd
 from pydantic import BaseModel
 
-from ..algorithms._base import averages_every_gradient
 from ..algorithms._by_path import Unimported
 from ..algorithms.sgd import SGD
 from ..cluster.collectives.base import Collective
 from ..cluster.collectives.standard import Direct, Rabenseifner, RingCollective, Tree
 from ..cluster.network.section import NetworkSettings
 from ..cluster.topology import Complete
+from ..compat.unobserved import was_model_held
 from ..errors import InputError
 from ..problems.scoring.metrics import part_of
 from ..readers.from_file import FromFile
@@ -30,9 +30,10 @@ from ..scenario.input_hashes import inputs
 from ..scenario.scenario import Scenario
 from ..settings import AGREEMENT, Until
 from ..sim.collectives.timing import CollectiveRun
+from ..sim.core.summary import Observed
 from ..sim.state.accounting import accounting_totals
+from ..sim.state.capabilities import Capability, declared_capabilities
 from ..sim.state.context import Context
-from ..sim.state.inspection import methods_used
 from ..units import PER_SECOND, ticks
 
 MAX_ALL_PAIRS = 64
@@ -96,22 +97,18 @@ def lean_collectives(network: NetworkSettings, members: int) -> list[Collective]
     return [kind(events=events) for kind in (*kinds, Rabenseifner, Tree)]
 
 
-def charge_at(scenario: Scenario, name: str, seed: int, probe: Mapping[str, Any], pieces: Pieces) -> Charge:
-    """Return the charge for the model that the scenario's target scores at a `probe` of the arm `name`."""
-    assert scenario.target is not None
-    arm = scenario.arms[name]
+def charge_at(scenario: Scenario, entry: Mapping[str, Any], probe: Mapping[str, Any], pieces: Pieces) -> Charge:
+    """Return the charge for the model that the scenario's target scores at a `probe` of the task with this `entry`."""
+    if _is_held_in(scenario, entry, probe, pieces):
+        return Charge()
+    arm = scenario.arms[entry["arm"]]
     members = None
     if arm.faults or arm.byzantine:  # only the workers that count in x̄ have a distance
         at_probe = (
             piece[(piece["time_s"] == probe["time_s"]) & piece["distance"].notna()] for piece in pieces("workers")
         )
         members = (worker for rows in at_probe for worker in rows["worker"].tolist())
-    return charge_among(arm, scenario.target.measure, seed, probe, members)
-
-
-def charge_among(arm: Arm, measure: str, seed: int, probe: Mapping[str, Any], members: Iterable[int] | None) -> Charge:
-    """Return the charge for the model that `measure` scores at a `probe`, at which `members` count in x̄."""
-    return Charge() if _is_held(arm, measure, probe) else average_over_links(arm, seed, probe["time_s"], members)
+    return average_over_links(arm, entry["seed"], probe["time_s"], members)
 
 
 def stored_charge(
@@ -128,9 +125,8 @@ def stored_charge(
                 return Charge(*(float(recorded[field]) for field in Charge._fields))
         except (KeyError, TypeError, ValueError):
             raise UnknownCharge(f"{RECORDED} in manifest.json is damaged") from None
-    assert scenario.target is not None
     arm = scenario.arms[entry["arm"]]
-    if not (scenario.trust.files or _is_held(arm, scenario.target.measure, probe)) and (needed := _needs(arm)):
+    if not (scenario.trust.files or _is_held_in(scenario, entry, probe, pieces)) and (needed := _needs(arm)):
         if not scenario.imports:
             hint = "if you trust the run, repeat its command, or use imports=True in Results.open"
             raise UnknownCharge(f"the run did not record it, and computing it needs {needed}; {hint}")
@@ -140,21 +136,42 @@ def stored_charge(
             raise UnknownCharge(f"the run did not record it, and {needed} cannot be read") from None
         if inputs(scenario) != manifest.get("inputs"):
             raise UnknownCharge("the run did not record it, and its files or code have changed since")
-    return charge_at(scenario, entry["arm"], entry["seed"], probe, pieces)
+    return charge_at(scenario, entry, probe, pieces)
 
 
-def _is_held(arm: Arm, measure: str, probe: Mapping[str, Any]) -> bool:
-    """Return whether some node holds the model that `measure` scores at this probe."""
+def is_held(arm: Arm, measure: str, observed: Observed, time_s: float, distances: Sequence[float]) -> bool:
+    """Return whether some node holds the model that `measure` scores at a probe.
+
+    Args:
+        arm: The arm.
+        measure: The column of the target.
+        observed: The record of the task.
+        time_s: The time of the probe.
+        distances: The largest distance of a worker from x̄ at each probe up to this one.
+    """
     if arm.workers == 1 or arm.algorithm.servers_among(arm.workers):
         return True
     if measure.startswith(("own_", "worst_")) or measure in AGREEMENT:
         return True
-    if averages_every_gradient(arm.algorithm, arm):
+    if Capability.AVERAGES_EVERY_GRADIENT in declared_capabilities(type(arm.algorithm)):
         return True
-    if "output" in methods_used(type(arm.algorithm)):
+    if observed.has_output_at(time_s) or observed.stayed_equal_until(time_s):
         return True
-    # Workers that agree now hold x̄, but not a running average of its earlier values.
-    return bool(measure.startswith(f"{part_of(measure)}_") and probe["consensus_max"] == 0)
+    # Workers that agree now hold x̄. They hold its running average only if they have agreed at every probe.
+    is_of_mean = measure.startswith(f"{part_of(measure)}_")
+    return not (distances[-1] if is_of_mean else any(distances))
+
+
+def _is_held_in(scenario: Scenario, entry: Mapping[str, Any], probe: Mapping[str, Any], pieces: Pieces) -> bool:
+    assert scenario.target is not None
+    arm = scenario.arms[entry["arm"]]
+    measure = scenario.target.measure
+    time_s = probe["time_s"]
+    observed = Observed.of_entry(entry)
+    if observed is None:
+        return was_model_held(arm) or is_held(arm, measure, Observed(), time_s, [math.inf, probe["consensus_max"]])
+    distances = pd.concat(piece.loc[piece["time_s"] <= time_s, "consensus_max"] for piece in pieces("probes"))
+    return is_held(arm, measure, observed, time_s, distances.tolist())
 
 
 def _needs(arm: Arm) -> str:

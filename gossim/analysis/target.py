@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 import numpy as np
@@ -104,7 +104,7 @@ class TargetDetector:
         return math.nan if self.probe is None else float(self.probe[column])
 
 
-def final_average_entry(scenario: Scenario, name: str, seed: int, pieces: Pieces) -> dict[str, Any]:
+def final_average_entry(scenario: Scenario, entry: Mapping[str, Any], pieces: Pieces) -> dict[str, Any]:
     """Return what a task that has reached the target adds to its entry in the manifest: the charge for its model.
 
     The charge is recorded because it may depend on files and code that a reader of the run directory does not have.
@@ -116,7 +116,7 @@ def final_average_entry(scenario: Scenario, name: str, seed: int, pieces: Pieces
     probe = TargetDetector(target, is_higher_better(scenario, target.measure), measured).probe
     if probe is None:
         return {}
-    charge = charge_at(scenario, name, seed, probe, pieces)
+    charge = charge_at(scenario, entry, probe, pieces)
     if charge == NEVER:
         return {}
     return {RECORDED: {"start_s": probe["time_s"], **charge._asdict()}}

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from ..errors import InputError, RunError
 from ..formatting import listed, shell_line
+from ..process.console import show_warnings
 from .next_command import as_argument
 
 if TYPE_CHECKING:
@@ -47,10 +48,12 @@ def show_arms(console: Console, results: Results, directory: Path) -> None:
 
 def show_verdicts(console: Console, results: Results, directory: Path) -> None:
     """Print the diagnosis with its remedy, and the sentences that compare the arms."""
+    from ..analysis.diagnosis import late_warnings
     from ..analysis.verdicts.next_steps import tune_command
     from ..analysis.verdicts.paired import RunComparison
     from ..analysis.verdicts.sentences import paragraphs
 
+    show_warnings(late_warnings(results), console.quiet)
     comparison = RunComparison(results)
     for finding in comparison.findings:
         console.print(f"Diagnosis of {finding.sentence}", highlight=False, markup=False)

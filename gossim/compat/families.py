@@ -7,7 +7,6 @@ from typing import Any, ClassVar
 
 from ..algorithms._base import Algorithm
 from ..algorithms._compression import LowRank
-from ..algorithms._rehearsal import Call
 from ..algorithms._rules import NEEDS_REPLY_TIMEOUT, may_fail, round_cautions, unfit_group, unfit_to_send_changes
 from ..cluster.collectives.buckets import Buckets, Overlap
 from ..cluster.collectives.standard import AnyCollective, Collective, RingCollective
@@ -22,6 +21,7 @@ from ..sim.nodes.rpc import Reply
 from ..sim.nodes.server import Server
 from ..sim.nodes.worker import Worker
 from ..sim.state.capabilities import Capability, declare
+from ..sim.state.context import Call
 from ..sim.state.protocols import Process
 from .compressing import Compressing, Compressor
 

@@ -17,7 +17,6 @@ from ..errors import RunError
 from ..settings import Settings
 from ..sim.nodes.worker import Worker
 from ..sim.state.capabilities import is_strict
-from ..sim.state.context import Context
 from ..sim.state.inspection import methods_used
 from ..sim.vectors.values import Vector
 from .compressing import Compressing, WithErrorFeedback
@@ -109,7 +108,7 @@ def _former(built_in: Any) -> type:
         return built_in.model_construct(**{key: getattr(self, key) for key in built_in.model_fields})
 
     def unfit(self: Any, settings: Settings) -> str | None:
-        if samples_clients(plain(self), settings.workers) and not samples_clients(self, settings.workers):
+        if samples_clients(plain(self), settings.workers) and "invitation" not in methods_used(self.__class__):
             rule = "this class overrides worker without calling `w.invitation`, so its workers would ignore the server"
             return f"clients_per_round = {self.clients_per_round}: {rule}"
         if settings.workers > 1 and "unfit_topology" in _overridden(type(self)):
@@ -132,15 +131,16 @@ def _former(built_in: Any) -> type:
         "__module__": __name__,
         "__doc__": built_in.__doc__,
         "sends_parameters": built_in.sends_parameters,
+        "brings_back": name in ("allreduce", "demo"),
+        "clips_mean": name == "allreduce",
         "samples_clients": lambda self, workers: samples_clients(plain(self), workers),
         "unfit": unfit,
         "cautions": cautions,
         "_calls": lambda self, settings: plain(self)._calls(settings),
-        "attaches_compressor": name in ("allreduce", "diloco", "eager_sgd", "local_sgd"),
         **{method: getattr(built_in, method) for method in ("peers_each", "uses_restart", "without_effect")},
     }
-    if not any(issubclass(family, WithCollective) for family in families):
-        del members["attaches_compressor"]
+    if name in ("allreduce", "diloco", "eager_sgd", "local_sgd"):
+        members["attaches_compressor"] = True
     return types.new_class(built_in.__name__, (built_in, *families), {}, lambda namespace: namespace.update(members))
 
 
@@ -160,7 +160,7 @@ def _adapt_worker(built_in: Any) -> None:
 
     @wraps(worker)
     def adapted(self: Algorithm, w: Any) -> Any:
-        if is_built_in(type(self)) or not isinstance(getattr(w, "context", None), Context):
+        if is_built_in(type(self)):
             return worker(self, w)
         wrapped = {
             each for each in {*vars(w), *_overridden(type(w))} if inspect.isfunction(getattr(Worker, each, None))

@@ -63,7 +63,7 @@ def overview(results: RunData) -> Figure | None:
     The first arm and the synchronous baseline take precedence if there is no room for all arms.
     """
     first = next(iter(results.scenario.arms))
-    arms = list(dict.fromkeys([first, synchronous_baseline(results.scenario) or first, *results.scenario.arms]))
+    arms = list(dict.fromkeys([first, synchronous_baseline(results) or first, *results.scenario.arms]))
     uniform = uniform_figures(results)
     candidates = [
         None if "timeline" in uniform else _timelines(results, arms),

@@ -9,8 +9,9 @@ from typing import Any
 import numpy as np
 
 from ..algorithms import ALGORITHMS, Algorithm
+from ..algorithms._preview import preview
 from ..analysis.diagnosis import log_diagnosis
-from ..errors import InputError, NeedsTorch, ScenarioError
+from ..errors import InputError, NeedsTorch, RunError, ScenarioError
 from ..execute.planes import NUMPY
 from ..readers.matrices.entries import Entries
 from ..readers.matrices.frames import is_frame, is_series, lists_links
@@ -19,6 +20,7 @@ from ..scenario.scenario import Scenario
 from ..scenario.user_objects import with_names
 from ..scenario.warnings import log_warnings
 from ..schema.violations import short
+from ..sim.core.summary import Observed
 from ..sim.nodes.traits import Trait
 from ..sim.nodes.worker import methods_with
 from ..sim.state.inspection import methods_used
@@ -103,11 +105,8 @@ def average(
     for key, value in sections.items():
         data[key] = {**data[key], **value} if isinstance(data.get(key), dict) and isinstance(value, Mapping) else value
     scenario = _parse(with_names(data))
-    (arm,) = scenario.arms.values()
-    if _takes_no_steps(arm.algorithm) and "latency_s" not in (sections.get("network") or {}):
-        scenario = scenario.override({"network.latency_s": 1})
     log_warnings(scenario.warnings)
-    results = _run(scenario)
+    results = _run(scenario) if "latency_s" in (sections.get("network") or {}) else _run_in_rounds(scenario)
     log_diagnosis(results)
     return results
 
@@ -173,11 +172,30 @@ def _arm_name(section: Any) -> str:
     return str(getattr(name, "__name__", name)).rpartition(":")[2] if name else "algorithm"
 
 
-def _takes_no_steps(algorithm: Algorithm) -> bool:
-    used = methods_used(type(algorithm))
-    averages = bool(used & methods_with(Trait.AVERAGES))
-    works = bool(used & methods_with(Trait.LOCAL_WORK))
-    return averages and not works and algorithm.name not in ALGORITHMS
+def _run_in_rounds(scenario: Scenario) -> Results:
+    """Run a scenario so that a round takes a second: that of a step or, without any step, that of a message.
+
+    Only a run shows whether the algorithm takes steps. Its code suggests which case to try first.
+    """
+    (arm,) = scenario.arms.values()
+    seen = preview(arm.algorithm, arm)
+    methods = seen.methods or methods_used(type(arm.algorithm))
+    if methods & methods_with(Trait.AVERAGES) and not methods & methods_with(Trait.LOCAL_WORK):
+        results = _run(scenario.override({"network.latency_s": 1}))
+        return results if _only_averaged(results) else _run(scenario)
+    try:
+        results = _run(scenario)
+        if not _only_averaged(results):
+            return results
+    except RunError as error:  # no time has passed
+        if error.results is None or not _only_averaged(error.results):
+            raise
+    return _run(scenario.override({"network.latency_s": 1}))
+
+
+def _only_averaged(results: Results) -> bool:
+    records = (Observed.of_entry(entry) for entry in results.manifest["runs"])
+    return all(observed and observed.averaged and not observed.worked for observed in records)
 
 
 def _topology_section(graph: Any, workers: int) -> Any:

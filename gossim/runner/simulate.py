@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
+from dataclasses import asdict
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
 from ..analysis.contraction import spectral_factor
@@ -311,6 +312,9 @@ def add_totals(summary: Summary, entry: dict[str, Any]) -> None:
     entry["messages_per_step"] = summary.messages_sent / steps if steps else None
     add_warnings(entry, WarningKind.OVERLOAD, overload_warnings(summary))
     add_warnings(entry, WarningKind.MISTAKE, summary.mistakes)
+    entry["observed"] = asdict(summary.observed)
+    if summary.cautions:
+        entry["cautions"] = summary.cautions
     if summary.discarded:
         entry["discarded"] = summary.discarded._asdict()
     if summary.waits:

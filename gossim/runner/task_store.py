@@ -10,6 +10,7 @@ from typing import Any
 
 import pandas as pd
 
+from ..algorithms._base import is_known_to_read
 from ..analysis.target import final_average_entry
 from ..columns import OPTIONAL, TABLES
 from ..errors import InputError, NeedsTorch, RunError, error_line
@@ -156,7 +157,7 @@ class TaskStore:
         entry = part.entry
         recorded = part.recorded._replace(models=None)
         if entry["status"] == "complete":
-            entry = entry | final_average_entry(self.scenario, task.name, task.seed, recorded.of)
+            entry = entry | final_average_entry(self.scenario, entry, recorded.of)
         self._has_logs |= any(len(rows) for rows in recorded.of("logs"))
         self._rows += sum(map(len, recorded.frames.values()))
         if is_saved and self.resources.parts and self._rows > IN_MEMORY_ROWS:
@@ -250,7 +251,7 @@ class TaskStore:
 
 def reject_reads(arm: Arm, run: str, remedy: str) -> None:
     """Raise InputError if the arm's algorithm calls `w.read`, which the mode that `run` names does not support."""
-    if arm.algorithm.reads_values():
+    if is_known_to_read(arm.algorithm, arm):
         raise InputError(
             f"'{arm.algorithm.name}' reads values to decide what happens, which {run} cannot supply; {remedy}"
         )

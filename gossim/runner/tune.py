@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from ..analysis.diagnosis import log_diagnosis
 from ..compat.stored_form import form_of_search
 from ..errors import InputError, RunError
 from ..estimates.limits import likely_device
@@ -118,6 +119,8 @@ def tune(
         stages = Stages(search, directory, progress, force, limits, jobs, backend)
         trials, best = stages.trials(prepared.widened, prepared.prunes)
         final = stages.final(search.final(best), prepared.marked(trials, best))
+    if not quiet:
+        log_diagnosis(final)
     if directory and figures:
         draw_run(final, directory)
     if strict and (errors := task_errors(final.manifest)):

@@ -7,7 +7,7 @@ from typing import Self
 from pydantic import model_validator
 
 from ..algorithms import ALGORITHMS, AnyAlgorithm
-from ..algorithms._base import samples_clients
+from ..algorithms._base import known_weight_use, samples_clients
 from ..algorithms._rules import Objection
 from ..algorithms._starts import unfit_starts
 from ..cluster.byzantine import Stuck, most_faulty
@@ -90,9 +90,10 @@ class Arm(Settings):
 
     def _unfit_weights(self) -> str | None:
         algorithm = self.algorithm
-        if not algorithm.sends_along_topology():
+        use = known_weight_use(algorithm)
+        if use is None or not self.topology.gives_weights or not algorithm.sends_along_topology():
             return None
-        return self.topology.unfit_weights(self.workers, algorithm.weight_use(), algorithm.undirected)
+        return self.topology.unfit_weights(self.workers, use, algorithm.undirected)
 
     def _require_sample_weighting(self, weighting: str) -> None:
         if not self.algorithm.counts_samples:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import logging
 import math
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from pydantic import BaseModel
 
 from ..algorithms._aggregation import Aggregate
-from ..algorithms._base import groups_of, standard_parameter
+from ..algorithms._base import groups_of, is_built_in, known_weight_use, standard_parameter
 from ..algorithms._starts import start_cautions
 from ..cluster.compute.replay import Replay
 from ..cluster.compute.work_time import ByOperations
@@ -24,10 +24,13 @@ from ..problems.scoring.metrics import MaskedMetric
 from ..readers.from_file import FromFile
 from ..readers.matrices.labels import LabelsWorkers, label_conflicts
 from ..schema.violations import Violation
+from ..sim.core.summary import Observed
 from .arm import Arm
 from .compared import SPLIT_LOSSES, Compared
 from .overrides import get_path
 from .unused import empty_selections, rules, unused_settings
+
+ONLY_LINKS = "has no effect, because the algorithm uses only the links"
 
 
 def scenario_warnings(scenario: Compared) -> list[Violation]:
@@ -135,9 +138,9 @@ def _weight_warnings(arm: Arm) -> Iterator[Violation]:
         yield from (Violation(("topology",), None, rule) for rule in arm.topology.weight_warnings(arm.workers))
         aggregate = getattr(arm.algorithm, "aggregate", None)
         ignores_weights = isinstance(aggregate, Aggregate) and not aggregate.is_weighted
-        use = "none" if ignores_weights else arm.algorithm.weight_use()
-        if arm.workers > 1 and (mixing := arm.topology.ignored_mixing(use)):
-            yield Violation(("topology", "mixing"), mixing, "has no effect, because the algorithm uses only the links")
+        use = "none" if ignores_weights else known_weight_use(arm.algorithm)
+        if use and arm.workers > 1 and (mixing := arm.topology.ignored_mixing(use)):
+            yield Violation(("topology", "mixing"), mixing, ONLY_LINKS)
 
 
 def _cautions(arm: Arm) -> Iterator[Violation]:
@@ -233,18 +236,34 @@ def _restart_warnings(scenario: Compared) -> Iterator[Violation]:
 
 
 def _topology_warnings(scenario: Compared) -> Iterator[Violation]:
-    """Warn about topologies that no algorithm uses. The shared topology is fine if at least one arm uses it."""
+    built_in = {name: arm.algorithm for name, arm in scenario.arms.items() if is_built_in(type(arm.algorithm))}
+    return _unused_topologies(scenario, [name for name, each in built_in.items() if not each.sends_along_topology()])
+
+
+def observed_warnings(scenario: Compared, by_arm: Mapping[str, Sequence[Observed]]) -> list[str]:
+    """Return the warnings about a graph or its weights that the tasks did not use, unless they preceded the run."""
+    ignoring = [name for name, tasks in by_arm.items() if not any(task.used_graph for task in tasks)]
+    known = list(_topology_warnings(scenario))
+    found = [warning for warning in _unused_topologies(scenario, ignoring) if warning not in known]
+    for name, tasks in by_arm.items():
+        arm = scenario.arms[name]
+        if name in ignoring or known_weight_use(arm.algorithm) or any(task.used_weights for task in tasks):
+            continue
+        if arm.topology.gives_weights or arm.topology.ignored_mixing("none"):
+            found.append(Violation(("arms", name, "topology"), arm.topology.name, f"its mixing matrix {ONLY_LINKS}"))
+    return list(dict.fromkeys(map(str, found)))
+
+
+def _unused_topologies(scenario: Compared, ignoring: Collection[str]) -> Iterator[Violation]:
+    """Warn about each topology that only arms have which are `ignoring` it."""
     arms = scenario.arms
     places = {name: ("arms", name) if arm.topology != scenario.topology else () for name, arm in arms.items()}
-    used = {place for name, place in places.items() if arms[name].algorithm.sends_along_topology()}
+    used = {place for name, place in places.items() if name not in ignoring}
     for name, place in places.items():
         topology = arms[name].topology
         if place not in used and topology != Complete():
             subject = "the algorithm does" if place else "the algorithms do"
-            rule = f"has no effect, because {subject} not use it"
-            if arms[name].algorithm.uses_topology:
-                rule += " with these hyperparameters"
-            yield Violation((*place, "topology"), topology.name, rule)
+            yield Violation((*place, "topology"), topology.name, f"has no effect, because {subject} not use it")
 
 
 def _replay_warnings(scenario: Compared) -> Iterator[Violation]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator
+from copy import deepcopy
 from typing import Any
 
 from ..errors import RunError, original_error
@@ -18,8 +19,9 @@ from .core.timeline import ActivityKind
 from .network.link_load import node_links, other_links, pair_traffic
 from .network.traffic import total
 from .network.transport import Machines
-from .nodes.checked_worker import unused_attributes, worker_class
+from .nodes.checked_worker import worker_class
 from .nodes.failures import start_job
+from .nodes.mistakes import observed_mistakes
 from .nodes.server import Server
 from .nodes.waits import long_waits, waiting_place
 from .nodes.worker import Worker
@@ -58,6 +60,7 @@ class World:
         stepwise: Whether every step is a separate event that is emitted when it happens. Otherwise, the steps between
             two exchanges may be planned together (`gossim.sim.nodes.planned_steps`).
         machines: Real processes that replace the simulated clock and links.
+        is_preview: Whether calls are only recorded, without applying their rules, and nothing is printed.
     """
 
     def __init__(
@@ -72,6 +75,7 @@ class World:
         with_gradients: bool = True,
         stepwise: bool = False,
         machines: Machines | None = None,
+        is_preview: bool = False,
     ):
         self.context = Context(
             settings,
@@ -84,6 +88,7 @@ class World:
             timeline_limit=timeline_limit,
             finish=self._finish,
             machines=machines,
+            is_preview=is_preview,
         )
         self.clock = self.context.clock
         self.program = self.context.program
@@ -120,7 +125,7 @@ class World:
         algorithm = self.context.algorithm
         peers = Peers(self.workers, self.servers)
         alpha = one / settings.workers if algorithm.weighted else None
-        worker_type = worker_class(algorithm)
+        worker_type = worker_class(algorithm, context.is_preview)
         self.workers += [
             worker_type(context, index, alpha, peers, self.allreduces) for index in range(settings.workers)
         ]
@@ -224,11 +229,12 @@ class World:
             waits=long_waits(self.workers) if self._waits is None else self._waits,
             stranded_weight=float(sum(message.alpha or 0 for message in unread) * network.unit),
             mistakes=[
-                *unused_attributes(self.context.algorithm),
                 *self.context.mistakes,
-                *self._unused_optimizer(),
+                *observed_mistakes(self.context, self.workers),
                 *self._uncounted_gradients(),
             ],
+            cautions=list(self.context.cautions),
+            observed=deepcopy(self.context.observed),
             has_chosen_samples=any(worker.selections for worker in self.workers),
         )
 
@@ -240,18 +246,6 @@ class World:
         return [
             "no gradient has counted as a step: one with `wait=False` counts when `yield from` takes it, one with a "
             "`group` when `w.all_mean` gets the same group, and one with `counts=False` in `w.count_step()`"
-        ]
-
-    def _unused_optimizer(self) -> list[str]:
-        """Return a warning if the algorithm never called `w.step`, so that some optimizer settings had no effect."""
-        optimizer = self.context.settings.optimizer
-        if self.context.has_stepped or self.gradient_steps < 2 * len(self.workers) or not self.context.with_gradients:
-            return []
-        if optimizer is None or (optimizer.rests_at_zero_gradient and not optimizer.groups):
-            return []
-        return [
-            f"the optimizer '{optimizer.name}' has no effect apart from its learning rate, because the algorithm never "
-            "calls `w.step`; an arm that does gets its momentum, weight decay and other settings"
         ]
 
     def alpha_in_flight(self) -> Any:
@@ -377,6 +371,8 @@ class World:
         rows = [*self._starts] or [node.row for node in (*self.workers, *self.servers)]
         if self.context.output is not None:
             rows.append(self.context.output.row)
+        if self.context.observed.has_output_at(time_s) != (self.context.output is not None):
+            self.context.observed.output_changes_s.append(time_s)
         stats = ProbeStats(
             time_s,
             self.gradient_steps,

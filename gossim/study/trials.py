@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from ..analysis.final_average import charge_among
+from ..analysis.final_average import Charge, average_over_links, is_held
 from ..analysis.summary import TIME_TO_MODEL
 from ..errors import InputError
 from ..runner.tuning.early_stopping import UNBOUNDED, TrialBatch, TrialProgress, run_batch_locally
@@ -125,7 +125,9 @@ def _spent(arm: Arm, measure: str, seed: int, trial: TrialProgress) -> dict[str,
     probe = trial.at_target
     if not probe:
         return dict.fromkeys([*AT_TARGET, TIME_TO_MODEL, BYTES_TO_MODEL], math.nan)
-    charge = charge_among(arm, measure, seed, probe, trial.members)
+    charge = Charge()
+    if not is_held(arm, measure, trial.observed, probe["time_s"], trial.distances):
+        charge = average_over_links(arm, seed, probe["time_s"], trial.members)
     spent = {column: probe[column] for column in AT_TARGET}
     spent[TIME_TO_MODEL] = probe["time_s"] + charge.time_s
     spent[BYTES_TO_MODEL] = probe["bytes_sent"] + charge.bytes_sent

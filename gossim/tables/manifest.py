@@ -46,6 +46,16 @@ class StoredDiscards(Frozen):
     never_counted: Annotated[tuple[int, ...], AS_TUPLE]
 
 
+class StoredObserved(Frozen):
+    """The times in `gossim.sim.core.summary.Observed`."""
+
+    model_config = ConfigDict(extra="allow")
+
+    own_update_s: float | None = None
+    recovered_alone_s: float | None = None
+    output_changes_s: Annotated[tuple[float, ...], AS_TUPLE] = ()
+
+
 class Entry(Frozen):
     """The outcome of one task. Later versions may add keys."""
 
@@ -62,6 +72,8 @@ class Entry(Frozen):
     spectral_factor: Number | None = None
     waits: Annotated[tuple[StoredWait, ...], AS_TUPLE] = ()
     discarded: StoredDiscards | None = None
+    cautions: Annotated[tuple[str, ...], AS_TUPLE] = ()
+    observed: StoredObserved | None = None
     stranded_weight: Number | None = None
 
 

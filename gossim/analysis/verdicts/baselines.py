@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-from ...algorithms._base import averages_every_gradient
 from ...algorithms.allreduce import AllReduce
-from ...scenario.arm import Arm
-from ...scenario.scenario import Scenario
+from ...sim.core.summary import Observed
+from ...tables.run_data import RunData
 
 
-def synchronous_baseline(scenario: Scenario) -> str | None:
-    """Return the first arm that is an all-reduce of several workers, or None."""
-    synchronous = (name for name, arm in scenario.arms.items() if _is_allreduce(arm))
-    return next((name for name in synchronous if scenario.arms[name].workers > 1), None)
-
-
-def _is_allreduce(arm: Arm) -> bool:
-    return isinstance(arm.algorithm, AllReduce) or averages_every_gradient(arm.algorithm, arm)
+def synchronous_baseline(results: RunData) -> str | None:
+    """Return the first arm in which several workers took all their steps with the mean of an all-reduce, or None."""
+    records = {entry["arm"]: Observed.of_entry(entry) or Observed() for entry in results.manifest["runs"]}
+    for name, arm in results.scenario.arms.items():
+        is_synchronous = isinstance(arm.algorithm, AllReduce) or records.get(name, Observed()).steps_only_with_means
+        if is_synchronous and arm.workers > 1:
+            return name
+    return None

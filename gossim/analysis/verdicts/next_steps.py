@@ -57,7 +57,7 @@ def controls_advice(results: RunData) -> str | None:
         ControlRules.require_applicable(scenario)
     except InputError:
         return None
-    baseline = synchronous_baseline(scenario)
+    baseline = synchronous_baseline(results)
     if baseline and time_shares(results, baseline).get("waiting", 0) >= LONG_WAITING:
         return "Synchronous SGD need not wait, and may then be the fastest. To see that:"
     return "To try stronger baselines, such as well-run synchronous SGD:"

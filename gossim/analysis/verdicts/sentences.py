@@ -40,7 +40,7 @@ def _verdicts(comparison: RunComparison) -> dict[str, str]:
     first = next(iter(comparison.scenario.arms))
     comparable_arms = comparison.comparable_arms(first)
     controls = (arm for arm in comparable_arms if arm in SYNCHRONOUS and arm not in comparison.untrained)
-    baseline = next(controls, None) or synchronous_baseline(comparison.scenario)
+    baseline = next(controls, None) or synchronous_baseline(comparison.results)
     verdicts: dict[str, str] = {}
     explained = set()
     for arm in sorted(comparable_arms, key=lambda name: name != baseline):

@@ -19,6 +19,7 @@ from typing import NamedTuple
 
 import pandas as pd
 
+from ...algorithms._base import is_known_to_read
 from ...algorithms._by_path import Unimported
 from ...errors import InputError, RunError, nearest
 from ...files.trust import Trust, trusting
@@ -88,7 +89,7 @@ def unroll(arm: Arm, seed: int, limit: int = TAPE_SIZE.maximum) -> Unrolled:
         raise NoWeights("it has no `problem` section, so there are no gradients")
     if not arm.problem.model.learns:
         raise NoWeights(f"the model '{arm.problem.model.name}' has no gradients")
-    if arm.algorithm.reads_values():
+    if is_known_to_read(arm.algorithm, arm):
         raise NoWeights(f"'{arm.algorithm.name}' reads values, so its steps cannot be replayed without the gradients")
     if arm.problem.starts_differ:
         raise NoWeights("its workers start at different points, but the weights refer to a single x^0")

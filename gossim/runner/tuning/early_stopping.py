@@ -29,6 +29,7 @@ from ...program import Op
 from ...scenario.derived import parameter_bytes, window_size
 from ...scenario.scenario import Scenario
 from ...settings import Target
+from ...sim.core.summary import Observed
 from ...sim.state.probe_stats import ProbeStats
 from ...sim.vectors.readings import Evaluate
 from ...sim.world import World
@@ -82,8 +83,10 @@ class TrialProgress:
         time_s: The time to the target, or a lower bound on it.
         steps: The gradient steps at that time.
         curve: The time and the target's measure at each probe.
-        at_target: If it has reached the target, the totals and `consensus_max` at that probe, by column of `probes`.
+        at_target: If it has reached the target, the totals at that probe, by column of `probes`.
         members: The workers that count in x̄ at `time_s`.
+        distances: The largest distance of a worker from x̄ at each probe, up to `time_s` if it has reached the target.
+        observed: What the algorithm has done.
         error: Why it ended early, if it did.
         has_failed: Whether that was not a divergence.
     """
@@ -93,6 +96,8 @@ class TrialProgress:
     curve: list[tuple[float, float]] = field(default_factory=list)
     at_target: dict[str, float] | None = None
     members: Sequence[int] = ()
+    distances: list[float] = field(default_factory=list)
+    observed: Observed = field(default_factory=Observed)
     error: str = ""
     has_failed: bool = False
 
@@ -208,16 +213,17 @@ class _Trial:
         value = math.nan if value is None else value
         self.streak.add(value)
         self.progress.curve.append((stats.time_s, value))
+        self.progress.distances.append(max(measured.distances[worker] for worker in stats.participants))
         if self.streak.length == 1:
             self.progress.members = stats.participants
             self.first = {
                 "time_s": stats.time_s,
                 "gradient_steps": stats.gradient_steps,
                 "bytes_sent": stats.bytes_sent,
-                "consensus_max": max(measured.distances[worker] for worker in stats.participants),
             }
         if self.streak.is_held:
             self.progress.at_target = self.first
+            del self.progress.distances[len(self.progress.distances) - self.streak.length + 1 :]
             self.stop("reached")
 
     def fail(self, error: RunError) -> None:
@@ -318,6 +324,7 @@ class _Race:
         plane = TrainingPlane(problem, executor, task.arm.dtype)
         try:
             world = new_world(task, task.arm, with_timeline=False)
+            trial.progress.observed = world.context.observed
             for window in _windows(world, task, plane.read):
                 plane.run(window, rows_to_keep(world))
                 yield world
@@ -345,6 +352,9 @@ class _Race:
             new_world(task, with_rates([trial.task.arm for trial in lanes]), with_timeline=False)
             for task, lanes in zip(tasks, clocks, strict=True)
         ]
+        for world, lanes in zip(worlds, clocks, strict=True):
+            for trial in lanes:
+                trial.progress.observed = world.context.observed
         ahead = list(map(_windows, worlds, tasks))
         while True:
             active = [clock for clock, lanes in enumerate(clocks) if any(trial.state == "running" for trial in lanes)]

@@ -83,6 +83,8 @@ class Membership(Averaging):
         self.context = context
         self.awaited = dict.fromkeys(members)  # an ordered set
         self.settled = dict(self.awaited)  # workers that are up and in sync with the others
+        if context.brings_back:  # some may have failed before this all-reduce existed
+            self.settled = {worker: None for worker in members if worker.takes_part and not worker.is_outdated}
         self.gone = {worker for worker in self.awaited if worker.gone}
         self.joining: dict[Member, simpy.Event] = {}
         self._joined: dict[Member, int] = {}  # the tick at which each worker asked to join
@@ -151,6 +153,7 @@ class Membership(Averaging):
     def _admit(self, worker: Member, joined: simpy.Event) -> None:
         self.settled[worker] = None
         worker.takes_part = True
+        worker.is_outdated = False
         joined.succeed()
 
     @abstractmethod

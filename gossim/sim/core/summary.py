@@ -6,6 +6,9 @@ it does not change if the simulation continues.
 
 from __future__ import annotations
 
+from bisect import bisect_right
+from collections.abc import Mapping
+from dataclasses import dataclass, field, fields
 from typing import Any, NamedTuple
 
 from .timeline import ActivityKind
@@ -94,6 +97,59 @@ class Wait(NamedTuple):
     place: str
 
 
+@dataclass
+class Observed:
+    """What the algorithm did in a task. Charges and warnings follow from this record, and never from its code.
+
+    Attributes:
+        worked: Whether a worker computed or slept.
+        averaged: Whether a worker called `gossip` or `all_mean`.
+        stepped: Whether a node took a step of the scenario's optimizer.
+        clipped: Whether `clip_norm` was applied.
+        used_graph: Whether a node consulted the topology.
+        used_weights: Whether it also had access to the mixing weights.
+        had_backups: Whether a group was meant to drop its slowest members.
+        averaged_other_vectors: Whether a group averaged anything but the gradients that were computed for it.
+        stepped_with_mean: Whether a worker took a step with a mean that all workers had received.
+        own_update_s: The first time at which a worker's parameters changed in another way, or it skipped such a step.
+        recovered_alone_s: The first time at which a worker recovered without being restored by a group.
+        output_changes_s: The times of the probes from which on an output was set, or was no longer set, in turn.
+    """
+
+    worked: bool = False
+    averaged: bool = False
+    stepped: bool = False
+    clipped: bool = False
+    used_graph: bool = False
+    used_weights: bool = False
+    had_backups: bool = False
+    averaged_other_vectors: bool = False
+    stepped_with_mean: bool = False
+    own_update_s: float | None = None
+    recovered_alone_s: float | None = None
+    output_changes_s: list[float] = field(default_factory=list)
+
+    @classmethod
+    def of_entry(cls, entry: Mapping[str, Any]) -> Observed | None:
+        """Return the record in a task's entry of the manifest. gossim 0.5 and earlier stored none."""
+        stored = entry.get("observed")
+        if stored is None:
+            return None
+        return cls(**{each.name: stored[each.name] for each in fields(cls) if each.name in stored})
+
+    @property
+    def steps_only_with_means(self) -> bool:
+        return self.stepped_with_mean and self.own_update_s is None
+
+    def stayed_equal_until(self, time_s: float) -> bool:
+        """Return whether all workers have taken the same steps up to this time, as in synchronous SGD."""
+        ends_s = (self.own_update_s, self.recovered_alone_s)
+        return self.stepped_with_mean and all(end_s is None or end_s > time_s for end_s in ends_s)
+
+    def has_output_at(self, time_s: float) -> bool:
+        return bisect_right(self.output_changes_s, time_s) % 2 == 1
+
+
 class Summary(NamedTuple):
     """Everything that the timing plane recorded for one task, except the probes. `World.summary` creates it.
 
@@ -117,6 +173,8 @@ class Summary(NamedTuple):
         waits: The workers that are blocked for an unusually long time.
         stranded_weight: The weight α of the messages that finished workers have not merged.
         mistakes: Warnings about how the algorithm's code uses a worker.
+        cautions: Warnings about the scenario, from the rules of calls that were not known before the run.
+        observed: What the algorithm did.
         has_chosen_samples: Whether some gradient was not computed on a minibatch.
     """
 
@@ -138,4 +196,6 @@ class Summary(NamedTuple):
     waits: list[Wait]
     stranded_weight: float
     mistakes: list[str]
+    cautions: list[str]
+    observed: Observed
     has_chosen_samples: bool = False

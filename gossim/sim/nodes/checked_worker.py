@@ -22,9 +22,9 @@ from typing import Any
 
 from ...errors import AlgorithmError, RunError, place_of
 from ..state.capabilities import Capability, capabilities_of
-from ..state.inspection import accesses
 from ..state.protocols import DistributedAlgorithm
 from ..vectors.values import Vector
+from .group import GroupOptions
 from .traits import Trait
 from .worker import Worker, methods_with
 
@@ -56,8 +56,8 @@ MISUSES = {
 DELEGATIONS = ("GET_", "RETURN_", "JUMP_", "CALL", "PRECALL")
 """The instructions that delegate to a generator or pass it on."""
 
-UNRULED = {"self", "value", "more", "values", "vector", "rows", "at", "gradient", "row", "note", "message"}
-"""The arguments that no rule depends on, and that may hold vectors."""
+RULED = {*GroupOptions._fields, "skip_after_s", "weights", "reliable", "part", "group"}
+"""The arguments that rules depend on."""
 
 KINDS = {
     "collective": ("in_front", "a collective, such as `RingCollective()` or a field of the type `AnyCollective`"),
@@ -67,8 +67,6 @@ KINDS = {
     "part": ("sent_bytes", "a `Fragment`, or the result of `random_part`"),
 }
 """The arguments that are objects: an attribute by which to recognize one, and what to pass."""
-
-LIKE_X = {"model", "parameters", "params", "theta", "w", "weights"}
 
 MAX_CALLS_PER_INSTANT = 100_000
 """The limit on one worker's calls at one instant. Ten more calls are allowed per worker in the cluster."""
@@ -101,10 +99,10 @@ class CheckedWorker(GradientCountingWorker):
     _calls = 0
 
 
-def worker_class(algorithm: DistributedAlgorithm) -> type[Worker]:
+def worker_class(algorithm: DistributedAlgorithm, must_check: bool) -> type[Worker]:
     """Return the worker class for an algorithm. Raises RunError if its source lacks a required `yield`."""
     capabilities = capabilities_of(algorithm)
-    if Capability.NO_YIELD_CHECKS in capabilities:
+    if Capability.NO_YIELD_CHECKS in capabilities and not must_check:
         return Worker if Capability.EPOCHS_BY_STEPS in capabilities else GradientCountingWorker
     code = getattr(algorithm.worker, "__code__", None)
     if code and not any(
@@ -125,7 +123,8 @@ def _checked_method(name: str, keyword: str | None) -> Callable[..., Any]:
     def checked(worker: CheckedWorker, *arguments: Any, **options: Any) -> Any:
         caller = sys._getframe(1)
         context = worker.context
-        site = name, id(caller.f_code), caller.f_lasti
+        # A helper may pass a timeout in some of its calls only.
+        site = name, id(caller.f_code), caller.f_lasti, options.get("timeout_s") is None
         if site not in context.checked_sites:
             _check_site(worker, name, keyword, caller, arguments, options)
             context.checked_sites[site] = caller.f_code  # keeps its id from being reused
@@ -174,10 +173,11 @@ def options_of(name: str, caller: FrameType, arguments: Any, options: dict[str, 
     except TypeError as error:
         raise TypeError(f"w.{name}(): {error}") from None
     bound.apply_defaults()
-    named = {key: value for key, value in bound.arguments.items() if key not in UNRULED}
+    named = {key: value for key, value in bound.arguments.items() if key in RULED}
     for key, (attribute, kind) in KINDS.items():
         if named.get(key) is not None and not hasattr(named[key], attribute):
             raise AlgorithmError(f"w.{name}(): {key} = {named[key]!r:.60}: must be {kind}")
+    named["group"] = named.get("group") is not None  # a recorded call must not keep vectors alive
     return named | {"is_awaited": _following(caller.f_code, caller.f_lasti)[0] != "POP_TOP"}
 
 
@@ -215,18 +215,6 @@ def _drops_result(following: Sequence[str]) -> bool:
         return False
     after = following[following.index("JUMP_BACKWARD_NO_INTERRUPT") + 1 :]
     return next((name for name in after if name != "END_SEND"), "") == "POP_TOP"
-
-
-def unused_attributes(algorithm: DistributedAlgorithm) -> list[str]:
-    """Return a warning for each attribute that the code sets on a worker in place of `w.x`, such as `w.X`."""
-    stores = [access for access in accesses(type(algorithm)) if access.is_store]
-    loaded = {access.name for access in accesses(type(algorithm)) if not access.is_store}
-    sets_x = any(access.name == "x" for access in stores) or "row" in loaded
-    return [
-        f"{access.place}: `w.{access.name} = …` has no effect on the run; the parameters are `w.x`"
-        for access in stores
-        if access.name == "X" or (access.name in LIKE_X and not sets_x)
-    ]
 
 
 for _name, _keyword in KEYWORDS.items():

@@ -214,7 +214,7 @@ class Clients:
         for message in outdated:
             w.discard(message)
         if w.optimizer:
-            w.optimizer.skip_to(model.note.round * steps)
+            w.skip_schedule_to(model.note.round * steps)
             w.skipped_steps = model.note.round * steps - w.taken
         if not model.note.ended.triggered:
             for client in self._replaced - self.invited.keys():

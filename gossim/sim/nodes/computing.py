@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Generator
 from typing import Any
+from weakref import ref
 
 import simpy
 
@@ -38,6 +39,10 @@ class Computing(Recovering):
     _computation: Computation | None = None  # of a gradient with `wait=False`, until other work starts
     _is_stepped = False  # whether `step` has been called other than for local steps
     skipped_steps = 0  # the steps of the schedule for which the worker has sat out
+    _unscheduled_steps = 0  # the counted steps that the optimizer had not taken when the last gradient began
+    _has_read_rate = False
+    _applies_rate = False  # whether it has set x after reading the learning rate
+    shared_mean: ref[Vector] | None = None  # the last mean over all workers, until `step` has applied it
     _accumulate = 1
     _clip: ClipNorm | None = None
     _proximal: tuple[float, int] | None = None
@@ -49,7 +54,7 @@ class Computing(Recovering):
         if context.with_gradients and (given := context.recipe.optimizer):
             own = given.of_worker(index)
             self.optimizer = optimizer_for(own, context.program, self.row, context.clock, context.recipe.shapes)
-            if given.clip_norm is not None and not context.algorithm.clips_mean:
+            if given.clip_norm is not None and not context.clips_mean:
                 self._clip = ClipNorm(given.clip_norm)
                 self.optimizer.clips = False
             if given.accumulate > 1:
@@ -86,6 +91,38 @@ class Computing(Recovering):
         """Whether `gradient` returns something other than the gradient of the loss on one minibatch."""
         return self._accumulate > 1 or self._clip is not None or self._proximal is not None
 
+    def _schedule_position(self) -> float:
+        """The schedule follows the counted steps until the first `step`, and the optimizer from then on."""
+        self._has_read_rate = True
+        return self.optimizer.steps + self._unscheduled_steps if self.optimizer else 0
+
+    def _after_setting_x(self) -> None:
+        super()._after_setting_x()
+        if self._has_read_rate:
+            self._applies_rate = True
+            self._catch_up_schedule()
+
+    def _catch_up_schedule(self) -> None:
+        """If the algorithm has applied the rate itself, keep the optimizer from repeating that part of the schedule."""
+        if self._applies_rate and self._unscheduled_steps and self.optimizer:
+            self.skip_schedule_to(self.optimizer.steps + self._unscheduled_steps)
+
+    def skip_schedule_to(self, steps: int) -> None:
+        """Continue the learning-rate schedule at this step."""
+        self._unscheduled_steps = 0
+        if self.optimizer:
+            self.optimizer.skip_to(steps)
+
+    def clip_in_step(self) -> None:
+        self._clip = None
+        super().clip_in_step()
+
+    def record_shared_mean(self, mean: Vector) -> None:
+        """Record that the worker has received the same mean as all others."""
+        if self.shared_mean is not None:
+            self.context.record_own_update()
+        self.shared_mean = ref(mean)
+
     def add_proximal_term(self, mu: float, row: int) -> None:
         """Add (μ/2) ‖x − `row`‖² to this worker's loss from now on, with the value that `row` has at each gradient."""
         self._proximal = mu, row
@@ -102,7 +139,7 @@ class Computing(Recovering):
         """Return the gradient on this worker's next minibatch. This takes no simulated time; `compute` waits for it.
 
         With `optimizer.accumulate`, it is the mean over that many minibatches. With `optimizer.clip_norm`, it is
-        clipped, unless the algorithm `clips_mean`.
+        clipped, unless a group `clips_mean`.
 
         Args:
             at: The row whose current value is the point of evaluation. Defaults to the worker's parameters.
@@ -139,6 +176,7 @@ class Computing(Recovering):
             program.combine(row, [(1.0, row), (mu, at), (-mu, centre)])
         if self._clip:
             program.apply(row, self._clip, (row,))
+            self.context.observed.clipped = True
 
     def _average_with_further_minibatches(self, row: int, at: int, first: int) -> None:
         program = self.context.program
@@ -203,6 +241,7 @@ class Computing(Recovering):
         """
         clock = self.context.clock
         pause = super().wait(seconds)
+        self._record_work()
         if clock.active_node() == self.index:  # a request handler does not hold up the worker
             if self._is_idle():
                 self._begin_pause()
@@ -247,8 +286,17 @@ class Computing(Recovering):
         self._computed_at = begins + lasts
         return self._computed_at
 
+    def _record_work(self) -> None:
+        """Record that the worker starts to compute or to sleep, which begins a new iteration of its algorithm."""
+        context = self.context
+        context.observed.worked = True
+        if context.call_sites is not None:
+            context.call_sites.begin_iteration(self.index)
+            self.computed_unrestored |= not self.takes_part
+
     def _require_idle(self) -> None:
         """Prepare for other work: abandon an unfinished pending gradient. Raises RunError during local steps."""
+        self._record_work()
         if self._computation is not None:
             self._computation.is_abandoned = self.context.clock.now < self._computation.ends
             self._computation = None
@@ -269,12 +317,22 @@ class Computing(Recovering):
         """
         if not isinstance(gradient, ROW_TYPES):
             lease = as_vector(gradient, "`w.step`", self.context.leases).lease()
-            self.context.has_stepped = True
-            self._is_stepped = True
+            self.context.record_step()
+            if not self._is_stepped:
+                self._catch_up_schedule()
+                self._is_stepped = True
+                self._unscheduled_steps = 0
             if self.optimizer:
                 self.optimizer.step(lease.row, as_factor(scale))
+            if self.shared_mean is not None and self.shared_mean() is gradient and scale == 1:
+                self.context.observed.stepped_with_mean = True
+            else:
+                self.context.record_own_update()
+            self.shared_mean = None
             return
-        self.context.has_stepped = True
+        self.context.record_step()
+        if self.takes_part:  # otherwise its group is restoring it
+            self.context.record_own_update()
         if self.optimizer:
             self.optimizer.step(gradient, scale)
         self.give_back(gradient)
@@ -282,6 +340,7 @@ class Computing(Recovering):
             self.count_step()
         else:
             self._is_stepped = True
+            self._unscheduled_steps = 0
 
     def count_step(self) -> None:
         """Count a step for this worker. Call this when one of its gradients is applied other than by `step`."""

@@ -139,7 +139,7 @@ def _run_with_outages(
 def _run_worker(worker: Worker) -> Generator[simpy.Event, Any, None]:
     algorithm = worker.context.recipe.algorithm_of(worker.index)
     try:
-        if not algorithm.brings_back:
+        if not worker.context.brings_back:
             yield from worker.come_back()
         for server in worker.peers.servers:
             server.catch_up(worker.index)

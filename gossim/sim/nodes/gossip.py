@@ -18,10 +18,14 @@ from .mailbox import checked_size
 from .pending import PendingAverage
 from .traits import Trait, traits
 
-KEPT_IF_LATE = object()
-"""The note of a message that is discarded at the end of a round, and not at its arrival, if it was skipped."""
-
 TAKE_THE_RESULT = "take the result of `w.gossip(…, wait=False)` before the next round starts"
+
+
+class _Note(NamedTuple):
+    """The `call` that sent a message, if workers can fail. One that `skips` is discarded only at the end of a round."""
+
+    call: Call | None
+    skips: bool
 
 
 class GossipOptions(NamedTuple):
@@ -105,6 +109,7 @@ class Gossiping(WithGradients):
         values = [as_value(context.leases, item) for item in items]
         size_bytes = None if options.size_bytes is None else checked_size(options.size_bytes)
         pauses = not options.wait
+        context.observed.averaged = True
         if self.alone:
             if pauses:
                 yield None
@@ -120,12 +125,12 @@ class Gossiping(WithGradients):
         timeout_s = options.skip_after_s
         if not skips and context.may_miss_messages:
             timeout_s = options.timeout_s or 0.0
-        sites = None if skips else context.call_sites
-        call = None if sites is None else sites.here(self)
+        sites = context.call_sites
+        call = None if sites is None else sites.here(self, values)
         while True:
             number = self._round
             weights, own_weight, peers = self._links(options)
-            self._tell_values(sent, peers, size_bytes, KEPT_IF_LATE if skips else call)
+            self._tell_values(sent, peers, size_bytes, _Note(call, skips))
             if pauses:
                 pauses = False
                 yield None
@@ -136,19 +141,21 @@ class Gossiping(WithGradients):
             self._begin_round(number, weights)
             if self.rounds.awaited:
                 yield from self._wait_for_awaited(timeout_s, not skips)
-            if (sites is not None or context.finished_workers) and weights:
+            if ((sites is not None and not skips) or context.finished_workers) and weights:
                 yield from self._pause_if_isolated(weights, size_bytes or sum(map(self.size_of, sent)))
             messages = self._take_gossip(weights)
             self.round = self._round + 1
             if sites is None or call is None:
                 break
-            is_in_step = sites.is_in_step(call, [message.note for message in messages])
+            is_in_step = sites.is_in_step(call, [message.note.call for message in messages])
             messages = self._keep_matching(messages, call)
             if is_in_step:
                 break
             for message in messages:
                 self.discard(message)
         results = self._weighted_sums(values, sent, messages, weights, own_weight, options.aggregate)
+        if sites is not None:
+            sites.returned(self.index, results[0])
         return tuple(results) if len(results) > 1 else results[0]
 
     def _links(self, options: GossipOptions) -> tuple[dict[int, float], float, Iterable[int]]:
@@ -156,7 +163,7 @@ class Gossiping(WithGradients):
         weights = options.weights
         if weights is not None:
             return weights, 1 - sum(weights.values()), weights if options.peers is None else options.peers
-        topology = self.context.topology
+        topology = self.context.graph(with_weights=True)
         index = self.index
         number = self._round
         return topology.weights(index, number), topology.own_weight(index, number), topology.neighbours(index, number)
@@ -205,7 +212,7 @@ class Gossiping(WithGradients):
         assert message.round is not None
         if self.context.may_miss_messages:
             self.rounds.land(message.sender, message.round)
-        if not self.up or self.finished or (message.round < self._round and message.note is not KEPT_IF_LATE):
+        if not self.up or self.finished or (message.round < self._round and not message.note.skips):
             self.context.network.lose(message)
             return
         self._inbox.append(message)
@@ -233,7 +240,7 @@ class Gossiping(WithGradients):
         assert sites is not None
         kept = []
         for message in messages:
-            if sites.match(call, message.note):
+            if sites.match(call, message.note.call):
                 kept.append(message)
             else:
                 self.discard(message)

@@ -110,13 +110,14 @@ class WithGradients(WithLocalSteps):
         if group is not None:
             group.enter_unless_in_round()
         gradient, computed = self._start_gradient(at, batch)
+        vector = Vector(gradient.leases, ((1.0, gradient),))
         if group is not None:
-            yield group.await_gradient(gradient.row, computed, counts)
+            yield group.await_gradient(vector, computed, counts)
         else:
             yield computed
             if counts:
                 self.count_step()
-        return Vector(gradient.leases, ((1.0, gradient),))
+        return vector
 
     def _start_gradient(self, at: Vector | None, batch: BatchChoice) -> tuple[Lease, simpy.Event]:
         """Return a gradient, and the event that it is finished."""
@@ -124,8 +125,8 @@ class WithGradients(WithLocalSteps):
         context = self.context
         if context.leases.sums:
             context.leases.add_up_sums()
-        if context.sets_own_steps and not self._is_stepped and self.optimizer:
-            self.optimizer.skip_to(self.taken + self.skipped_steps)
+        if not self._is_stepped and self.optimizer:
+            self._unscheduled_steps = self.taken + self.skipped_steps - self.optimizer.steps
         point = None if at is None else as_vector(at, "`at`", context.leases).lease()
         point_row = self.row if point is None else point.row
         if isinstance(batch, str) and batch == "next":

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Generator, Sequence
 from typing import Any, NamedTuple
+from weakref import ref
 
 import simpy
 
@@ -108,7 +109,7 @@ class Group:
         self._uncounted = 0  # the gradients that count as steps if this round uses them
         self._next_number = -1  # of the round after the last one whose mean the worker has taken
         self._life = worker.crashed_at
-        self._gradient_row = -1  # of the last gradient that was computed for this group
+        self._gradient: ref[Vector] | None = None  # the last gradient that was computed for this group
         self._compressors: dict[Any, RowCompressor] = {}
         if options.aggregate is not None and averaging.decode is None:
             averaging.decode = options.aggregate.reduction(worker.context.program, worker.workers)
@@ -156,9 +157,9 @@ class Group:
         """Start the buckets, because the worker has begun its last gradient of this round."""
         self._averaging.computes(self._worker)
 
-    def await_gradient(self, row: int, computed: simpy.Event, counts: bool) -> simpy.Event:
+    def await_gradient(self, gradient: Vector, computed: simpy.Event, counts: bool) -> simpy.Event:
         """Return the event that the worker's gradient is finished, or is no longer needed."""
-        self._gradient_row = row
+        self._gradient = ref(gradient)
         self._uncounted += counts
         if self.options.buckets is not None:
             self.overlap_with_gradient()
@@ -179,10 +180,16 @@ class Group:
             if self.options.backup and 0 <= self._next_number < number:
                 worker.warn(MISSED_ROUND)
         round_ = self._round
+        if 0 <= self._next_number < round_.number:  # it has missed a mean
+            worker.context.record_own_update()
+        if worker.context.call_sites is not None and self.options.size is None:
+            worker.context.call_sites.check_round(worker, round_)
         compressor = self._compressor(part)
         size_bytes = compressor.size_bytes if vector.size_bytes is None else vector.size_bytes
         row = self._contribution(vector, part, compressor)
-        if worker.context.averages_ahead and row != self._gradient_row:
+        if self._gradient is None or self._gradient() is not vector:
+            worker.context.observed.averaged_other_vectors = True
+        if worker.context.averages_ahead and worker.context.observed.averaged_other_vectors:
             raise AlgorithmError("--real cannot run an algorithm that changes its gradient only in later rounds")
         rest = None
         if keeps_rest and (part is not None or compressor.compression is not None):
@@ -199,6 +206,9 @@ class Group:
             return worker.x
         worker.drafts.pop(mean_row, None)
         mean = Vector.stored_in(worker.context.leases.adopt(mean_row))
+        members = self.options.members
+        if self.options.size is None and (members is None or len(members) == worker.workers):
+            worker.record_shared_mean(mean)
         return mean if rest is None else rest + mean
 
     def _end_round(self, compressor: RowCompressor, is_late: bool) -> None:

@@ -77,6 +77,7 @@ class WithLocalSteps(RowMethods):
             if self.optimizer:
                 self.optimizer.plain = plain
 
+    @traits(Trait.LOCAL_WORK)
     def local_steps_until(self, probability: float, every: int = 1) -> Generator[simpy.Event, Any, bool]:
         """Take local steps until a random draw succeeds or a message arrives. Use `yield from`.
 
@@ -114,6 +115,8 @@ class WithLocalSteps(RowMethods):
     def _begin_steps(self, limit: int | None) -> PlannedSteps | OneStep:
         """Start as many steps as can be planned together, from one to `limit`, and return their event."""
         self._require_idle()
+        self.context.record_step()  # now, because planned steps take effect before their event
+        self.context.record_own_update()
         if self.context.leases.sums:
             self.context.leases.add_up_sums()
         max_plannable_steps = self.context.steps.max_plannable_steps(self)
@@ -129,7 +132,6 @@ class WithLocalSteps(RowMethods):
         """Finish these steps and return their number."""
         if isinstance(steps, PlannedSteps):
             self.pace.skip(steps.planned)
-            self.context.has_stepped = True
             return steps.planned
         (self.hooks or self).step(steps.gradient)
         return 1

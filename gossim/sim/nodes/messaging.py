@@ -36,7 +36,7 @@ class Messaging(Mailbox):
 
     def neighbours(self) -> Sequence[int]:
         """Return the workers to which this worker may send in the current round."""
-        return self.context.topology.neighbours(self.index, self._round)
+        return self.context.graph().neighbours(self.index, self._round)
 
     @traits(Trait.CHECKED | Trait.USES_WEIGHTS)
     def weights(self, before: int = 0) -> dict[int, float]:
@@ -45,7 +45,7 @@ class Messaging(Mailbox):
         Args:
             before: Use the matrix of this many rounds before the current one.
         """
-        return self.context.topology.weights(self.index, self._round - before)
+        return self.context.graph(with_weights=True).weights(self.index, self._round - before)
 
     @traits(Trait.CHECKED)
     def push(self, peer: int, row: Vector | int | None = None, size_bytes: int | None = None) -> None:
@@ -89,7 +89,7 @@ class Messaging(Mailbox):
 
     def _shares(self, peers: Sequence[int], round: int | None) -> list[float]:
         """Return the share of α that W gives to each peer. A random graph is known only once the run has started."""
-        column = self.context.topology.shares(self.index, self._round if round is None else round)
+        column = self.context.graph(with_weights=True).shares(self.index, self._round if round is None else round)
         shares = [column.get(peer, 0.0) for peer in peers]
         total = sum(shares)
         if total > 1 - ROUNDING:

@@ -42,6 +42,7 @@ class Node:
     corrupt: Corruption | None = None  # overwrites the rows that a faulty worker sends
     busy_until = 0  # the tick at which the losses that it has requested are computed
     is_at_barrier = False  # in `all_mean`, where it could wait for a recovered worker that waits for its gossip
+    has_set_x = False  # other than by a step of its optimizer
     _round = 0
 
     def __init__(self, context: Context, index: int, peers: Peers):
@@ -50,6 +51,8 @@ class Node:
         self.index = index
         self.row = context.program.copy(INITIAL_ROW)
         self._go_to_own_start()
+        if context.starts:
+            self.has_set_x = False
         rules = context.settings.byzantine
         workers = context.settings.workers
         if rules and index < workers and (own := rules_of(rules, index, workers, context.seed)):
@@ -138,6 +141,7 @@ class Node:
             *terms: Pairs `(coefficient, row)`. `out` may be one of the rows.
         """
         self.context.program.combine(out, terms)
+        self._after_writing(out)
 
     def apply(self, out: int, function: tuple[Any, ...], rows: Sequence[int]) -> None:
         """Set a row to a non-linear function of rows: `out` ← f(rows).
@@ -146,6 +150,15 @@ class Node:
         `gossim.execute.functions.FUNCTIONS`.
         """
         self.context.program.apply(out, function, rows)
+        self._after_writing(out)
+
+    def _after_writing(self, row: int) -> None:
+        if row == self.row and self.context.with_gradients and self.takes_part:  # and not as part of a recovery
+            self._after_setting_x()
+
+    def _after_setting_x(self) -> None:
+        self.has_set_x = True
+        self.context.record_own_update()
 
     def pack(
         self,

@@ -23,6 +23,8 @@ class Recovering(Asking):
 
     running: simpy.Process
     returns: str = "kept"
+    is_outdated = False  # whether it has recovered by itself, and has not received a group's parameters since
+    computed_unrestored = False  # whether it has worked while it waited to be brought back
 
     @cached_property
     def _random(self) -> np.random.Generator:
@@ -75,6 +77,10 @@ class Recovering(Asking):
         else:
             self.begin_alone()
         self.round = max([self.round, *(other.round for other in self.peers.workers if other.takes_part)])
+        if not self.takes_part:  # this method also runs at the start
+            self.is_outdated = True
+            if self.context.observed.recovered_alone_s is None:
+                self.context.observed.recovered_alone_s = self.now_s
         self.takes_part = True
 
     def begin_alone(self) -> None:

@@ -19,6 +19,16 @@ from .clients import Clients
 from .mailbox import Mailbox
 
 
+def has_server_process(algorithm: object) -> bool:
+    """Return whether an algorithm has the generator `serve(self, server)`, or a decorator's wrapper of that name."""
+    serve = getattr(algorithm, "serve", None)
+    if not callable(serve):
+        return False
+    parameters = inspect.signature(serve).parameters.values()
+    is_generator = inspect.isgeneratorfunction(serve) or inspect.isgeneratorfunction(inspect.unwrap(serve))
+    return (is_generator and len(parameters) == 1) or any(each.kind == each.VAR_POSITIONAL for each in parameters)
+
+
 class Server(Mailbox):
     """A parameter server. Its computations take no simulated time, and it never fails.
 
@@ -41,7 +51,7 @@ class Server(Mailbox):
         if context.with_gradients and optimizer_settings and optimizer_settings.one_rate:
             shared = optimizer_settings.of_worker(0)
             self.optimizer = optimizer_for(shared, context.program, self.row, context.clock, context.recipe.shapes)
-            self.optimizer.clips = context.algorithm.clips_mean
+            self.optimizer.clips = context.clips_mean
         self.version = 0
         self.known = dict.fromkeys(range(settings.workers), 0)
         self.clocks = dict.fromkeys(range(settings.workers), 0)
@@ -59,10 +69,10 @@ class Server(Mailbox):
 
     def start(self) -> None:
         """Start the algorithm's `serve`, if it has one."""
-        serve: Any = getattr(self.context.algorithm, "serve", None)
-        self.has_process = inspect.isgeneratorfunction(serve) and len(inspect.signature(serve).parameters) == 1
+        algorithm: Any = self.context.algorithm
+        self.has_process = has_server_process(algorithm)
         if self.has_process:
-            self._serving = self.context.clock.process(serve(self))
+            self._serving = self.context.clock.process(algorithm.serve(self))
 
     @property
     def is_idle(self) -> bool:
@@ -101,7 +111,7 @@ class Server(Mailbox):
         return super().open(message)
 
     def _schedule_position(self) -> float:
-        if self.context.sets_own_steps and not self._gradients_used:
+        if not self._gradients_used:
             return max(0, self._received - 1) // self.workers
         return self._gradients_used / self.workers
 
@@ -160,7 +170,10 @@ class Server(Mailbox):
         yield clock.all_of([clock.process(clients.keep_one_training(count, handler)) for _ in range(count)])
 
     def _clients(self, method: str, count: int | None, by_samples: bool, timeout_s: float | None) -> Clients:
-        self.context.check_call(method, {"count": count, "by_samples": by_samples, "timeout_s": timeout_s})
+        site = method, count, by_samples, timeout_s is None
+        if site not in self.context.checked_sites:
+            self.context.check_call(method, {"count": count, "by_samples": by_samples, "timeout_s": timeout_s})
+            self.context.checked_sites[site] = None
         clients = self.state(Clients)
         clients.by_samples = by_samples
         clients.timeout_s = timeout_s
@@ -201,7 +214,7 @@ class Server(Mailbox):
         """Apply the mean of `count` gradients. The schedule advances by one step per M gradients."""
         if not self._one_rate:
             raise RunError("a server uses one learning rate, but optimizer.learning_rate has several")
-        self.context.has_stepped = True
+        self.context.record_step()
         if self.optimizer:
             self.optimizer.step(gradient, scale, at=self._gradients_used / self.context.settings.workers)
         self._gradients_used += count

@@ -55,8 +55,12 @@ class Valued(Node):
             vector.write_to(self.row)
         elif isinstance(vector, Row) and not self.context.leases.count:
             self._keep_own("x", vector)
+            return
         else:
             as_vector(vector, "`w.x`", self.context.leases).write_to(self.row)
+        self._after_setting_x()
+        if self.context.call_sites is not None:
+            self.context.call_sites.assigned(self.index, vector)
 
     @property
     def output(self) -> Vector | None:
@@ -106,7 +110,7 @@ class Valued(Node):
     @cached_property
     def topology(self) -> Topology:
         """The graph of all workers, with `neighbours(worker, round)` and `weights(worker, round)`."""
-        return self.context.topology
+        return self.context.graph(with_weights=True)
 
     @cached_property
     def shapes(self) -> Shapes:
@@ -142,7 +146,12 @@ class Valued(Node):
         return self.optimizer.settings.schedule.at(self._schedule_position(), self.now_s)
 
     def _schedule_position(self) -> float:
-        return self.optimizer.steps if self.optimizer else 0
+        raise NotImplementedError
+
+    def clip_in_step(self) -> None:
+        """From now on, apply `clip_norm` to what is passed to `step`, instead of to each gradient."""
+        if self.optimizer:
+            self.optimizer.clips = True
 
     def optimizer_on(self, row: Vector | int, settings: OptimizerSettings, every: int = 1) -> Any:
         """Return an additional optimizer that starts at a vector, such as the outer optimizer of DiLoCo.
@@ -264,6 +273,8 @@ class Valued(Node):
 
         Unlike `read`, this does not suspend the node, so it changes nothing in the run.
         """
+        if self.context.is_preview:
+            return
         node = f"worker {self.index}" if self.index < self.workers else "server"
         texts = [f"{self.now_s:g} s, {node}:", *map(str, items)]
         readings = self.context.readings

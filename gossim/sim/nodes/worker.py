@@ -12,7 +12,7 @@ from __future__ import annotations
 import inspect
 from collections.abc import Generator, Iterable, Sequence
 from functools import cache
-from typing import Any
+from typing import Any, cast
 
 import simpy
 
@@ -32,6 +32,7 @@ from .gossip import Gossiping
 from .group import BACKWARD_SHARE, Group, GroupOptions, gathering
 from .pending import PendingAverage
 from .traits import Trait, traits, traits_of
+from .valued import Valued
 
 
 @cache
@@ -81,7 +82,7 @@ class Worker(Gossiping):
         Returns:
             The index of the neighbour, or None if the worker has no neighbour in this round.
         """
-        return self.context.topology.random_peer(self.index, self.rng.random(), self.steps if round is None else round)
+        return self.context.graph().random_peer(self.index, self.rng.random(), self.steps if round is None else round)
 
     def random_peers(self, count: int, round: int | None = None) -> list[int]:
         """Return distinct random neighbours, drawn from `rng`.
@@ -93,7 +94,7 @@ class Worker(Gossiping):
         Returns:
             The indices of the neighbours.
         """
-        others = self.context.topology.neighbours(self.index, self.steps if round is None else round)
+        others = self.context.graph().neighbours(self.index, self.steps if round is None else round)
         places: list[int] = []
         for left in range(len(others), max(0, len(others) - count), -1):
             place = int(self.rng.random() * left)  # among those not drawn yet
@@ -131,6 +132,7 @@ class Worker(Gossiping):
                 compression. Averaging parameters then preserves their mean.
             wait: If false, the vector is contributed now, and a later `yield from` on the result waits for the mean.
         """
+        self.context.observed.averaged = True
         if group is None:
             if part is not None or keeps_rest or not wait:
                 raise AlgorithmError("`part`, `keeps_rest` and `wait=False` need a `group`; see `w.group`")
@@ -159,11 +161,13 @@ class Worker(Gossiping):
         trigger: str | None = None,
         size: int | None = None,
         lead: int | None = None,
+        brings_back: bool = False,
+        clips_mean: bool = False,
     ) -> Generator[simpy.Event, Any, Group]:
         """Join an all-reduce, and return the `Group` to pass to `all_mean`. Use `yield from`.
 
-        The same members share one all-reduce, and must give the same options. In an algorithm that `brings_back` its
-        workers, a recovering worker waits here until it has received the others' parameters.
+        The same members share one all-reduce, and must give the same options. `brings_back` and `clips_mean` apply to
+        all workers, from the run's first call that sets them.
 
         Args:
             collective: The collective algorithm, which determines the duration. Defaults to a ring.
@@ -183,6 +187,9 @@ class Worker(Gossiping):
                 random worker (`"majority"`). Use `Group.contribute` instead of `all_mean`.
             size: Joins a random group of this size for one round. Workers without a group are divided on demand.
             lead: With `size`, workers that are more than this many rounds behind the caller are not assigned.
+            brings_back: Whether a worker that has failed waits here for the others' parameters and optimizer state,
+                whatever the fault's `parameters` say. It then calls `step` with the mean of that round, as they do.
+            clips_mean: Whether `optimizer.clip_norm` applies to what is passed to `step`, instead of to each gradient.
         """
         options = GroupOptions(
             collective or _ring(RingCollective, self.context.network.settings.has_jitter_or_loss),
@@ -202,6 +209,15 @@ class Worker(Gossiping):
         )
         if members is not None:
             self._check_members(members)
+        context = self.context
+        if brings_back and (size is not None or trigger is not None):
+            raise AlgorithmError("`brings_back` needs fixed members and a barrier, so it takes no `size` or `trigger`")
+        context.brings_back |= bool(brings_back)
+        context.observed.had_backups |= bool(backup)
+        if clips_mean and not context.clips_mean:
+            context.clips_mean = True
+            for node in (*self.peers.workers, *self.peers.servers):
+                cast(Valued, node).clip_in_step()
         used = gathering(options.collective) if options.gathers else options.collective
         if trigger is not None:
             partial = self.partial_allreduce(used, trigger == "majority")
@@ -212,8 +228,11 @@ class Worker(Gossiping):
             return Group(self, options, (yield Worker.find_group(self, size, lead, used, timeout_s)))
         averaging = self.allreduce(used, backup, reduction_s_per_byte, timeout_s, members, options.overlap)
         group = Group(self, options, averaging)
-        if self.context.algorithm.brings_back and not averaging.includes(self):
+        if (brings_back or context.algorithm.brings_back) and not averaging.includes(self):
+            self.takes_part = False
             yield averaging.join(self)
+            context.has_restored = True
+            self.computed_unrestored = False
         return group
 
     def _check_members(self, members: Sequence[int]) -> None:
@@ -253,7 +272,7 @@ class Worker(Gossiping):
         own, *further = [item.lease() for item in values]
         scalars = tuple([isinstance(item, Scalar) for item in values])
         sites = self.context.call_sites
-        site = None if sites is None else sites.here(self)
+        site = None if sites is None else sites.here(self, values)
         call = MeanCall(own.row, further, scalars, sum(map(self.size_of, values)), collective, site)
         self.is_at_barrier = sites is not None
         self.context.watches.changed(self.index)
@@ -266,6 +285,10 @@ class Worker(Gossiping):
             yield from self._pause_if_isolated(range(self.workers), call.size_bytes)
         pairs = zip((lease, *call.more), scalars, strict=True)
         means = [(Scalar if is_scalar else Vector).stored_in(each) for each, is_scalar in pairs]
+        if sites is not None:
+            sites.returned(self.index, means[0])
+        if isinstance(means[0], Vector) and mean is not None:
+            self.record_shared_mean(means[0])
         return tuple(means) if more else means[0]
 
     def allreduce(

@@ -1,22 +1,49 @@
 """Which calls of `gossip` or `all_mean` belong together if workers can fail.
 
 A recovering worker starts its method again, while the others may be anywhere in theirs. If an iteration has several
-such calls, its x could meet their y. So each call is identified by its place in the code, and only matching calls are
-averaged. Two places match if they are equal, or if workers that never failed have used them in the same round.
-If two workers take different branches, the n-th place that one has reached also matches the n-th of the other.
+such calls, its x could meet their y. So each call is identified by its site: its place in the code, and how often the
+worker has been there since its last gradient. Only matching calls are averaged. Two sites match if they are equal, or
+if workers that never failed have used them in the same round. If two workers take different branches, the n-th site
+that one has reached also matches the n-th of the other. If one site seems to serve several variables, the run warns.
 """
 
 from __future__ import annotations
 
-import inspect
 import sys
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from types import CodeType
 from typing import NamedTuple, Protocol
+from weakref import WeakKeyDictionary, ref
 
-Site = tuple[tuple[CodeType, int], ...]
-"""The code and the line of each generator through which a call was made."""
+from ...errors import user_place
+from ..vectors.values import Scalar, Value, Vector
+
+Place = tuple[tuple[CodeType, int], ...]
+"""The code and the line of each function through which a call was made."""
+
+MAX_OCCURRENCE = 64
+"""Further calls at one place without a gradient share a site, so that a worker can rejoin an endless average."""
+
+ALTERNATIONS = 3
+"""A site serves several variables if what follows its calls has changed this many times."""
+
+UNDECIDED = (
+    "this line seems to average several variables in turn, so a recovered worker may have mixed them up; pass them in "
+    "one call, as in `w.gossip(x, y)`, or average each on its own line"
+)
+MISMATCHED = (
+    "a recovered worker met another call of `w.all_mean` in a round of this group, so different variables may have "
+    "been averaged; pass them in one call without a group, as in `w.all_mean(x, y)`"
+)
+
+
+class Site(NamedTuple):
+    """A place, the number of earlier calls there in this iteration, and which of the values are scalars."""
+
+    place: Place
+    occurrence: int
+    scalars: tuple[bool, ...]
 
 
 class Caller(Protocol):
@@ -40,30 +67,81 @@ def senior_of(calls: Iterable[Call]) -> Call:
 class CallSites:
     """The places in the algorithm's code at which the workers of one run have averaged."""
 
-    def __init__(self) -> None:
+    def __init__(self, mistakes: dict[str, None]):
+        self._mistakes = mistakes
+        self._occurrences: dict[int, Counter[tuple[int, Place]]] = {}  # of the workers that have begun an iteration
+        self._first_in_round: WeakKeyDictionary[object, Call] = WeakKeyDictionary()
+        self._results: dict[int, ref[Vector]] = {}
+        # Whether each worker has assigned x since its last call, and whether it assigned the result of that call.
+        self._sequels: dict[int, tuple[bool, bool]] = {}
+        self._earlier_sequels: dict[Call, tuple[bool, bool]] = {}
+        self._alternations: Counter[Call] = Counter()
+        self._ambiguous: set[Place] = set()
+        self._after_recovery: set[Place] = set()
         self._partners: set[frozenset[Site]] = set()
         self._last: dict[int, Call] = {}
         # For each worker, its sites in the order of their first calls, each with the sites that have come next.
         self._successors: dict[int, dict[Site, set[Site]]] = defaultdict(dict)
 
-    def here(self, worker: Caller) -> Call:
-        """Return the call that `worker` is making, from the generator that calls this method."""
-        places = []
-        frame = sys._getframe(1).f_back
-        while frame is not None:
-            if frame.f_globals.get("__package__") != "gossim.sim.nodes":  # these frames differ between workers
-                if not frame.f_code.co_flags & inspect.CO_GENERATOR:
-                    break
-                places.append((frame.f_code, frame.f_lineno))
-            frame = frame.f_back
-        call = Call(-1 if worker.crashed_at is None else worker.crashed_at, worker.index, tuple(places))
+    def begin_iteration(self, worker: int) -> None:
+        self._occurrences[worker] = Counter()
+
+    def here(self, worker: Caller, values: Sequence[Value]) -> Call:
+        """Return the call that `worker` is making with these values, from the generator that calls this method."""
+        call = self._call(worker, tuple(isinstance(value, Scalar) for value in values))
         successors = self._successors[call.worker]
         successors.setdefault(call.site, set())
         last = self._last.get(call.worker)
+        sequel = self._sequels.pop(call.worker, (False, False))
         if last and last.crashed_at == call.crashed_at:
             successors[last.site].add(call.site)
+            self._compare_sequel(last, sequel)
         self._last[call.worker] = call
+        if call.crashed_at >= 0:
+            self._after_recovery.add(call.site.place)
+        if call.site.place in self._ambiguous and call.site.place in self._after_recovery:
+            self._mistakes[f"{user_place()}: {UNDECIDED}"] = None
         return call
+
+    def _call(self, worker: Caller, scalars: tuple[bool, ...]) -> Call:
+        lines = []
+        frame = sys._getframe(2).f_back
+        while frame is not None and not str(frame.f_globals.get("__package__")).startswith("simpy"):
+            if not str(frame.f_globals.get("__package__")).startswith("gossim.sim"):  # these differ between workers
+                lines.append((frame.f_code, frame.f_lineno))
+            frame = frame.f_back
+        place = tuple(lines)
+        life = -1 if worker.crashed_at is None else worker.crashed_at
+        counts = self._occurrences.get(worker.index, Counter())  # without gradients, nothing delimits an iteration
+        site = Site(place, min(counts[life, place], MAX_OCCURRENCE), scalars)
+        counts[life, place] += 1
+        return Call(life, worker.index, site)
+
+    def returned(self, worker: int, result: Value) -> None:
+        if isinstance(result, Vector):
+            self._results[worker] = ref(result)
+
+    def assigned(self, worker: int, x: Vector) -> None:
+        is_result = worker in self._results and self._results[worker]() is x
+        self._sequels[worker] = True, is_result or self._sequels.get(worker) == (True, True)
+
+    def _compare_sequel(self, call: Call, sequel: tuple[bool, bool]) -> None:
+        if not all(call.site.scalars) and self._earlier_sequels.get(call, sequel) != sequel:
+            self._alternations[call] += 1
+            if self._alternations[call] >= ALTERNATIONS:
+                self._ambiguous.add(call.site.place)
+        self._earlier_sequels[call] = sequel
+
+    def check_round(self, worker: Caller, round_: object) -> None:
+        """Warn if a recovery makes different calls meet in a round of a group, which cannot be repeated."""
+        call = self._call(worker, ())
+        first = self._first_in_round.setdefault(round_, call)
+        if call.site == first.site:
+            return
+        if call.crashed_at == first.crashed_at == -1:
+            self._partners.add(frozenset((call.site, first.site)))
+        elif frozenset((call.site, first.site)) not in self._partners:
+            self._mistakes[f"{user_place()}: {MISMATCHED}"] = None
 
     def match(self, call: Call, other: Call) -> bool:
         """Return whether two calls in the same round belong together."""

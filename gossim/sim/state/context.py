@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import cached_property
-from typing import Any
+from typing import Any, NamedTuple
 
 from ...cluster.network.section import NetworkSettings
+from ...cluster.topology import Topology
 from ...problems.starts import start_functions
 from ...program import NoProgram, Program
 from ...settings import Settings
 from ..core.clock import Clock
 from ..core.failure_detector import Watches
+from ..core.summary import Observed
 from ..core.tie_breaking import Lottery, Ties, Turns
 from ..core.timeline import Timeline
 from ..network.network import Network
@@ -28,6 +30,13 @@ from .recipe import Recipe
 from .restarts import Restarts
 from .step_count import Steps
 from .updates import Updates
+
+
+class Call(NamedTuple):
+    """A call of a method of a worker or a server, with the arguments that its rules depend on."""
+
+    method: str
+    options: Mapping[str, Any]
 
 
 class Context:
@@ -48,6 +57,7 @@ class Context:
         timeline_limit: The maximum number of timeline intervals to record.
         finish: Called with the time, in seconds, of the last of the `gradient_steps`.
         machines: Real processes that replace the simulated clock and links.
+        is_preview: Whether calls are only recorded, without applying their rules, and nothing is printed.
     """
 
     def __init__(
@@ -63,6 +73,7 @@ class Context:
         timeline_limit: int,
         finish: Callable[[float], None],
         machines: Machines | None = None,
+        is_preview: bool = False,
     ):
         self.settings = settings
         self.recipe = Recipe(settings, algorithm, seed)
@@ -78,7 +89,8 @@ class Context:
         self.readings = Readings(self.clock, settings.workers)
         self.logs = Logs()
         self.output: Lease | None = None
-        self.call_sites = CallSites() if settings.faults else None
+        self.mistakes: dict[str, None] = {}  # warnings about the algorithm's code, as an ordered set
+        self.call_sites = CallSites(self.mistakes) if settings.faults else None
         # For each worker, the function that computes its start; empty if all start at the initial row.
         self.starts = start_functions(settings.problem, settings.workers, seed) if with_gradients else []
         self.topology = settings.topology.build(settings.workers, seed)
@@ -116,12 +128,17 @@ class Context:
         )
         self.stalls: Stalls | None = None
         self.updates = Updates()
-        self.mistakes: dict[str, None] = {}  # warnings about the algorithm's code, as an ordered set
-        self.checked_sites: dict[tuple[str, int, int], object] = {}  # see `gossim.sim.nodes.checked_worker`
-        self.has_stepped = False  # whether any node has taken a step of the scenario's optimizer
-        # If the algorithm applies the learning rate itself, the schedule follows the counted steps.
-        used = methods_used(type(algorithm))
-        self.sets_own_steps = "step" not in used and bool(used & {"learning_rate", "schedule_factor"})
+        self.checked_sites: dict[tuple[object, ...], object] = {}  # see `gossim.sim.nodes.checked_worker`
+        self.calls: list[Call] = []  # the first at each of these sites
+        self.cautions: list[str] = []  # the warnings of their rules that did not precede the run
+        self.is_preview = is_preview
+        self.observed = Observed()
+        if settings.optimizer and not settings.optimizer.one_rate:
+            self.record_own_update()
+        # `Worker.group` can set these two later.
+        self.brings_back = algorithm.brings_back
+        self.clips_mean = algorithm.clips_mean
+        self.has_restored = False  # whether `Worker.group` has brought a worker back
         self.averages_ahead = False  # whether real processes all-reduce each gradient without waiting for a command
         self.finished_workers = 0
         self.on_worker_ended: Callable[[], None] = lambda: None  # called when one finishes or fails
@@ -134,8 +151,27 @@ class Context:
         self.weights_due = 0  # the number of steps at which `enlarge_weights` checks again
 
     def check_call(self, method: str, options: Mapping[str, Any]) -> None:
-        """Apply the rules of a method to a call that the check before the run may have missed. Raises RunError."""
-        self.mistakes.update(dict.fromkeys(self.algorithm._check_call(method, options, self.settings)))
+        """Record a call, and apply the rules of its method. Raises RunError."""
+        self.calls.append(Call(method, options))
+        if not self.is_preview:
+            self.cautions += self.algorithm._check_calls(self.calls, self.settings)
+
+    def graph(self, with_weights: bool = False) -> Topology:
+        """Return the topology, and record that the algorithm uses it."""
+        self.observed.used_graph = True
+        self.observed.used_weights |= with_weights
+        return self.topology
+
+    def record_step(self) -> None:
+        """Record a step of the scenario's optimizer."""
+        self.observed.stepped = True
+        if self.clips_mean and self.settings.optimizer and self.settings.optimizer.clip_norm is not None:
+            self.observed.clipped = True
+
+    def record_own_update(self) -> None:
+        """Record that a worker changes its parameters in a way that the others need not share."""
+        if self.observed.own_update_s is None:
+            self.observed.own_update_s = self.clock.now_s
 
     @cached_property
     def samples_per_step(self) -> list[int]:

@@ -1,7 +1,7 @@
-"""Find out what an algorithm's code uses, without running it.
+"""Find out what an algorithm's code may use, without running it.
 
-The search reads bytecode, so it also works for code that was typed at a prompt. It cannot follow every indirection. A
-worker therefore checks again during the run wherever a missed call would give a wrong result.
+This only chooses a faster path or words a message, and never decides a number. The search reads bytecode, so it also
+works for code that was typed at a prompt. In doubt, it reports a use, which leads to the slower path.
 """
 
 from __future__ import annotations
@@ -17,9 +17,6 @@ from collections.abc import Iterator
 from functools import cache, lru_cache
 from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
 from typing import NamedTuple
-
-NODE_ATTRIBUTES = ("w", "worker", "server")
-"""The attributes in which a helper object is assumed to keep its node, as in `self.w.read(…)`."""
 
 ACCESSES = ("LOAD_ATTR", "LOAD_METHOD", "STORE_ATTR")
 
@@ -76,7 +73,7 @@ def _inherited_handlers(algorithm: type) -> set[str]:
 
 @lru_cache(maxsize=256)
 def accesses(algorithm: type) -> tuple[Access, ...]:
-    """Return the attributes that the algorithm's code uses on a node, which is any parameter except `self`."""
+    """Return the attributes that the algorithm's code may use on a node: those of any local object but `self`."""
     return tuple(access for function in _functions(algorithm) for access in _attributes_of_nodes(function.__code__))
 
 
@@ -174,17 +171,21 @@ def _methods(kind: type, name: str) -> list[FunctionType]:
     for base in kind.__mro__:
         if base.__module__.startswith("pydantic"):  # such as its method `dict`
             continue
-        for function in _functions_of(vars(base).get(name)):
-            found.append(function)
-            if not {"super", name} & set(function.__code__.co_names):
-                return found
+        functions = _functions_of(vars(base).get(name))
+        found += functions
+        if functions and not {"super", name} & set(functions[0].__code__.co_names):
+            return found
     return found
 
 
 def _functions_of(member: object) -> list[FunctionType]:
-    """Return the function behind a member of a class, if it has one."""
+    """Return the function behind a member of a class, if it has one, and a user's wrapper of it."""
     function = member.fget if isinstance(member, property) else getattr(member, "__func__", member)
-    return [inspect.unwrap(function)] if isinstance(function, FunctionType) else []
+    if not isinstance(function, FunctionType):
+        return []
+    inner = inspect.unwrap(function)
+    is_ours = function.__globals__.get("__package__") == "gossim.compat"
+    return [inner] if inner is function or is_ours else [inner, function]
 
 
 def _codes(code: CodeType) -> Iterator[CodeType]:
@@ -196,17 +197,13 @@ def _codes(code: CodeType) -> Iterator[CodeType]:
 
 
 def _attributes_of_nodes(function: CodeType) -> Iterator[Access]:
-    parameters = set(function.co_varnames[: function.co_argcount + function.co_kwonlyargcount]) - {"self", "cls"}
     for code in _codes(function):
         instructions = (each for each in dis.get_instructions(code) if each.opname != "EXTENDED_ARG")
         for before, access in itertools.pairwise(instructions):
-            if access.opname not in ACCESSES:
-                continue
-            if access.argval == "read" and not code.co_flags & inspect.CO_GENERATOR:  # of a file, not of a node
-                continue
             owner = before.argval[-1] if isinstance(before.argval, tuple) and before.argval else before.argval
-            is_variable = "LOAD_FAST" in before.opname or before.opname == "LOAD_DEREF"
-            if (is_variable and owner in parameters) or (before.opname == "LOAD_ATTR" and owner in NODE_ATTRIBUTES):
+            is_named = "getattr" in code.co_names and access.opname == "LOAD_CONST" and isinstance(access.argval, str)
+            is_access = access.opname in ACCESSES and before.opname != "LOAD_GLOBAL" and owner not in ("self", "cls")
+            if is_named or is_access:
                 line = access.positions.lineno if access.positions else None
                 place = f"{os.path.basename(code.co_filename)}, line {line}"
                 yield Access(access.argval, access.opname == "STORE_ATTR", place)
@@ -219,6 +216,8 @@ def _referenced(function: FunctionType, algorithm: type, packages: set[str]) -> 
         yield from _methods(algorithm, name)
     closure = inspect.getclosurevars(function).nonlocals if _has_filled_cells(function) else {}
     values = [*closure.values(), *(function.__globals__.get(name) for name in names)]
+    values += function.__defaults__ or ()
+    values += [item for value in values if isinstance(value, tuple) for item in value]
     modules = [value for value in values if isinstance(value, ModuleType)]
     values += [vars(module).get(name) for module in modules for name in names]
     for value in values:

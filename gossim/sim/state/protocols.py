@@ -5,7 +5,7 @@ They avoid import cycles: instead of importing a class that depends on it, a mod
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Mapping, Sequence
+from collections.abc import Callable, Generator, Sequence
 from typing import Any, ClassVar, Protocol
 
 import simpy
@@ -34,6 +34,7 @@ class DistributedAlgorithm(Protocol):
     weighted: ClassVar[bool]
     brings_back: ClassVar[bool]
     clips_mean: ClassVar[bool]
+    uses_topology: ClassVar[bool]
     servers: ClassVar[int]
 
     @property
@@ -47,7 +48,7 @@ class DistributedAlgorithm(Protocol):
 
     def worker(self, w: Any) -> Process: ...
 
-    def _check_call(self, method: str, options: Mapping[str, Any], settings: Any) -> list[str]: ...
+    def _check_calls(self, calls: Sequence[Any], settings: Any) -> list[str]: ...
 
 
 Part = Any
@@ -148,6 +149,7 @@ class Member(Peer, Protocol):
 
     activity: Activity
     compute_span: tuple[int, int]
+    is_outdated: bool
 
     @property
     def corrupt(self) -> Callable[[Sequence[int]], None] | None: ...

@@ -1,0 +1,111 @@
+"""Start the real timing plane for a moment, so that the rules of its calls can reject a scenario before any work.
+
+A preview has real workers on a cluster without faults, and no data. It is short, so it may miss a late call. The run
+checks every call again, and no result depends on a preview.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from functools import cache
+from typing import Any, NamedTuple
+
+from ..schema.periods import periods_in_epochs
+from ..settings import Settings
+from ..sim.core.summary import Observed
+from ..sim.state.context import Call
+from ..sim.state.inspection import is_self_contained, methods_used
+from ..sim.world import World
+
+MAX_WORKERS = 256
+"""A larger cluster is reduced to this size for a built-in algorithm, and has no preview for any other."""
+
+MAX_STEPS = 4096
+MAX_EVENTS = 20_000
+EVENTS_PER_WORKER = 32
+"""A preview ends after that many steps per worker, that many events, or this many after its first message."""
+
+EPOCH_STEPS = 12
+"""The steps of a period that is given in epochs, which only the data could tell."""
+
+MESSAGE_BYTES = 2**20
+MAX_CACHED = 1024
+
+
+class Preview(NamedTuple):
+    """The first call at each place in an algorithm, and what else was observed."""
+
+    calls: tuple[Call, ...]
+    observed: Observed
+
+    @property
+    def methods(self) -> set[str]:
+        return {call.method for call in self.calls}
+
+
+_previews: dict[tuple[type, str, int, str], Preview] = {}
+
+
+def is_built_in(cls: type) -> bool:
+    """Return whether a class is one of the built-in algorithms."""
+    package, _, module = cls.__module__.rpartition(".")
+    return package == __package__ and not module.startswith("_")
+
+
+def preview(algorithm: Any, settings: Settings | None = None) -> Preview:
+    """Return what an algorithm does at the start of a run.
+
+    A built-in algorithm makes the same calls on every graph, so it needs no `settings`. Custom code sees the true
+    workers, graph and settings, and its preview ends if it asks for the data or the model. It is not started at all if
+    it may have an effect outside its run.
+    """
+    kind: type = type(algorithm)
+    if is_built_in(kind):
+        return _cached(algorithm, _plain_cluster(min(settings.workers, MAX_WORKERS) if settings else 4))
+    if settings is None or settings.workers > MAX_WORKERS or not is_self_contained(kind):
+        return Preview((), Observed())
+    cluster = _plain_cluster(settings.workers).model_copy(update={"problem": None, "topology": settings.topology})
+    return _start(algorithm, cluster, settings) if "settings" in methods_used(kind) else _cached(algorithm, cluster)
+
+
+@cache
+def _plain_cluster(workers: int) -> Settings:
+    sections = {
+        "workers": workers,
+        "until": {"time_s": 1e6},
+        "problem": {"model": {"name": "quadratic", "dim": 1024}},
+        "optimizer": {"learning_rate": 0.0},
+        "compute": {"time_s": 1.0},
+        "network": {"latency_s": 0.001, "bandwidth_bytes_per_s": 1e9, "sharing": "none"},
+        "topology": {"name": "ring", "mixing": "lazy"},
+        "probe": {"every_s": 1e6},
+    }
+    return Settings.model_validate(sections)
+
+
+def _cached(algorithm: Any, cluster: Settings) -> Preview:
+    key = type(algorithm), repr(algorithm), cluster.workers, repr(cluster.topology)
+    if key not in _previews:
+        if len(_previews) >= MAX_CACHED:
+            _previews.clear()
+        _previews[key] = _start(algorithm, cluster, cluster)
+    return _previews[key]
+
+
+def _start(algorithm: Any, cluster: Settings, shown: Settings) -> Preview:
+    """Run an algorithm on a cluster for a moment. It gets the settings that are `shown` if it asks for them."""
+    algorithm = algorithm.model_copy(update={name: EPOCH_STEPS for name, _, _ in periods_in_epochs(algorithm)})
+    world = None
+    with suppress(Exception):  # the run reports an error with its place, if it has the same
+        world = World(cluster, algorithm, 0, MESSAGE_BYTES, with_gradients=False, is_preview=True)
+        for node in (*world.workers, *world.servers):
+            node.settings = shown
+        remaining = EVENTS_PER_WORKER * cluster.workers
+        for _ in range(MAX_EVENTS):
+            world.clock.step()
+            if world.network.messages_sent or cluster.workers == 1:
+                remaining -= 1
+            is_long = world.gradient_steps > MAX_STEPS * cluster.workers or len(world.network.in_flight) > MAX_EVENTS
+            if is_long or world.finished or not remaining:
+                break
+    return Preview(tuple(world.context.calls), world.context.observed) if world else Preview((), Observed())
