@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from ._version import __version__ as __version__
 from .errors import InputError, RunError, ScenarioError
+from .process import file_audit as _file_audit  # noqa: F401 (it observes the user's modules from here on)
 
 if TYPE_CHECKING:
     from .algorithms import Algorithm

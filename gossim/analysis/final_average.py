@@ -26,7 +26,7 @@ from ..problems.scoring.metrics import part_of
 from ..readers.from_file import FromFile
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes
-from ..scenario.input_hashes import inputs
+from ..scenario.input_hashes import changed_inputs, inputs
 from ..scenario.scenario import Scenario
 from ..settings import AGREEMENT, Until
 from ..sim.collectives.timing import CollectiveRun
@@ -138,7 +138,7 @@ def stored_charge(
             scenario = scenario.trusted()
         except InputError:
             raise UnknownCharge(f"the run did not record it, and {needed} cannot be read") from None
-        if inputs(scenario) != manifest.get("inputs"):
+        if changed_inputs(manifest.get("inputs") or {}, inputs(scenario)):
             raise UnknownCharge("the run did not record it, and its files or code have changed since")
     return charge_at(scenario, entry["arm"], entry["seed"], probe, pieces)
 

@@ -26,7 +26,7 @@ from ..files.guards import path_errors
 from ..files.json_files import damaged, read_mapping
 from ..files.lock import locked
 from ..results import Results
-from ..runner.manifest import is_finished, stale_weights
+from ..runner.manifest import is_finished, stale_dependencies
 from ..runner.task import Identity, list_changes
 from ..scenario.scenario import Scenario
 from ..tables.run_directory import TRIALS, RunDirectory
@@ -128,7 +128,7 @@ def _require_same_cluster(cluster: Scenario, folder: RunDirectory, header: dict[
         return identity._replace(scenario=sections, versions={})
 
     changes = shared(Identity.of(cluster)).changes(shared(Identity.stored(folder, header)))
-    if changes := changes or stale_weights(folder.path, header, cluster):
+    if changes := changes or stale_dependencies(folder.path, header, cluster):
         raise InputError(
             f"{folder.path}: holds a cell of another map; choose another directory with --out; the requested map "
             f"differs: {list_changes(changes)}"

@@ -20,6 +20,10 @@ from ..errors import InputError
 from ..execute.plane_protocol import Plane
 from ..program import Apply, Combine, Op, Probe
 from ..program.expressions import Request
+from ..scenario.loaded_files import (
+    LOADED,
+    Loaded,
+)
 from ..scenario.warnings import log_warnings
 from ..sim.world import World
 from ..tables.parts import ABOUT, PROBED, Parts, frames_in, put_frames
@@ -85,6 +89,7 @@ class Checkpoints:
         plane: The numeric plane, in its initial state.
         record: The task's tables, into which the table rows of the checkpoint are loaded.
         every_s: The wall time between two checkpoints.
+        loaded: Returns the record of the user's files on which the task depends so far.
         agreed: If several processes run the task together, maps this process's value to that of rank 0.
         resumed: Called when the replay reaches the checkpoint, with the wall time originally spent to get there.
     """
@@ -95,6 +100,7 @@ class Checkpoints:
         plane: Plane,
         record: Recording,
         every_s: float,
+        loaded: Callable[[], Loaded],
         agreed: Callable[[Any], Any] = lambda value: value,
         resumed: Callable[[float], None] = lambda seconds: None,
     ):
@@ -102,6 +108,7 @@ class Checkpoints:
         self.plane = plane
         self.record = record
         self.every_s = every_s
+        self.loaded = loaded
         self.agreed = agreed
         self.resumed = resumed
         self.begun_s = time.monotonic()
@@ -226,7 +233,7 @@ class Checkpoints:
 
     def _write(self, parts: Parts, position: Position, blocks: Iterable[np.ndarray]) -> None:
         pieces, frames, _ = self.record.probed()
-        about = {"identity": parts.identity, "pieces": len(pieces), **position._asdict()}
+        about = {"identity": parts.identity, "pieces": len(pieces), LOADED: self.loaded(), **position._asdict()}
         with parts.written(parts.checkpoint(self.record.place, self.record.seed)) as archive:
             archive.writestr(ABOUT, json.dumps(about))
             with archive.open(VALUES, "w", force_zip64=True) as file:

@@ -14,14 +14,21 @@ from typing import Any, Literal
 from ..errors import InputError, RunError
 from ..files.atomic import WriteFailed
 from ..files.schema_version import SCHEMA_VERSION
-from ..process.call_cache import call_cache
+from ..process.call_cache import call_cache, warn_once
 from ..results import Results
 from ..scenario.input_hashes import changed_weights, initial_weights
+from ..scenario.loaded_files import (
+    LOADED,
+    Loaded,
+    combined,
+    loaded_by,
+    own_packages,
+)
 from ..scenario.scenario import Scenario
 from ..scenario.warnings import log_warnings
 from ..tables.run_directory import SCENARIO, TRIALS, RunDirectory
 from .recovery import has_lost_models
-from .task import Identity, list_changes, versions, warn_of_another_gossim
+from .task import Identity, list_changes, loaded_changes, versions, warn_of_another_gossim
 
 
 def timestamp() -> str:
@@ -34,7 +41,7 @@ def new_manifest(scenario: Scenario, identity: Identity, device_name: str) -> di
     arms = scenario.arms.items() if identity.with_gradients else ()
     classes = {name: names for name, arm in arms if arm.problem and (names := arm.problem.class_names())}
     weights = initial_weights(scenario, scenario.seeds) if identity.with_gradients else {}
-    optional = {"classes": classes, "initial_weights": weights}
+    optional = {"classes": classes, "initial_weights": weights, LOADED: combined(identity.loaded)}
     return {
         "schema_version": SCHEMA_VERSION,
         "status": "running",
@@ -74,7 +81,7 @@ def stored_state(
     finished = is_finished(manifest, scenario)
     requested = identity._replace(device=None) if finished else identity
     stored = Identity.stored(directory, manifest)
-    if changes := requested.changes(stored) or stale_weights(directory.path, manifest, scenario):
+    if changes := requested.changes(stored) or stale_dependencies(directory.path, manifest, scenario):
         is_complete = manifest["status"] == "complete"
         way = _way_to_continue(directory, stored, is_complete) if stored.scenario != requested.scenario else ""
         reject_overwrite(directory, f"; the requested run differs: {list_changes(changes)}{way}")
@@ -114,11 +121,18 @@ def _way_to_continue(directory: RunDirectory, stored: Identity, is_complete: boo
     return f"\nTo {'show' if is_complete else 'continue'} the stored run instead: {shlex.join(words)}"
 
 
-def stale_weights(path: Path, manifest: Mapping[str, Any], scenario: Scenario) -> list[str]:
-    """Describe how the scenario's initial weights differ from those of the run stored in `path`.
+def stored_record(path: Path, manifest: Mapping[str, Any]) -> Loaded:
+    """Return what the run in `path` has loaded. After a kill, the files of its tasks are ahead of its manifest."""
+    return combined(*RunDirectory(path).parts("").loaded(), loaded_by(manifest))
+
+
+def stale_dependencies(path: Path, manifest: Mapping[str, Any], scenario: Scenario) -> list[str]:
+    """Describe how the user's files and the initial weights differ from those of the run stored in `path`.
 
     A manifest without fingerprints, as earlier versions wrote it, is accepted with one warning per call.
     """
+    if own_packages(scenario) and (changes := loaded_changes(stored_record(path, manifest))):
+        return changes
     current = initial_weights(scenario, scenario.seeds) if manifest.get("device", "none") != "none" else {}
     stored = manifest.get("initial_weights") or {}
     if current and not stored and "unverified weights" not in call_cache():
@@ -126,6 +140,14 @@ def stale_weights(path: Path, manifest: Mapping[str, Any], scenario: Scenario) -
         advice = "if they have changed since, use --force"
         log_warnings([f"{path}: an earlier version wrote it without recording the model's initial weights; {advice}"])
     return changed_weights(stored, current)
+
+
+def is_reusable(path: Path, manifest: Mapping[str, Any], scenario: Scenario) -> bool:
+    """Return whether stored work has no `stale_dependencies`. If it has, a warning names them."""
+    changes = stale_dependencies(path, manifest, scenario)
+    if changes:
+        warn_once(f"stored work is computed again: {list_changes(changes)}")
+    return not changes
 
 
 def reject_overwrite(directory: RunDirectory, why: str = "") -> None:

@@ -10,11 +10,16 @@ from typing import Any
 from ..errors import InputError
 from ..files.atomic import atomic_path, make_folder
 from ..scenario.input_hashes import changed_inputs, inputs
+from ..scenario.loaded_files import (
+    LOADED,
+    loaded_by,
+    own_packages,
+)
 from ..scenario.scenario import Scenario
 from ..tables.model_files import relative_path
 from ..tables.parts import Part
 from ..tables.run_directory import RunDirectory
-from .manifest import stale_weights
+from .manifest import is_reusable
 from .recovery import lost_model, stored_parts
 from .task import Identity, Task, environment_changes
 
@@ -47,10 +52,10 @@ def same_arms(
         equal = [other for other, its in stored.scenario["arms"].items() if its == sections]
         if not equal:
             continue
-        alone = scenario.model_copy(update={"arms": {name: scenario.arms[name]}})
+        alone = _only(scenario, name)
         used = inputs(alone)
         before = {key: digest for key, digest in stored.inputs.items() if key in used}
-        if not (changed_inputs(before, used) or stale_weights(path, header, alone)):
+        if not changed_inputs(before, used) and is_reusable(path, header, alone):
             names[name] = name if name in equal else equal[0]
     return names
 
@@ -70,9 +75,15 @@ def reusable_parts(tasks: Sequence[Task], source: RunDirectory, target: RunDirec
         task = wanted[was, seed]
         if part.entry["status"] in ("complete", "diverged"):
             renamed = _renamed(part, task.name)
+            if own_packages(_only(task.scenario, task.name)):
+                renamed.entry[LOADED] = loaded_by(manifest)
             _copy_models(source.path, list(stored.scenario["arms"]).index(was), was, task, target.path)
             if not lost_model(target, task.scenario, renamed.entry, renamed.recorded.of("workers")):
                 yield task, renamed
+
+
+def _only(scenario: Scenario, name: str) -> Scenario:
+    return scenario.model_copy(update={"arms": {name: scenario.arms[name]}})
 
 
 def _renamed(part: Part, name: str) -> Part:

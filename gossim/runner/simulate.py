@@ -19,6 +19,9 @@ from ..program import Op
 from ..program.lanes import ByLane, ops_in_lane
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, parameter_bytes, steps_limit, window_size
+from ..scenario.loaded_files import (
+    LOADED,
+)
 from ..sim.core.summary import Summary
 from ..sim.core.timeline import TIMELINE_INTERVALS
 from ..sim.network.transport import Machines
@@ -82,7 +85,7 @@ def simulate(
     if isinstance(raised, OutOfMemory):
         release_memory()
     with (resources.stopwatch or NullStopwatch()).share("writing"):
-        return Outcome(entry, record.recorded(), raised)
+        return Outcome(entry | {LOADED: task.loaded()}, record.recorded(), raised)
 
 
 def _run_planes(task: Task, resources: Resources, progress: Progress, record: Recording, entry: dict[str, Any]) -> None:
@@ -124,7 +127,7 @@ def _run_windows(
 
     # Without gradients a checkpoint would save nothing, because the timing plane is replayed anyway.
     if task.with_gradients and (resources.parts or exchange):
-        saved = Checkpoints(world, plane, record, resources.checkpoint_every_s, agreed, resumed)
+        saved = Checkpoints(world, plane, record, resources.checkpoint_every_s, task.loaded, agreed, resumed)
     size = window_size(task.arm.workers, parameter_bytes(task.arm) if task.with_gradients else 1)
     evaluate = plane.read if saved is None else saved.read
     for window in watch.each("events", world.windows(*size, evaluate)):
@@ -189,7 +192,7 @@ class _Member:
     def begin(self, world: World, lane: Any) -> None:
         self.world, self.lane, resources = world, lane, self.job.resources
         if resources.parts:
-            self.saved = Checkpoints(world, lane, self.record, resources.checkpoint_every_s)
+            self.saved = Checkpoints(world, lane, self.record, resources.checkpoint_every_s, self.task.loaded)
 
     def after(self, window: list[Op], world: World) -> None:
         if self.outcome:
@@ -213,7 +216,7 @@ class _Member:
         self.saved = None
 
     def end(self, status: dict[str, Any], raised: BaseException | None = None) -> Outcome:
-        entry = {"arm": self.task.name, "seed": self.task.seed, **status}
+        entry = {"arm": self.task.name, "seed": self.task.seed, LOADED: self.task.loaded(), **status}
         if self.world:
             summary = self.world.summary()
             add_totals(summary, entry)

@@ -24,11 +24,15 @@ from ..problems.data._targets import Tasks, inferred_tasks
 from ..process.call_cache import one_call
 from ..results import SweepResults
 from ..scenario.input_hashes import changed_inputs, changed_weights, inputs
+from ..scenario.loaded_files import (
+    LOADED,
+    portable_digests,
+)
 from ..scenario.scenario import Scenario, load
 from ..scenario.sweep import Point, Sweep
 from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
-from .manifest import is_finished, stale_weights
+from .manifest import is_finished, is_reusable
 from .recovery import has_lost_models
 from .task import package_versions, versions, warn_of_another_gossim
 
@@ -168,7 +172,7 @@ class SweepDirectory:
             return False
         if "inputs" not in manifest or changed_inputs(manifest["inputs"] or {}, inputs(point.scenario)):
             return False
-        if stale_weights(self.path, manifest, point.scenario):
+        if not is_reusable(self.path, manifest, point.scenario):
             return False
         warn_of_another_gossim(self.path, manifest)
         return True
@@ -252,6 +256,7 @@ def require_same_inputs(located: Iterable[tuple[SweepDirectory, dict[str, Any]]]
         recorded = {
             "versions": package_versions(manifest.get("versions") or {}),
             "inputs": manifest.get("inputs") or {},
+            LOADED: portable_digests(manifest.get(LOADED) or {}),
         }
         for what, values in recorded.items():
             for name, value in values.items():

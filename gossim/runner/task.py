@@ -16,10 +16,19 @@ from ..errors import RunError, error_line
 from ..estimates.recorded_values import records_values
 from ..files.trust import Trust, trusting
 from ..process.call_cache import call_cache
+from ..process.file_audit import EDITED
 from ..profiling import Stopwatch
 from ..scenario.arm import Arm
-from ..scenario.code_hashes import EDITED, NO_SOURCE_FILE
+from ..scenario.code_hashes import NO_SOURCE_FILE
 from ..scenario.input_hashes import KEPT_LABELS, changed_inputs, changed_weights, initial_weights, inputs
+from ..scenario.loaded_files import (
+    Loaded,
+    combined,
+    current_digests,
+    files_of,
+    loaded_now,
+    own_packages,
+)
 from ..scenario.scenario import Scenario, load
 from ..scenario.warnings import log_warnings
 from ..scenario.yaml_file import read_scenario
@@ -57,6 +66,7 @@ class Identity(NamedTuple):
         weights: The fingerprints of custom models' initial weights for the first seed, which the other machines of a
             run verify. The manifest has those of all seeds.
         real: Whether the workers are real processes instead of being simulated.
+        loaded: The user's files that are loaded before the run. Other processes verify those that they load too.
     """
 
     scenario: Mapping[str, Any]
@@ -67,15 +77,17 @@ class Identity(NamedTuple):
     device: str | None = None
     weights: Mapping[str, str] | None = None
     real: bool = False
+    loaded: Loaded | None = None
 
     @classmethod
     def of(cls, scenario: Scenario, gradients: bool = True, executor: str = "batched", real: bool = False) -> Identity:
         """Return the identity of a run of `scenario` that would start now."""
         with_gradients = gradients and any(arm.problem is not None for arm in scenario.arms.values())
         weights = initial_weights(scenario, [scenario.seed]) if with_gradients else None
-        return cls(
+        identity = cls(
             scenario.to_data(), inputs(scenario), versions(), with_gradients, executor, weights=weights, real=real
         )
+        return identity._replace(loaded=loaded_now(own_packages(scenario)))
 
     @classmethod
     def stored(cls, store: RunDirectory, manifest: Mapping[str, Any]) -> Identity:
@@ -96,7 +108,7 @@ class Identity(NamedTuple):
         return REAL if self.real else self.executor
 
     def digest(self) -> str:
-        """Return a hash of all fields except `weights`.
+        """Return a hash of all fields except `weights` and `loaded`.
 
         The files of unfinished runs contain it, so it must stay the same in every later version: see `stored_digest`.
         """
@@ -110,7 +122,7 @@ class Identity(NamedTuple):
             changes.append(f"gradients are now {'enabled' if self.with_gradients else 'disabled'}")
         if before.stored_executor != self.stored_executor:
             changes.append(f"executor was {before.stored_executor} and is {self.stored_executor}")
-        changes += input_changes(before.inputs, self.inputs)
+        changes += input_changes(before.inputs, self.inputs) or loaded_differences(before.loaded, self.loaded)
         changes += changed_weights(before.weights or {}, self.weights or {})
         device = self.device if before.with_gradients and self.with_gradients else None
         return changes + environment_changes(
@@ -152,6 +164,10 @@ class Task(NamedTuple):
     @property
     def has_timeline(self) -> bool:
         return self.seed == self.scenario.seed
+
+    def loaded(self) -> Loaded:
+        """Return the record of the user's files that this process has loaded so far."""
+        return loaded_now(own_packages(self.scenario)) if self.identity.loaded else {}
 
     def __str__(self) -> str:
         return f"arm '{self.name}', seed {self.seed}"
@@ -280,6 +296,17 @@ def input_changes(before: Mapping[str, str], now: Mapping[str, str]) -> list[str
         else:
             changes.append(f"what {name} returns has changed" if name.endswith(")") else f"the file {name} has changed")
     return changes
+
+
+def loaded_changes(record: Loaded | None) -> list[str]:
+    """Describe the files that have changed since stored work loaded them. Commands that only read must not call it."""
+    files = files_of(record)
+    return input_changes(files, current_digests(files))
+
+
+def loaded_differences(first: Loaded | None, second: Loaded | None) -> list[str]:
+    """Describe the files that two records have with different contents."""
+    return input_changes(files_of(combined(first, second)), files_of(combined(second, first)))
 
 
 def list_changes(changes: list[str]) -> str:

@@ -24,6 +24,11 @@ from ..profiling import NullStopwatch
 from ..results import Results
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, parameter_bytes
+from ..scenario.loaded_files import (
+    LOADED,
+    Loaded,
+    combined,
+)
 from ..scenario.scenario import Scenario
 from ..scenario.warnings import log_warnings
 from ..sim.state.recipe import Recipe
@@ -32,7 +37,7 @@ from ..tables.model_files import ModelFiles
 from ..tables.parts import Part, Parts, RecordedTables
 from ..tables.pieces import PIECE_ROWS
 from ..tables.run_directory import RunDirectory
-from .manifest import carried_over, has_all_tasks, is_finished, new_manifest, task_errors, timestamp
+from .manifest import carried_over, has_all_tasks, is_finished, new_manifest, stored_record, task_errors, timestamp
 from .recovery import lost_model, restore_parts
 from .reuse import reusable_parts
 from .task import Identity, Outcome, OutOfMemory, Resources, Task, stored_digest
@@ -79,6 +84,7 @@ class TaskStore:
         self._recorded: dict[tuple[int, int], RecordedTables] = {}  # by the arm's index and the seed
         self._class_counts: dict[tuple[int, int], pd.DataFrame] = {}
         self._in_tables: list[dict[str, Any]] = []  # the entries of the tasks whose rows are on disk
+        self._loaded: Loaded = {}  # by its tasks
         self._rows = 0
         self._has_logs = False
         self._due_s = 0.0
@@ -118,6 +124,7 @@ class TaskStore:
 
     def _resume(self, directory: RunDirectory, parts: Parts, before: dict[str, Any]) -> None:
         """Keep the tasks whose files are all on disk. `before` is the stored manifest."""
+        self._add_loaded(stored_record(directory.path, before))
         if has_all_tasks(before, self.scenario):
             with path_errors(directory.path):
                 restore_parts(directory, parts, self.todo())
@@ -153,7 +160,8 @@ class TaskStore:
             self._keep(task, part, is_saved)
 
     def _keep(self, task: Task, part: Part, is_saved: bool) -> None:
-        entry = part.entry
+        entry = dict(part.entry)
+        self._add_loaded(entry.pop(LOADED, None))
         recorded = part.recorded._replace(models=None)
         if entry["status"] == "complete":
             entry = entry | final_average_entry(self.scenario, task.name, task.seed, recorded.of)
@@ -170,6 +178,11 @@ class TaskStore:
             label = {"arm": task.name, "seed": task.seed}
             self._class_counts[task.place, task.seed] = table("class_counts", (label | row for row in counts))
         self.manifest["runs"].append(entry)
+
+    def _add_loaded(self, record: Loaded | None) -> None:
+        if self.identity.loaded:
+            self._loaded = combined(self._loaded, record)
+            self.manifest[LOADED] = combined(self._loaded, self.identity.loaded)
 
     def write_if_due(self) -> None:
         """Rewrite the tables if a finished task is missing from them, using at most a tenth of the wall time."""

@@ -15,8 +15,9 @@ from ..errors import InputError
 from ..problems import DataSpec, ModelSpec, ProblemSettings
 from ..problems.data import load_data, outputs_of
 from ..process.call_cache import call_cache
+from ..process.file_audit import file_digest
 from .arm import Arm
-from .code_hashes import code_digests, file_digest
+from .code_hashes import code_digests, source_file
 from .scenario import Scenario
 
 PARTIAL = "partial "
@@ -37,7 +38,7 @@ def inputs(scenario: Scenario) -> dict[str, str]:
     * Every string in an arm that is the path of a file, including parameters of custom algorithms and models.
     * The `*.bin` and idx files in a `directory`, and the `files` of a data set.
     * Every file in a directory that is passed to a custom algorithm or model.
-    * For `package.module:Name`, the whole package and the packages that it imports from the same directory.
+    * For `package.module:Name`, the whole package. `loaded_files` covers what it loads.
     * The samples of a custom data set and the layers and shapes of a custom model, whose factories may read anything.
 
     A file is named by its path as written in the scenario, a source file by its path from the directory that contains
@@ -78,7 +79,10 @@ def changed_inputs(before: Mapping[str, str], now: Mapping[str, str]) -> list[st
     """Return the names of the inputs that differ between a stored result of `inputs` and the current one.
 
     Version 0.2.0 stored the digest of all samples of any `Dataset`, so a comparison with such a digest reads them all.
+    Versions up to 0.5 also listed imported helpers, which are hashed again.
     """
+    helpers = {name: file_digest(str(path)) for name in before if name not in now and (path := source_file(name))}
+    digests = {**helpers, **now}
 
     def is_same(stored: str | None, current: str | None) -> bool:
         samples = call_cache().get(("samples", current))
@@ -86,7 +90,7 @@ def changed_inputs(before: Mapping[str, str], now: Mapping[str, str]) -> list[st
             current = samples.whole_digest
         return stored == current
 
-    return sorted(name for name in {*before, *now} if not is_same(before.get(name), now.get(name)))
+    return sorted(name for name in {*before, *now} if not is_same(before.get(name), digests.get(name)))
 
 
 def initial_weights(scenario: Scenario, seeds: Sequence[int]) -> dict[str, str]:

@@ -2,7 +2,7 @@
 
 Each arm has a file `ARM.json` in the folder of its cell. It has what was `asked`, the `environment` with the package
 versions and the device type, and the results so far, under `score.KEYS`. `awaited` is the key of the last result that
-was requested.
+was requested, and `loaded` has the user's files on which the results depend.
 """
 
 from __future__ import annotations
@@ -34,10 +34,12 @@ from ..runner.task import (
     environment_changes,
     input_changes,
     list_changes,
+    loaded_changes,
     versions,
     warn_of_another_gossim,
 )
 from ..scenario.input_hashes import changed_weights
+from ..scenario.loaded_files import LOADED, Loaded, checked_record, combined, loaded_now
 from ..scenario.overrides import Sections, get_path
 from ..scenario.scenario import Scenario
 from .candidate import Candidate
@@ -76,6 +78,7 @@ OnResult = Callable[[Request, Score, int, int], None]
 class _Computed(NamedTuple):
     results: dict[str, Score]
     raised: BaseException | None = None
+    loaded: Loaded | None = None
 
 
 class Store:
@@ -94,15 +97,18 @@ class Store:
         self._set_aside = set_aside
         self._files: dict[Entry, dict[str, Any]] = {}
         self._new: dict[Entry, Sections] = {}  # what is asked of the entries that start from nothing
+        self._packages: dict[Entry, Sequence[str]] = {}
 
-    def ask(self, entry: Entry, asked: Sections, is_forced: bool = False) -> list[str]:
+    def ask(self, entry: Entry, asked: Sections, is_forced: bool = False, packages: Sequence[str] = ()) -> list[str]:
         """State what an entry is. Returns the changes, if it has results for something else that would be lost.
 
         Args:
             entry: The entry.
             asked: Its `arm` and its `inputs`, and perhaps the resolved `scenario` of its cell and `initial_weights`.
             is_forced: Whether to discard its stored results.
+            packages: The `own_packages` of its scenario.
         """
+        self._packages[entry] = packages
         stored = {} if is_forced else self._content(entry)
         changes = self._changes(entry, asked) if stored else []
         if changes and any(get_path(stored, f"{key}.spent") for key in KEYS):
@@ -117,6 +123,8 @@ class Store:
             before = dict(self._content(entry)[ASKED])
             now = json.loads(json.dumps(asked))
             changes = input_changes(before.pop("inputs"), now.pop("inputs"))
+            if self._packages[entry] and not changes:
+                changes = loaded_changes(checked_record(self._content(entry).get(LOADED)))
             changes += changed_weights(before.pop("initial_weights", {}), now.pop("initial_weights", {}))
             if "scenario" in before and before["scenario"] != now["scenario"]:  # a later version has more keys
                 with trusting(Trust(imports=False, files=False)):
@@ -214,12 +222,16 @@ class Store:
         tasks = {cell: _task_in(self._cell_of(cell)) for cell in {request.entry[0] for request in requests}}
 
         def keep(request: Request, computed: _Computed) -> None:
-            self._update(request.entry, {key: score._asdict() for key, score in computed.results.items()})
+            values = {key: score._asdict() for key, score in computed.results.items()}
+            if computed.loaded:
+                values[LOADED] = combined(self._content(request.entry).get(LOADED), computed.loaded)
+            self._update(request.entry, values)
             finished.append(request)
             report(request, computed.results[request.key], len(finished), len(requests))
 
         def work(request: Request) -> Work:
-            run = partial(_compute, request.candidate(), request.key, self.results(request.entry), limits)
+            packages = self._packages.get(request.entry, ())
+            run = partial(_compute, request.candidate(), request.key, self.results(request.entry), limits, packages)
             return Work(run, tasks[request.entry[0]], partial(keep, request))
 
         run_work(map(work, requests), backend, NoProgress())
@@ -258,8 +270,10 @@ def _task_in(cell: Cell) -> Task:
     return Task(scenario, Identity.of(scenario)._replace(device=cell.device), next(iter(scenario.arms)), scenario.seed)
 
 
-def _compute(candidate: Candidate, key: str, stored: Mapping[str, Score], limits: bool, _: Job) -> _Computed:
+def _compute(
+    candidate: Candidate, key: str, stored: Mapping[str, Score], limits: bool, packages: Sequence[str], _: Job
+) -> _Computed:
     try:
-        return _Computed(candidate.results(key, stored, limits))
+        return _Computed(candidate.results(key, stored, limits), loaded=loaded_now(packages))
     except Exception as error:  # the command raises it
         return _Computed({}, error)

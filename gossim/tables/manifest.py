@@ -63,6 +63,7 @@ class Entry(Frozen):
     waits: Annotated[tuple[StoredWait, ...], AS_TUPLE] = ()
     discarded: StoredDiscards | None = None
     stranded_weight: Number | None = None
+    loaded: dict[str, StringMap] | None = None  # until the run takes it into the manifest's own record
 
 
 class Manifest(Frozen):
@@ -90,6 +91,7 @@ class Manifest(Frozen):
     figures_drawn: bool | None = None
     failed_in: Literal["figures"] | None = None
     inputs: StringMap | None = None
+    loaded: dict[str, StringMap] | None = None
     initial_weights: StringMap | None = None
     versions: StringMap | None = None
     platform: str | None = None

@@ -10,7 +10,7 @@ import io
 import json
 import zipfile
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -20,6 +20,7 @@ from pydantic import ValidationError
 from ..columns import OPTIONAL, TABLES
 from ..errors import InputError, RunError
 from ..files.atomic import atomic_path, delete, make_folder
+from ..scenario.loaded_files import LOADED, Loaded, checked_record
 from .frames import table
 from .manifest import Entry
 from .model_files import ModelFiles, Models
@@ -181,6 +182,16 @@ class Parts:
                 return {name: archive.read(name) for name in names}
         except (OSError, ValueError, zipfile.BadZipFile, KeyError):
             return None
+
+    def loaded(self) -> Iterator[Loaded]:
+        """Yield the record of the user's files from each finished task and checkpoint, whatever its identity."""
+        for path in sorted(self.folder.glob(f"[0-9]*{SUFFIX}")):
+            if self.folder.is_symlink() or path.is_symlink() or not path.is_file():
+                continue
+            damage = OSError, ValueError, zipfile.BadZipFile, KeyError, AttributeError
+            with suppress(*damage), zipfile.ZipFile(path) as archive:
+                about = json.loads(archive.read(ABOUT))
+                yield checked_record(about.get("entry", about).get(LOADED))
 
     def any(self) -> bool:
         """Return whether the folder contains files of this run or of any other."""

@@ -21,7 +21,7 @@ from ...files.atomic import delete, delete_drafts, make_folder, write_text
 from ...files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
 from ...formatting import listed
 from ...process.call_cache import one_call
-from ...runner.manifest import finished_results
+from ...runner.manifest import finished_results, stale_dependencies
 from ...runner.plan import plan_run
 from ...runner.progress import NoProgress
 from ...runner.run import run
@@ -181,7 +181,10 @@ def _store_run(finalists: Scenario, folder: Path, limits: bool, jobs: int | None
     """Run the finalists of a cell to their end, so that its folder opens as a run. One with fewer seeds is replaced."""
     directory = RunDirectory(folder)
     manifest = directory.begun
-    is_outdated = manifest is not None and bool(Identity.of(finalists).changes(Identity.stored(directory, manifest)))
+    is_outdated = manifest is not None and bool(
+        Identity.of(finalists).changes(Identity.stored(directory, manifest))
+        or stale_dependencies(folder, manifest, finalists)
+    )
     if manifest is None or is_outdated or manifest["status"] == "running":
         on_start()
     try:

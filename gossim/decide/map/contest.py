@@ -18,6 +18,7 @@ from ...optimizers.schedules import Constant
 from ...problems.scoring.metrics import part_of
 from ...runner.task import Identity, list_changes
 from ...runner.tuning.search import trial_criteria
+from ...scenario.loaded_files import own_packages
 from ...scenario.overrides import Sections
 from ...scenario.scenario import Scenario
 from ...study.candidate import Candidate
@@ -64,8 +65,9 @@ class Contest:
         """Enter the entrants in the store, and return their entries. Raises InputError if it holds another cell."""
         identity = Identity.of(self.cluster)
         shared = {"scenario": identity.scenario, "inputs": identity.inputs, "initial_weights": identity.weights or {}}
+        packages = own_packages(self.cluster)
         for name, entrant in self.entrants.by_name.items():
-            if changes := self.store.ask((self.cell, name), {"arm": entrant.arm, **shared}, force):
+            if changes := self.store.ask((self.cell, name), {"arm": entrant.arm, **shared}, force, packages):
                 raise InputError(
                     f"{self.store.path / self.cell}: holds a cell of another map; replace it with --force or choose "
                     f"another with --out; the requested map differs: {list_changes(changes)}"

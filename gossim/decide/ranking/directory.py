@@ -15,7 +15,9 @@ from ...estimates.machine import machine_bytes
 from ...files.atomic import delete, write_text
 from ...files.guards import path_errors
 from ...files.json_files import read_mapping
+from ...runner.task import list_changes
 from ...scenario.input_hashes import inputs
+from ...scenario.loaded_files import own_packages
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
 from ...scenario.scenario import Scenario
 from ...study.score import KEYS, SCORE, SCREENING, Score
@@ -131,9 +133,11 @@ class Ranking:
 
     def _ask(self, entry: Entry, scenario: Scenario, is_forced: bool) -> None:
         benchmark, name = entry
-        if self.store.ask(entry, {"arm": plain_copy(self.arms[entry]), "inputs": inputs(scenario)}, is_forced):
+        asked = {"arm": plain_copy(self.arms[entry]), "inputs": inputs(scenario)}
+        if changes := self.store.ask(entry, asked, is_forced, own_packages(scenario)):
             raise InputError(
-                f"{name} is in {self.out} with different settings or code; rename it, or replace it with --force"
+                f"{name} is in {self.out} with different settings or code; rename it, or replace it with --force; "
+                f"{list_changes(changes)}"
             )
         if (SCORE if self.in_full[entry] else SCREENING) not in self.store.results(entry):
             self.missing += 1

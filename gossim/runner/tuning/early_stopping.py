@@ -27,6 +27,9 @@ from ...process.global_rng import GLOBAL_RNG_LOCK
 from ...process.memory import is_out_of_memory, release_memory
 from ...program import Op
 from ...scenario.derived import parameter_bytes, window_size
+from ...scenario.loaded_files import (
+    Loaded,
+)
 from ...scenario.scenario import Scenario
 from ...settings import Target
 from ...sim.state.probe_stats import ProbeStats
@@ -105,11 +108,13 @@ class BatchResult(NamedTuple):
             The final loss in a key is −∞ unless all trials missed the target, and so ran to their end.
         trials: How far each trial has run, by name and seed.
         raised: The exception that stopped the batch, if any.
+        loaded: The user's files that its process has loaded.
     """
 
     keys: dict[str, SortKey | None]
     trials: dict[tuple[str, int], TrialProgress]
     raised: BaseException | None = None
+    loaded: Loaded | None = None
 
 
 def batch_capacity(task: Task) -> int:
@@ -123,7 +128,7 @@ def run_batch(batch: TrialBatch, job: Job) -> BatchResult:
     """Race the variants with all seeds. `job` has one of the trials, and receives the progress of all."""
     try:
         with task_threads(job.task, job.resources.threads):
-            return _Race(batch, job).run()
+            return _Race(batch, job).run()._replace(loaded=job.task.loaded())
     except Exception as error:  # a user's code may raise anything
         return BatchResult({}, {}, OutOfMemory.caused_by(error, job.task) if is_out_of_memory(error) else error)
 

@@ -20,9 +20,16 @@ from typing import Any
 from ...errors import InputError
 from ...files.atomic import delete_drafts, write_text
 from ...files.json_files import damaged, read_mapping
+from ...scenario.loaded_files import (
+    LOADED,
+    Loaded,
+    checked_record,
+    combined,
+    loaded_by,
+)
 from ...scenario.vary import Variant
 from ...tables.run_directory import SCENARIO, RunDirectory
-from ..manifest import stale_weights
+from ..manifest import stale_dependencies
 from ..plan import RunPlan
 from ..progress import Progress, announce
 from ..reuse import same_arms
@@ -32,7 +39,7 @@ from .early_stopping import UNBOUNDED, BatchResult, TrialBatch, batch_capacity, 
 from .search import Search, SortKey
 
 STATE = "screening.json"
-"""The file next to the scenario of a screening. It has `IDENTITY_KEYS`, the `bounds`, and the `keys` found so far."""
+"""The file next to the scenario of a screening. It has `IDENTITY_KEYS`, `loaded`, `bounds`, and the `keys` so far."""
 
 IDENTITY_KEYS = ("schema_version", "device", "executor", "inputs", "initial_weights", "versions")
 """The keys of a run's manifest that a screening also stores."""
@@ -115,6 +122,7 @@ class Screening:
             )
             if is_part and list(bounds.values()) == list(self.bounds.values()):
                 self.keys = {name: keys[was] for name, was in names.items() if was in keys} | self.keys
+                self._add_loaded(loaded_by(header))
 
     def works(self, identity: Identity, progress: Progress) -> Iterator[Work]:
         """Yield a race for each batch of undecided variants, with the best bound that is known when it is taken."""
@@ -122,6 +130,7 @@ class Screening:
 
         def keep(result: BatchResult) -> None:
             self.keys |= result.keys
+            self._add_loaded(result.loaded)
             self._save()
             for (name, seed), trial in result.trials.items():
                 announce(progress, name, seed, scenario.arms[name])
@@ -132,6 +141,10 @@ class Screening:
         for arm, names in self._batches(identity):
             race = partial(run_batch, TrialBatch(names, self.loss, self._best(arm)))
             yield Work(race, Task(scenario, identity, names[0], scenario.seed), keep)
+
+    def _add_loaded(self, record: Loaded | None) -> None:
+        if self.plan.identity.loaded:
+            self.header[LOADED] = combined(self.header.get(LOADED), record, self.plan.identity.loaded)
 
     def _best(self, arm: str) -> SortKey:
         keys = [self.keys.get(name) for name in self.arms[arm]]
@@ -158,7 +171,7 @@ class Screening:
             return
         identity = self.plan.identity
         scenario = self.plan.scenario
-        changes = identity.changes(Identity.stored(folder, stored)) or stale_weights(folder.path, stored, scenario)
+        changes = identity.changes(Identity.stored(folder, stored)) or stale_dependencies(folder.path, stored, scenario)
         if changes:
             raise InputError(
                 f"{folder.path}: holds the trials of another search; replace it with --force or choose another with "
@@ -190,6 +203,7 @@ def _read_state(folder: RunDirectory) -> tuple[dict[str, Any], dict[str, SortKey
         return {}, {}, {}
     stored = read_mapping(file)
     try:
+        checked_record(stored.get(LOADED))
         keys = {name: key and _sort_key(key) for name, key in stored.pop("keys").items()}
         bounds = {arm: _sort_key(key) for arm, key in stored.pop("bounds").items()}
     except (ValueError, TypeError, KeyError, AttributeError):

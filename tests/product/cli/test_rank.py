@@ -102,3 +102,14 @@ def test_an_invalid_entrant_is_rejected_before_anything_runs(name, text, rule, t
     done = gossim_command("rank", "dpsgd", name, *TINY, cwd=tmp_path)
     assert (done.returncode, (tmp_path / "r").exists()) == (2, False)
     assert rule in done.stderr
+
+
+def test_an_entrant_is_not_reused_after_a_file_that_it_reads_has_changed(tmp_path):
+    reading = CUSTOM_MODULE.replace("assert not w.context.settings.compute.stragglers", "open('rules.txt').close()")
+    reading = reading.replace("w.count_step()", "yield from w.local_steps(1)")
+    (tmp_path / "idle.py").write_text(reading)
+    (tmp_path / "rules.txt").write_text("1")
+    for _ in range(2):
+        assert gossim_command("rank", "idle.py", *TINY, cwd=tmp_path).returncode == 0
+    (tmp_path / "rules.txt").write_text("0.5")
+    assert "rules.txt" in gossim_command("rank", "idle.py", *TINY, cwd=tmp_path).stderr

@@ -28,7 +28,8 @@ class Net(nn.Sequential):
     def __init__(self):
         super().__init__(nn.Linear(32, 32), nn.Linear(32, 2))
         nn.init.orthogonal_(self[0].weight)
-        saved = torch.load("start.pt")
+        with open("start.pt", "r+b") as file:  # not recorded in this mode, so only the weights show a change
+            saved = torch.load(file)
         self.trained = nn.Parameter(saved.get(torch.initial_seed(), saved["trained"]))
         self.frozen = nn.Parameter(saved["frozen"], requires_grad=False)
         self.register_buffer("buffer", saved["buffer"], persistent=False)

@@ -96,11 +96,11 @@ def test_every_key_with_a_file_is_known() -> None:
     assert texts == {"file", "matrix", "replay", "directory", "start_from"} | columns | words
 
 
-def test_the_hashes_include_users_modules_and_their_local_imports(folder: Path) -> None:
+def test_the_hashes_include_the_packages_that_a_scenario_names(folder: Path) -> None:
     digests = written(folder, {"mine.py": MODEL, "layers.py": LAYERS, "other.py": "", "weights.txt": "1"})
     problem = {"model": {"name": "mine:net"}, "data": DIGITS, "batch_size": 4}
     described = scenario(problem=problem)
-    del digests["other.py"], digests["weights.txt"]
+    del digests["layers.py"], digests["other.py"], digests["weights.txt"]
     assert {name for name in hashes_of(described) if name not in digests} == {"mine:net()"}
     assert hashes_of(described).items() > digests.items()
     given = scenario(problem={**problem, "model": {"name": "mine:net", "width": 5, "start": "weights.txt"}})
@@ -131,13 +131,14 @@ def test_code_without_a_source_file_is_never_considered_unchanged(
 
 
 def test_an_edited_module_is_detected_before_and_after_reloading(folder: Path) -> None:
-    was = written(folder, {"mine.py": MODEL, "layers.py": LAYERS})
+    written(folder, {"layers.py": LAYERS})
+    was = written(folder, {"mine.py": MODEL})
     described = scenario(problem={"model": {"name": "mine:net"}, "data": DIGITS, "batch_size": 4})
     importlib.import_module("mine")
     assert hashes_of(described).items() > was.items()
-    now = written(folder, {"layers.py": LAYERS + "# edited\n"})
-    assert hashes_of(described)["layers.py"] == f"{was['layers.py']}, edited since its import"
-    importlib.reload(sys.modules["layers"])
+    now = written(folder, {"mine.py": MODEL + "# edited\n"})
+    assert hashes_of(described)["mine.py"] == f"{was['mine.py']}, edited since its import"
+    importlib.reload(sys.modules["mine"])
     assert hashes_of(described).items() > now.items()
 
 

@@ -1,0 +1,100 @@
+"""The record of the user's files that stored work has loaded, and the check that they are unchanged."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from pydantic import TypeAdapter
+
+from ..process.file_audit import file_digest, imported_files, observed_files
+from .code_hashes import locate, source_file
+from .scenario import Scenario
+
+LOADED = "loaded"
+"""The key of the record in stored work."""
+
+Loaded = dict[str, dict[str, str]]
+"""The digests of the `files` by path, and the `roots`: the folder that holds each of the `own_packages`.
+
+The roots show where a project has moved. The record of work without the user's code is empty.
+"""
+
+
+def own_packages(scenario: Scenario) -> list[str]:
+    """Return the top-level packages of the user's code in a scenario, except for data, whose samples are hashed."""
+    data = {arm.problem.data.name for arm in scenario.arms.values() if arm.problem and arm.problem.data}
+    packages = {name.partition(":")[0].partition(".")[0] for name in scenario.own_code() if name not in data}
+    return sorted(packages - {"gossim"})
+
+
+def loaded_now(packages: Sequence[str]) -> Loaded:
+    """Return the record for work that this process has done with these `own_packages`."""
+    return {"roots": _roots(packages), "files": observed_files()} if packages else {}
+
+
+def checked_record(stored: object) -> Loaded:
+    """Return a record that was read from a file. Raises ValueError if it is invalid."""
+    return TypeAdapter(Loaded).validate_python(stored) if stored else {}
+
+
+def loaded_by(header: Mapping[str, Any]) -> Loaded:
+    """Return the record in a manifest, with the modules in its `inputs`, where 0.5 and earlier listed helpers."""
+    inputs = header.get("inputs") or {}
+    listed = {str(path): digest for name, digest in inputs.items() if (path := source_file(name))}
+    return combined(header.get(LOADED), {"files": listed})
+
+
+def combined(*records: Loaded | None) -> Loaded:
+    """Return one record with the files of all, at their current paths. A file keeps its first digest."""
+    roots: dict[str, str] = {}
+    files: dict[str, str] = {}
+    for record in filter(None, records):
+        before = record.get("roots", {})
+        now = _roots(list(before))
+        moves = {before[package]: root for package, root in now.items()}
+        roots |= now
+        for file, digest in record.get("files", {}).items():
+            files.setdefault(_moved(file, moves), digest)
+    return {"roots": dict(sorted(roots.items())), "files": dict(sorted(files.items()))} if files else {}
+
+
+def files_of(record: Loaded | None) -> dict[str, str]:
+    """Return the recorded digest of each file, by its current path."""
+    return combined(record).get("files", {})
+
+
+def portable_digests(record: Loaded) -> dict[str, str]:
+    """Return the recorded digests by paths that do not depend on where the project was. It opens no file."""
+    root = min(record.get("roots", {}).values(), default=None)
+    digests = {}
+    for file, digest in record.get("files", {}).items():
+        is_comparable = root is not None and _on_one_drive(file, root)
+        digests[os.path.relpath(file, root) if is_comparable else file] = digest
+    return digests
+
+
+def current_digests(files: Mapping[str, str]) -> dict[str, str]:
+    """Hash these files again. Those that no longer exist are left out."""
+    imported = imported_files()
+    return {file: digest for file in files if (digest := imported.get(file) or file_digest(file))}
+
+
+def _roots(packages: Sequence[str]) -> dict[str, str]:
+    return {package: str(location.parent) for package in packages if (location := locate(package))}
+
+
+def _on_one_drive(file: str, root: str) -> bool:
+    return os.path.isabs(file) and Path(file).anchor == Path(root).anchor
+
+
+def _moved(file: str, moves: Mapping[str, str]) -> str:
+    """Return the path of a file after its nearest root has moved. A file outside that root may have stayed behind."""
+    roots = [root for root in moves if _on_one_drive(file, root)]
+    if not roots:
+        return file
+    root = min(roots, key=lambda root: Path(os.path.relpath(file, root)).parts.count(os.pardir))
+    moved = os.path.normpath(os.path.join(moves[root], os.path.relpath(file, root)))
+    return moved if Path(file).is_relative_to(root) or os.path.exists(moved) else file
