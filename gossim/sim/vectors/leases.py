@@ -72,7 +72,7 @@ class Leases:
         self.sums: list[Callable[[], Any]] | None = None
         self._clock = clock
         self._seed = seed
-        self._calls: Counter[tuple[int, int]] = Counter()  # by node and function
+        self._calls: Counter[tuple[int, int]] = Counter()  # by node and kind of call
         self._survivors = 0  # the count after the last collection
 
     def adopt(self, row: int) -> Lease:
@@ -105,9 +105,9 @@ class Leases:
             if vector is not None:
                 vector.lease()
 
-    def next_key(self, function: int) -> int:
+    def next_key(self, kind: int) -> int:
         """Return the seed for the running node's next call of a user's function. Other nodes do not affect it."""
-        stream = (self._clock.active_node(), function)
+        stream = (self._clock.active_node(), kind)
         self._calls[stream] += 1
         return hash((self._seed, *stream, self._calls[stream])) % 2**63
 

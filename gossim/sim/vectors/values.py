@@ -449,7 +449,7 @@ def _map(function: Any, arguments: tuple[Any, ...], reduces: bool = False, by_te
     values = [argument for argument in arguments if isinstance(argument, Value)]
     if reduces and isinstance(arguments[0], Scalar) and not all(isinstance(value, Scalar) for value in values):
         raise AlgorithmError("`map` of a scalar takes no vectors: put a vector first, as in `v.map(function, s)`")
-    key = leases.next_key(zlib.crc32(_code_of(function)))
+    key = leases.next_key(zlib.crc32(_stream_of(arguments[0], reduces)))
     if len(values) < len(arguments):
         function = _with_constants(function, arguments)
     shapes = tuple(leases.shapes().values()) if by_tensor else ()
@@ -458,10 +458,12 @@ def _map(function: Any, arguments: tuple[Any, ...], reduces: bool = False, by_te
     return leases.apply(mapping, [value.lease() for value in values])
 
 
-def _code_of(function: Any) -> bytes:
-    """Return what identifies a function's random stream, so that another `map` in the algorithm does not shift it."""
-    code = getattr(function, "__code__", None)
-    return " ".join(code.co_names if code else [getattr(function, "__name__", "")]).encode()
+def _stream_of(first: Value, reduces: bool) -> bytes:
+    """Name the random stream of a call. Noise on `w.zeros()` and reductions each have their own."""
+    if reduces:
+        return b"reduce"
+    is_noise = isinstance(first, Vector) and not first.terms
+    return b"randn_like" if is_noise else b"map"  # earlier releases drew their noise under this name
 
 
 def _with_constants(function: Callable[..., Any], arguments: tuple[Any, ...]) -> Callable[..., Any]:

@@ -221,3 +221,15 @@ def test_a_workers_random_numbers_do_not_depend_on_the_order_of_events():
 
     slow = {"time_s": 0.1, "stragglers": [{"workers": [0], "factor": 3}]}
     assert torch.equal(final_x(worker), final_x(worker, compute=slow))
+
+
+def test_random_numbers_do_not_depend_on_the_spelling_of_a_function():
+    def drawn_with(function):
+        def worker(w):
+            w.x = w.x.map(function) + w.zeros().map(function)
+            yield from idle(w)
+
+        return final_x(worker)
+
+    noise = torch.randn_like
+    assert torch.equal(drawn_with(noise), drawn_with(lambda t: noise(t)))
