@@ -22,6 +22,7 @@ from .nodes.checked_worker import unused_attributes, worker_class
 from .nodes.failures import start_job
 from .nodes.server import Server
 from .nodes.waits import long_waits, waiting_place
+from .nodes.weights import explain_missing_weight
 from .nodes.worker import Worker
 from .state.accounting import Stalls, accounting_totals, traffic_cost
 from .state.capabilities import Capability
@@ -155,6 +156,8 @@ class World:
                 raise
             except Exception as error:  # a user's code may raise anything
                 original = original_error(error)
+                if not self.context.algorithm.weighted:
+                    explain_missing_weight(original)
                 raise original from original.__cause__
             may_be_full = (
                 program.gradients >= gradients or len(program.rows.freed) >= freed_rows or program.probed >= PROBED_ROWS

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import math
+import traceback
 from collections.abc import Sequence
 from typing import Any, Protocol
 
+from ...errors import AlgorithmError, located_error
 from ..state.context import Context
 
 TINY_WEIGHT = 2.0**-600
@@ -34,3 +36,11 @@ def enlarge_weights(context: Context, workers: Sequence[Weighted]) -> None:
         network.unit /= factor
         for holder in holders:
             holder.alpha *= factor
+
+
+def explain_missing_weight(error: BaseException) -> None:
+    """Raise AlgorithmError if code that uses α has computed with None. This only words the message of a failure."""
+    *_, (frame, _line) = traceback.walk_tb(error.__traceback__)
+    if isinstance(error, TypeError) and "NoneType" in str(error) and "alpha" in frame.f_code.co_names:
+        hint = "`w.alpha` is None unless the algorithm's class sets `weighted = True`"
+        raise AlgorithmError(f"{located_error(error)}; {hint}") from error

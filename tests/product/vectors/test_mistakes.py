@@ -13,6 +13,7 @@ from support.scenarios import DIGITS
 
 MISTAKES = {
     "comparison": (lambda w, g: g.norm() > 1, r"no value until it is read.*yield from w\.read"),
+    "no weights": (lambda w, g: w.alpha / 2, "weighted = True"),
     "truth": (lambda w, g: bool(g), r"w\.read\(v\.norm\(\)\)"),
     "min": (lambda w, g: min(1.0, g.norm()), "clamp"),
     "math": (lambda w, g: math.exp(g.norm()), r"map\(function\)"),
