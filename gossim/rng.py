@@ -64,6 +64,7 @@ class Purpose(StrEnum):
     TRANSFORMS = "transforms"
     PROJECTION = "projection"
     DRAWS = "draws"
+    SERVER = "server"
 
 
 def _seed_sequence(seed: int, purpose: str, index: tuple[int, ...]) -> np.random.SeedSequence:

@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 import simpy
 
+from ...errors import AlgorithmError
 from ...rng import Purpose, stream
 from ..core.clock import Clock
 from ..network.message import Message
@@ -106,6 +107,13 @@ class Clients:
                 drawn[client] = 1
         return drawn
 
+    def _available(self, chosen: set[int]) -> Generator[simpy.Event, Any, Counter[int]]:
+        """Return the chosen clients that are up, like `draw`. If none is, one timeout passes first."""
+        if chosen <= self._absent():
+            yield self.clock.deadline(self.timeout_s or 0.0)
+        self._draws += 1
+        return Counter(chosen - self._absent())
+
     def _is_collecting(self) -> bool:
         """Return whether a round is open in which no client is training any more."""
         return bool(self._of_round) and all(each.is_answered or each.ended.triggered for each in self._of_round)
@@ -157,7 +165,9 @@ class Clients:
             invitation.update = update
             self._end(invitation)
 
-    def round(self, count: int, vectors: Sequence[Vector]) -> Generator[simpy.Event, Any, list[tuple[float, Message]]]:
+    def round(
+        self, count: int, vectors: Sequence[Vector], chosen: set[int] | None = None
+    ) -> Generator[simpy.Event, Any, list[tuple[float, Message]]]:
         """Draw the clients of a synchronous round, send them vectors, and wait for their updates. Use `yield from`.
 
         With `timeout_s`, the round closes at most that long after the first update has arrived. If the last step
@@ -171,7 +181,7 @@ class Clients:
         if steps.are_over:
             steps.end()
             yield self.clock.event()  # never occurs
-        drawn = yield from self.draw(count)
+        drawn = yield from (self.draw(count) if chosen is None else self._available(chosen))
         invitations = [self.invite(client, self._draws - 1, vectors) for client in sorted(drawn)]
         self._of_round = invitations
         complete = self.clock.all_of([invitation.ended for invitation in invitations])
@@ -223,6 +233,14 @@ class Clients:
             w.sits_out = False
         w.version = model.version
         return Invited(self, w, model)
+
+
+def checked_clients(clients: Sequence[int], workers: int) -> set[int]:
+    """Return the clients that an algorithm has chosen. Raises AlgorithmError."""
+    chosen = {int(client) for client in clients if client in range(workers)}
+    if not chosen or len(chosen) < len(clients):
+        raise AlgorithmError(f"clients = {clients!r:.60}: must be one or more distinct workers from 0 to {workers - 1}")
+    return chosen
 
 
 @contextmanager

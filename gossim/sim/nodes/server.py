@@ -8,14 +8,15 @@ from typing import Any
 
 import simpy
 
-from ...errors import RunError
+from ...errors import AlgorithmError, RunError
 from ...formatting import format_workers
 from ...optimizers import optimizer_for
+from ...rng import Purpose, stream
 from ..network.message import Message
 from ..state.context import Context
 from ..state.protocols import Peers
 from ..vectors.values import Scalar, Value, Vector, as_factor, as_vector
-from .clients import Clients
+from .clients import Clients, checked_clients
 from .mailbox import Mailbox
 
 
@@ -31,6 +32,7 @@ class Server(Mailbox):
         known: For each worker, the version last sent to it, or the version with which it recovered.
         clocks: The number of gradients that each worker has sent.
         collected: The number of gradients or updates in the buffer.
+        rng: Its random number generator.
     """
 
     def __init__(self, context: Context, index: int, peers: Peers):
@@ -46,6 +48,7 @@ class Server(Mailbox):
         self.known = dict.fromkeys(range(settings.workers), 0)
         self.clocks = dict.fromkeys(range(settings.workers), 0)
         self.collected = 0
+        self.rng = stream(context.seed, Purpose.SERVER, index - settings.workers)
         self._gradients_used = 0  # by the optimizer so far
         self._received = 0  # messages whose vectors it has used
         self._gradient_s: dict[int, float] = {}
@@ -114,6 +117,7 @@ class Server(Mailbox):
         self,
         count: int | None,
         *vectors: Vector,
+        clients: Sequence[int] | None = None,
         by_samples: bool = False,
         timeout_s: float | None = None,
         reduction_s_per_byte: float = 0.0,
@@ -126,6 +130,7 @@ class Server(Mailbox):
         Args:
             count: The number of clients, or None for all workers.
             *vectors: What each client receives.
+            clients: The workers to invite instead of random ones, with `count` None. Those that are down are left out.
             by_samples: Whether to draw with replacement, in proportion to the clients' samples. A client that is drawn
                 twice trains once, and counts twice. Otherwise, clients are drawn uniformly without replacement.
             timeout_s: The round closes at most this long after its first update. At every multiple of this time, the
@@ -136,8 +141,11 @@ class Server(Mailbox):
             A pair `(weight, message)` for each update that was in time, sorted by client. The weights sum to 1, and
             follow `problem.weighting`. The list is empty if all clients have failed.
         """
-        clients = self._clients("invite", count, by_samples, timeout_s)
-        updates = yield from clients.round(count or self.workers, vectors)
+        if clients is not None and (count is not None or by_samples):
+            raise AlgorithmError("`clients` replaces the draw: write `server.invite(None, server.x, clients=…)`")
+        chosen = None if clients is None else checked_clients(clients, self.workers)
+        rounds = self._clients("invite", count, by_samples, timeout_s)
+        updates = yield from rounds.round(count or self.workers, vectors, chosen)
         if reduction_s_per_byte:
             yield self.wait(reduction_s_per_byte * len(updates) * self.context.message_bytes)
         for _, update in updates:

@@ -316,3 +316,21 @@ def test_a_short_timeout_does_not_drop_a_message_that_is_on_its_way():
     rows = run(worker, **AVERAGING, topology="ring", faults=late_crash)[2]
     ring = (np.eye(4) + np.roll(np.eye(4), 1, 0) + np.roll(np.eye(4), -1, 0)) / 3
     np.testing.assert_allclose(rows[-1], ring @ ring @ STARTS)
+
+
+def test_a_server_invites_the_clients_of_its_choice():
+    matches = []
+
+    def serve(self, server):
+        while True:
+            chosen = server.rng.choice(4, 2, replace=False)
+            updates = yield from server.invite(None, server.x, clients=chosen)
+            matches.append([message.sender for _, message in updates] == sorted(chosen))
+
+    def worker(w):
+        while True:
+            invited = yield from w.invitation(1)
+            invited.reply((yield from w.compute_gradient()))
+
+    run(worker, members={"servers": 1, "serve": serve})
+    assert set(matches) == {True}
