@@ -11,7 +11,7 @@ import simpy
 from ...errors import AlgorithmError
 from ..network.message import Message
 from ..state.call_sites import Call
-from ..state.protocols import Aggregate, Compression
+from ..state.protocols import Aggregate, Compression, Part
 from ..vectors.values import Scalar, Vector, as_value
 from .gradients import WithGradients
 from .mailbox import checked_size
@@ -35,6 +35,8 @@ class GossipOptions(NamedTuple):
     weights: dict[int, float] | None
     peers: Sequence[int] | None
     wait: bool
+    part: Part | None = None
+    keeps_rest: bool = False
 
 
 class Gossiping(WithGradients):
@@ -59,6 +61,8 @@ class Gossiping(WithGradients):
         aggregate: Aggregate | None = None,
         weights: dict[int, float] | None = None,
         peers: Sequence[int] | None = None,
+        part: Part | None = None,
+        keeps_rest: bool = False,
         wait: bool = True,
     ) -> Any:
         """Exchange a value with the neighbours, and return Σ_j W_ij v_j. Use `yield from`.
@@ -79,6 +83,8 @@ class Gossiping(WithGradients):
             aggregate: A robust rule that replaces the weighted sum of the worker's own vector and those received.
             weights: The weight W_ij of each sender j, in place of the topology.
             peers: The workers to which the value is sent. Defaults to the senders in `weights`.
+            part: The coordinates to average, a `Fragment` or a `random_part`. The result is 0 in all others.
+            keeps_rest: Whether the other coordinates keep the worker's own values instead.
             wait: If false, the value is sent now, and a later `yield from` on the result waits for the neighbours.
         """
         if timeout_s is not None and skip_after_s is not None:
@@ -89,7 +95,11 @@ class Gossiping(WithGradients):
             compression = None
         if aggregate is not None and not aggregate.is_robust:
             aggregate = None
-        options = GossipOptions(timeout_s, size_bytes, skip_after_s, compression, aggregate, weights, peers, wait)
+        if aggregate is not None and keeps_rest:
+            raise AlgorithmError("with an `aggregate`, add `v - w.compress(v, part=part)` instead of `keeps_rest`")
+        options = GossipOptions(
+            timeout_s, size_bytes, skip_after_s, compression, aggregate, weights, peers, wait, part, keeps_rest
+        )
         gossiping = self._gossip((value, *more), options)
         if self._unanswered == (self.crashed_at, self._round):
             raise AlgorithmError(TAKE_THE_RESULT)
@@ -104,6 +114,8 @@ class Gossiping(WithGradients):
         context = self.context
         values = [as_value(context.leases, item) for item in items]
         size_bytes = None if options.size_bytes is None else checked_size(options.size_bytes)
+        if options.part is not None and not options.keeps_rest:
+            values = [self.compress(v, part=options.part) if isinstance(v, Vector) else v for v in values]
         pauses = not options.wait
         if self.alone:
             if pauses:
@@ -114,8 +126,8 @@ class Gossiping(WithGradients):
         if self.busy_until and not pauses:
             yield from self._finish_losses()
         sent = values
-        if options.compression is not None:
-            sent = [self.compress(v, options.compression) if isinstance(v, Vector) else v for v in values]
+        if options.compression is not None or options.part is not None:
+            sent = [self.compress(v, options.compression, options.part) if isinstance(v, Vector) else v for v in values]
         skips = options.skip_after_s is not None
         timeout_s = options.skip_after_s
         if not skips and context.may_miss_messages:

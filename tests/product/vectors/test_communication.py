@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 import torch
 
-from gossim.algorithms import COMPRESSIONS
+from gossim.algorithms import COMPRESSIONS, Fragment
 from gossim.testing import check_algorithm
 from support.on_vectors import algorithm_of, idle, logs_of, run
 
@@ -334,3 +334,12 @@ def test_a_server_invites_the_clients_of_its_choice():
 
     run(worker, members={"servers": 1, "serve": serve})
     assert set(matches) == {True}
+
+
+@pytest.mark.parametrize("keeps_rest", [False, True])
+def test_gossip_averages_a_part(keeps_rest):
+    def worker(w):
+        w.x = yield from w.gossip(w.x, part=Fragment(0, 2), keeps_rest=keeps_rest)
+        yield from idle(w)
+
+    np.testing.assert_allclose(run(worker, **AVERAGING)[2][-1], [[0.75, y if keeps_rest else 0] for _, y in STARTS])
