@@ -9,7 +9,8 @@ import math
 import statistics
 from typing import NamedTuple
 
-from ..algorithms._base import averages_every_gradient, waits_for_others
+from ..algorithms._base import averages_every_gradient, groups_of, waits_for_others
+from ..cluster.collectives.base import Link
 from ..cluster.compute.replay import Replay
 from ..cluster.compute.stragglers import Straggler
 from ..cluster.compute.work_time import WorkTime
@@ -105,6 +106,7 @@ def cost(
     events = {
         "gradient steps (until, workers, compute.time_s)": steps * arm.accumulate + arm.workers,
         "messages (until, workers, compute.time_s, topology)": steps * peers if peers else 0,
+        "transfers in all-reduces (until, workers, algorithm.collective)": _collective_messages(arm, steps, size_bytes),
         "probes (until, probe.every_s)": probes,
         "measurements of a worker (until, workers, probe.every_s)": probes * arm.workers,
         "failures and slow intervals (until, workers, faults, compute.stragglers)": _state_changes(arm, end_s),
@@ -131,6 +133,23 @@ def cost(
         if arm.algorithm.reads_values():
             work_s += steps * READ_S
     return Cost(steps, events, 2 * steps * size_bytes if arm.workers > 1 else 0, work_s, memory)
+
+
+def _collective_messages(arm: Arm, steps: float, size_bytes: int) -> float:
+    """Estimate the messages of collectives that simulate each of them."""
+    if arm.network is None or arm.workers == 1:
+        return 0
+    periods = [getattr(arm.algorithm, name, 1) for name in ("period", "local_steps")]
+    rounds = steps / arm.workers / math.prod(period for period in periods if isinstance(period, int) and period > 0)
+    latency_s = arm.network.latency_s if isinstance(arm.network.latency_s, float) else 0.0
+    messages = 0.0
+    for group in groups_of(arm.algorithm, arm):
+        if group.collective.sends:
+            members = min(arm.workers, group.size or len(group.members or ()) or arm.workers)
+            each = group.collective.cost(members, size_bytes, Link(latency_s, 0.0, 0.0))
+            in_time = arm.until.time_s / each.seconds if arm.until.time_s and each.seconds else math.inf
+            messages = max(messages, min(rounds, in_time) * each.messages * arm.workers / members)
+    return messages
 
 
 def values_bytes(arm: Arm, dim: int) -> float:

@@ -299,3 +299,11 @@ def test_no_more_jobs_than_there_is_memory_for(pretend):
     for has, jobs in ((2 * large + 4 * small + 1, 6), (2 * large + small + 1, 3), (1.5 * large, 1), (1, 1)):
         pretend.memory(has)
         assert limits.affordable_jobs(described, True, 6) == jobs
+
+
+@pytest.mark.parametrize("collective", [{"name": "ring_events"}, {"name": "direct", "events": True}])
+def test_the_messages_of_a_collective_count_as_events(collective):
+    algorithm = {"name": "allreduce", "collective": collective}
+    large = scenario(algorithm=algorithm, workers=2000, until={"gradient_steps": 2000 * 15_000})
+    with pytest.raises(InputError, match="transfers in all-reduces"):
+        require_feasible(large, False, True)
