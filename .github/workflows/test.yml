@@ -21,6 +21,18 @@ jobs:
           cache-dependency-path: requirements.lock
       - run: make test
 
+  newest-python:
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.14"
+          cache: pip
+          cache-dependency-path: requirements.lock
+      - run: make quick
+
   smoke:
     strategy:
       fail-fast: false
