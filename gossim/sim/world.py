@@ -229,6 +229,7 @@ class World:
             mistakes=[
                 *unused_attributes(self.context.algorithm),
                 *self.context.mistakes,
+                *dict.fromkeys(text for worker in self.workers for text in worker._uncollected_gossip()),
                 *self._unused_optimizer(),
                 *self._uncounted_gradients(),
             ],

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple, cast
 
 import simpy
 
-from ...errors import AlgorithmError
+from ...errors import AlgorithmError, user_place
 from ..network.message import Message
 from ..state.call_sites import Call
 from ..state.protocols import Aggregate, Compression, Part
@@ -22,6 +22,9 @@ KEPT_IF_LATE = object()
 """The note of a message that is discarded at the end of a round, and not at its arrival, if it was skipped."""
 
 TAKE_THE_RESULT = "take the result of `w.gossip(…, wait=False)` before the next round starts"
+
+MAX_PENDING_STEPS = 8
+"""A worker's first pending gossip counts as forgotten if it is still open after this many steps when the run ends."""
 
 
 class GossipOptions(NamedTuple):
@@ -44,6 +47,7 @@ class Gossiping(WithGradients):
 
     _averaged_at = -1  # the tick at which its last round of gossip or `all_mean` ended, if workers can fail
     _unanswered: tuple[Any, int] | None = None  # the last crash and the round, during a call with `wait=False`
+    _first_pending: tuple[str, int, int] | None = None  # the place, the round and the steps of the first such call
 
     @cached_property
     def _inbox(self) -> list[Message]:
@@ -107,7 +111,19 @@ class Gossiping(WithGradients):
             return gossiping
         pending = PendingAverage(gossiping)
         self._unanswered = self.crashed_at, self._round
+        if self._first_pending is None:
+            self._first_pending = user_place(), self._round, self.taken
         return pending
+
+    def _uncollected_gossip(self) -> list[str]:
+        """Return a warning if its only call with `wait=False` was never collected. A further call would raise."""
+        if self._first_pending is None:
+            return []
+        place, number, steps = self._first_pending
+        is_overdue = self.finished or self.taken - steps >= MAX_PENDING_STEPS
+        if not (is_overdue and self._unanswered == (self.crashed_at, number)):
+            return []
+        return [f"{place}: the result of `w.gossip(…, wait=False)` was never collected; write `yield from` on it"]
 
     def _gossip(self, items: Sequence[Any], options: GossipOptions) -> Generator[Any, Any, Any]:
         """Implement `gossip`. Without `wait`, it yields None once the values have been sent."""

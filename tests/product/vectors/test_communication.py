@@ -343,3 +343,15 @@ def test_gossip_averages_a_part(keeps_rest):
         yield from idle(w)
 
     np.testing.assert_allclose(run(worker, **AVERAGING)[2][-1], [[0.75, y if keeps_rest else 0] for _, y in STARTS])
+
+
+@pytest.mark.parametrize("period", [None, 12])
+def test_only_a_gossip_that_is_never_collected_gets_a_warning(period):
+    def worker(w):
+        while True:
+            pending = w.gossip(w.x, wait=False)
+            yield from w.local_steps(period)
+            w.x = yield from pending
+
+    mistakes = run(worker, until={"gradient_steps": 90})[0].summary().mistakes
+    assert any("test_communication.py, line" in text for text in mistakes) == (period is None)
