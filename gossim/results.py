@@ -201,9 +201,9 @@ class Results(_AsTable):
 
         Returns:
             One row per `arm` and `kind` of finding: `failed`, `diverged`, `learned_nothing`, `collapsed`,
-            `target_not_held`, `stalled`, `growing_distance`, `discarded_updates`, `lost_weight` or `wrong_weight`.
-            `seeds` are those in which it was found. `label` describes the first of them in a few words, and `text` in
-            full.
+            `target_not_held`, `stalled`, `growing_distance`, `stays_apart`, `discarded_updates`, `lost_weight` or
+            `wrong_weight`. `seeds` are those in which it was found. `label` describes the first of them in a few words,
+            and `text` in full.
         """
         from .analysis.diagnosis import Finding, diagnose
 

@@ -274,6 +274,9 @@ def samples_clients(algorithm: Algorithm, workers: int) -> bool:
     """Return whether a server draws the clients. It also does if it draws all, so that every count compares."""
     if workers == 1 or getattr(algorithm, "clients_per_round", None) is None:
         return False
+    kind = type(algorithm)
+    if any(map(is_built_in, kind.__mro__[1:])):  # it inherits `serve`, but its own `worker` may ignore the server
+        return "invitation" in methods_used(kind)
     return has_server_process(algorithm)
 
 
@@ -294,10 +297,14 @@ def averages_every_gradient(algorithm: Algorithm, settings: Settings) -> bool:
     return is_plain and has_plain_rounds and "x" not in methods_used(type(algorithm))
 
 
-def is_known_to_read(algorithm: Algorithm, settings: Settings) -> bool:
-    """Return whether the algorithm says that it reads values, or has been seen to."""
-    is_stated = is_built_in(type(algorithm)) or type(algorithm).reads_values is not Algorithm.reads_values
-    return algorithm.reads_values() and (is_stated or "read" in preview(algorithm, settings).methods)
+def is_expected_to_read(algorithm: Algorithm, settings: Settings) -> bool:
+    """Return whether the algorithm may read values, unless a preview of custom code has seen it do without."""
+    if not algorithm.reads_values():
+        return False
+    if is_built_in(type(algorithm)) or type(algorithm).reads_values is not Algorithm.reads_values:
+        return True
+    methods = preview(algorithm, settings).methods
+    return "read" in methods or not methods
 
 
 def known_weight_use(algorithm: Algorithm) -> WeightUse | None:

@@ -17,8 +17,9 @@ from ..sim.state.context import Call
 from ..sim.state.inspection import is_self_contained, methods_used
 from ..sim.world import World
 
-MAX_WORKERS = 256
-"""A larger cluster is reduced to this size for a built-in algorithm, and has no preview for any other."""
+REDUCED_WORKERS = 256
+MAX_WORKERS = 4096
+"""The cluster of a built-in algorithm is reduced to the first size. Custom code has a preview up to the second."""
 
 MAX_STEPS = 4096
 MAX_EVENTS = 20_000
@@ -61,7 +62,7 @@ def preview(algorithm: Any, settings: Settings | None = None) -> Preview:
     """
     kind: type = type(algorithm)
     if is_built_in(kind):
-        return _cached(algorithm, _plain_cluster(min(settings.workers, MAX_WORKERS) if settings else 4))
+        return _cached(algorithm, _plain_cluster(min(settings.workers, REDUCED_WORKERS) if settings else 4))
     if settings is None or settings.workers > MAX_WORKERS or not is_self_contained(kind):
         return Preview((), Observed())
     cluster = _plain_cluster(settings.workers).model_copy(update={"problem": None, "topology": settings.topology})

@@ -138,12 +138,21 @@ class _Curve:
             return "slow"
         if self._has_collapsed():
             return "collapsed"
+        if self._hovers_near_start():
+            return "learned_nothing"
         if decrease > CLEAR_DECREASE * scale:
             return "learned"
         # Without an accuracy, a small decrease may be all that the problem allows.
         if decrease > 0 and (self.gains_accuracy or math.isnan(self.accuracies[0])):
             return "slow"
         return "slow" if not has_exploded and self._is_falling() else "learned_nothing"
+
+    def _hovers_near_start(self) -> bool:
+        """Return whether a classifier gains no accuracy, and its loss is still well above its start at late probes."""
+        margin = CLEAR_DECREASE * abs(self.start)
+        _, _, last = np.array_split(self.losses, 3)
+        is_unstable = (last > self.start + margin).sum() > 1 and (np.diff(last) > margin).any()
+        return bool(is_unstable and not self.gains_accuracy and not math.isnan(self.accuracies[0]))
 
     def _has_collapsed(self) -> bool:
         largest = self.start - self.losses.min()

@@ -12,8 +12,11 @@ from typing import Annotated, ClassVar
 from pydantic import model_validator
 
 from ..rng import Purpose, stream
-from ..schema.fields import AS_INTEGER, AS_TUPLE, Frozen, Probability
+from ..schema.bounds import Bounds
+from ..schema.fields import AS_INTEGER, AS_TUPLE, LARGEST, Frozen, Probability
 from ..schema.violations import broken_at, rule_error
+
+SignedIndex = Annotated[int, Bounds("the index of a worker", ge=-LARGEST, le=LARGEST), AS_INTEGER]
 
 
 class Chosen(Frozen):
@@ -23,7 +26,7 @@ class Chosen(Frozen):
     key is given, all workers are selected. A negative index counts from the end; `Scenario.parse` resolves it.
     """
 
-    workers: Annotated[tuple[Annotated[int, AS_INTEGER], ...], AS_TUPLE] | None = None
+    workers: Annotated[tuple[SignedIndex, ...], AS_TUPLE] | None = None
     fraction: Probability | None = None
     everyone: ClassVar[bool] = True
     """Whether all workers are selected by default. If false, `workers` or `fraction` is required."""

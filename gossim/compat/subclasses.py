@@ -108,7 +108,7 @@ def _former(built_in: Any) -> type:
         return built_in.model_construct(**{key: getattr(self, key) for key in built_in.model_fields})
 
     def unfit(self: Any, settings: Settings) -> str | None:
-        if samples_clients(plain(self), settings.workers) and "invitation" not in methods_used(self.__class__):
+        if samples_clients(plain(self), settings.workers) and not samples_clients(self, settings.workers):
             rule = "this class overrides worker without calling `w.invitation`, so its workers would ignore the server"
             return f"clients_per_round = {self.clients_per_round}: {rule}"
         if settings.workers > 1 and "unfit_topology" in _overridden(type(self)):

@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
-from dataclasses import asdict
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
 from ..analysis.contraction import spectral_factor
@@ -20,6 +19,7 @@ from ..program import Op
 from ..program.lanes import ByLane, ops_in_lane
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, parameter_bytes, steps_limit, window_size
+from ..scenario.loaded_files import LOADED
 from ..sim.core.summary import Summary
 from ..sim.core.timeline import TIMELINE_INTERVALS
 from ..sim.network.transport import Machines
@@ -83,7 +83,7 @@ def simulate(
     if isinstance(raised, OutOfMemory):
         release_memory()
     with (resources.stopwatch or NullStopwatch()).share("writing"):
-        return Outcome(entry, record.recorded(), raised)
+        return Outcome(entry | {LOADED: task.loaded()}, record.recorded(), raised)
 
 
 def _run_planes(task: Task, resources: Resources, progress: Progress, record: Recording, entry: dict[str, Any]) -> None:
@@ -125,7 +125,7 @@ def _run_windows(
 
     # Without gradients a checkpoint would save nothing, because the timing plane is replayed anyway.
     if task.with_gradients and (resources.parts or exchange):
-        saved = Checkpoints(world, plane, record, resources.checkpoint_every_s, agreed, resumed)
+        saved = Checkpoints(world, plane, record, resources.checkpoint_every_s, task.loaded, agreed, resumed)
     size = window_size(task.arm.workers, parameter_bytes(task.arm) if task.with_gradients else 1)
     evaluate = plane.read if saved is None else saved.read
     for window in watch.each("events", world.windows(*size, evaluate)):
@@ -190,7 +190,7 @@ class _Member:
     def begin(self, world: World, lane: Any) -> None:
         self.world, self.lane, resources = world, lane, self.job.resources
         if resources.parts:
-            self.saved = Checkpoints(world, lane, self.record, resources.checkpoint_every_s)
+            self.saved = Checkpoints(world, lane, self.record, resources.checkpoint_every_s, self.task.loaded)
 
     def after(self, window: list[Op], world: World) -> None:
         if self.outcome:
@@ -214,7 +214,7 @@ class _Member:
         self.saved = None
 
     def end(self, status: dict[str, Any], raised: BaseException | None = None) -> Outcome:
-        entry = {"arm": self.task.name, "seed": self.task.seed, **status}
+        entry = {"arm": self.task.name, "seed": self.task.seed, LOADED: self.task.loaded(), **status}
         if self.world:
             summary = self.world.summary()
             add_totals(summary, entry)
@@ -312,7 +312,7 @@ def add_totals(summary: Summary, entry: dict[str, Any]) -> None:
     entry["messages_per_step"] = summary.messages_sent / steps if steps else None
     add_warnings(entry, WarningKind.OVERLOAD, overload_warnings(summary))
     add_warnings(entry, WarningKind.MISTAKE, summary.mistakes)
-    entry["observed"] = asdict(summary.observed)
+    entry["observed"] = summary.observed
     if summary.cautions:
         entry["cautions"] = summary.cautions
     if summary.discarded:

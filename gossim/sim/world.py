@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator
-from copy import deepcopy
+from dataclasses import asdict
 from typing import Any
 
 from ..errors import RunError, original_error
@@ -24,6 +24,7 @@ from .nodes.failures import start_job
 from .nodes.mistakes import observed_mistakes
 from .nodes.server import Server
 from .nodes.waits import long_waits, waiting_place
+from .nodes.weights import explain_missing_weight
 from .nodes.worker import Worker
 from .state.accounting import Stalls, accounting_totals, traffic_cost
 from .state.capabilities import Capability
@@ -160,6 +161,8 @@ class World:
                 raise
             except Exception as error:  # a user's code may raise anything
                 original = original_error(error)
+                if not self.context.algorithm.weighted:
+                    explain_missing_weight(original)
                 raise original from original.__cause__
             may_be_full = (
                 program.gradients >= gradients or len(program.rows.freed) >= freed_rows or program.probed >= PROBED_ROWS
@@ -234,7 +237,7 @@ class World:
                 *self._uncounted_gradients(),
             ],
             cautions=list(self.context.cautions),
-            observed=deepcopy(self.context.observed),
+            observed=asdict(self.context.observed),
             has_chosen_samples=any(worker.selections for worker in self.workers),
         )
 

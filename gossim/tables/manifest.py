@@ -75,6 +75,7 @@ class Entry(Frozen):
     cautions: Annotated[tuple[str, ...], AS_TUPLE] = ()
     observed: StoredObserved | None = None
     stranded_weight: Number | None = None
+    loaded: dict[str, StringMap] | None = None  # until the run takes it into the manifest's own record
 
 
 class Manifest(Frozen):
@@ -102,6 +103,7 @@ class Manifest(Frozen):
     figures_drawn: bool | None = None
     failed_in: Literal["figures"] | None = None
     inputs: StringMap | None = None
+    loaded: dict[str, StringMap] | None = None
     initial_weights: StringMap | None = None
     versions: StringMap | None = None
     platform: str | None = None

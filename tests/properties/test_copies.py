@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import inspect
+import re
 import sys
 from pathlib import Path
 
@@ -59,6 +60,8 @@ def outcome(data, name):
     except ScenarioError as error:
         return [violation.rule.replace(f"'{name}'", "") for violation in error.details()], None
     warnings = [warning.replace(f"= {name}:", "").replace(f'= "{name}":', "") for warning in scenario.warnings]
+    # That custom code ignores the graph or its weights is reported only after its run.
+    warnings = [warning for warning in warnings if not re.match(r"topology\S* = \S+: has no effect", warning)]
     try:
         return warnings, gossim.run(scenario, quiet=True)
     except gossim.RunError as error:

@@ -174,7 +174,7 @@ class Summary(NamedTuple):
         stranded_weight: The weight α of the messages that finished workers have not merged.
         mistakes: Warnings about how the algorithm's code uses a worker.
         cautions: Warnings about the scenario, from the rules of calls that were not known before the run.
-        observed: What the algorithm did.
+        observed: The fields of `Observed`.
         has_chosen_samples: Whether some gradient was not computed on a minibatch.
     """
 
@@ -197,5 +197,5 @@ class Summary(NamedTuple):
     stranded_weight: float
     mistakes: list[str]
     cautions: list[str]
-    observed: Observed
+    observed: dict[str, Any]
     has_chosen_samples: bool = False

@@ -123,11 +123,11 @@ def _checked_method(name: str, keyword: str | None) -> Callable[..., Any]:
     def checked(worker: CheckedWorker, *arguments: Any, **options: Any) -> Any:
         caller = sys._getframe(1)
         context = worker.context
-        # A helper may pass a timeout in some of its calls only.
-        site = name, id(caller.f_code), caller.f_lasti, options.get("timeout_s") is None
+        # A helper may pass a timeout in some of its calls only. `f_code` would call the audit hook, which is slow.
+        site = name, caller.f_lineno, caller.f_lasti, options.get("timeout_s") is None
         if site not in context.checked_sites:
             _check_site(worker, name, keyword, caller, arguments, options)
-            context.checked_sites[site] = caller.f_code  # keeps its id from being reused
+            context.checked_sites.add(site)
         now = context.clock.now
         if now != worker._instant:
             worker._instant = now

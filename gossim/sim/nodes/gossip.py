@@ -8,10 +8,10 @@ from typing import Any, NamedTuple, cast
 
 import simpy
 
-from ...errors import AlgorithmError
+from ...errors import AlgorithmError, user_place
 from ..network.message import Message
 from ..state.call_sites import Call
-from ..state.protocols import Aggregate, Compression
+from ..state.protocols import Aggregate, Compression, Part
 from ..vectors.values import Scalar, Vector, as_value
 from .gradients import WithGradients
 from .mailbox import checked_size
@@ -19,6 +19,9 @@ from .pending import PendingAverage
 from .traits import Trait, traits
 
 TAKE_THE_RESULT = "take the result of `w.gossip(…, wait=False)` before the next round starts"
+
+MAX_PENDING_STEPS = 8
+"""A worker's first pending gossip counts as forgotten if it is still open after this many steps when the run ends."""
 
 
 class _Note(NamedTuple):
@@ -39,6 +42,8 @@ class GossipOptions(NamedTuple):
     weights: dict[int, float] | None
     peers: Sequence[int] | None
     wait: bool
+    part: Part | None = None
+    keeps_rest: bool = False
 
 
 class Gossiping(WithGradients):
@@ -46,6 +51,7 @@ class Gossiping(WithGradients):
 
     _averaged_at = -1  # the tick at which its last round of gossip or `all_mean` ended, if workers can fail
     _unanswered: tuple[Any, int] | None = None  # the last crash and the round, during a call with `wait=False`
+    _first_pending: tuple[str, int, int] | None = None  # the place, the round and the steps of the first such call
 
     @cached_property
     def _inbox(self) -> list[Message]:
@@ -63,6 +69,8 @@ class Gossiping(WithGradients):
         aggregate: Aggregate | None = None,
         weights: dict[int, float] | None = None,
         peers: Sequence[int] | None = None,
+        part: Part | None = None,
+        keeps_rest: bool = False,
         wait: bool = True,
     ) -> Any:
         """Exchange a value with the neighbours, and return Σ_j W_ij v_j. Use `yield from`.
@@ -83,6 +91,8 @@ class Gossiping(WithGradients):
             aggregate: A robust rule that replaces the weighted sum of the worker's own vector and those received.
             weights: The weight W_ij of each sender j, in place of the topology.
             peers: The workers to which the value is sent. Defaults to the senders in `weights`.
+            part: The coordinates to average, a `Fragment` or a `random_part`. The result is 0 in all others.
+            keeps_rest: Whether the other coordinates keep the worker's own values instead.
             wait: If false, the value is sent now, and a later `yield from` on the result waits for the neighbours.
         """
         if timeout_s is not None and skip_after_s is not None:
@@ -93,7 +103,11 @@ class Gossiping(WithGradients):
             compression = None
         if aggregate is not None and not aggregate.is_robust:
             aggregate = None
-        options = GossipOptions(timeout_s, size_bytes, skip_after_s, compression, aggregate, weights, peers, wait)
+        if aggregate is not None and keeps_rest:
+            raise AlgorithmError("with an `aggregate`, add `v - w.compress(v, part=part)` instead of `keeps_rest`")
+        options = GossipOptions(
+            timeout_s, size_bytes, skip_after_s, compression, aggregate, weights, peers, wait, part, keeps_rest
+        )
         gossiping = self._gossip((value, *more), options)
         if self._unanswered == (self.crashed_at, self._round):
             raise AlgorithmError(TAKE_THE_RESULT)
@@ -101,13 +115,27 @@ class Gossiping(WithGradients):
             return gossiping
         pending = PendingAverage(gossiping)
         self._unanswered = self.crashed_at, self._round
+        if self._first_pending is None:
+            self._first_pending = user_place(), self._round, self.taken
         return pending
+
+    def _uncollected_gossip(self) -> list[str]:
+        """Return a warning if its only call with `wait=False` was never collected. A further call would raise."""
+        if self._first_pending is None:
+            return []
+        place, number, steps = self._first_pending
+        is_overdue = self.finished or self.taken - steps >= MAX_PENDING_STEPS
+        if not (is_overdue and self._unanswered == (self.crashed_at, number)):
+            return []
+        return [f"{place}: the result of `w.gossip(…, wait=False)` was never collected; write `yield from` on it"]
 
     def _gossip(self, items: Sequence[Any], options: GossipOptions) -> Generator[Any, Any, Any]:
         """Implement `gossip`. Without `wait`, it yields None once the values have been sent."""
         context = self.context
         values = [as_value(context.leases, item) for item in items]
         size_bytes = None if options.size_bytes is None else checked_size(options.size_bytes)
+        if options.part is not None and not options.keeps_rest:
+            values = [self.compress(v, part=options.part) if isinstance(v, Vector) else v for v in values]
         pauses = not options.wait
         context.observed.averaged = True
         if self.alone:
@@ -119,8 +147,8 @@ class Gossiping(WithGradients):
         if self.busy_until and not pauses:
             yield from self._finish_losses()
         sent = values
-        if options.compression is not None:
-            sent = [self.compress(v, options.compression) if isinstance(v, Vector) else v for v in values]
+        if options.compression is not None or options.part is not None:
+            sent = [self.compress(v, options.compression, options.part) if isinstance(v, Vector) else v for v in values]
         skips = options.skip_after_s is not None
         timeout_s = options.skip_after_s
         if not skips and context.may_miss_messages:

@@ -13,7 +13,13 @@ LIKE_X = ("X", "model", "parameters", "params", "theta", "w", "weights")
 
 def observed_mistakes(context: Context, workers: Sequence[Worker]) -> list[str]:
     """Return the warnings at the end of a run."""
-    return [*_misnamed_parameters(context, workers[0]), *_unused_settings(context), *_recoveries(context, workers)]
+    uncollected = dict.fromkeys(text for worker in workers for text in worker._uncollected_gossip())
+    return [
+        *_misnamed_parameters(context, workers[0]),
+        *uncollected,
+        *_unused_settings(context),
+        *_recoveries(context, workers),
+    ]
 
 
 def _misnamed_parameters(context: Context, worker: Worker) -> Iterator[str]:

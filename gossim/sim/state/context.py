@@ -128,7 +128,7 @@ class Context:
         )
         self.stalls: Stalls | None = None
         self.updates = Updates()
-        self.checked_sites: dict[tuple[object, ...], object] = {}  # see `gossim.sim.nodes.checked_worker`
+        self.checked_sites: set[tuple[object, ...]] = set()  # see `gossim.sim.nodes.checked_worker`
         self.calls: list[Call] = []  # the first at each of these sites
         self.cautions: list[str] = []  # the warnings of their rules that did not precede the run
         self.is_preview = is_preview

@@ -198,13 +198,15 @@ def _codes(code: CodeType) -> Iterator[CodeType]:
 
 def _attributes_of_nodes(function: CodeType) -> Iterator[Access]:
     for code in _codes(function):
-        instructions = (each for each in dis.get_instructions(code) if each.opname != "EXTENDED_ARG")
+        instructions = [each for each in dis.get_instructions(code) if each.opname != "EXTENDED_ARG"]
+        delegating = {each.positions.lineno for each in instructions if each.opname == "SEND" and each.positions}
         for before, access in itertools.pairwise(instructions):
             owner = before.argval[-1] if isinstance(before.argval, tuple) and before.argval else before.argval
             is_named = "getattr" in code.co_names and access.opname == "LOAD_CONST" and isinstance(access.argval, str)
             is_access = access.opname in ACCESSES and before.opname != "LOAD_GLOBAL" and owner not in ("self", "cls")
-            if is_named or is_access:
-                line = access.positions.lineno if access.positions else None
+            line = access.positions.lineno if access.positions else None
+            is_of_file = access.argval == "read" and line not in delegating  # a node's `read` follows `yield from`
+            if (is_named or is_access) and not is_of_file:
                 place = f"{os.path.basename(code.co_filename)}, line {line}"
                 yield Access(access.argval, access.opname == "STORE_ATTR", place)
 

@@ -29,6 +29,9 @@ LIBRARIES = sys.stdlib_module_names | {"numpy", "pandas", "scipy", "torch"}
 
 MODULE_NAMES = ("__builtins__", "__name__", "__package__")
 
+CHANGING = frozenset({"alpha", "gradients", "now_s", "round", "steps", "version"})
+"""The attributes of a node that are preserved even if no code names them, as with `getattr`."""
+
 MAX_DEPTH = 12
 """How many references are followed from the function. It ends the search in a recursive structure."""
 
@@ -169,9 +172,9 @@ class _Snapshot:
         return copied
 
     def _stand_in(self, value: Any, names: frozenset[str], depth: int) -> Any:
-        """Preserve the data attributes that the code uses, such as `steps` in `w.steps`."""
+        """Preserve the data attributes that the code uses, and those that change as a worker runs."""
         values = {}
-        for name in sorted(names):  # `w.x` allocates a row
+        for name in sorted(names | CHANGING):  # `w.x` allocates a row
             with suppress(AttributeError, AlgorithmError):
                 attribute = getattr(value, name)
                 if not callable(attribute):

@@ -54,7 +54,7 @@ def test_another_topology_changes_the_messages_of_those_that_use_it(name: str) -
         gossim.run(scenario(algorithm=ALGORITHMS[name], topology=topology, workers=6), gradients=reads).exchanges
         for topology in (on_a_ring(name), "complete")
     )
-    assert REGISTRY[name].uses_topology != ring.equals(complete)
+    assert REGISTRY[name].model_validate(ALGORITHMS[name]).sends_along_topology() != ring.equals(complete)
 
 
 def test_every_algorithm_belongs_to_a_known_family() -> None:

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 import torch
 
-from gossim.algorithms import COMPRESSIONS
+from gossim.algorithms import COMPRESSIONS, Fragment
 from gossim.testing import check_algorithm
 from support.on_vectors import algorithm_of, idle, logs_of, run
 
@@ -316,3 +316,42 @@ def test_a_short_timeout_does_not_drop_a_message_that_is_on_its_way():
     rows = run(worker, **AVERAGING, topology="ring", faults=late_crash)[2]
     ring = (np.eye(4) + np.roll(np.eye(4), 1, 0) + np.roll(np.eye(4), -1, 0)) / 3
     np.testing.assert_allclose(rows[-1], ring @ ring @ STARTS)
+
+
+def test_a_server_invites_the_clients_of_its_choice():
+    matches = []
+
+    def serve(self, server):
+        while True:
+            chosen = server.rng.choice(4, 2, replace=False)
+            updates = yield from server.invite(None, server.x, clients=chosen)
+            matches.append([message.sender for _, message in updates] == sorted(chosen))
+
+    def worker(w):
+        while True:
+            invited = yield from w.invitation(1)
+            invited.reply((yield from w.compute_gradient()))
+
+    run(worker, members={"servers": 1, "serve": serve})
+    assert set(matches) == {True}
+
+
+@pytest.mark.parametrize("keeps_rest", [False, True])
+def test_gossip_averages_a_part(keeps_rest):
+    def worker(w):
+        w.x = yield from w.gossip(w.x, part=Fragment(0, 2), keeps_rest=keeps_rest)
+        yield from idle(w)
+
+    np.testing.assert_allclose(run(worker, **AVERAGING)[2][-1], [[0.75, y if keeps_rest else 0] for _, y in STARTS])
+
+
+@pytest.mark.parametrize("period", [None, 12])
+def test_only_a_gossip_that_is_never_collected_gets_a_warning(period):
+    def worker(w):
+        while True:
+            pending = w.gossip(w.x, wait=False)
+            yield from w.local_steps(period)
+            w.x = yield from pending
+
+    mistakes = run(worker, until={"gradient_steps": 90})[0].summary().mistakes
+    assert any("test_communication.py, line" in text for text in mistakes) == (period is None)

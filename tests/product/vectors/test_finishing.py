@@ -57,7 +57,8 @@ def test_a_counted_loop_is_the_start_of_an_endless_one(average, caplog):
     assert end_s == pytest.approx(6 * (2.5 if average is by_all_mean else 1.25))
     endless = run(average, lambda worker: np.inf, until={"time_s": end_s})
     assert (counted.values()[-1] == endless.values()[-1]).all()
-    assert not caplog.messages
+    unused = ["topology = ring: has no effect, because the algorithms do not use it"]
+    assert caplog.messages == (2 * unused if average is by_all_mean else [])
 
 
 @pytest.mark.parametrize("loss", [None, 0.2])

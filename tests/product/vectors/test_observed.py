@@ -218,3 +218,24 @@ def test_a_counter_on_the_algorithm_is_reported_with_its_line(caplog):
     (message,) = caplog.messages
     assert message.startswith("test_observed.py, line ")
     assert "`self._t = …`: all workers share" in message
+
+
+def test_a_read_that_never_happens_allows_a_timing_only_run():
+    def worker(w):
+        while True:
+            yield from w.local_steps(1)
+            if w.index < 0:
+                yield from w.read(w.x)
+
+    results = gossim.run(scenario(algorithm=algorithm_of(worker), **CLUSTER), gradients=False)
+    assert results.probes["gradient_steps"].iloc[-1] == 4 * 40
+
+
+def test_a_mapped_function_sees_the_steps_of_its_call_under_any_spelling():
+    def worker(w):
+        name = "steps"
+        while True:
+            yield from w.compute_gradient()
+            w.x = w.zeros().map(lambda zeros: zeros + getattr(w, name))
+
+    assert run(worker).values()[:, 0, 0].tolist() == list(range(0, 41, 2))

@@ -144,7 +144,7 @@ def in_a_late_branch(w):
 
 
 @pytest.mark.parametrize("worker", [with_a_global, in_a_late_branch])
-def test_a_call_that_was_not_rehearsed_is_checked_when_it_is_made(worker, caplog):
+def test_a_call_that_was_not_previewed_is_checked_when_it_is_made(worker, caplog):
     SEEN.clear()
     settings = described(worker, faults=CRASH, until={"time_s": 150})
     assert (settings.warnings, SEEN) == ([], [])
@@ -426,6 +426,8 @@ class OnlyGradients(gossim.Algorithm):
             w.step((yield from w.all_mean(gradient, group=group)))
 
 
-def test_an_average_of_gradients_must_bring_back_its_workers():
-    assert not described({"name": OnlyGradients}).warnings
-    assert any("brings_back" in warning for warning in described({"name": OnlyGradients}, faults=CRASH).warnings)
+def test_an_average_of_gradients_must_bring_back_its_workers(caplog):
+    gossim.run(described({"name": OnlyGradients}))
+    assert not caplog.messages
+    gossim.run(described({"name": OnlyGradients}, faults=[CRASH[0] | {"back_after_s": 3, "parameters": "kept"}]))
+    assert "brings_back" in caplog.text

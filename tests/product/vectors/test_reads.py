@@ -139,7 +139,7 @@ def test_a_read_that_the_search_of_the_code_misses_works_or_names_its_line():
     def worker(w):
         while True:
             g = yield from w.compute_gradient()
-            w.log("norm", (yield from getattr(w, "re" + "ad")(g.norm())))
+            w.log("norm", (yield from getattr(w, "READ".lower())(g.norm())))
 
     described = scenario(algorithm=algorithm_of(worker), until={"gradient_steps": 8})
     assert gossim.run(described).logs.value.notna().sum() == 8
