@@ -23,6 +23,7 @@ CURVES = {
     "flat": (probes([2.3] * 9), ["learned_nothing"]),
     "guessing": (probes([2.32] + [2.3] * 8, test_accuracy=0.1), ["learned_nothing"]),
     "noise": (probes([2.33, 2.32, 2.34, 2.31, 2.33, 2.35, 2.33, 2.32, 2.32], test_accuracy=0.1), ["learned_nothing"]),
+    "unstable": (probes([2.3, 4, 3, 5, 3, 4, 3, 4, 3, 4, 2.1, 2.1], test_accuracy=0.15), ["learned_nothing"]),
     "short but exploded": (probes([2.3, 9], steps=8), ["learned_nothing"]),
     "collapsed": (probes([*FALLING, 2.3, 2.3, 2.3]), ["collapsed"]),
     "short": (probes([2.3, 2.4], steps=8), []),
