@@ -91,7 +91,7 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
         return
     with suppress(OSError, TypeError, ValueError, AttributeError):  # such as a file descriptor in place of a path
         if event == "open":
-            _note_access(os.fsdecode(arguments[0]), sys._getframe(1), bool(arguments[2] & (os.O_WRONLY | os.O_RDWR)))
+            _note_access(os.fsdecode(arguments[0]), sys._getframe(1), bool(arguments[2] & (os.O_WRONLY | os.O_CREAT)))
             return
         file = arguments[0].co_filename
         if _is_users(file) or file in _imported:

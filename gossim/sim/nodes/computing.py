@@ -12,6 +12,7 @@ from ...cluster.compute.compute_time import RecordingExhausted
 from ...errors import RunError
 from ...optimizers import optimizer_for
 from ...optimizers.base import ClipNorm
+from ...optimizers.schedules import Constant
 from ...units import ticks
 from ..core.clock import Completion
 from ..core.timeline import Activity
@@ -24,6 +25,11 @@ from .pending import Computation
 from .planned_steps import PlannedSteps
 from .recovery import Recovering
 from .traits import Trait, traits
+
+REPEATED_SCHEDULE = (
+    "from the first `w.step` on, the schedule follows the optimizer, which has not counted the earlier updates of "
+    "`w.x`, so their rates repeat; to continue the schedule, call `w.skip_schedule_to(w.steps - 1)` before that step"
+)
 
 
 class Computing(Recovering):
@@ -41,8 +47,8 @@ class Computing(Recovering):
     skipped_steps = 0  # the steps of the schedule for which the worker has sat out
     _unscheduled_steps = 0  # the counted steps that the optimizer had not taken when the last gradient began
     _has_read_rate = False
-    _applies_rate = False  # whether it has set x after reading the learning rate
     shared_mean: ref[Vector] | None = None  # the last mean over all workers, until `step` has applied it
+    has_altered_mean = False  # whether it has stepped with something else in place of such a mean
     _accumulate = 1
     _clip: ClipNorm | None = None
     _proximal: tuple[float, int] | None = None
@@ -96,16 +102,14 @@ class Computing(Recovering):
         self._has_read_rate = True
         return self.optimizer.steps + self._unscheduled_steps if self.optimizer else 0
 
-    def _after_setting_x(self) -> None:
-        super()._after_setting_x()
-        if self._has_read_rate:
-            self._applies_rate = True
-            self._catch_up_schedule()
-
-    def _catch_up_schedule(self) -> None:
-        """If the algorithm has applied the rate itself, keep the optimizer from repeating that part of the schedule."""
-        if self._applies_rate and self._unscheduled_steps and self.optimizer:
-            self.skip_schedule_to(self.optimizer.steps + self._unscheduled_steps)
+    def _follow_optimizer(self) -> None:
+        """Let the schedule follow the optimizer from now on, and warn if that repeats rates that were read before."""
+        settings = self.context.settings.optimizer
+        is_scheduled = settings is not None and not isinstance(settings.schedule, Constant)
+        if is_scheduled and self._has_read_rate and self.has_set_x and self._unscheduled_steps > 0:
+            self.context.mistakes[REPEATED_SCHEDULE] = None
+        self._is_stepped = True
+        self._unscheduled_steps = 0
 
     def skip_schedule_to(self, steps: int) -> None:
         """Continue the learning-rate schedule at this step."""
@@ -241,7 +245,7 @@ class Computing(Recovering):
         """
         clock = self.context.clock
         pause = super().wait(seconds)
-        self._record_work()
+        self._record_work(begins_iteration=not self.gradients)
         if clock.active_node() == self.index:  # a request handler does not hold up the worker
             if self._is_idle():
                 self._begin_pause()
@@ -286,12 +290,13 @@ class Computing(Recovering):
         self._computed_at = begins + lasts
         return self._computed_at
 
-    def _record_work(self) -> None:
-        """Record that the worker starts to compute or to sleep, which begins a new iteration of its algorithm."""
+    def _record_work(self, begins_iteration: bool = True) -> None:
+        """Record that the worker starts to compute or to sleep. Sleep delimits iterations only without gradients."""
         context = self.context
         context.observed.worked = True
         if context.call_sites is not None:
-            context.call_sites.begin_iteration(self.index)
+            if begins_iteration:
+                context.call_sites.begin_iteration(self.index, self.crashed_at)
             self.computed_unrestored |= not self.takes_part
 
     def _require_idle(self) -> None:
@@ -319,15 +324,14 @@ class Computing(Recovering):
             lease = as_vector(gradient, "`w.step`", self.context.leases).lease()
             self.context.record_step()
             if not self._is_stepped:
-                self._catch_up_schedule()
-                self._is_stepped = True
-                self._unscheduled_steps = 0
+                self._follow_optimizer()
             if self.optimizer:
                 self.optimizer.step(lease.row, as_factor(scale))
             if self.shared_mean is not None and self.shared_mean() is gradient and scale == 1:
                 self.context.observed.stepped_with_mean = True
             else:
                 self.context.record_own_update()
+                self.has_altered_mean |= self.shared_mean is not None
             self.shared_mean = None
             return
         self.context.record_step()

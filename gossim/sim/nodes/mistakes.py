@@ -53,7 +53,8 @@ def _recoveries(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
             "`brings_back` is set, but a recovered worker went on without joining a group, so it did not get the "
             "others' parameters, and probes left it out; delete `brings_back`, or call `w.group` first"
         )
-    if context.has_restored and not observed.stepped_with_mean and not workers[0].hooks:
+    uses_otherwise = not observed.stepped_with_mean or any(worker.has_altered_mean for worker in workers)
+    if context.has_restored and uses_otherwise and not workers[0].hooks:
         yield (
             "`brings_back` gives a recovering worker the others' parameters and calls `w.step` with the round's mean, "
             "but the algorithm uses that mean otherwise, so the workers may differ from then on"

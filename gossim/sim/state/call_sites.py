@@ -12,6 +12,7 @@ from __future__ import annotations
 import sys
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
+from functools import lru_cache
 from types import CodeType
 from typing import NamedTuple, Protocol
 from weakref import WeakKeyDictionary, ref
@@ -19,8 +20,9 @@ from weakref import WeakKeyDictionary, ref
 from ...errors import user_place
 from ..vectors.values import Scalar, Value, Vector
 
-Place = tuple[tuple[CodeType, int], ...]
-"""The code and the line of each function through which a call was made."""
+Position = tuple[int | None, ...]
+Place = tuple[tuple[CodeType, Position], ...]
+"""The code, and the lines and columns, in each function through which a call was made."""
 
 MAX_OCCURRENCE = 64
 """Further calls at one place without a gradient share a site, so that a worker can rejoin an endless average."""
@@ -29,7 +31,7 @@ ALTERNATIONS = 3
 """A site serves several variables if what follows its calls has changed this many times."""
 
 UNDECIDED = (
-    "this line seems to average several variables in turn, so a recovered worker may have mixed them up; pass them in "
+    "if this line averages several variables in turn, a recovered worker may have mixed them up; then pass them in "
     "one call, as in `w.gossip(x, y)`, or average each on its own line"
 )
 MISMATCHED = (
@@ -64,12 +66,19 @@ def senior_of(calls: Iterable[Call]) -> Call:
     return min(calls, key=lambda call: call[:2])
 
 
+@lru_cache(maxsize=256)
+def _positions(code: CodeType) -> list[Position]:
+    """Return the position in the source of each two bytes of code, which tells two calls on one line apart."""
+    return list(code.co_positions())
+
+
 class CallSites:
     """The places in the algorithm's code at which the workers of one run have averaged."""
 
     def __init__(self, mistakes: dict[str, None]):
         self._mistakes = mistakes
         self._occurrences: dict[int, Counter[tuple[int, Place]]] = {}  # of the workers that have begun an iteration
+        self._counts: dict[tuple[int, Place], set[int]] = defaultdict(set)  # of calls in a whole iteration, by worker
         self._first_in_round: WeakKeyDictionary[object, Call] = WeakKeyDictionary()
         self._results: dict[int, ref[Vector]] = {}
         # Whether each worker has assigned x since its last call, and whether it assigned the result of that call.
@@ -83,7 +92,10 @@ class CallSites:
         # For each worker, its sites in the order of their first calls, each with the sites that have come next.
         self._successors: dict[int, dict[Site, set[Site]]] = defaultdict(dict)
 
-    def begin_iteration(self, worker: int) -> None:
+    def begin_iteration(self, worker: int, crashed_at: int | None) -> None:
+        for (life, place), count in self._occurrences.get(worker, {}).items():
+            if life == (-1 if crashed_at is None else crashed_at):  # otherwise a crash has cut the iteration short
+                self._counts[worker, place].add(count)
         self._occurrences[worker] = Counter()
 
     def here(self, worker: Caller, values: Sequence[Value]) -> Call:
@@ -97,6 +109,8 @@ class CallSites:
             successors[last.site].add(call.site)
             self._compare_sequel(last, sequel)
         self._last[call.worker] = call
+        if len(self._counts[call.worker, call.site.place]) > 1:
+            self._ambiguous.add(call.site.place)
         if call.crashed_at >= 0:
             self._after_recovery.add(call.site.place)
         if call.site.place in self._ambiguous and call.site.place in self._after_recovery:
@@ -108,7 +122,7 @@ class CallSites:
         frame = sys._getframe(2).f_back
         while frame is not None and not str(frame.f_globals.get("__package__")).startswith("simpy"):
             if not str(frame.f_globals.get("__package__")).startswith("gossim.sim"):  # these differ between workers
-                lines.append((frame.f_code, frame.f_lineno))
+                lines.append((frame.f_code, _positions(frame.f_code)[frame.f_lasti // 2]))
             frame = frame.f_back
         place = tuple(lines)
         life = -1 if worker.crashed_at is None else worker.crashed_at
@@ -153,6 +167,10 @@ class CallSites:
         """Return whether `site` is the place at which `worker` makes this call."""
         if call.site == site or frozenset((call.site, site)) in self._partners:
             return True
+        if call.site._replace(occurrence=0) == site._replace(occurrence=0) and any(
+            self._counts[each, site.place] == {1} for each in (call.worker, worker)
+        ):
+            return True  # one of them averages a single variable here
         own = list(self._successors[call.worker])
         others = list(self._successors[worker])
         return site not in own and call.site not in others and own.index(call.site) == others.index(site)

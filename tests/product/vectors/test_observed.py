@@ -41,10 +41,28 @@ def test_the_schedule_continues_from_updates_by_hand_to_the_optimizer(by_hand):
             if w.steps <= by_hand:
                 w.x -= w.learning_rate * gradient
             else:
+                w.skip_schedule_to(w.steps - 1)
                 w.step(gradient)
 
     expected = run("sgd", optimizer=WARM_UP).values()
     np.testing.assert_allclose(run(worker, optimizer=WARM_UP).values(), expected, atol=1e-12)
+
+
+def test_reading_the_rate_before_the_first_step_changes_only_a_warning(caplog):
+    def values(reads):
+        def worker(w):
+            for _ in range(7):
+                w.x -= 0.01 * (yield from w.compute_gradient())
+                assert not reads or w.learning_rate >= 0
+            while True:
+                w.step((yield from w.compute_gradient()))
+
+        return run(worker, optimizer=WARM_UP).values()
+
+    expected = values(reads=False)
+    assert not caplog.messages
+    np.testing.assert_array_equal(values(reads=True), expected)
+    assert "their rates repeat" in caplog.text
 
 
 def test_logging_the_rate_does_not_move_the_schedule_of_an_optimizer():
@@ -157,6 +175,38 @@ def test_averages_that_no_gradient_tells_apart_are_reported(steps, caplog):
 
     run(worker, faults=crash(2.3, 3), **VALUES)
     assert "several variables in turn" in caplog.text
+
+
+@pytest.mark.parametrize("down_s", [3.0, 3.25, 4.2])
+@pytest.mark.parametrize("form", ["sleeps", "one line"])
+def test_averages_stay_apart_with_sleep_between_them_or_on_one_line(form, down_s):
+    def worker(w):
+        y = w.zeros() + 1000
+        while True:
+            yield from w.local_steps(1)
+            for is_x in (True, False):
+                if form == "sleeps":
+                    yield w.wait(0.05)
+                    mean = yield from w.gossip(w.x if is_x else y, timeout_s=0.1)
+                else:
+                    yield from w.local_steps(1)
+                    mean = (yield from w.gossip(w.x, timeout_s=1)) if is_x else (yield from w.gossip(y, timeout_s=1))
+                if is_x:
+                    w.x = mean
+
+    assert run(worker, faults=crash(2.3, down_s), **VALUES).values().max() <= 3
+
+
+@pytest.mark.parametrize("method", ["gossip", "all_mean"])
+def test_a_recovered_worker_that_seldom_computes_takes_part_in_every_average(method):
+    def worker(w):
+        while True:
+            yield from w.local_steps(1)
+            for _ in range(8 if w.index == 1 else 1):
+                w.x = yield from getattr(w, method)(w.zeros() + (w.index == 1), timeout_s=0.5)
+
+    later = run(worker, faults=crash(0.5, 5), **VALUES).values()[6:, 1]
+    assert later.max() < 0.5
 
 
 def test_different_calls_in_a_round_of_a_group_are_reported(caplog):
