@@ -82,6 +82,9 @@ def test_a_copy_agrees_with_the_original_on_drawn_scenarios(seed, copies):
             algorithm.pop("timeout_s", None)
         reasons, results = outcome(data, algorithm["name"])
         copied_reasons, copied = outcome(data, copies[1][algorithm["name"]])
+        if results is None and copied is not None:  # a copy that needs its model is rejected at the call itself
+            assert all(reason in copied.manifest["error"] for reason in reasons)
+            continue
         assert copied_reasons == reasons
         assert (copied is None) == (results is None)
         for table in ("probes", "workers", "activities", "exchanges", "timeline") if results is not None else ():

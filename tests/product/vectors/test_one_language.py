@@ -138,7 +138,7 @@ def with_a_global(w):
 
 
 def in_a_late_branch(w):
-    while w.steps < 100:
+    while w.steps < 5000:
         yield from w.compute_gradient()
     yield from plain(w)
 
@@ -146,7 +146,9 @@ def in_a_late_branch(w):
 @pytest.mark.parametrize("worker", [with_a_global, in_a_late_branch])
 def test_a_call_that_was_not_previewed_is_checked_when_it_is_made(worker, caplog):
     SEEN.clear()
-    settings = described(worker, faults=CRASH, until={"time_s": 150})
+    settings = described(
+        worker, faults=CRASH, until={"time_s": 5050 if worker is in_a_late_branch else 150}, probe={"every_s": 1000}
+    )
     assert (settings.warnings, SEEN) == ([], [])
     gossim.run(settings)
     assert caplog.text.count("must have a timeout_s") == 1

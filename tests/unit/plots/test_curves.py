@@ -84,7 +84,11 @@ def test_step_axes_are_labelled_and_the_target_is_drawn(learned: Results, drawn:
     assert together.get_xlabel() == "gradient steps of all workers together"
     assert per_worker.get_ylabel() == drawn["loss"].axes[0].get_ylabel() == "test loss of the mean model [nats]"
     assert figure.get_supxlabel() == "band: lowest to highest of 3 seeds"
-    assert [text.get_text() for text in together.get_legend().get_texts()] == [*LEARNING["arms"], "target 1.5"]
+    labels = [text.get_text() for text in together.get_legend().get_texts()]
+    assert [label.removesuffix(": does not stay at the target") for label in labels] == [
+        *LEARNING["arms"],
+        "target 1.5",
+    ]
     for axes in figure.axes:
         assert [1.5, 1.5] in [list(one.get_ydata()) for one in axes.get_lines()]
         assert not axes.texts  # nothing is written over the curves
