@@ -199,6 +199,11 @@ class GraphSettings(TopologySettings):
     def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:
         raise NotImplementedError
 
+    def neighbour_lists(self, workers: int, seed: int) -> tuple[tuple[int, ...], ...]:
+        """Return the neighbours of each worker in `graph`, in ascending order."""
+        graph = self.graph(workers, seed)
+        return tuple(tuple(sorted(graph[worker])) for worker in range(workers))
+
     def build(self, workers: int, seed: int) -> Topology:
         return Static(self, workers, seed)
 
@@ -322,9 +327,8 @@ class Static(Topology):
 
     def __init__(self, settings: GraphSettings, workers: int, seed: int):
         super().__init__(settings, workers, seed)
-        graph = settings.graph(workers, seed)
         # The graph itself is not stored, because its dictionaries take ten times the memory.
-        self._neighbours = tuple(tuple(sorted(graph[worker])) for worker in range(workers))
+        self._neighbours = settings.neighbour_lists(workers, seed)
 
     def neighbours(self, worker: int, round: int = 0) -> Sequence[int]:
         return self._neighbours[worker]

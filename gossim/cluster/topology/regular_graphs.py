@@ -58,6 +58,11 @@ class Ring(GraphSettings):
 
         return nx.cycle_graph(workers)
 
+    def neighbour_lists(self, workers: int, seed: int) -> tuple[tuple[int, ...], ...]:
+        """Validation starts algorithms on a ring, and should not wait for the import of networkx."""
+        sides = ({(worker - 1) % workers, (worker + 1) % workers} - {worker} for worker in range(workers))
+        return tuple(tuple(sorted(neighbours)) for neighbours in sides)
+
 
 class Chain(GraphSettings):
     """Worker i is linked to i − 1 and i + 1, if they exist: a ring without one link, |λ₂| = 1/3 + 2/3 cos(π/M)."""
