@@ -6,8 +6,9 @@ import html
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass
+from os import PathLike, fspath
 from pathlib import Path
-from typing import TYPE_CHECKING, NoReturn, Self
+from typing import TYPE_CHECKING, Any, NoReturn, Self, overload
 
 import numpy as np
 import pandas as pd
@@ -53,6 +54,11 @@ class Results(_AsTable):
     `class_counts`, `times`, `pairwise`, `modes`, `parameters` and `logs`, as in the run directory. Tables that the
     scenario does not enable are empty. `values` decodes the table `parameters`.
     """
+
+    def __new__(cls, *fields: Any, **named: Any) -> Self:
+        if fields and isinstance(fields[0], str | PathLike):
+            raise InputError(f"to read a run directory, write `Results.open({fspath(fields[0])!r})`")
+        return super().__new__(cls)
 
     @classmethod
     def of(cls, data: RunData) -> Self:
@@ -137,8 +143,11 @@ class Results(_AsTable):
 
         return SavedModel.of(self, arm, seed, worker).path()
 
-    def compare(self) -> pd.DataFrame:
+    def compare(self, *arms: str) -> pd.DataFrame:
         """Compare every pair of arms.
+
+        Args:
+            *arms: Two or more arms to compare, in this order. By default, all are compared.
 
         Returns:
             One row per pair and measure, with the mean difference, paired by seed, and its 95% confidence interval.
@@ -146,7 +155,7 @@ class Results(_AsTable):
         """
         from .analysis.comparison import compare
 
-        return compare(self)
+        return compare(self, arms)
 
     def standings(self, reference: str | None = None) -> pd.DataFrame:
         """Order the arms by their median, and compare each with one reference, correcting for the number of arms.
@@ -218,18 +227,26 @@ class Results(_AsTable):
 
         return sentences(self)
 
-    def plot(
+    @overload
+    def plot(self, name: str, **options: Any) -> Figure: ...
+
+    @overload
+    def plot(self, name: bool | None = None, **options: Any) -> dict[str, Figure]: ...
+
+    def plot(  # type: ignore[misc]
         self,
-        theory: bool = False,
+        name: str | bool | None = None,
         *,
+        theory: bool = False,
         width: float | None = None,
         band: str = "range",
         arms: Sequence[str] | None = None,
         titled: bool = True,
-    ) -> dict[str, Figure]:
-        """Draw the figures of the run.
+    ) -> Figure | dict[str, Figure]:
+        """Draw one figure of the run, or all of them.
 
         Args:
+            name: A column of `probes`, such as `test_accuracy`, or the name of a figure, such as `timeline`.
             theory: Whether to add the predicted consensus distance as a dashed line.
             width: The width in inches; text is scaled with it. If None, each figure is sized for slides.
             band: The band around the mean over seeds: `range` (minimum to maximum), `sem` (± one standard error) or
@@ -238,13 +255,13 @@ class Results(_AsTable):
             titled: Whether the figures show the title of the scenario.
 
         Returns:
-            The Matplotlib figures, by name.
+            The Matplotlib figure. Without `name`, all figures by their names.
 
         Raises:
-            InputError: If the band or an arm is unknown.
+            InputError: If the name, the band or an arm is unknown.
         """
         from .analysis.some_arms import SomeArms, chosen_arms
-        from .plots import draw
+        from .plots import draw, draw_one
         from .plots.drawing.bands import BANDS
         from .plots.style import Look
 
@@ -253,6 +270,9 @@ class Results(_AsTable):
         shown: RunData = self
         if arms is not None:
             shown = SomeArms.of(self, [name for arm in arms for name in chosen_arms([arm], self.scenario.arms)])
+        if isinstance(name, str):
+            return draw_one(shown, name, theory, width, Look(band, titled))
+        theory = theory or bool(name)  # up to version 0.5, it was the first argument
         return draw(shown, theory, width, Look(band, titled))
 
     def report(self, path: str | Path) -> None:

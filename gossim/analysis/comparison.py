@@ -16,12 +16,14 @@ from __future__ import annotations
 
 import itertools
 import math
+from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
 import pandas as pd
 from numpy.typing import ArrayLike
 
+from ..errors import InputError, nearest
 from ..tables.run_data import RunData
 from .diagnosis import diagnose, untrained_arms
 from .significance import paired_mean
@@ -85,7 +87,7 @@ def finished_tasks(results: RunData, by_seed: pd.DataFrame) -> pd.DataFrame:
     return runs
 
 
-def compare(results: RunData) -> pd.DataFrame:
+def compare(results: RunData, arms: Sequence[str] = ()) -> pd.DataFrame:
     """Compare pairs of arms on the seeds that they have in common.
 
     A ratio of times to target is reported only if both arms reached the target in all of these seeds. Dropping the
@@ -95,9 +97,10 @@ def compare(results: RunData) -> pd.DataFrame:
 
     Args:
         results: The results of the run.
+        arms: Two or more arms to compare. By default, all are compared, in the order of the scenario.
 
     Returns:
-        One row per pair of arms (in scenario order) and comparable measure. Losses with different loss functions, and
+        One row per pair of arms and comparable measure. Losses with different loss functions, and
             measures on different datasets, are omitted. The columns are:
 
         - `first`, `second`, `measure`: the two arms and the measure.
@@ -110,9 +113,14 @@ def compare(results: RunData) -> pd.DataFrame:
         - `at_least`, `at_most`: the bounds described above.
     """
     runs = finished_tasks(results, per_seed(results))
+    for arm in arms:
+        if arm not in list(results.scenario.arms):
+            raise InputError(f"unknown arm {arm!r}{nearest(str(arm), results.scenario.arms)}")
+    if len(set(arms)) == 1:
+        raise InputError(f"compare: needs two arms; `standings({arms[0]!r})` compares all others with this one")
     untrained = untrained_arms(diagnose(results))
     rows: list[dict[str, Any]] = []
-    for first, second in itertools.combinations(results.scenario.arms, 2):
+    for first, second in itertools.combinations(dict.fromkeys(arms or results.scenario.arms), 2):
         both = runs[runs["arm"] == first].merge(runs[runs["arm"] == second], on="seed", suffixes=("_1", "_2"))
         label = {"first": first, "second": second, "seeds": len(both)}
         for measure in (*FINAL_MEASURES, *results.scenario.metric_columns):

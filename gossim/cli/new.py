@@ -10,7 +10,6 @@ import re
 import shlex
 import subprocess
 import sys
-import textwrap
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Annotated
@@ -110,7 +109,7 @@ def _algorithms() -> Mapping[str, type]:
 
 
 def _copy_algorithm(name: str, out: str) -> None:
-    from ..files import yaml12
+    from ..algorithms._examples import example_arm
     from ..files.atomic import write_text
     from ..files.guards import path_errors
 
@@ -127,9 +126,7 @@ def _copy_algorithm(name: str, out: str) -> None:
         for path in (file, scenario):
             if path.exists():
                 raise InputError(f"{path}: exists already; choose another file with --out")
-        example = re.search(r" *algorithm:.*?\n\n", algorithm.__doc__ or "", re.DOTALL)
-        assert example is not None
-        original = yaml12.read(textwrap.dedent(example[0]))
+        original = example_arm(algorithm)
         mine = original | {"algorithm": original["algorithm"] | {"name": f"{file.stem}:{algorithm.__name__}"}}
         arms = "".join(f"  {arm}: {json.dumps(sections)}\n" for arm, sections in (("mine", mine), (name, original)))
         file.parent.mkdir(parents=True, exist_ok=True)

@@ -5,14 +5,18 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from ..process.console import show_warnings
-from .options import Imports, ScenarioFile, permit_imports
+from .options import Changes, Imports, ScenarioFile, parse_set_option, permit_imports
 
 if TYPE_CHECKING:
     from ..scenario.scenario import Scenario
     from ..scenario.sweep import Point
 
 
-def validate_command(scenario: ScenarioFile, imports: Imports = False) -> None:
+def validate_command(
+    scenario: ScenarioFile,
+    changes: Changes = [],  # noqa: B006 (typer reads it and never changes it)
+    imports: Imports = False,
+) -> None:
     """Check a scenario file.
 
     Custom algorithms and models are checked only with --import, which runs their code. Errors in loading data or
@@ -28,7 +32,7 @@ def validate_command(scenario: ScenarioFile, imports: Imports = False) -> None:
         permit_imports()
     data = read_scenario(scenario)
     with trusting(Trust(imports=imports)):
-        base, points, sweep_note, warnings = _parse(data, str(scenario))
+        base, points, sweep_note, warnings = _parse(data, str(scenario), parse_set_option(changes))
         scenarios = [point.scenario for point in points] or [base]
         if imports:
             _import_models(scenarios)
@@ -44,17 +48,20 @@ def validate_command(scenario: ScenarioFile, imports: Imports = False) -> None:
         print(f"not checked: {', '.join(unchecked)} (--import also checks your code, by running it)")
 
 
-def _parse(data: Any, source: str) -> tuple[Scenario, tuple[Point, ...], str, list[str]]:
+def _parse(data: Any, source: str, overrides: dict[str, Any]) -> tuple[Scenario, tuple[Point, ...], str, list[str]]:
     """Return the base scenario, the points of its sweep, a short description of the sweep, and warnings."""
-    if isinstance(data, dict) and "sweep" in data:
-        from ..scenario.sweep import Sweep
+    changed = f"{source} with {', '.join(overrides)}" if overrides else source
+    if isinstance(data, dict) and "sweep" in data | overrides:
+        from ..scenario.sweep import Sweep, override_sweep
 
-        sweep = Sweep.parse(data, source)
+        sweep = Sweep.parse(override_sweep(data, overrides, changed), changed)
         sweep_note = f"; a sweep of {len(sweep.points)} points over {', '.join(sweep.keys)}"
         return sweep.scenario, sweep.points, sweep_note, sweep.warnings
     from ..scenario.scenario import Scenario
 
     scenario = Scenario.parse(data, source)
+    if overrides:
+        scenario = scenario.override(overrides, changed)
     return scenario, (), "", scenario.warnings
 
 

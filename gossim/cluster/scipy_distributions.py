@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import math
+import sys
 from collections.abc import Callable, Mapping
 from functools import cache
 from statistics import NormalDist
 from typing import Any
 
 import numpy as np
+
+from ..errors import InputError
 
 
 @cache
@@ -17,6 +20,22 @@ def continuous_distributions() -> dict[str, Any]:
     import scipy.stats
 
     return {name: value for name, value in vars(scipy.stats).items() if isinstance(value, scipy.stats.rv_continuous)}
+
+
+def is_frozen(value: Any) -> bool:
+    """Return whether a value is a frozen distribution, such as `scipy.stats.expon(scale=2)`."""
+    stats = sys.modules.get("scipy.stats")
+    return stats is not None and isinstance(value, stats.distributions.rv_frozen)
+
+
+def section_of_frozen(frozen: Any) -> dict[str, Any]:
+    """Return the section that describes a frozen distribution. Raises InputError if it has no name in SciPy."""
+    family = frozen.dist
+    if type(family) is not type(continuous_distributions().get(family.name)):
+        raise InputError("time_s: must be one of the named continuous distributions of scipy.stats")
+    names = [*(family.shapes or "").replace(",", " ").split(), "loc", "scale"]
+    parameters = dict(zip(names, frozen.args, strict=False)) | frozen.kwds
+    return {"distribution": family.name} | {name: np.asarray(value).tolist() for name, value in parameters.items()}
 
 
 SIMPLE_SHAPES: dict[str, tuple[str, ...]] = {

@@ -59,7 +59,7 @@ def gpu_bytes() -> float:
     """Return the memory of the current GPU, or infinity without a GPU or before torch is imported."""
     torch = sys.modules.get("torch")
     if torch and torch.cuda.is_available():
-        with suppress(RuntimeError):  # CUDA cannot start, which `problems.device.device_named` reports
+        with suppress(Exception):  # a driver may raise anything, which `problems.device.device_named` reports
             return float(torch.cuda.get_device_properties(torch.cuda.current_device()).total_memory)
     return math.inf
 

@@ -12,6 +12,7 @@ from typing import Any
 
 import yaml
 
+from ..errors import InputError
 from ..limits import YAML_CHARACTERS, YAML_DIGITS, YAML_NESTING, YAML_VALUES
 
 try:
@@ -222,4 +223,10 @@ def empty_values(text: str) -> Iterator[tuple[str, int]]:
 
 def write(value: Any) -> str:
     """Serialize `value` as a YAML document that `read` parses back to the same value."""
-    return yaml.dump(value, Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=110)
+    try:
+        return yaml.dump(value, Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=110)
+    except yaml.representer.RepresenterError as error:
+        raise InputError(
+            f"an object of {type(error.args[-1]).__qualname__} cannot be stored; define its class at the top level "
+            "of a script or notebook, and write the class with its keys, as in `{'name': Mine, 'period': 10}`"
+        ) from None

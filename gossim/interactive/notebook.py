@@ -95,14 +95,16 @@ class Lab:
     def __repr__(self) -> str:
         return f"<gossim lab at {self._server.url}>" if self._server else "<gossim lab>"
 
-    def _repr_mimebundle_(self, **options: Any) -> dict[str, Any]:
+    def _repr_mimebundle_(self, **options: Any) -> dict[str, Any] | tuple[dict[str, Any], dict[str, Any]]:
         if find_spec("anywidget") is None:
             return {"text/html": self._repr_html_()}
         from .widget import LabWidget
 
         self._widget = self._widget or LabWidget(self._engine)
         view = {"version_major": 2, "version_minor": 1, "model_id": self._widget.model_id}
-        return {"application/vnd.jupyter.widget-view+json": view, "text/html": WITHOUT_WIDGETS}
+        data = {"application/vnd.jupyter.widget-view+json": view, "text/html": WITHOUT_WIDGETS}
+        _, metadata = self._widget._repr_mimebundle_(**options) or ({}, {})  # Colab needs it to draw the widget
+        return (data, metadata) if metadata else data
 
     def __panel__(self) -> Any:
         """Return the page as a part of a layout. Only Panel calls this."""

@@ -12,6 +12,7 @@ from matplotlib.figure import Figure
 from ..analysis.contraction import shows_contraction
 from ..analysis.side_by_side import SideBySide
 from ..analysis.weights.gradient_weights import GradientWeights
+from ..errors import InputError, nearest
 from ..tables.run_data import RunData
 from .alpha import alpha
 from .class_counts import class_counts
@@ -101,6 +102,22 @@ def draw(
         if theory:
             figures["consensus_distance"] = consensus(results, theory=True)
     return {name: figure for name, figure in figures.items() if figure is not None}
+
+
+def draw_one(results: RunData, name: str, theory: bool, width_inches: float | None, look: Look) -> Figure:
+    """Draw one of `FIGURES`, or a column of `probes` against time. Raises InputError if the run has no such data."""
+    results = thin_probes(results)
+    columns = [column for column in results.probes.select_dtypes("number") if column not in ("seed", "time_s")]
+    if name not in (*FIGURES, *columns):
+        raise InputError(f"{name!r}: is neither a figure nor a column of `probes`{nearest(name, [*FIGURES, *columns])}")
+    with style(width_inches, look):
+        if name == "consensus_distance":
+            figure = consensus(results, theory=theory)
+        else:
+            figure = FIGURES[name](results) if name in FIGURES else metrics(results, [name])
+    if figure is None:
+        raise InputError(f"{name!r}: this run has recorded nothing for it")
+    return figure
 
 
 def draw_pair(pair: SideBySide, width_inches: float | None = None, look: Look | None = None) -> dict[str, Figure]:

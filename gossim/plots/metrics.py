@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
@@ -17,21 +19,22 @@ from .names import as_text
 from .style import points, title
 
 
-def metrics(results: RunData) -> Figure | None:
+def metrics(results: RunData, columns: Sequence[str] = ()) -> Figure | None:
     """Draw one panel for each metric of `problem.metrics` and of the target, as a mean over seeds with an error band.
 
-    Like losses, metrics for which lower is better use a logarithmic axis.
+    Like losses, metrics for which lower is better use a logarithmic axis. `columns` selects other measures.
     """
-    shown = {name: by_time(results, results.probes, name) for name in requested_metrics(results)}
+    shown = {name: by_time(results, results.probes, name) for name in columns or requested_metrics(results)}
     shown = {name: curves for name, curves in shown.items() if not curves.empty}
     if not shown:
         return None
     figure, grid = panels(len(shown), 12, 5.5)
     for axes, (measure, curves) in zip(grid, shown.items(), strict=True):
         lines(results, curves, axes, "time_s", measure)
-        label_measure(results, axes, measure, f"{measure.replace('_', ' ')} of the mean model")
+        words = as_text(measure.replace("_", " "))
+        label_measure(results, axes, measure, words if columns else f"{words} of the mean model")
         axes.set_xlabel("")
-    figure.suptitle(title(results, "Metrics against time"))
+    figure.suptitle(title(results, words.capitalize() if columns else "Metrics against time"))
     bands = dict.fromkeys(filter(None, map(band, shown.values())))
     figure.supxlabel("; ".join([f"{results.time_words} [s]", *bands]), fontsize="medium")
     return finish_figure(figure, entries_of(grid))

@@ -6,6 +6,7 @@ import os
 import platform
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
+from importlib import import_module
 from typing import Any, NamedTuple
 
 import torch
@@ -43,9 +44,18 @@ def device_named(name: str) -> torch.device:
     if failure is None:
         return torch.device("cuda", torch.cuda.current_device())
     if name == "cuda":
-        raise InputError(f"device = cuda: {failure}; use --device cpu, or install a PyTorch that supports this GPU")
+        raise InputError(f"device = cuda: {failure}; use --device cpu{_other_remedy(failure)}")
     warn_once(f"device = auto: using the CPU, because {failure}")
     return torch.device("cpu")
+
+
+def _other_remedy(failure: str) -> str:
+    """Return the remedy for the cause that CUDA has reported, or an empty string for an unknown cause."""
+    if "out of memory" in failure or "busy or unavailable" in failure:
+        return ", wait for the other processes on this GPU, or choose another with CUDA_VISIBLE_DEVICES"
+    if "no kernel image" in failure:
+        return ", or install a PyTorch that supports this GPU"
+    return ""
 
 
 def gpu_failure() -> str | None:
@@ -120,11 +130,15 @@ def deterministic_algorithms(warn_only: bool, enabled: bool = True) -> Iterator[
     """Set `torch.use_deterministic_algorithms` within a `with` block."""
     was_enabled = torch.are_deterministic_algorithms_enabled()
     warned = torch.is_deterministic_algorithms_warn_only_enabled()
+    compiler: Any = import_module("torch._inductor.config")  # recent versions of PyTorch also overwrite its flag
+    compiler_flag = getattr(compiler, "deterministic", None)
     torch.use_deterministic_algorithms(enabled, warn_only=warn_only)
     try:
         yield
     finally:
         torch.use_deterministic_algorithms(was_enabled, warn_only=warned)
+        if compiler_flag is not None:
+            compiler.deterministic = compiler_flag
 
 
 def distinct_indices(target: torch.Tensor) -> AbstractContextManager[None]:

@@ -74,7 +74,7 @@ class Arm(Settings):
         faulty = most_faulty(self.byzantine, self.workers)
         if not faulty:
             return
-        shown = [rule.model_dump(mode="json", exclude_none=True) for rule in self.byzantine]
+        shown = [rule.model_dump(mode="json", exclude_unset=True) for rule in self.byzantine]
         elsewhere = "; set it to [] in this arm"
         if self.problem is None:
             rule_text = f"has no effect without a problem, because it changes no times{elsewhere}"

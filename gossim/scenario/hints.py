@@ -7,12 +7,14 @@ from collections.abc import Iterable, Mapping
 from pathlib import PurePath
 from typing import Any
 
+from ..algorithms import ALGORITHMS
+from ..algorithms._examples import example_arm
 from ..cluster.selection import share
 from ..errors import closest, synonym
 from ..problems import DATA, MODELS
 from ..schema.places import KeyPath, key_paths
 from ..schema.quantities import without_unit
-from ..schema.violations import NOT_A_LIST, NOT_A_NUMBER, UNKNOWN_KEY, Violation, short, shown_name
+from ..schema.violations import MISSING, NOT_A_LIST, NOT_A_NUMBER, UNKNOWN_KEY, Violation, one_line, short, shown_name
 from ..settings.sections import NEEDS_NETWORK, NEEDS_OPTIMIZER, Settings
 from .arm import Arm
 from .overrides import get_path
@@ -76,14 +78,20 @@ def with_hint(error: Violation, kind: str, shared: Mapping[str, Any], arms: Mapp
     is_in_arm = error.path[:1] == ("arms",) and len(error.path) > 2
     path = error.path[2:] if is_in_arm else error.path
     sections = arms.get(error.path[1], {}) if is_in_arm else shared
+    if isinstance(error.value, Mapping):  # it may be the validated section, with all its defaults
+        error = error._replace(value=get_path(sections, ".".join(path)) or error.value)
     reader = PurePath(error.value).suffix.removeprefix(".") if isinstance(error.value, str) else ""
     if path == ("problem", "data", "name") and reader in DATA:
         example = short({"name": reader, "file": error.value})
         return error._replace(rule=f"unknown name; for a file, write `data: {example}`")
     if path in (("algorithm",), ("algorithm", "name")) and (hint := variant_hint(error.value)):
         return error._replace(rule=f"unknown name{hint}")
-    if path == ("algorithm", "clients_per_round") and kind == NOT_A_NUMBER and isinstance(error.value, float):
+    if path == ("algorithm", "clients_per_round") and kind == NOT_A_NUMBER and _fraction(error.value) is not None:
         return error._replace(rule=error.rule + _count_hint(error.value, sections.get("workers")))
+    if kind == MISSING and len(path) == 2 and path[0] == "algorithm":
+        return error._replace(rule=error.rule + _algorithm_hint(sections["algorithm"], path[1]))
+    if error.rule == "must be a number" and isinstance(error.value, str) and _fraction(error.value) is not None:
+        return error._replace(rule=f"{error.rule}; write {_fraction(error.value):.12g} for {error.value}")
     hint = _value_hint(kind, path, error.value) or _example_hint(path, sections)
     return error._replace(rule=error.rule + hint)
 
@@ -148,10 +156,6 @@ def _listed(paths: Iterable[KeyPath]) -> str:
 
 def _value_hint(kind: str, path: KeyPath, value: Any) -> str:
     """Return how to write a value that has a common wrong form, or an empty string."""
-    if kind == NOT_A_NUMBER and isinstance(value, str):
-        if re.fullmatch(r"\d{1,3}(\.\d{1,9})? ?%", value):
-            return f"; write {float(value[:-1]) / 100:.12g} for {value}"
-        return "; remove the quotes" if re.fullmatch(r"-?\d+(\.\d+)?(e-?\d+)?", value) else ""
     if kind == NOT_A_NUMBER and isinstance(value, list) and path == ("seed",):
         return "; for several seeds, set `repeats`"
     if kind == NOT_A_NUMBER and isinstance(value, list) and path[0] in Arm.model_fields:
@@ -161,13 +165,36 @@ def _value_hint(kind: str, path: KeyPath, value: Any) -> str:
     return ""
 
 
-def _count_hint(fraction: float, workers: Any) -> str:
+def _fraction(value: Any) -> float | None:
+    """Return a float unchanged, a percentage such as `25%` as a float, and None for anything else."""
+    if isinstance(value, str) and re.fullmatch(r"\d{1,3}(\.\d{1,9})? ?%", value):
+        return float(value[:-1]) / 100
+    return float(value) if isinstance(value, float) else None
+
+
+def _count_hint(value: float | str, workers: Any) -> str:
     """Return the hint for a fraction in place of a number of workers. `workers` has not been validated."""
     hint = "; it is a count, not a fraction"
-    if 0 < fraction < 1 and isinstance(workers, int) and workers > 0:
-        count = max(1, share(float(fraction), workers))
-        hint += f": for {fraction:g} of {workers} workers, write {count}"
+    fraction = _fraction(value) or 0
+    if 0 < fraction <= 1 and isinstance(workers, int) and workers > 0:
+        count = max(1, share(fraction, workers))
+        hint += f": for {value} of {workers} workers, write {count}"
     return hint
+
+
+def _algorithm_hint(written: Any, missing: str) -> str:
+    """Return the section of a built-in algorithm, completed with the required values from its example."""
+    algorithm = ALGORITHMS.get(get_path(written, "name"))
+    if algorithm is None:
+        return ""
+    example = example_arm(algorithm)["algorithm"]
+    if missing not in example:
+        return ""
+    completed = dict(written)
+    for key, field in algorithm.model_fields.items():
+        if field.is_required() or key == missing:
+            completed.setdefault(key, example[key])
+    return f", as in `algorithm: {one_line(completed)}`"
 
 
 def _example_hint(path: KeyPath, sections: Mapping[str, Any]) -> str:

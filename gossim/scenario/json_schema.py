@@ -38,13 +38,16 @@ def json_schema() -> dict[str, Any]:
         "type": "object",
         "properties": {
             **_without_required_keys(sections),
-            "arms": _mapping_of(_without_required_keys(arm)),
+            "arms": _arms_of(_without_required_keys(arm), _without_required_keys(algorithm)),
             "sweep": _mapping_of({"type": "array", "minItems": 1}),
         },
         "required": ["arms"],
         "additionalProperties": False,
         "if": {"not": {"required": ["sweep"]}},
-        "then": {"properties": {**sections, "arms": _mapping_of({"$ref": "#/$defs/Arm"})}, "required": required},
+        "then": {
+            "properties": {**sections, "arms": _arms_of({"$ref": "#/$defs/Arm"}, algorithm)},
+            "required": required,
+        },
         "$defs": {**definitions, **partial_definitions, "Arm": whole_arm},
     }
 
@@ -61,6 +64,13 @@ def _with_units(schema: Any, has_unit: bool = False) -> Any:
         key: _with_units(value, has_unit or key in UNIT_INHERITING_KEYS or bool(unit_of_key(key)))
         for key, value in schema.items()
     }
+
+
+def _arms_of(arm: dict[str, Any], algorithm: dict[str, Any]) -> dict[str, Any]:
+    """Return the schema of a mapping or a list of arms, each of which may be only an algorithm."""
+    is_algorithm = {"type": ["string", "object"], "required": ["name"]}
+    entry = {"if": is_algorithm, "then": algorithm, "else": arm}
+    return _mapping_of(entry) | {"type": ["object", "array"], "minItems": 1, "items": entry}
 
 
 def _mapping_of(values: dict[str, Any]) -> dict[str, Any]:

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Collection, Iterable, Mapping
+import re
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
+from ..algorithms import Algorithm
 from ..errors import InputError, ScenarioError, nearest
 from ..optimizers import sgd_unless_named
 from ..schema.violations import Violation, short
@@ -25,22 +27,57 @@ _NAMED_SECTIONS = ("algorithm", "optimizer", "problem.model", _DATA)
 def with_named_sections(data: Any) -> Any:
     """Return a scenario in which the bare name of an algorithm, optimizer, model or data set is `{name: ...}`.
 
-    Arms and overrides can then change single keys of these sections. `data` is not modified.
+    Likewise, an algorithm in place of an arm is `{algorithm: ...}`, and a list of arms is a mapping. Arms and overrides
+    can then change single keys of these sections. `data` is not modified.
 
     Raises:
-        ScenarioError: If an arm's bare name of another data set would discard the shared partition.
+        ScenarioError: If an arm's bare name of another data set would discard the shared partition, or if two
+            arms in a list would have the same name.
     """
     if not isinstance(data, Mapping):
         return data
     data = _with_names_expanded(data)
-    if not isinstance(data.get("arms"), Mapping):
+    arms = data.get("arms")
+    if isinstance(arms, list | tuple) and arms:
+        arms = _named_after_algorithms(arms)
+    if not isinstance(arms, Mapping):
         return data
+    arms = {name: _as_arm(arm) for name, arm in arms.items()}
     shared = get_path(data, _DATA)
-    for name, arm in data["arms"].items():
+    for name, arm in arms.items():
         own = get_path(arm, _DATA)
         if isinstance(own, str) and own != get_path(shared, "name"):  # otherwise the arm inherits all keys
             _reject_lost_split(f"arms.{name}.{_DATA}", own, shared, "scenario")
-    return {**data, "arms": {name: _with_names_expanded(arm) for name, arm in data["arms"].items()}}
+    return {**data, "arms": {name: _with_names_expanded(arm) for name, arm in arms.items()}}
+
+
+def _algorithm_name(value: Any) -> str | None:
+    """Return the name of an algorithm that is given as a name, a section or an object, and None for anything else."""
+    if isinstance(value, Algorithm):
+        return value.name
+    name = value.get("name") if isinstance(value, Mapping) and "algorithm" not in value else value
+    return name if isinstance(name, str) else None
+
+
+def _as_arm(value: Any) -> Any:
+    return {"algorithm": value} if _algorithm_name(value) else value
+
+
+def _named_after_algorithms(arms: Sequence[Any]) -> dict[str, Any]:
+    """Name each arm of a list after its built-in algorithm or its class. Raises ScenarioError."""
+    named = {}
+    for index, arm in enumerate(arms):
+        path = ("arms", str(index))
+        algorithm = _algorithm_name(get_path(_as_arm(arm), "algorithm"))
+        if not algorithm:
+            rule = "must be an algorithm, as in `arms: [dpsgd, {name: local_sgd, period: 10}]`"
+            raise ScenarioError("scenario", [Violation(path, arm, rule)])
+        name = re.split("[:.]", algorithm)[-1]
+        if name in named:
+            rule = f"would be a second arm {name!r}; name the arms, as in `arms: {{first: ..., second: ...}}`"
+            raise ScenarioError("scenario", [Violation(path, None, rule)])
+        named[name] = arm
+    return named
 
 
 def _reject_lost_split(path: str, name: str, replaced: Any, source: str) -> None:
@@ -235,7 +272,7 @@ def _has_algorithm(arm: Any) -> bool:
 
 def get_path(data: Any, path: str) -> Any:
     """Return the value at the dotted `path`, or None."""
-    for part in path.split("."):
+    for part in split_path(path, data.get("arms") if isinstance(data, Mapping) else None):
         if isinstance(data, list) and part.isdecimal() and int(part) < len(data):
             data = data[int(part)]
         else:

@@ -17,12 +17,13 @@ from ..optimizers import OptimizerSettings
 from ..problems.models.objective import Objective
 from ..problems.scoring.metrics import Measure
 from ..process.call_cache import one_call
-from ..schema.violations import MISSING, Violation, classified_violations, short, shown_name
+from ..schema.violations import MISSING, Violation, classified_violations, shown_name
 from ..settings import AGREEMENT, Settings, Target
 from .arm import Arm
 from .compared import Compared, unlike_definitions
 from .hints import missing_sections, with_hint
 from .overrides import (
+    Sections,
     difference,
     get_path,
     merged_arm,
@@ -32,6 +33,7 @@ from .overrides import (
     with_absolute_indices,
     with_named_sections,
 )
+from .quoted_numbers import with_numbers
 from .shared import ARM_RULE, Shared, is_valid_arm_name
 from .unused import unused_settings
 from .user_objects import with_names
@@ -78,8 +80,7 @@ class Scenario(Compared):
             ScenarioError: If the scenario is invalid. The error lists all problems found.
         """
         _require_scenario_data(data, source)
-        data = with_named_sections(with_names(data))
-        shared, merged = _shared_and_arms(with_absolute_indices(data), source)
+        data, shared, merged = _shared_and_arms(with_named_sections(with_names(data)), source)
         scenario = cls.model_validate({**shared, "arms": merged})
         if conflict := scenario._conflicting_metric():
             raise ScenarioError(source, [conflict])
@@ -278,12 +279,15 @@ def _require_scenario_data(data: Any, source: str) -> None:
         raise ScenarioError(source, ["sweep: describes many runs; use `gossim sweep`, or gossim.sweep in Python"])
 
 
-def _shared_and_arms(data: Mapping[str, Any], source: str) -> tuple[dict[str, Any], dict[str, dict[str, Any]]]:
-    """Return the shared sections of `data`, and each arm by name, merged with the sections that it inherits.
+def _shared_and_arms(
+    written: Mapping[str, Any], source: str
+) -> tuple[Mapping[str, Any], Sections, dict[str, Sections]]:
+    """Return the scenario without quoted numbers, its shared sections, and each arm with the sections it inherits.
 
     Raises:
         ScenarioError: If any section or arm is invalid. The error lists all problems found.
     """
+    data = with_absolute_indices(written)
     shared = {key: value for key, value in data.items() if key != "arms"}
     found = classified_violations(Shared, shared)
     if found:
@@ -309,12 +313,14 @@ def _shared_and_arms(data: Mapping[str, Any], source: str) -> tuple[dict[str, An
             for error, kind in classified_violations(Arm, merged[str(name)])
             if (error.path, error.rule) not in known
         ]
+    if converted := with_numbers(written, found):
+        return _shared_and_arms(converted, source)
     if found or errors:
         raise ScenarioError(source, [*(with_hint(error, kind, shared, merged) for error, kind in found), *errors])
     if shared.get("trace") is not None and not any(Arm.model_validate(arm).uses_trace for arm in merged.values()):
         rule = "is not used: write `trace` for compute.time_s, network.bandwidth_bytes_per_s or both"
         raise ScenarioError(source, [Violation(("trace",), shared["trace"], rule)])
-    return shared, merged
+    return written, shared, merged
 
 
 def _malformed_arm(name: Any, overrides: Any) -> Violation | None:
@@ -326,5 +332,6 @@ def _malformed_arm(name: Any, overrides: Any) -> Violation | None:
     if get_path(overrides, "algorithm") is not None:
         rule = "unknown key; the name of an arm is its key in `arms`"
         return Violation(("arms", str(name), "name"), overrides["name"], rule)
-    example = short({"algorithm": overrides if isinstance(overrides, str | Mapping) else "dpsgd"})
-    return Violation(("arms", str(name)), overrides, f"must be a mapping with an `algorithm`, as in `{example}`")
+    return Violation(
+        ("arms", str(name)), overrides, "must be a mapping with an `algorithm`, as in `{algorithm: dpsgd}`"
+    )

@@ -22,6 +22,7 @@ from ..schema.quantities import convert_grid_values
 from ..schema.violations import Violation, short
 from .compared import SPLIT_LOSSES, unlike
 from .overrides import overlapping_keys, plain_copy, reject_misspelled_arms, set_path, split_path, with_named_sections
+from .quoted_numbers import as_read
 from .scenario import Scenario
 from .unused import unused_settings
 from .user_objects import with_names
@@ -103,7 +104,8 @@ class Sweep:
         failures: list[tuple[object, Mapping[str, Any]]] = []
         for values in combinations:
             try:
-                points.append(Point(values, _scenario_at(base, values, source)))
+                scenario = _scenario_at(base, values, source)
+                points.append(Point({key: as_read(scenario, key, value) for key, value in values.items()}, scenario))
             except ScenarioError as error:
                 failures += [(problem, values) for problem in error.details()]
         if failures:
@@ -170,7 +172,7 @@ def override_sweep(data: Any, changes: Mapping[str, Any], source: str) -> Any:
     Raises:
         ScenarioError: If a changed key is swept, is nested in a swept key, or contains one.
     """
-    data = plain_copy(data)
+    data = plain_copy(with_named_sections(data))
     grid = data.get("sweep") if isinstance(data, Mapping) else None
     for path, value in changes.items():
         if isinstance(grid, Mapping) and (overlapping := overlapping_keys(path, grid)):

@@ -61,5 +61,6 @@ def reject_redefined_classes(scenario: Scenario) -> None:
     """Raise InputError if an algorithm's name now refers to a different class, which other processes would use."""
     for arm in scenario.arms.values():
         module, _, name = arm.algorithm.name.partition(":")
-        if module == "__main__" and getattr(sys.modules[module], name, None) is not type(arm.algorithm):
+        classes = type(arm.algorithm).__mro__  # a copy of a built-in algorithm runs as a subclass with another `name`
+        if module == "__main__" and getattr(sys.modules[module], name, None) not in classes:
             raise InputError(f"{name}: was redefined after the scenario was created; create the scenario again")

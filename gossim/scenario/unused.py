@@ -119,7 +119,7 @@ def _violation(use: Use) -> Violation | None:
     if description is None:
         return None
     rule = f"{description}, and no arm has that worker: they are numbered 0 to {use.workers - 1}"
-    return Violation(use.path, use.section.model_dump(mode="json"), rule)
+    return Violation(use.path, use.section.model_dump(mode="json", exclude_unset=True), rule)
 
 
 def _empty_selection(path: Path, rule: Chosen, arms: str) -> Violation:

@@ -1,4 +1,4 @@
-"""Conversion of the classes and functions in a scenario built in Python to the `module:Name` strings of a file."""
+"""Conversion of the classes, functions and objects in a scenario built in Python to the forms of a file."""
 
 from __future__ import annotations
 
@@ -8,6 +8,8 @@ from collections.abc import Mapping
 from types import FunctionType
 from typing import Any
 
+from ..algorithms import ALGORITHMS, Algorithm
+from ..cluster.scipy_distributions import is_frozen, section_of_frozen
 from ..cluster.topology.from_python import with_plain_topologies
 from ..errors import InputError, error_line
 from ..process.local_functions import named_copy
@@ -31,6 +33,12 @@ def with_names(data: Any, key: str = "", depth: int = 0) -> Any:
         return {inner: with_names(value, _inner_key(key, inner), depth + 1) for inner, value in data.items()}
     if key == "groups" and isinstance(data, list) and depth < MAX_DEPTH:
         return [with_names(group, key, depth + 1) for group in data]
+    if key == "arms" and depth == 1 and isinstance(data, list | tuple):
+        return with_names(data, "algorithm", depth)
+    if key == "algorithm" and isinstance(data, Algorithm):
+        return _algorithm_section(data)
+    if key == "time_s" and is_frozen(data):
+        return section_of_frozen(data)
     if key not in SECTIONS + NAMES:
         if inspect.isclass(data) or inspect.isroutine(data):
             raise InputError(f"{key} = {data.__name__}: is stored with the run, so it must be a number, string or list")
@@ -54,6 +62,24 @@ def with_names(data: Any, key: str = "", depth: int = 0) -> Any:
     return {"name": name} if key in SECTIONS else name
 
 
+def _algorithm_section(algorithm: Algorithm) -> dict[str, Any] | Algorithm:
+    """Return the section that describes an algorithm, or the object itself if no section would recreate it."""
+    cls = type(algorithm)
+    if getattr(sys.modules.get(cls.__module__), cls.__name__, None) is not cls:
+        return algorithm
+    built_in = ALGORITHMS.get(algorithm.name)
+    if built_in and built_in is not cls and issubclass(cls, built_in):
+        return algorithm
+    try:
+        section = algorithm.model_dump(mode="json", include=algorithm.model_fields_set)
+        is_recreated = cls.model_validate(section) == algorithm
+    except ValueError:
+        return algorithm
+    if not is_recreated:
+        return algorithm
+    return section | {"name": algorithm.name if cls is built_in else f"{cls.__module__}:{cls.__name__}"}
+
+
 def _copied_measure(function: FunctionType) -> str:
     try:
         return named_copy(function)
@@ -69,5 +95,7 @@ def _inner_key(outer: str, inner: object) -> str:
     if not isinstance(inner, str):
         return ""
     parent, _, last = f"{outer}.{inner}".rpartition(".")
+    if parent.lstrip(".") == "arms":  # an algorithm may stand for its arm
+        return "algorithm"
     is_measure = f".{parent}".endswith(f".{MEASURES}") or f".{parent}.{last}".endswith(f".{MEASURES}")
     return MEASURES if is_measure else last

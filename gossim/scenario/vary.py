@@ -20,6 +20,7 @@ from ..schema.quantities import convert_grid_values
 from ..schema.violations import Violation
 from ..settings import Settings
 from .overrides import difference, get_path, overlapping_keys, plain_copy, split_path
+from .quoted_numbers import as_read, is_quoted_number
 from .scenario import Scenario
 from .user_objects import with_names
 
@@ -63,6 +64,7 @@ def variants(scenario: Scenario, grid: Values, source: str = "scenario") -> list
     grid = {key: convert_grid_values(key, values) for key, values in with_names(grid).items()}
     if errors := list(_grid_violations(scenario, grid)):
         raise ScenarioError(source, errors)
+    grid = {key: with_numbers_read(scenario, key, values, source) for key, values in grid.items()}
     affected = {key: _affected_arms(scenario, key, values, source) for key, values in grid.items()}
     if ineffective := set(grid).difference(*(_keys_for(scenario, arm, grid) for arm in scenario.arms)):
         problems = [
@@ -79,6 +81,16 @@ def variants(scenario: Scenario, grid: Values, source: str = "scenario") -> list
                 raise ScenarioError(source, [f"arms.{variant.name}: would exist twice; rename an arm"])
             by_name[variant.name] = variant
     return list(by_name.values())
+
+
+def with_numbers_read(scenario: Scenario, key: str, values: Sequence[Any], source: str) -> list[Any]:
+    """Return the values of a key, with numbers in place of the strings that the scenario reads as numbers."""
+    read = list(values)
+    for index, value in enumerate(values):
+        if is_quoted_number(value):
+            changed = scenario.override({key: value}, f"{source} with {key}")
+            read[index] = as_read(changed, key, value)
+    return read
 
 
 def variant_of(arm: str, values: Mapping[str, Any], keys: Sequence[str]) -> Variant:

@@ -169,13 +169,18 @@ MAX_DECIMAL_BITS = 8192
 
 def short(value: Any) -> str:
     """Format `value` as one line of YAML, truncated if it is long."""
+    text = one_line(value)
+    return text if len(text) <= MAX_CHARS_SHOWN else text[: MAX_CHARS_SHOWN - 3] + "..."
+
+
+def one_line(value: Any) -> str:
+    """Format `value` as one line of YAML. Only very long strings and collections in it are truncated."""
     try:
         value = _truncate_value(value)
         text = yaml.safe_dump(value, default_flow_style=True, width=10_000, allow_unicode=True, sort_keys=False)
     except (yaml.YAMLError, ValueError):  # ValueError: an integer with too many digits to print
         text = reprlib.repr(value)
-    text = text.removesuffix("...\n").strip()
-    return text if len(text) <= MAX_CHARS_SHOWN else text[: MAX_CHARS_SHOWN - 3] + "..."
+    return text.removesuffix("...\n").strip()
 
 
 def _truncate_value(value: Any, depth: int = 0) -> Any:

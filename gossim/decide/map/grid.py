@@ -16,7 +16,7 @@ from ...scenario.derived import message_bytes
 from ...scenario.overrides import LEARNING_RATE, Sections, overlapping_keys, plain_copy, set_path
 from ...scenario.scenario import Scenario
 from ...scenario.sweep import cells as table_cells
-from ...scenario.vary import folder_name, format_values
+from ...scenario.vary import folder_name, format_values, with_numbers_read
 from ...schema.quantities import convert_grid_values
 from ...schema.violations import Violation
 
@@ -92,6 +92,7 @@ def grid_over(scenario: Scenario, vary: Mapping[str, Sequence[Any]]) -> Grid:
     axes = {key: convert_grid_values(key, plain_copy(values)) for key, values in given.items()}
     if violations := list(_violations(axes)):
         raise ScenarioError("the map", violations)
+    axes = {key: with_numbers_read(scenario, key, values, "the map") for key, values in axes.items()}
     grid = Grid({key: key for key in axes}, [Cell(_name(values), values) for values in _points(axes)])
     _reject_equal_cells(scenario, grid)
     return grid

@@ -81,7 +81,8 @@ class CIFAR10(ImageSpec):
         raise InputError(
             f"problem.data.directory = {self.directory!r}: does not hold {self.TITLE}'s "
             f"{' to '.join(dict.fromkeys((self.TRAIN_FILES[0], self.TRAIN_FILES[-1])))} and {self.TEST_FILE}; unpack "
-            f"{self.URL} there"
+            f"{self.URL} there. To use torchvision's files instead, set problem.data to a function that returns "
+            f"`[torchvision.datasets.{self.name.upper()}(ROOT, train, ToTensor()) for train in (True, False)]`"
         )
 
     def _download(self) -> Path:

@@ -25,6 +25,16 @@ from .objective import Convention, Objective, field_of, outputs_in
 COMPARED_SAMPLES = 16
 """The number of samples whose labels are compared with their inputs, to detect a missing or a repeated shift."""
 
+WRAPPER = """; if its first item has the logits of all targets, use `Logits(model)`:
+
+class Logits(torch.nn.Module):
+    def __init__(self, model):
+        super().__init__()
+        self.model = model
+
+    def forward(self, *args, **kwargs):
+        return self.model(*args, **kwargs)[0]"""
+
 
 @torch.no_grad()
 def find_convention(network: nn.Module, samples: Samples, loss: Loss) -> Convention:
@@ -129,9 +139,10 @@ def _checked_outputs(returned: Any, samples: Samples, count: int) -> torch.Tenso
     outputs = outputs_in(returned)
     if not isinstance(outputs, torch.Tensor):
         keys = f" with {', '.join(map(str, returned))}" if isinstance(returned, Mapping) else ""
+        remedy = WRAPPER if isinstance(returned, tuple | list) else ""
         raise InputError(
             f"problem.model: returns a {type(returned).__name__}{keys}, not a tensor of logits or an object with "
-            "the attribute or key 'logits'"
+            f"the attribute or key 'logits'{remedy}"
         )
     *leading, least = count, *samples.output_shape
     is_regression = samples.task == "regression"
