@@ -17,6 +17,7 @@ from .analysis.side_by_side import SideBySide
 from .analysis.summary import summarise
 from .analysis.worker_values import worker_values
 from .errors import InputError, nearest
+from .scenario.defaults import NO_CLUSTER_NOTE
 from .tables.run_data import RunData
 from .tables.run_directory import RunDirectory
 from .tables.sweep_data import SweepData
@@ -35,10 +36,13 @@ class _AsTable(RunData, ABC):
     def summary(self) -> pd.DataFrame: ...
 
     def __repr__(self) -> str:
-        return f"{self.scenario.title}\n{self._display_frame().to_string()}".strip()
+        return f"{self.scenario.title}\n{self._display_frame().to_string()}\n{self._note()}".strip()
 
     def _repr_html_(self) -> str:
-        return f"<p>{html.escape(self.scenario.title)}</p>{self._display_frame().to_html()}"
+        return f"<p>{html.escape(self.scenario.title)}</p>{self._display_frame().to_html()}{self._note()}"
+
+    def _note(self) -> str:
+        return NO_CLUSTER_NOTE if self.time_words == "steps" else ""
 
     def _display_frame(self) -> pd.DataFrame:
         from .analysis.shown_table import shown_table

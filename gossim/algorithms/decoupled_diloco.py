@@ -109,7 +109,7 @@ class DecoupledDiLoCo(Algorithm):
 
     def outer_step(self, server: Server, number: int, messages: list[Message]) -> None:
         """Take an outer step with the buffered updates of a fragment, and send the result to all workers."""
-        batches = server.settings.batch_sizes
+        batches = server.settings.batch_sizes_of(server.seed)
         weights = [message.note[1] * batches[message.sender] ** 2 for message in messages]
         changes = [message.vectors[0] for message in messages]
         if self.average == "mean":

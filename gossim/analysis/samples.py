@@ -13,6 +13,8 @@ def why_uncounted(results: RunData, name: str) -> str | None:
     problem = results.scenario.arms[name].problem
     if not (problem and problem.data):
         return "has no data"
+    if problem.batch_size == "all":
+        return "uses whole shares, whose sizes are not stored"
     if any(entry.get("chosen_samples") for entry in results.manifest["runs"] if entry["arm"] == name):
         return "chooses its own samples"
     return None

@@ -81,6 +81,9 @@ def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
         notes.append(f"{MAX_SHOWN_LOGS} of {len(logged):,} logged names")
     caption = "; ".join([caption, *notes])
     measures = _MEASURES if with_gradients else _TIMING_MEASURES
+    counts_steps = scenario.time_unit == "steps"
+    if counts_steps:
+        measures = measures | {"time_s": ("time\n[steps]", "{:,.0f}", 1)}
     for name in scenario.metric_columns:
         if of_mean_model(name) == name or name.startswith(("own_test_", "averaged_test_")) or name == "worst_test_loss":
             measures = {**measures, name: _optional_measure(name, summary[name])}
@@ -108,7 +111,8 @@ def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
     times = {}
     target = scenario.target
     if target and with_gradients:
-        times[TIME_TO_TARGET] = f"seconds\nto {target.measure.replace('_', chr(10))} {target.goal:g}"
+        unit = "steps" if counts_steps else "seconds"
+        times[TIME_TO_TARGET] = f"{unit}\nto {target.measure.replace('_', chr(10))} {target.goal:g}"
         if _is_charged(summary, "time_s"):
             times[TIME_TO_MODEL] = "with\nfinal\naverage"
     rows = []

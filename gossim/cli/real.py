@@ -69,7 +69,9 @@ def preface(scenario: Scenario, times_of: Path | None) -> str:
             "each gradient takes as long as in that run, regardless of the model and batch size"
         )
     arms = scenario.arms.values()
-    is_timed = all(arm.until.time_s and not (arm.until.gradient_steps or arm.until.epochs) for arm in arms)
+    is_timed = all(
+        arm.until.time_s and not (arm.until.steps or arm.until.gradient_steps or arm.until.epochs) for arm in arms
+    )
     total = timedelta(seconds=round(min(1e12, scenario.repeats * sum(run_length(arm, 0)[1] for arm in arms))))
     duration = f"{total}" if is_timed else f"about {total} if no worker waits"
     if not is_timed and any(arm.compute.time_s == "measured" for arm in arms):

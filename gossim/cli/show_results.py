@@ -52,8 +52,11 @@ def show_verdicts(console: Console, results: Results, directory: Path) -> None:
     from ..analysis.verdicts.next_steps import tune_command
     from ..analysis.verdicts.paired import RunComparison
     from ..analysis.verdicts.sentences import paragraphs
+    from ..scenario.defaults import NO_CLUSTER_NOTE
 
     show_warnings(late_warnings(results), console.quiet)
+    if results.time_words == "steps":
+        console.print(NO_CLUSTER_NOTE, highlight=False, markup=False)
     comparison = RunComparison(results)
     for finding in comparison.findings:
         console.print(f"Diagnosis of {finding.sentence}", highlight=False, markup=False)

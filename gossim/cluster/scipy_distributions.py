@@ -32,7 +32,7 @@ def section_of_frozen(frozen: Any) -> dict[str, Any]:
     """Return the section that describes a frozen distribution. Raises InputError if it has no name in SciPy."""
     family = frozen.dist
     if type(family) is not type(continuous_distributions().get(family.name)):
-        raise InputError("time_s: must be one of the named continuous distributions of scipy.stats")
+        raise InputError("a frozen distribution must be one of the named continuous distributions of scipy.stats")
     names = [*(family.shapes or "").replace(",", " ").split(), "loc", "scale"]
     parameters = dict(zip(names, frozen.args, strict=False)) | frozen.kwds
     return {"distribution": family.name} | {name: np.asarray(value).tolist() for name, value in parameters.items()}

@@ -262,7 +262,7 @@ def data_memory(arm: Arm, dim: int, on_gpu: bool) -> Amounts:
     footprint = _footprint(arm)
     if problem and problem.data:
         data = problem.data
-        batch = max(problem.batch_sizes(1))
+        batch = max(arm.batch_sizes)
         activations = batch * footprint.activations * itemsize
         if activations and not on_gpu:
             activations *= min(arm.workers, torch_threads(), concurrent_gradients(activations + dim * itemsize))
@@ -302,6 +302,4 @@ def _operations(arm: Arm, dim: int, steps: float, probes: float) -> float:
     evaluated = 1.25 * (problem.evaluate.train_samples or problem.data.train_samples)
     own = arm.probe.own_models * min(arm.workers, arm.probe.own_models_sample or arm.workers)
     evaluated *= 1 + own + bool(arm.probe.running_average)
-    return moved + (dim + _footprint(arm).frozen) * uses * (
-        6 * steps * max(problem.batch_sizes(1)) + 2 * probes * evaluated
-    )
+    return moved + (dim + _footprint(arm).frozen) * uses * (6 * steps * max(arm.batch_sizes) + 2 * probes * evaluated)

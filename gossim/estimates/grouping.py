@@ -58,6 +58,7 @@ def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
     if (
         not (arm.problem and arm.optimizer)
         or arm.workers == 1
+        or arm.has_full_batches
         or len(set(arm.batch_sizes)) > 1
         or Capability.STATELESS not in capabilities_of(arm.algorithm)
         or arm.algorithm.reads_values()

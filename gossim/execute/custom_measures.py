@@ -18,8 +18,8 @@ from ..problems.imported import import_named
 from ..problems.problem import Problem
 from ..problems.starts import start_functions
 from ..problems.threads import one_thread
+from ..process.copies import SUFFIX
 from ..process.global_rng import seeded
-from ..process.local_functions import SUFFIX
 from ..process.memory import is_out_of_memory
 from ..rng import Purpose, key
 from ..settings import Settings

@@ -40,7 +40,7 @@ def alpha(results: RunData) -> Figure | None:
         draw_weights_of_arm(results, arm, axes)
     figure.suptitle(title(results, "Mixing weights α"))
     for axes in bottom_panels(grid):
-        axes.set_xlabel(f"{results.time_words} [s]")
+        axes.set_xlabel(results.time_label)
     # The arm with the most bands comes first, so that it determines the order of the legend.
     entries = entries_of(sorted(grid, key=lambda axes: -len(axes.collections)))
     return finish_figure(figure, entries)

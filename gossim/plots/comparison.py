@@ -64,7 +64,7 @@ def draw_comparison(cells: Sequence[Cell], view: View, width: float | None = Non
         if "target" in entries:
             entries["target"] = entries.pop("target")  # after the arms of all cells
         _scale_metric(panels[: len(cells)], first, metric)
-        figure.supxlabel(BUDGET_LABELS.get(view.x, f"{first.time_words} [s]"), fontsize="medium")
+        figure.supxlabel(BUDGET_LABELS.get(view.x, first.time_label), fontsize="medium")
         figure.supylabel(as_text(metric.replace("_", " ") + unit_of(first.scenario, metric)), fontsize="medium")
         if look.titled and first.scenario.repeats > 1:
             figure.suptitle(title(first, f"Mean and {band_caption(str(first.scenario.repeats))}"))

@@ -150,7 +150,7 @@ def _plot_disagreement(
         return None
     figure, axes = single_panel()
     draw_disagreement(results, apart, axes)
-    axes.set(xlabel="; ".join(filter(None, [f"{results.time_words} [s]", band(apart.curves)])), ylabel=label)
+    axes.set(xlabel="; ".join(filter(None, [results.time_label, band(apart.curves)])), ylabel=label)
     axes.set_title(title(results, measure.replace("_", " ").capitalize()))
     if measure == "consensus_distance" and (hidden := hidden_sawteeth(results, apart.curves)):
         note = f"{', '.join(hidden)}: 0 after each average, which the curve misses"
@@ -161,7 +161,7 @@ def _plot_disagreement(
     for line in axes.get_lines():
         for arm, time_s in apart.agreed_s.items():
             if line.get_label() == as_label(arm):
-                line.set_label(as_label(f"{arm}: {subject}reaches 0 at {time_s:g} s"))
+                line.set_label(as_label(f"{arm}: {subject}reaches 0 at {time_s:g} {results.scenario.time_unit}"))
                 break
     for arm in apart.agreeing:
         axes.plot([], [], **arm_look(results, arm), label=as_label(f"{arm}: exactly 0 throughout"))

@@ -71,5 +71,5 @@ def _draw_panels(results: RunData, shown: dict[str, pd.DataFrame], notes: list[s
         grid[0].set_xlim(0, end_s)
     figure.suptitle(title(results, subject))
     bands = dict.fromkeys(filter(None, map(band, shown.values())))
-    figure.supxlabel("; ".join([f"{results.time_words} [s]", *notes, *bands]), fontsize="medium")
+    figure.supxlabel("; ".join([results.time_label, *notes, *bands]), fontsize="medium")
     return finish_figure(figure, entries_of(grid))

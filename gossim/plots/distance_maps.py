@@ -56,7 +56,7 @@ def worker_distances(results: RunData) -> Figure | None:
         block = math.ceil(results.scenario.arms[name].workers / MAX_ROWS)
         axes.set(title=as_text(name), xlabel="", ylabel=f"worker, largest of {block}" if block > 1 else "worker")
     figure.suptitle(title(results, "Each worker's distance from the mean"))
-    notes = [f"{results.time_words} [s]"]
+    notes = [results.time_label]
     if len(maps) > 1:
         notes.append("scaled per panel")
     notes.append(f"seed {results.scenario.seed}")
@@ -96,7 +96,11 @@ def pairwise_distances(results: RunData) -> Figure | None:
     for row, (name, maps) in zip(figure.subplots(len(shown), columns, squeeze=False), shown.items(), strict=True):
         for axes, (time_s, cells) in zip(row, maps.items(), strict=False):
             _heat_map(axes, cells, Normalize(0, np.nanmax(cells)), {})
-            axes.set(title=as_text(f"{name}, {time_s:g} s"), xlabel="", ylabel="worker" if axes is row[0] else "")
+            axes.set(
+                title=as_text(f"{name}, {time_s:g} {results.scenario.time_unit}"),
+                xlabel="",
+                ylabel="worker" if axes is row[0] else "",
+            )
         for axes in row[len(maps) :]:
             axes.remove()
     figure.suptitle(title(results, "Distances between workers"))

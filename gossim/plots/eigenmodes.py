@@ -37,7 +37,7 @@ def eigenmodes(results: RunData) -> Figure | None:
         _draw_curves(axes, curves)
         axes.set(title=as_text(name), xlabel="", ylabel=r"part of the mean of $\|x_m - \bar{x}\|^2$")
     figure.suptitle(title(results, "Consensus variance by eigenmode"))
-    figure.supxlabel(f"{results.time_words} [s]; seed {results.scenario.seed}", fontsize="medium")
+    figure.supxlabel(f"{results.time_label}; seed {results.scenario.seed}", fontsize="medium")
     return finish_figure(figure, {})
 
 

@@ -35,7 +35,7 @@ def loss(results: RunData) -> Figure | None:
     figure, axes = single_panel()
     lines(results, curves, axes, "time_s", measure)
     _format_loss_axis(results, axes, measure)
-    axes.set_xlabel("; ".join(filter(None, [f"{results.time_words} [s]", band(curves)])))
+    axes.set_xlabel("; ".join(filter(None, [results.time_label, band(curves)])))
     axes.set_title(title(results, "Loss against time"))
     return finish_figure(figure, entries_of([axes]))
 
@@ -47,7 +47,7 @@ def _beside_validation(results: RunData, curves: dict[str, pd.DataFrame]) -> Fig
     for axes, measure in zip(panels, curves, strict=True):
         _format_loss_axis(results, axes, measure)
     figure.suptitle(title(results, "Loss against time"))
-    figure.supxlabel("; ".join(filter(None, [f"{results.time_words} [s]", band(aligned)])), fontsize="medium")
+    figure.supxlabel("; ".join(filter(None, [results.time_label, band(aligned)])), fontsize="medium")
     return finish_figure(figure, entries_of(panels))
 
 

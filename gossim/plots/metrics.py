@@ -36,7 +36,7 @@ def metrics(results: RunData, columns: Sequence[str] = ()) -> Figure | None:
         axes.set_xlabel("")
     figure.suptitle(title(results, words.capitalize() if columns else "Metrics against time"))
     bands = dict.fromkeys(filter(None, map(band, shown.values())))
-    figure.supxlabel("; ".join([f"{results.time_words} [s]", *bands]), fontsize="medium")
+    figure.supxlabel("; ".join([results.time_label, *bands]), fontsize="medium")
     return finish_figure(figure, entries_of(grid))
 
 

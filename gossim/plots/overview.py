@@ -92,7 +92,7 @@ def _draw_sections(results: RunData, sections: list[_Section]) -> Figure:
         part.suptitle(section.heading, fontsize=points(16), fontweight="bold", fontfamily="sans-serif")
         panels = list(part.subplots(count, len(section.panels) // count, squeeze=False).flat)
         for draw, axes in zip(section.panels, panels, strict=True):
-            axes.set_xlabel(f"{results.time_words} [s]")
+            axes.set_xlabel(results.time_label)
             draw(axes)
         legends[part] = (section.entries(panels), section.note)
     return finish_sections(figure, legends)

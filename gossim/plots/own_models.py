@@ -50,6 +50,6 @@ def own_models(results: RunData) -> Figure | None:
     population = f"a sample of {' or '.join(map(str, sorted(sampled)))} workers" if sampled else "the workers"
     figure.suptitle(title(results, "Each worker's own model"))
     figure.supxlabel(
-        f"{results.time_words} [s]; band: from the mean of {population} to their worst tenth", fontsize="medium"
+        f"{results.time_label}; band: from the mean of {population} to their worst tenth", fontsize="medium"
     )
     return finish_figure(figure, entries_of(grid))

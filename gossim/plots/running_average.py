@@ -33,6 +33,6 @@ def running_average(results: RunData) -> Figure | None:
     for axes, column in zip(grid, columns.values(), strict=True):
         label_measure(results, axes, column, measure.replace("_", " "))
     figure.suptitle(title(results, "Running average of the model"))
-    notes = [f"{results.time_words} [s]", band(curves["mean model"])]
+    notes = [results.time_label, band(curves["mean model"])]
     figure.supxlabel("; ".join(filter(None, notes)), fontsize="medium")
     return finish_figure(figure, entries_of(grid))

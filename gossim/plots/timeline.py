@@ -37,7 +37,7 @@ def timeline(results: RunData) -> Figure | None:
     for axes, arm in zip(grid, arms, strict=True):
         draw_timeline_of_arm(results, arm, end_s, axes)
     for axes in bottom_panels(grid):
-        axes.set_xlabel(f"{results.time_words} [s]")
+        axes.set_xlabel(results.time_label)
     figure.suptitle(title(results, "Timeline"))
     return finish_figure(figure, activity_entries(results.timeline, end_s))
 

@@ -35,7 +35,7 @@ def worker_values(results: RunData) -> Figure | None:
         _draw_panel(axes, first, most)
         axes.set(title=as_text(name), ylabel="value" if is_scalar else "first coordinate")
     figure.suptitle(title(results, "Each worker's value"))
-    notes = [f"{results.time_words} [s]", f"seed {results.scenario.seed}"]
+    notes = [results.time_label, f"seed {results.scenario.seed}"]
     if most > MAX_NAMED:
         notes.append("one line per worker" if most <= MAX_LINES else f"lines: {MAX_LINES} workers; grey: range of all")
     if any(np.isnan(first.values).any() for first in shown.values()):

@@ -25,7 +25,7 @@ from .models.quadratic import Quadratic
 from .objective_problem import ObjectiveProblem
 from .points import Points
 from .problem import Problem
-from .sampling.minibatches import Reshuffled
+from .sampling.minibatches import Reshuffled, Sampling
 from .sampling.samples import Samples, evenly_spaced
 from .settings import ProblemSettings
 from .starts import require_start_size
@@ -85,8 +85,10 @@ def build(
         samples.measure_on(dict(settings.evaluate))
         if spec.known:
             samples.limit_labels()
-    order = Reshuffled(settings.reshuffle_every) if settings.reshuffle_every else settings.sampling
-    sampling = settings.batch_sizes(workers), order
+    order: Sampling = Reshuffled(settings.reshuffle_every) if settings.reshuffle_every else settings.sampling
+    if settings.batch_size == "all":
+        order = "in_order"
+    sampling = settings.batch_sizes(workers, seed), order
     objective = settings.loss_function(), settings.measured_metrics
     assigned = worker_indices(settings.data, workers, seed)
     try:

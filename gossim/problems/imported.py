@@ -8,8 +8,8 @@ from typing import Any
 
 from ..errors import InputError, error_line
 from ..files import trust
+from ..process.copies import COPIES, SUFFIX
 from ..process.global_rng import import_seeded
-from ..process.local_functions import COPIES, SUFFIX, load_copy
 
 
 def import_named(path: str, name: str) -> Any:
@@ -21,10 +21,10 @@ def import_named(path: str, name: str) -> Any:
         raise InputError(f"{path} = {name!r}: must be imported; {trust.IMPORT_HINT}")
     if SUFFIX.search(name) and name not in COPIES:
         rule = "only the process that defined it has it; run that script again, or define it at the top of a module"
-        raise InputError(f"{path} = {name!r}: is a lambda or a nested function, so {rule}")
+        raise InputError(f"{path} = {name!r}: is an object, a lambda or a nested function, so {rule}")
     module_name, _, attribute = name.partition(":")
     try:
-        return load_copy(name) if name in COPIES else getattr(import_seeded(module_name), attribute)
+        return COPIES[name]() if name in COPIES else getattr(import_seeded(module_name), attribute)
     except (Exception, SystemExit) as error:  # user code may raise anything
         raise InputError(f"{path} = {name!r}: cannot be imported: {error_line(error)}") from None
 

@@ -12,7 +12,7 @@ from pydantic import model_validator
 from ..errors import InputError
 from ..rng import Purpose, stream
 from ..schema.chosen import ChosenBy
-from ..schema.fields import AS_TUPLE, Count, Frozen, Indices, Positive
+from ..schema.fields import AS_TUPLE, Count, Counts, Frozen, Indices, Positive
 from ..schema.violations import broken_at
 from .indices import SampleIndices, in_order, shuffled
 
@@ -348,6 +348,27 @@ class GivenIndices(Partition):
         return [np.array(indices, dtype=np.int64) for indices in self.of_workers]
 
 
+class Consecutive(Partition):
+    """An explicit partition: worker m has the next `sizes[m]` training samples, and a single worker has all.
+
+    It is the partition of a list with one `Dataset` per worker.
+    """
+
+    by_label: ClassVar[bool] = False
+    name: Literal["consecutive"] = "consecutive"
+    sizes: Counts
+
+    def assign(self, labels: np.ndarray, workers: int, seed: int) -> list[np.ndarray]:
+        if workers not in (1, len(self.sizes)):
+            raise InputError(f"problem.data: has the samples of {len(self.sizes)} workers, but there are {workers}")
+        if sum(self.sizes) != len(labels):
+            raise InputError(
+                f"problem.data: the workers have {sum(self.sizes)} samples, but the training split has {len(labels)}; "
+                "test and validation data must be separate splits"
+            )
+        return np.split(np.arange(len(labels)), np.cumsum(self.sizes)[: workers - 1])
+
+
 PARTITIONS: dict[str, type[Partition]] = {
     "iid": IID,
     "disjoint": Disjoint,
@@ -357,6 +378,7 @@ PARTITIONS: dict[str, type[Partition]] = {
     "classes": Classes,
     "column": ByColumn,
     "indices": GivenIndices,
+    "consecutive": Consecutive,
 }
 
 

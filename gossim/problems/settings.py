@@ -33,7 +33,7 @@ DEFAULT_LOSS: dict[Task, str] = {"classification": "cross_entropy", "regression"
 
 LOSSES = ("train_loss", "test_loss")
 
-BatchSize: Any = scalar_or_per_worker(Count)
+BatchSize: Any = scalar_or_per_worker(Count, Literal["all"])
 
 LOSS_RULE = "cross_entropy, mse or package.module:function"
 
@@ -63,7 +63,8 @@ class ProblemSettings(Frozen):
     Attributes:
         model: The model to train.
         data: The data set, with its partition.
-        batch_size: The number of samples per gradient: one number, or a list with one per worker.
+        batch_size: The number of samples per gradient: one number, a list with one per worker, or `all` for each
+            worker's whole share, without shuffling.
         sampling: How a worker draws minibatches from its local data. `with_replacement` samples uniformly. `shuffled`
             uses each sample once per epoch, in random order.
         reshuffle_every: With `shuffled`, the number of minibatches after which a worker shuffles again and starts
@@ -240,6 +241,10 @@ class ProblemSettings(Frozen):
                 raise broken_at((key,), None, f"is required by the model '{name}'", MISSING)
         if not self.model.learns and self.batch_size is not None:
             raise broken_at(("batch_size",), self.batch_size, f"the model '{name}' has no gradients; remove this key")
+        if self.batch_size == "all" and self.data is None:
+            raise broken_at(("batch_size",), "all", f"the model '{name}' has no samples; remove this key")
+        if self.batch_size == "all" and self.reshuffle_every:
+            raise broken_at(("reshuffle_every",), self.reshuffle_every, "has no effect with batch_size: all")
         if self.data is None and self.sampling != "with_replacement":
             raise broken_at(("sampling",), self.sampling, f"the model '{name}' has no samples; remove this key")
         if self.data is None and (every := self.reshuffle_every):
@@ -278,8 +283,10 @@ class ProblemSettings(Frozen):
         assert self.data is not None
         return labelled_for(self.model, self.built, load_data(self.data))
 
-    def batch_sizes(self, workers: int) -> list[int]:
+    def batch_sizes(self, workers: int, seed: int = 0) -> list[int]:
         """Return the number of samples per gradient for each worker; 1 if the problem has no batches."""
+        if self.batch_size == "all":
+            return self.sample_counts(workers, seed)
         return list(self.batch_size) if isinstance(self.batch_size, tuple) else [self.batch_size or 1] * workers
 
     def sample_counts(self, workers: int, seed: int) -> list[int]:

@@ -71,7 +71,7 @@ def imported_files() -> dict[str, str | None]:
     for name, module in sys.modules.copy().items():
         if name not in SCRIPTS and issubclass(type(module), ModuleType):
             file = object.__getattribute__(module, "__dict__").get("__file__")  # `getattr` would load a lazy module
-            if isinstance(file, str) and _is_users(file):
+            if isinstance(file, str) and is_users(file):
                 files.append(os.path.abspath(file))
     return {file: imported_digest(file) for file in files}
 
@@ -94,13 +94,13 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
             _note_access(os.fsdecode(arguments[0]), sys._getframe(1), bool(arguments[2] & (os.O_WRONLY | os.O_CREAT)))
             return
         file = arguments[0].co_filename
-        if _is_users(file) or file in _imported:
+        if is_users(file) or file in _imported:
             _imported[os.path.abspath(file)] = file_digest(file)
             _note_access(file, sys._getframe(1), writes=False)
 
 
 def _note_access(file: str, frame: FrameType, writes: bool) -> None:
-    module = _accessing_module(frame) if _is_users(file) else None
+    module = _accessing_module(frame) if is_users(file) else None
     if module is None:
         return
     if writes:
@@ -119,7 +119,7 @@ def _accessing_module(frame: FrameType | None) -> str | None:
             return None
         if code.co_filename.startswith(_GOSSIM):
             return module
-        if _is_users(code.co_filename):
+        if is_users(code.co_filename):
             module = name
         if code.co_name == "<module>" and name not in SCRIPTS and _spec_of(name):
             return module
@@ -132,7 +132,7 @@ def _spec_of(module: str) -> object:
 
 
 @lru_cache(maxsize=2**14)
-def _is_users(file: str) -> bool:
+def is_users(file: str) -> bool:
     return not (file.startswith(_SYSTEM) or _INSTALLED_OR_GENERATED.search(file))
 
 

@@ -142,7 +142,7 @@ def _custom_charts(results: RunData, kind: str, shown: dict[str, pd.DataFrame], 
         drawn = _draw_figure(results, curves, "time_s", "value")
         assert drawn is not None
         figure, note = drawn
-        figure.update_xaxes(title=f"{results.time_words} [s]", rangemode="tozero")
+        figure.update_xaxes(title=results.time_label, rangemode="tozero")
         scale = "log" if is_logarithmic(curves["value"]) else "linear"
         figure.update_yaxes(title=html.escape(name, quote=False), type=scale, tickformat="~g", automargin=True)
         yield Chart(f"{kind}_{number}", f"{name} vs {results.time_words}", figure, f"{remark} {note}".strip())
@@ -160,7 +160,7 @@ def _by_time(results: RunData, measure: str | None, heading: str) -> Chart | Non
     if drawn is None:
         return None
     figure, note = drawn
-    figure.update_xaxes(title=f"{results.time_words} [s]", rangemode="tozero")
+    figure.update_xaxes(title=results.time_label, rangemode="tozero")
     return Chart(f"{measure}_by_time", heading, figure, note)
 
 
@@ -211,7 +211,7 @@ def _draw_figure(results: RunData, curves: pd.DataFrame, x: str, y: str) -> tupl
     named = {"Exactly 0 throughout": flat, "Diverged": diverged_arms(results)}
     notes = [f"{what}: {', '.join(arms)}." for what, arms in named.items() if arms]
     seed = "A seed of " if results.scenario.repeats > 1 else ""
-    notes += [f"{seed}{arm} reaches 0 at {time_s:g} s." for arm, time_s in agreed_s.items()]
+    notes += [f"{seed}{arm} reaches 0 at {time_s:g} {results.scenario.time_unit}." for arm, time_s in agreed_s.items()]
     if y == "alpha_sum" and results.probes["alpha_lost"].max() > 0:
         notes.append("The remaining weight was lost with undelivered messages or failed workers.")
     return figure, " ".join(notes)

@@ -31,7 +31,7 @@ class Compared(Shared):
     _written: dict[str, Any] = PrivateAttr(default_factory=dict)
 
     def written(self) -> dict[str, Any]:
-        """Return the mapping from which this scenario was parsed, without defaults."""
+        """Return the mapping from which this scenario was parsed. Its only defaults are the cluster and the probes."""
         return plain_copy(self._written)
 
     def unlike(self, measure: str, among: Iterable[str] | None = None) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ..errors import InputError
 from ..limits import MESSAGE_BYTES
+from ..settings import Settings
 from .arm import Arm
 
 WINDOW_GRADIENTS = 128
@@ -61,6 +62,7 @@ def parameter_bytes(arm: Arm) -> int:
     return dim * arm.number_bits // 8
 
 
-def steps_limit(arm: Arm) -> int | None:
+def steps_limit(arm: Settings) -> int | None:
     """Return the total number of gradient steps after which a run stops, or None if it has no step or epoch limit."""
-    return min(filter(None, (arm.until.gradient_steps, arm.gradients_in_epochs())), default=None)
+    of_all_workers = arm.until.steps and arm.until.steps * arm.workers
+    return min(filter(None, (of_all_workers, arm.until.gradient_steps, arm.gradients_in_epochs())), default=None)

@@ -21,6 +21,7 @@ def json_schema() -> dict[str, Any]:
     """
     model = _with_units(Scenario.model_json_schema())
     definitions: dict[str, Any] = model["$defs"]
+    del definitions["ProbeSettings"]["required"]
     arm = definitions.pop("Arm")
     sections: dict[str, Any] = model["properties"]
     del sections["arms"]
@@ -31,7 +32,7 @@ def json_schema() -> dict[str, Any]:
     }
     whole_arm = {**_without_required_keys({**arm, "properties": overrides}), "required": ["algorithm"]}
     whole_arm["properties"] = {"algorithm": algorithm, **whole_arm["properties"]}
-    required = [key for key in model["required"] if key != "arms"]
+    required = [key for key in model["required"] if key not in ("arms", "compute", "probe")]
     return {
         "$schema": DIALECT,
         "title": "A gossim scenario",

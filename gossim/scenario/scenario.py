@@ -13,6 +13,7 @@ from ..errors import InputError, ScenarioError
 from ..files import yaml12
 from ..files.schema_version import RULE, unsupported_version
 from ..files.trust import OWN, Trust, current_trust, trusting
+from ..formatting import format_3_digits
 from ..optimizers import OptimizerSettings
 from ..problems.models.objective import Objective
 from ..problems.scoring.metrics import Measure
@@ -21,6 +22,7 @@ from ..schema.violations import MISSING, Violation, classified_violations, shown
 from ..settings import AGREEMENT, Settings, Target
 from .arm import Arm
 from .compared import Compared, unlike_definitions
+from .defaults import default_interval_s, has_no_cluster, lacks_interval, with_defaults
 from .hints import missing_sections, with_hint
 from .overrides import (
     Sections,
@@ -47,6 +49,7 @@ class Scenario(Compared):
     Every arm runs with the same seeds: `seed`, `seed + 1`, and so on, `repeats` in total.
     """
 
+    _given: dict[str, Any] = PrivateAttr(default_factory=dict)  # `written`, without the sections that it adds
     _derivation: tuple[dict[str, Any], tuple[Mapping[str, Any], ...]] | None = PrivateAttr(default=None)
 
     def __eq__(self, other: object) -> bool:
@@ -59,6 +62,15 @@ class Scenario(Compared):
     def seeds(self) -> range:
         """The seeds of all repetitions, in order."""
         return range(self.seed, self.seed + self.repeats)
+
+    @property
+    def time_unit(self) -> str:
+        """The unit in which times are shown: `steps` if no arm has a cluster, and otherwise `s`."""
+        return "steps" if all(map(has_no_cluster, self.arms.values())) else "s"
+
+    def format_time(self, time_s: float) -> str:
+        """Format a simulated time with three significant digits and its `time_unit`."""
+        return f"{format_3_digits(time_s)} {self.time_unit}"
 
     @property
     def warnings(self) -> list[str]:
@@ -80,7 +92,11 @@ class Scenario(Compared):
             ScenarioError: If the scenario is invalid. The error lists all problems found.
         """
         _require_scenario_data(data, source)
-        data, shared, merged = _shared_and_arms(with_named_sections(with_names(data)), source)
+        given, shared, merged = _shared_and_arms(with_named_sections(with_names(data)), source)
+        data = with_defaults(given)
+        if lacks_interval(given):
+            data = with_defaults(given, default_interval_s(Shared.model_validate(shared)))
+            _, shared, merged = _shared_and_arms(data, source)
         scenario = cls.model_validate({**shared, "arms": merged})
         if conflict := scenario._conflicting_metric():
             raise ScenarioError(source, [conflict])
@@ -88,7 +104,9 @@ class Scenario(Compared):
             raise ScenarioError(source, [incomparable])
         if len({arm.prices.currency for arm in scenario.arms.values() if arm.prices}) > 1:
             raise ScenarioError(source, ["prices.currency: must be the same in all arms"])
-        scenario._written, scenario._trust = plain_copy(data), current_trust()
+        scenario._written = plain_copy(data)
+        scenario._given = scenario._written if data == given else plain_copy(given)
+        scenario._trust = current_trust()
         if alone and current_trust().files and scenario.unused == "refuse" and (unused := unused_settings([scenario])):
             raise ScenarioError(source, unused)
         return scenario
@@ -108,7 +126,7 @@ class Scenario(Compared):
 
     def derivation(self) -> tuple[dict[str, Any], tuple[Mapping[str, Any], ...]]:
         """Return the mapping that was loaded, and the changes of each `override` that led from it to this scenario."""
-        loaded, overrides = self._derivation or (self._written, ())
+        loaded, overrides = self._derivation or (self._given, ())
         return plain_copy(loaded), tuple(map(plain_copy, overrides))
 
     def to_yaml(self) -> str:
@@ -130,7 +148,7 @@ class Scenario(Compared):
         """
         if not isinstance(changes, Mapping):
             raise InputError("changes: must be a dictionary, as in `scenario.override({'workers': 16})`")
-        data = self.written()
+        data = plain_copy(self._given)
         named = with_names(changes)
         for path, value in named.items():
             set_path(data, path, value, source)
@@ -141,7 +159,7 @@ class Scenario(Compared):
         if ineffective:
             rule = "has no effect: every arm overrides it"
             raise ScenarioError(source, [Violation((path,), changes[path], rule) for path in ineffective])
-        loaded, overrides = self._derivation or (self._written, ())
+        loaded, overrides = self._derivation or (self._given, ())
         changed._derivation = loaded, (*overrides, plain_copy(named))
         return changed
 
@@ -233,7 +251,7 @@ class Scenario(Compared):
         if self._trust in (wanted, OWN):
             return self
         with trusting(wanted):
-            return Scenario.parse(self.written(), "scenario")
+            return Scenario.parse(self._given, "scenario")
 
     def own_code(self) -> list[str]:
         """Return the `package.module:name` of each custom algorithm, model, data set, loss, metric, measure and
@@ -287,7 +305,7 @@ def _shared_and_arms(
     Raises:
         ScenarioError: If any section or arm is invalid. The error lists all problems found.
     """
-    data = with_absolute_indices(written)
+    data = with_absolute_indices(with_defaults(written))
     shared = {key: value for key, value in data.items() if key != "arms"}
     found = classified_violations(Shared, shared)
     if found:

@@ -12,7 +12,6 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from ..cluster.topology.from_python import with_plain_topologies
 from ..errors import ScenarioError, nearest
 from ..files.trust import trusting
 from ..limits import SWEEP_POINTS
@@ -21,6 +20,7 @@ from ..process.call_cache import one_call
 from ..schema.quantities import convert_grid_values
 from ..schema.violations import Violation, short
 from .compared import SPLIT_LOSSES, unlike
+from .defaults import lacks_interval
 from .overrides import overlapping_keys, plain_copy, reject_misspelled_arms, set_path, split_path, with_named_sections
 from .quoted_numbers import as_read
 from .scenario import Scenario
@@ -92,8 +92,7 @@ class Sweep:
             raise ScenarioError(
                 source, ["sweep: is required, as in `sweep: {workers: [4, 8]}`; for a single run, use `gossim run`"]
             )
-        data = with_plain_topologies(data)  # `plain_copy` would drop the labels of a series
-        base = with_named_sections(with_names(plain_copy(data)))
+        base = with_named_sections(plain_copy(with_names(data)))
         grid = base.pop("sweep")
         errors = _grid_violations(grid, base)
         if errors:
@@ -110,6 +109,9 @@ class Sweep:
                 failures += [(problem, values) for problem in error.details()]
         if failures:
             raise ScenarioError(source, group_messages(failures, len(combinations)))
+        if lacks_interval(base) and not overlapping_keys("probe.every_s", grid):  # stored, as it may depend on files
+            set_path(base, "probe.every_s", min(point.scenario.probe.every_s for point in points), source)
+            return cls.parse(base | {"sweep": grid}, source)
         unused = unused_settings(point.scenario for point in points if point.scenario.unused == "refuse")
         if unused:
             raise ScenarioError(source, unused)

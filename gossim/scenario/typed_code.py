@@ -12,22 +12,31 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..errors import InputError, error_line
-from ..process.local_functions import COPIES
+from ..process.copies import COPIES, define_copies
 from .code_hashes import is_interactive
 from .scenario import Scenario
 from .warnings import log_warnings
 
 
 def packed_code(scenario: Mapping[str, Any]) -> bytes:
-    """Serialize the objects in `__main__` and the local functions that a scenario names, with all that they use.
+    """Serialize the objects in `__main__` and the copied objects that a scenario names, with all that they use.
 
     Raises:
         InputError: If a notebook cell uses an object that cannot be pickled, such as an open connection.
     """
     text = repr(scenario)
-    copies = {name: copy for name, copy in COPIES.items() if repr(name) in text}
+    copies = {name: _packed_copy(name) for name in COPIES if repr(name) in text}
     typed = _packed_main({name for name in re.findall(r"'__main__:(\w+)'", text) if f"__main__:{name}" not in copies})
     return pickle.dumps((typed, copies)) if typed or copies else b""
+
+
+def _packed_copy(name: str) -> bytes:
+    import cloudpickle
+
+    try:
+        return bytes(cloudpickle.dumps(COPIES[name]()))
+    except Exception as error:  # a user's object may raise anything
+        raise InputError(f"{name}: cannot be sent to other processes: {error_line(error)}; use jobs=1") from None
 
 
 def _packed_main(names: set[str]) -> bytes:
@@ -52,7 +61,7 @@ def define_code(packed: bytes) -> None:
     if not packed:
         return
     typed, copies = pickle.loads(packed)
-    COPIES.update(copies)
+    define_copies(copies)
     if typed:
         vars(sys.modules["__main__"]).update(pickle.loads(typed))
 

@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import inspect
-import sys
 from collections.abc import Mapping
-from types import FunctionType
 from typing import Any
 
 from ..algorithms import ALGORITHMS, Algorithm
 from ..cluster.scipy_distributions import is_frozen, section_of_frozen
 from ..cluster.topology.from_python import with_plain_topologies
-from ..errors import InputError, error_line
-from ..process.local_functions import named_copy
+from ..errors import InputError
+from .torch_objects import CONVERSIONS, copied, is_importable
 
 MEASURES = "probe.measures"
 SECTIONS = ("model", "data", "algorithm", "schedule", "then")
@@ -25,20 +23,20 @@ MAX_DEPTH = 9
 """The depth of `arms.ARM.algorithm.outer.groups.0.schedule.then.name`."""
 
 
-def with_names(data: Any, key: str = "", depth: int = 0) -> Any:
-    """Replace the classes and functions in `data` with their names. Raises InputError if one cannot be imported."""
+def with_names(data: Any, key: str = "", depth: int = 0, is_grid: bool = False) -> Any:
+    """Replace the objects in `data` with their names. A grid has a list of values for each key. Raises InputError."""
     if depth == 0:
         data = with_plain_topologies(data)
     if isinstance(data, Mapping) and depth < MAX_DEPTH:
-        return {inner: with_names(value, _inner_key(key, inner), depth + 1) for inner, value in data.items()}
+        is_grid = is_grid or key == "sweep"
+        converted = {inner: _converted(f".{key}.{inner}", value, is_grid) for inner, value in data.items()}
+        return {inner: with_names(value, _inner_key(key, inner), depth + 1) for inner, value in converted.items()}
     if key == "groups" and isinstance(data, list) and depth < MAX_DEPTH:
         return [with_names(group, key, depth + 1) for group in data]
     if key == "arms" and depth == 1 and isinstance(data, list | tuple):
         return with_names(data, "algorithm", depth)
     if key == "algorithm" and isinstance(data, Algorithm):
         return _algorithm_section(data)
-    if key == "time_s" and is_frozen(data):
-        return section_of_frozen(data)
     if key not in SECTIONS + NAMES:
         if inspect.isclass(data) or inspect.isroutine(data):
             raise InputError(f"{key} = {data.__name__}: is stored with the run, so it must be a number, string or list")
@@ -52,9 +50,9 @@ def with_names(data: Any, key: str = "", depth: int = 0) -> Any:
         wanted = SIGNATURES.get(key, "a class or a function")
         raise InputError(f"{key}: is an instance of {type(data).__name__}; give {wanted}")
     name = f"{data.__module__}:{data.__name__}"
-    if getattr(sys.modules.get(data.__module__), data.__name__, None) is not data:
+    if not is_importable(data):
         if key == MEASURES and inspect.isfunction(data):
-            return _copied_measure(data)
+            return copied(MEASURES, data)
         raise InputError(
             f"{key} = {data.__qualname__}: cannot be found by its name; define it at the top level of the script or "
             "notebook, and create the scenario again whenever you redefine it"
@@ -62,10 +60,22 @@ def with_names(data: Any, key: str = "", depth: int = 0) -> Any:
     return {"name": name} if key in SECTIONS else name
 
 
+def _converted(path: str, value: Any, is_grid: bool) -> Any:
+    """Convert an object of PyTorch or SciPy at a dotted path, or each one in the list of a grid."""
+    if is_grid and isinstance(value, list | tuple):
+        return [_converted(path, each, False) for each in value]
+    if is_frozen(value) and path.endswith(("time_s", "latency_s")):
+        return section_of_frozen(value)
+    for end, convert in CONVERSIONS.items():
+        if path.endswith(f".{end}"):
+            return convert(value)
+    return value
+
+
 def _algorithm_section(algorithm: Algorithm) -> dict[str, Any] | Algorithm:
     """Return the section that describes an algorithm, or the object itself if no section would recreate it."""
     cls = type(algorithm)
-    if getattr(sys.modules.get(cls.__module__), cls.__name__, None) is not cls:
+    if not is_importable(cls):
         return algorithm
     built_in = ALGORITHMS.get(algorithm.name)
     if built_in and built_in is not cls and issubclass(cls, built_in):
@@ -78,16 +88,6 @@ def _algorithm_section(algorithm: Algorithm) -> dict[str, Any] | Algorithm:
     if not is_recreated:
         return algorithm
     return section | {"name": algorithm.name if cls is built_in else f"{cls.__module__}:{cls.__name__}"}
-
-
-def _copied_measure(function: FunctionType) -> str:
-    try:
-        return named_copy(function)
-    except Exception as error:  # a user's object may raise anything
-        rule = "define it at the top level of the script or notebook"
-        raise InputError(
-            f"{MEASURES} = {function.__qualname__}: cannot be copied ({error_line(error)}); {rule}"
-        ) from None
 
 
 def _inner_key(outer: str, inner: object) -> str:

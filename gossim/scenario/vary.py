@@ -60,8 +60,8 @@ def variants(scenario: Scenario, grid: Values, source: str = "scenario") -> list
     Raises:
         ScenarioError: As in `vary_arms`.
     """
-    grid = {key: plain_copy(list(values) if isinstance(values, tuple) else values) for key, values in grid.items()}
-    grid = {key: convert_grid_values(key, values) for key, values in with_names(grid).items()}
+    grid = plain_copy(with_names(grid, is_grid=True))
+    grid = {key: convert_grid_values(key, values) for key, values in grid.items()}
     if errors := list(_grid_violations(scenario, grid)):
         raise ScenarioError(source, errors)
     grid = {key: with_numbers_read(scenario, key, values, source) for key, values in grid.items()}

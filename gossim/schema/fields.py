@@ -199,14 +199,19 @@ FOR_EACH = "one for each"
 """Tags of the cases of `scalar_or_per_worker`. They appear in pydantic's error paths, so they must not be keys."""
 
 
-def scalar_or_per_worker(number: Any) -> Any:
-    """Return a type that accepts either one `number` for all workers or a list with one per worker."""
+def scalar_or_per_worker(number: Any, word: Any = None) -> Any:
+    """Return a type that accepts one `number` for all workers, a list with one per worker, or the Literal `word`."""
 
     def tag(value: Any) -> str:
+        if isinstance(value, str) and value in get_args(word):
+            return "a word"
         return FOR_EACH if isinstance(value, list | tuple) else FOR_ALL
 
     per_worker = Annotated[tuple[number, ...], AS_TUPLE, Tag(FOR_EACH)]
-    return Annotated[Union[Annotated[number, Tag(FOR_ALL)], per_worker], Discriminator(tag)]  # noqa: UP007
+    cases: list[Any] = [Annotated[number, Tag(FOR_ALL)], per_worker]
+    if word:
+        cases.append(Annotated[word, Tag("a word")])
+    return Annotated[Union[tuple(cases)], Discriminator(tag)]  # noqa: UP007
 
 
 GroupSize = Annotated[int, Bounds("an integer >= 2", ge=2), AS_INTEGER]

@@ -9,7 +9,7 @@ from pydantic import AfterValidator, BeforeValidator, model_validator
 from ..columns import PROBES
 from ..limits import NAME_CHARACTERS
 from ..problems.scoring.metrics import COLUMN
-from ..process.local_functions import SUFFIX
+from ..process.copies import SUFFIX
 from ..schema.fields import Frozen
 from ..schema.violations import broken_at, rule_error
 

@@ -24,9 +24,13 @@ from .custom_measures import CustomMeasures
 
 
 class Until(Frozen):
-    """When a run stops: at the first limit that is reached. `gradient_steps` and `epochs` count all workers."""
+    """When a run stops: at the first limit that is reached.
+
+    `gradient_steps` and `epochs` count all workers together. `steps: N` means N × `workers` gradient steps.
+    """
 
     time_s: PositiveQuantity | None = None
+    steps: Count | None = None
     gradient_steps: Count | None = None
     epochs: Positive | None = None
     cost: PositiveQuantity | None = None
@@ -35,7 +39,7 @@ class Until(Frozen):
     @model_validator(mode="after")
     def _require_a_limit(self) -> Until:
         if all(limit is None for _, limit in self):
-            raise rule_error("must have at least one of time_s, gradient_steps, epochs, cost, energy_kwh")
+            raise rule_error("must have at least one of time_s, steps, gradient_steps, epochs, cost, energy_kwh")
         return self
 
 
@@ -57,7 +61,7 @@ class ProbeSettings(Frozen):
     """When and what to measure. Probes are taken every `every_s` simulated seconds, at the start, and at the end.
 
     Attributes:
-        every_s: Interval between probes, in simulated seconds.
+        every_s: Interval between probes, in simulated seconds. By default, a run has about 50 probes.
         gradient_gap: Whether to measure the distance of each worker's gradient from the gradient at the mean
             parameters. This costs two more gradients per worker and probe.
         layers: Whether to measure the consensus distance in each parameter tensor of the model.

@@ -35,6 +35,7 @@ from ..schema.violations import MISSING, broken_at
 from .probes import AGREEMENT, ProbeSettings, Until
 
 NEEDS_OPTIMIZER = "is required if there is a problem"
+NEEDS_SAMPLES = "is required if there is no batch_size, or if it is `all`"
 NEEDS_NETWORK = "is required if there is more than one worker"
 
 
@@ -183,7 +184,7 @@ class Settings(Frozen):
         if reason and (timed or is_bandwidth_limited):
             raise broken_at(("trace",), self.trace.file, reason)
         if timed and self.samples_per_gradient(0) is None:
-            raise broken_at(("trace", "samples_per_gradient"), None, "is required if there is no batch_size", MISSING)
+            raise broken_at(("trace", "samples_per_gradient"), None, NEEDS_SAMPLES, MISSING)
 
     def _check_replay(self) -> None:
         time_s = self.compute.time_s
@@ -199,7 +200,7 @@ class Settings(Frozen):
         time_s = self.compute.time_s
         path = ("compute", "time_s")
         if isinstance(time_s, WorkTime) and self.samples_per_gradient(0) is None:
-            raise broken_at((*path, "samples_per_gradient"), None, "is required if there is no batch_size", MISSING)
+            raise broken_at((*path, "samples_per_gradient"), None, NEEDS_SAMPLES, MISSING)
         if isinstance(time_s, ByOperations) and not (time_s.flops_per_sample or (self.problem and self.problem.data)):
             raise broken_at((*path, "flops_per_sample"), None, "is required without a model to count FLOPs in", MISSING)
 
@@ -282,8 +283,17 @@ class Settings(Frozen):
 
     @property
     def batch_sizes(self) -> list[int]:
-        """The batch size of each worker; 1 in a timing-only simulation."""
-        return self.problem.batch_sizes(self.workers) if self.problem else [1] * self.workers
+        """The batch size of each worker; 1 in a timing-only simulation. See also `batch_sizes_of`."""
+        return self.batch_sizes_of(0)
+
+    def batch_sizes_of(self, seed: int) -> list[int]:
+        """Return the batch sizes with a seed, on which they depend if the `batch_size` is `all`."""
+        return self.problem.batch_sizes(self.workers, seed) if self.problem else [1] * self.workers
+
+    @property
+    def has_full_batches(self) -> bool:
+        """Whether each gradient uses a worker's whole share of the data."""
+        return self.problem is not None and self.problem.batch_size == "all"
 
     @property
     def accumulate(self) -> int:
@@ -295,6 +305,9 @@ class Settings(Frozen):
         problem = self.problem
         if self.until.epochs is None or problem is None or not (problem.data and problem.batch_size):
             return None
+        if self.has_full_batches:
+            rounds = self.until.epochs * problem.data.epoch_samples / (sum(self.batch_sizes) * self.accumulate)
+            return math.ceil(min(rounds * self.workers, 2.0**62))
         # Validation has rejected per-worker batch sizes together with `epochs`.
         samples_per_step = self.batch_sizes[0] * self.accumulate
         return math.ceil(min(self.until.epochs * problem.data.epoch_samples / samples_per_step, 2.0**62))
@@ -313,7 +326,7 @@ class Settings(Frozen):
         """Return the samples per gradient from which a worker's compute time is derived, or None if unknown."""
         section = self.compute.time_s if isinstance(self.compute.time_s, WorkTime) else self.trace
         stated = section.samples_per_gradient if section else None
-        if stated or self.problem is None or self.problem.batch_size is None:
+        if stated or self.problem is None or self.problem.batch_size is None or self.has_full_batches:
             return stated
         sizes = self.problem.batch_size
         return int(sizes[worker] if isinstance(sizes, tuple) else sizes)

@@ -100,8 +100,15 @@ class RunData:
         return self.manifest.get("executor") == "real"
 
     @property
+    def time_label(self) -> str:
+        """The label for a time axis, with its unit."""
+        return self.time_words if self.time_words == "steps" else f"{self.time_words} [s]"
+
+    @property
     def time_words(self) -> str:
-        """The label for a time axis: "simulated time", "real time" or "real or simulated time"."""
+        """What a time axis shows: "steps", "simulated time", "real time" or "real or simulated time"."""
+        if self.scenario.time_unit == "steps" and not any(run.is_real for run in self.runs):
+            return "steps"
         return " or ".join(sorted({"real" if run.is_real else "simulated" for run in self.runs})) + " time"
 
     @property

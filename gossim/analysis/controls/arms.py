@@ -189,7 +189,7 @@ class ControlRules:
     def with_balanced_batches(self) -> Sections | None:
         """Give faster workers larger batches, so that all finish together with the slowest."""
         problem = self.cluster.problem
-        if not (problem and problem.batch_size and SYNC_BEST in self.arms):
+        if not (problem and problem.batch_size and SYNC_BEST in self.arms) or self.cluster.has_full_batches:
             return None
         if drawn_speeds(self.cluster):
             raise InputError("the speeds are drawn for each seed; to give fast workers larger batches, list the speeds")
@@ -360,7 +360,7 @@ def describe_control(arm: Arm, with_rate: bool = True) -> str:
     if collective := getattr(arm.algorithm, "collective", None):
         parameters["collective"] = collective.name
     parameters["workers"] = len(_present_workers(arm))
-    if len(set(arm.batch_sizes)) > 1:
+    if not arm.has_full_batches and len(set(arm.batch_sizes)) > 1:
         parameters["batch_size"] = f"{min(arm.batch_sizes)} to {max(arm.batch_sizes)}"
     if isinstance(arm.optimizer, SGDSettings) and arm.optimizer.nesterov:
         parameters["momentum"] = f"{arm.optimizer.momentum} (Nesterov)"

@@ -80,6 +80,8 @@ def slow_single_worker(comparison: RunComparison, name: str, other: str) -> str 
     """Say so if an arm has one worker, and that is slower than the fast workers of the `other` arm."""
     alone = comparison.scenario.arms[name]
     cluster = comparison.scenario.arms[other]
+    if alone.has_full_batches or cluster.has_full_batches:
+        return None
     if alone.workers > 1 or cluster.workers == 1 or set(alone.batch_sizes) != set(cluster.batch_sizes):
         return None
     own_s = _fast_step_s(_workers_at_target(comparison, name)) / alone.accumulate

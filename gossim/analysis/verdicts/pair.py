@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pandas as pd
 
-from ...formatting import counted, format_seconds
+from ...formatting import counted
 from ...settings import Target
 from ..diagnosis import UNTRAINED
 from ..shown_table import VISIBLE_CHARGE
@@ -65,7 +65,8 @@ class Pair:
     def _factors(self) -> str:
         found = self.speedup
         subject = self.names[0] if self.verdict.outcome == "unresolved" else "It"
-        text = f"{subject} processes {_format_factor(found.throughput_ratio)}× as many {found.unit} per second"
+        period = "per second" if self.comparison.scenario.time_unit == "s" else "per round of steps"
+        text = f"{subject} processes {_format_factor(found.throughput_ratio)}× as many {found.unit} {period}"
         if any(map(self._visible_charge_s, self.names)):
             text += ", counting the time of the final average"
         if not math.isnan(found.samples_ratio):
@@ -188,19 +189,22 @@ class Pair:
 
     def _time_notes(self) -> list[str]:
         """Return the medians, and whatever a reader needs to know about them."""
-        shown = [format_seconds(time_s) if time_s < math.inf else "none" for time_s in self.medians.values()]
+        shown = [
+            self.comparison.scenario.format_time(time_s) if time_s < math.inf else "none"
+            for time_s in self.medians.values()
+        ]
         notes = [f"{self._median_word}{' and '.join(shown)}"]
         for name, runs in self.runs.items():
             charge_s = self._visible_charge_s(name)
             if charge_s == math.inf:
                 notes.append(f"{name} cannot average its workers' parameters")
             elif charge_s:
-                notes.append(f"{name} spends {format_seconds(charge_s)} on the final average")
+                notes.append(f"{name} spends {self.comparison.scenario.format_time(charge_s)} on the final average")
             if runs[self.measure].count() < self.seeds:
                 notes.append(self._reached(name, "it"))
         every_s = self.comparison.resolution_s(*self.names)
         if every_s > COARSE_RESOLUTION * min(self.medians.values()):
-            notes.append(f"resolution {every_s:g} s")
+            notes.append(f"resolution {every_s:g} {self.comparison.scenario.time_unit}")
         return notes
 
     def _visible_charge_s(self, name: str) -> float:
@@ -235,8 +239,10 @@ class Pair:
 
     def _end(self, name: str) -> str:
         """Describe the simulated time at which the arm's completed tasks finished."""
-        first, last = (format_seconds(end_s) for end_s in self.runs[name]["time_s"].agg(["min", "max"]))
-        return last if first == last else f"the end of its runs, at {first.removesuffix(' s')} to {last}"
+        first, last = (
+            self.comparison.scenario.format_time(end_s) for end_s in self.runs[name]["time_s"].agg(["min", "max"])
+        )
+        return last if first == last else f"the end of its runs, at {first.rpartition(' ')[0]} to {last}"
 
 
 def too_few_seeds(found: Verdict) -> str:

@@ -11,7 +11,7 @@ import numpy as np
 
 from ...errors import InputError
 from ...rng import Purpose, key, stream
-from ..indices import SampleIndices, derived_keys, shuffled
+from ..indices import SampleIndices, derived_keys, in_order, shuffled
 from ..partition import RedrawnShare, Share
 from ..problem import Numbers
 
@@ -28,7 +28,7 @@ class Reshuffled(NamedTuple):
     every: int
 
 
-Sampling = Literal["with_replacement", "shuffled"] | Reshuffled
+Sampling = Literal["with_replacement", "shuffled", "in_order"] | Reshuffled
 
 
 class Minibatches(ABC):
@@ -148,7 +148,7 @@ class Shuffled(Minibatches):
 
     def _like(self, assigned: Sequence[Share]) -> Minibatches:
         views = None if self.keyed else self.views
-        return Shuffled(assigned, views, self.batch_size, self.seed, self.every, self.in_files)
+        return type(self)(assigned, views, self.batch_size, self.seed, self.every, self.in_files)
 
     def sizes(self, workers: Numbers, steps: Numbers) -> np.ndarray:
         if self.every is None:
@@ -177,6 +177,14 @@ class Shuffled(Minibatches):
         count = len(self.assigned[worker])
         order = shuffled(count, random, LISTED_ORDER if self.in_files else count)
         return order, random.integers(self.views, size=count, dtype=np.int32) if self.views > 1 else None
+
+
+class InOrder(Shuffled):
+    """Reads a worker's samples in the same order in every epoch. Only their views are drawn."""
+
+    def _drawn(self, worker: int, epoch: int) -> tuple[SampleIndices, np.ndarray | None]:
+        views = super()._drawn(worker, epoch)[1] if self.views > 1 else None
+        return in_order(len(self.assigned[worker])), views
 
 
 class MinibatchesBySize:
@@ -211,10 +219,11 @@ def sampler_of(
     every = sampling.every if isinstance(sampling, Reshuffled) else None
     if every:
         _require_minibatches(every, assigned, sizes)
+    in_epochs = InOrder if sampling == "in_order" else Shuffled
     samplers = {
         size: WithReplacement(assigned, views, size, seed)
         if sampling == "with_replacement"
-        else Shuffled(assigned, views, size, seed, every, in_files)
+        else in_epochs(assigned, views, size, seed, every, in_files)
         for size in dict.fromkeys(sizes)
     }
     return samplers[sizes[0]] if len(samplers) == 1 else MinibatchesBySize(samplers, np.array(sizes))

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import copy
+import inspect
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from contextlib import suppress
@@ -11,6 +13,7 @@ import torch
 from torch.nn.functional import cross_entropy, mse_loss
 
 from ...errors import InputError, error_line
+from ...process.copies import COPIES
 from ..imported import function_of_outputs
 from ..sampling.samples import IGNORED
 from ..tolerance import InFloat64, is_close
@@ -119,7 +122,7 @@ class CustomLoss(Loss):
                     returned = f"{losses.dtype} of shape {tuple(losses.shape)}"
                 raise InputError(
                     f"{place}: returns {returned} for {count} samples, but must return one loss per sample, of shape "
-                    f"({count},)"
+                    f"({count},), as with reduction='none'"
                 )
         self.require_independent(outputs, targets, 1)
 
@@ -147,6 +150,55 @@ class CustomLoss(Loss):
         return self.per_sample(outputs, targets), torch.cat([self.per_sample(*batch) for batch in batches])
 
 
+class ReducedLoss(CustomLoss):
+    """A loss module or function in the style of PyTorch, with the argument `reduction`."""
+
+    def __init__(self, name: str, reduced: Callable[..., torch.Tensor]):
+        super().__init__(name, self._of_samples)
+        self.reduced = reduced
+
+    def _call(self, outputs: torch.Tensor, targets: torch.Tensor, reduction: str) -> torch.Tensor:
+        if not isinstance(self.reduced, torch.nn.Module):
+            return self.reduced(outputs, targets, reduction=reduction)
+        module: Any = copy.copy(self.reduced)  # threads share the original
+        module.reduction = reduction
+        module._buffers = {name: _like(buffer, outputs) for name, buffer in module._buffers.items()}
+        losses: torch.Tensor = module(outputs, targets)
+        return losses
+
+    def _of_samples(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
+        return self._call(outputs, targets, "none").reshape(len(outputs), -1).mean(dim=1)
+
+    def require_independent(self, outputs: torch.Tensor, targets: torch.Tensor, size: int = CHECK_BATCH_SIZE) -> None:
+        """Also raise InputError unless the loss of a minibatch is the plain mean over its samples."""
+        super().require_independent(outputs, targets, size)
+        if _option(self.reduced, "reduction") == "none":
+            return
+        if not is_close(self._call(outputs, targets, "mean"), self.mean(outputs, targets)):
+            raise InputError(f"problem.loss = {self.name!r}: {NOT_A_MEAN}")
+
+
+NOT_A_MEAN = (
+    "with class weights or ignored labels, PyTorch divides by a number that depends on the minibatch, so workers would "
+    "not share one objective; add reduction='none', and gossim takes the plain mean over the samples"
+)
+
+
+def _like(buffer: torch.Tensor | None, outputs: torch.Tensor) -> torch.Tensor | None:
+    if buffer is None:
+        return None
+    return buffer.to(outputs) if buffer.is_floating_point() else buffer.to(outputs.device)
+
+
+def _option(function: Any, name: str) -> Any:
+    """Return an attribute of a loss module, or the default of a function's parameter, or None."""
+    if isinstance(function, torch.nn.Module):
+        return getattr(function, name, None)
+    with suppress(KeyError, TypeError, ValueError):  # C functions may have no signature
+        return inspect.signature(function).parameters[name].default
+    return None
+
+
 LOSSES: dict[str, type[Loss]] = {"cross_entropy": CrossEntropy, "mse": SquaredError}
 """The built-in losses, by the name used in scenarios."""
 
@@ -155,4 +207,14 @@ def loss_named(name: str) -> Loss:
     """Return a built-in or custom loss. Raises InputError if a custom one cannot be imported or is invalid."""
     if name in LOSSES:
         return LOSSES[name]()
-    return CustomLoss(name, function_of_outputs("problem.loss", name))
+    function = function_of_outputs("problem.loss", name)
+    reduction = _option(function, "reduction") if name in COPIES else None
+    if reduction is None:
+        return CustomLoss(name, function)
+    if reduction not in ("mean", "none"):
+        rule = "gossim minimizes the mean over the samples; use reduction='mean', and scale the learning rate"
+        raise InputError(f"problem.loss = {name!r}: has reduction={reduction!r}, but {rule}")
+    ignored = _option(function, "ignore_index")
+    if reduction == "mean" and ignored is not None and (ignored != IGNORED or _option(function, "weight") is not None):
+        raise InputError(f"problem.loss = {name!r}: {NOT_A_MEAN}")
+    return ReducedLoss(name, function)

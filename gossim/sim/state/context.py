@@ -176,7 +176,7 @@ class Context:
     @cached_property
     def samples_per_step(self) -> list[int]:
         """The number of samples in one step of each worker."""
-        return [size * self.settings.accumulate for size in self.settings.batch_sizes]
+        return [size * self.settings.accumulate for size in self.settings.batch_sizes_of(self.seed)]
 
     @cached_property
     def sample_counts(self) -> list[int] | None:
@@ -192,5 +192,6 @@ def _counts_for(settings: Settings, seed: int) -> list[float] | None:
     problem = settings.problem
     if problem is None or problem.weighting == "equal":
         return None
-    counts = settings.batch_sizes if problem.weighting == "batches" else problem.sample_counts(settings.workers, seed)
+    count_of = problem.batch_sizes if problem.weighting == "batches" else problem.sample_counts
+    counts = count_of(settings.workers, seed)
     return [settings.workers * count / sum(counts) for count in counts]

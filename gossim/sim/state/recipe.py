@@ -120,7 +120,7 @@ class Recipe:
     @cached_property
     def _batch_sizes(self) -> list[int]:
         """The number of samples in one step of each worker."""
-        return [size * self.settings.accumulate for size in self.settings.batch_sizes]
+        return [size * self.settings.accumulate for size in self.settings.batch_sizes_of(self.seed)]
 
     @cached_property
     def _shares(self) -> list[Fraction]:

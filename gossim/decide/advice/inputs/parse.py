@@ -100,6 +100,10 @@ def _of_scenario(given: Sequence[Source], out: Path) -> tuple[AdviceRequest, lis
     sections, name = content_of(scenarios[-1])
     if len(scenarios) > 1 or not isinstance(sections, dict):
         raise InputError(f"{name}: give at most one scenario, which must be a mapping of keys to values")
+    if get_path(sections, "until.steps"):
+        raise InputError(
+            f"{name}: until.steps: candidates differ in their workers, so give the total, as until.gradient_steps"
+        )
     is_file = isinstance(scenarios[0], str)
     if sections.pop("arms", None):
         request.assumed.append(f"The arms of {name if is_file else 'the scenario'} are not used.")

@@ -1,0 +1,94 @@
+"""Two uses of pickling within one process: a snapshot of an object, and a digest of its content."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import pickle
+import sys
+from types import CodeType, FunctionType, ModuleType, SimpleNamespace
+from typing import Any
+
+import cloudpickle
+
+from .file_audit import is_users
+
+_CLASS_INTERNALS = {"__dict__", "__weakref__", "__slotnames__", "__firstlineno__", "_abc_impl"}
+
+
+class Snapshot:
+    """The state of an object. Classes are kept by reference, because cloudpickle would overwrite their methods."""
+
+    def __init__(self, value: Any):
+        self.classes: list[type] = []
+        classes = self.classes
+
+        class Writer(cloudpickle.Pickler):
+            def persistent_id(self, item: Any) -> int | None:
+                if not isinstance(item, type):
+                    return None
+                if item not in classes:
+                    classes.append(item)
+                return classes.index(item)
+
+        content = io.BytesIO()
+        Writer(content).dump(value)
+        self.content = content.getvalue()
+
+    def load(self) -> Any:
+        """Return a new copy of the object."""
+        classes = self.classes
+
+        class Reader(pickle.Unpickler):
+            def persistent_load(self, index: int) -> type:
+                return classes[index]
+
+        return Reader(io.BytesIO(self.content)).load()
+
+
+def describe_content(value: Any) -> tuple[str, set[str]]:
+    """Return a digest of an object that is the same in every process, and the user's modules that the object needs."""
+    digest = hashlib.sha256()
+    pickler = _ByContent(SimpleNamespace(write=digest.update))
+    pickler.dump(value)
+    for cls in pickler.classes:  # the list grows meanwhile
+        members = {key: member for key, member in vars(cls).items() if key not in _CLASS_INTERNALS}
+        is_local = cls.__module__ == "__main__" or "<locals>" in cls.__qualname__
+        pickler.dump((cls.__bases__, members) if is_local else None)
+    return digest.hexdigest(), set(filter(_is_users_module, pickler.modules))
+
+
+def _is_users_module(name: str) -> bool:
+    file = getattr(sys.modules.get(name), "__file__", None)
+    return name == "__main__" or bool(file and is_users(file) and name.partition(".")[0] != "gossim")
+
+
+class _ByContent(cloudpickle.Pickler):
+    """Leaves out what differs between processes: addresses of tensors, identifiers of classes, the order of sets."""
+
+    def __init__(self, file: Any):
+        super().__init__(file)
+        self.modules: set[str] = set()
+        self.classes: list[type] = []
+        self.tensors: dict[int, tuple[int, Any]] = {}
+
+    def persistent_id(self, value: Any) -> Any:
+        if isinstance(value, type | FunctionType):
+            self.modules.add(value.__module__ or "__main__")
+        if isinstance(value, ModuleType):
+            self.modules.add(value.__name__)
+        if isinstance(value, type):
+            if value not in self.classes:
+                self.classes.append(value)
+            return f"{value.__module__}:{value.__qualname__}"
+        if isinstance(value, CodeType):
+            return value.co_code, value.co_consts, value.co_names, value.co_varnames, value.co_exceptiontable
+        if isinstance(value, set | frozenset) and all(isinstance(item, str) for item in value):
+            return repr(sorted(value))
+        torch = sys.modules.get("torch")
+        if torch and isinstance(value, torch.Tensor) and not torch.nn.parameter.is_lazy(value):
+            number, _ = self.tensors.setdefault(id(value), (len(self.tensors), value))  # tied weights share it
+            elements = value.detach().cpu().to_dense().flatten().clone(memory_format=torch.contiguous_format)
+            content = hashlib.sha256(elements.view(torch.uint8).numpy()).hexdigest()
+            return f"{number} {value.dtype} {value.shape} {value.requires_grad} {content}"
+        return None
