@@ -119,17 +119,20 @@ def run_command(
         show_warnings(loaded.warnings, quiet)
         if not no_limits:
             require_memory_for_ranks(loaded, not no_gradients, split or real)
-        from ..runner.plan import plan_run
+        from ..runner.plan import check_run, checked_directory, plan_run
+        from ..runner.reruns import CONTROLS, Rerun
 
+        options: dict[str, Any] = {"force": force, "limits": not no_limits, "jobs": jobs, "gradients": not no_gradients}
+        rerun = Rerun(loaded, out, repeated["--out"] is None, CONTROLS if controls else None, not no_gradients)
+        if not (real or times_of):
+            checked_directory(out, log, checkpoint_every)
+            rerun.settle(force, partial(check_run, loaded, cluster=backend, verify=verify, **options))
+            out = rerun.out
+        if rerun.note:
+            new_console(quiet=quiet).print(rerun.note, highlight=False, markup=False, soft_wrap=True)
         if controls:
-            options: dict[str, Any] = {
-                "force": force,
-                "limits": not no_limits,
-                "jobs": jobs,
-                "gradients": not no_gradients,
-            }
             plan_run(loaded, None, **options, checkpoint_every_s=checkpoint_every)  # bad input, before any trial
-            loaded = _with_tuned_controls(loaded, out, log, options, quiet)
+            loaded = _with_tuned_controls(loaded, out, log, options | {"rerun": rerun}, quiet)
         plan = plan_run(
             loaded.trusted(),
             out,
@@ -146,6 +149,7 @@ def run_command(
             verify=verify,
             times_of=times_of,
         )
+    rerun.record_search()
     if real or times_of:
         notes.print(preface(loaded, times_of), highlight=False, markup=False)
     if plan.estimate:
@@ -153,7 +157,7 @@ def run_command(
     store = plan.directory
     assert store is not None
     with _errors_prefixed_with_path(scenario):
-        results, failure = _run_with_bars(plan, store, notes)
+        results, failure = _run_with_bars(plan, store, rerun.sources, notes)
     console = new_console(quiet=quiet)
     show_arms(console, results, store.path)
     write = partial(write_files, results, store, jobs, report, log)
@@ -213,7 +217,9 @@ def _errors_prefixed_with_path(path: Path) -> Iterator[None]:
         raise InputError(f"{path}: {error}") from None
 
 
-def _run_with_bars(plan: RunPlan, store: RunDirectory, notes: Console) -> tuple[Results, BaseException | None]:
+def _run_with_bars(
+    plan: RunPlan, store: RunDirectory, sources: list[RunDirectory], notes: Console
+) -> tuple[Results, BaseException | None]:
     """Run with progress bars. Returns what was recorded, and the exception that stopped the run, if any."""
     from ..runner.progress_bars import LiveProgress
 
@@ -221,7 +227,7 @@ def _run_with_bars(plan: RunPlan, store: RunDirectory, notes: Console) -> tuple[
     failure = None
     try:
         with bars:
-            results = plan.require_success(plan.execute(bars))
+            results = plan.require_success(plan.execute(bars, sources))
     except (RunError, KeyboardInterrupt) as error:
         if vars(error).get("results") is None:
             raise
@@ -230,7 +236,7 @@ def _run_with_bars(plan: RunPlan, store: RunDirectory, notes: Console) -> tuple[
     if isinstance(failure, KeyboardInterrupt):
         note = f"interrupted; partial results are in {store.path}, and the same command continues from there"
         notes.print(note, highlight=False, markup=False)
-    elif not bars.has_begun and results.manifest["runs"]:
+    elif plan.is_stored and results.manifest["runs"]:
         notes.print(f"{store.path}: already holds this run; --force runs it again", highlight=False, markup=False)
     return results, failure
 

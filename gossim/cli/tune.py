@@ -117,13 +117,17 @@ def tune_command(
     show_warnings(loaded.warnings, quiet)
     if not no_limits:
         require_memory_for_ranks(loaded, True)
-    from ..runner.tune import tune as tuning
-    from ..runner.tuning.request import too_few_seeds
+    from ..runner.tune import run_search
+    from ..runner.tuning.request import Request, too_few_seeds
 
     least_controls = 3 if controls else 0  # no_communication, one_worker and sync_best
     show_warnings(too_few_seeds(loaded.repeats, len(loaded.arms) + least_controls - 1), quiet)
-    searching = partial(tuning, loaded, grid, seeds=seeds, metric=metric, widen=widen, prune=prune, controls=controls)
-    _show(partial(searching, force=force, limits=not no_limits, jobs=jobs, cluster=backend), store, quiet)
+    request = Request(grid, seeds, metric, widen, prune, controls, not no_limits)
+    options: dict[str, Any] = {"force": force, "jobs": jobs, "cluster": backend}
+    rerun = request.settled(loaded, store, out is None, **options)
+    if rerun.note:
+        new_console(quiet=quiet).print(rerun.note, highlight=False, markup=False, soft_wrap=True)
+    _show(partial(run_search, loaded, request, rerun, **options), rerun.out, quiet)
 
 
 def _sweep_in(scenario: Path, changes: list[str]) -> Sweep | None:
@@ -189,7 +193,7 @@ def _show(tuning: Callable[..., Any], store: Path, quiet: bool) -> None:
     console = new_console(quiet=quiet)
     notes = new_console(stderr=True, quiet=quiet)
     try:
-        tuned = tuning(store, quiet=True, progress=lambda scenario: LiveProgress(scenario, notes))
+        tuned = tuning(quiet=True, progress=lambda scenario: LiveProgress(scenario, notes))
     except KeyboardInterrupt:
         _interrupted(store, quiet)
     console.print(f"chosen by the {tuned.criterion}:", highlight=False, markup=False)

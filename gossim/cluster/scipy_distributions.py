@@ -31,7 +31,8 @@ def is_frozen(value: Any) -> bool:
 def section_of_frozen(frozen: Any) -> dict[str, Any]:
     """Return the section that describes a frozen distribution. Raises InputError if it has no name in SciPy."""
     family = frozen.dist
-    if type(family) is not type(continuous_distributions().get(family.name)):
+    named = continuous_distributions().get(family.name)
+    if named is None or type(family) is not type(named):
         raise InputError("a frozen distribution must be one of the named continuous distributions of scipy.stats")
     names = [*(family.shapes or "").replace(",", " ").split(), "loc", "scale"]
     parameters = dict(zip(names, frozen.args, strict=False)) | frozen.kwds

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Any, Literal
 
@@ -11,6 +12,7 @@ from pydantic import model_validator
 
 from ..errors import InputError
 from ..process.call_cache import call_cache
+from ..process.copies import WITHOUT_CODE
 from ..rng import Purpose
 from ..schema.fields import AS_TUPLE, Count, Frozen, must, scalar_or_per_worker
 from ..schema.violations import MISSING, broken_at
@@ -34,6 +36,9 @@ DEFAULT_LOSS: dict[Task, str] = {"classification": "cross_entropy", "regression"
 LOSSES = ("train_loss", "test_loss")
 
 BatchSize: Any = scalar_or_per_worker(Count, Literal["all"])
+
+ELEMENTWISE_LOSS = re.compile(rf"{WITHOUT_CODE}:(bce|binary_cross|mse|l1|smooth_?l1|huber)", re.IGNORECASE)
+"""The names of copies of PyTorch's losses that compare each output with a number, and not with a class label."""
 
 LOSS_RULE = "cross_entropy, mse or package.module:function"
 
@@ -129,6 +134,8 @@ class ProblemSettings(Frozen):
 
     def _supports(self, task: Task) -> bool:
         built_in = [METRICS[metric.name] for metric in self.metrics or () if metric.name in METRICS]
+        if task != "regression" and self.loss and ELEMENTWISE_LOSS.match(self.loss):
+            return False
         other_losses = set(DEFAULT_LOSS.values()) - {DEFAULT_LOSS[task]}
         return (
             task in self.model.tasks

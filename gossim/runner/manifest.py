@@ -90,13 +90,13 @@ def stored_state(
 def stored_device(directory: RunDirectory | None) -> str | None:
     """Return the device type of the run in a directory if it has results that a new start would lose."""
     manifest = directory.begun if directory else None
-    if directory is None or manifest is None or not _has_results(directory, manifest):
+    if directory is None or manifest is None or not has_results(directory, manifest):
         return None
     device: str | None = manifest.get("device")
     return device
 
 
-def _has_results(directory: RunDirectory, manifest: Mapping[str, Any]) -> bool:
+def has_results(directory: RunDirectory, manifest: Mapping[str, Any]) -> bool:
     has_entries = any(entry["status"] in ("complete", "interrupted") for entry in manifest["runs"])
     return has_entries or directory.parts("").any()
 
@@ -149,7 +149,7 @@ def reject_overwrite(directory: RunDirectory, why: str = "") -> None:
     manifest = directory.begun
     if manifest is None:
         return
-    if _has_results(directory, manifest):
+    if has_results(directory, manifest):
         what = "a complete run" if manifest["status"] == "complete" else "an unfinished run"
         raise InputError(f"{directory.path}: holds {what}; replace it with --force or choose another with --out{why}")
 

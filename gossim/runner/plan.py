@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from ..analysis.export.trackers import require_trackers
 from ..errors import InputError, RunError
@@ -19,7 +20,7 @@ from ..tables.run_directory import RunDirectory
 from .backends.base import Backend
 from .backends.processes import preload_packages, select_gpu
 from .manifest import stored_device, stored_state, task_errors
-from .progress import Progress
+from .progress import NoProgress, Progress
 from .scheduler import AnyCluster, check_backend, collect, open_backend
 from .task import CHECKPOINT_EVERY_S, REAL, Identity, Resources, parse_executor
 from .task_store import TaskStore, check_arms, reject_reads
@@ -89,14 +90,18 @@ class RunPlan:
     is_stored: bool
     estimate: str | None
 
-    def execute(self, progress: Progress) -> Results:
-        """Run the remaining tasks. A RunError or KeyboardInterrupt carries the partial results as `results`."""
+    def execute(self, progress: Progress, sources: Sequence[RunDirectory] = ()) -> Results:
+        """Run the tasks that neither the directory nor one of the `sources` has.
+
+        A RunError or KeyboardInterrupt carries the partial results as `results`.
+        """
         directory = self.directory
         if directory and self.is_stored:
             directory.delete_leftovers()
             return Results.of(directory.read(imports=True))
         with (self.resources.stopwatch or NullStopwatch()).share("preparing"):
             store, jobs = self.prepare(progress)
+        store.sources = sources
         on_gpu = store.identity.device == "cuda"
         with open_backend(self.cluster, jobs, on_gpu) as backend, directory.reserved() if directory else nullcontext():
             if directory and not self.force:  # another process may have started this run in the meantime
@@ -149,6 +154,13 @@ class RunPlan:
         wanted = 1 if self.cluster else self.jobs or default_jobs(scenario, gradients, device)
         wanted = min(wanted, len(scenario.arms) * scenario.repeats)
         return wanted, affordable_jobs(scenario, gradients, wanted) if self.limits and wanted > 1 else wanted
+
+
+def check_run(scenario: Scenario, **options: Any) -> None:
+    """Raise InputError if a run with these options of `plan_run` could not start. Nothing is written."""
+    if options["limits"]:
+        require_feasible(scenario, options.get("gradients", True), stored=True)
+    plan_run(scenario, None, **options | {"limits": False}).prepare(NoProgress())
 
 
 def with_times_of(scenario: Scenario, times_of: str | Path | None, out: RunDirectory | None = None) -> Scenario:

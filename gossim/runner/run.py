@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -19,8 +20,9 @@ from ..scenario.sources import Source, scenario_of
 from ..scenario.vary import vary_arms
 from ..scenario.warnings import log_warnings, real_run_warnings
 from .figures import draw_run
-from .plan import checked_directory, plan_run, with_times_of
+from .plan import check_run, checked_directory, plan_run, with_times_of
 from .progress import NoProgress, Progress
+from .reruns import CONTROLS, Rerun
 from .scheduler import AnyCluster
 from .task import CHECKPOINT_EVERY_S, REAL
 from .tuning.stages import tune_controls
@@ -53,12 +55,13 @@ def run(
     """Run a scenario.
 
     Every arm runs with every seed. If `out` already holds the same run, a complete run is returned without computing
-    anything, and an unfinished one is resumed. A run that began with an earlier form of a built-in scenario keeps that
-    form, with a warning.
+    anything, and an unfinished one is resumed. Further seeds or arms extend it, and only these are computed. A run that
+    began with an earlier form of a built-in scenario keeps that form, with a warning.
 
     Args:
         scenario: A `Scenario`, the path of a scenario file, the name of a built-in scenario, or a dictionary. In a
-            dictionary, `model`, `data`, `algorithm`, `loss` and `metrics` accept Python classes and functions directly.
+            dictionary, `model`, `data`, `algorithm`, `loss` and `metrics` accept Python classes and functions directly,
+            and also a module, `(train, test)`, an algorithm object and a PyTorch loss. These objects are copied.
             Modules that the scenario names are imported, which runs their code.
         out: The run directory to write. If None, nothing is written.
         vary: Lists of values by dotted key, such as `{"workers": [4, 8]}`. Every arm runs once per combination.
@@ -98,10 +101,20 @@ def run(
         if not (force or controls):
             scenario = form_of_run(scenario, out, lambda form: with_times_of(_load(form, vary, device, True), times_of))
         loaded = _load(scenario, vary, device, quiet)
+        is_real = real or executor == REAL
         if controls:
-            reject_with_controls(vary=vary, real=real or executor == REAL, times_of=times_of, cluster=cluster)
-            checked_directory(out, log, checkpoint_every_s)
-            loaded, warnings = tune_controls(loaded, out, force=force, limits=limits, jobs=jobs, gradients=gradients)
+            reject_with_controls(vary=vary, real=is_real, times_of=times_of, cluster=cluster)
+        checked_directory(out, log, checkpoint_every_s)
+        options: dict[str, Any] = {"force": force, "limits": limits, "jobs": jobs, "gradients": gradients}
+        rerun = None
+        if out is not None and not (is_real or times_of):
+            rerun = Rerun(loaded, Path(out), False, CONTROLS if controls else None, gradients, executor)
+            rerun.settle(
+                force, partial(check_run, loaded, executor=executor, cluster=cluster, verify=verify, **options)
+            )
+            log_warnings([rerun.note] if rerun.note and not quiet else [])
+        if controls:
+            loaded, warnings = tune_controls(loaded, out, rerun=rerun, **options)
             log_warnings([] if quiet else warnings)
         plan = plan_run(
             loaded,
@@ -119,10 +132,12 @@ def run(
             verify=verify,
             times_of=times_of,
         )
+    if rerun:
+        rerun.record_search()
     if plan.identity.real and not quiet:
         log_warnings(real_run_warnings(plan.scenario.arms))
     try:
-        results = plan.execute(progress or NoProgress())
+        results = plan.execute(progress or NoProgress(), rerun.sources if rerun else ())
     except RunError as error:
         if error.results is not None and not quiet:  # a finding may name the cause
             log_diagnosis(error.results)

@@ -316,8 +316,14 @@ def differences(before: Any, now: Any, path: str = "") -> Iterator[str]:
             if key not in now:
                 yield f"{inner} was {short(before[key])} and has been removed"
             elif key not in before:
-                yield f"{inner} is {short(now[key])} and was not set before"
+                yield f"{inner} is new" if path == "arms" else f"{inner} is {short(now[key])} and was not set before"
             else:
                 yield from differences(before[key], now[key], inner)
+    elif _are_rules(before) and _are_rules(now) and len(before) == len(now):
+        yield from differences(dict(enumerate(before)), dict(enumerate(now)), path)
     elif json.dumps(before) != json.dumps(now):  # .nan equals itself
         yield f"{path} was {short(before)} and is {short(now)}"
+
+
+def _are_rules(value: Any) -> bool:
+    return isinstance(value, list) and all(isinstance(item, Mapping) for item in value)

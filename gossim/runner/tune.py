@@ -24,6 +24,7 @@ from .figures import draw_run
 from .manifest import task_errors
 from .plan import usable_directory
 from .progress_bars import LiveProgress
+from .reruns import Rerun
 from .scheduler import AnyCluster, open_backend
 from .tuning.request import Request, too_few_seeds
 from .tuning.request import Tuned as Tuned
@@ -109,6 +110,27 @@ def tune(
         scenario = form_of_search(scenario, out, lambda form: Search(scenario_of(form), over or {}, seeds, metric))
     base = scenario_of(scenario)
     log_warnings([] if quiet else base.warnings)
+    options = {"force": force, "jobs": jobs, "cluster": cluster}
+    rerun = None if out is None else request.settled(base, Path(out), False, **options)
+    log_warnings([rerun.note] if rerun and rerun.note and not quiet else [])
+    return run_search(base, request, rerun, progress=progress, quiet=quiet, figures=figures, strict=strict, **options)
+
+
+def run_search(
+    base: Scenario,
+    request: Request,
+    rerun: Rerun | None,
+    *,
+    force: bool,
+    jobs: int | None,
+    cluster: AnyCluster,
+    progress: Bars | None,
+    quiet: bool,
+    figures: bool = True,
+    strict: bool = True,
+) -> Tuned:
+    """Tune one scenario in the directory that `rerun` has chosen, or in memory. The options are those of `tune`."""
+    out = rerun.out if rerun else None
     request.check_backend(cluster, jobs)
     prepared = request.prepare(base, None if force else out, is_stored=out is not None)
     search = prepared.search
@@ -116,7 +138,7 @@ def tune(
     show_warnings(too_few_seeds(base.repeats, len(search.scenario.arms) - 1), quiet)
     progress = progress or (None if quiet else _default_bars())
     with open_backend(cluster, 1, likely_device(search.scenario) == "cuda") if cluster else nullcontext() as backend:
-        stages = Stages(search, directory, progress, force, limits, jobs, backend)
+        stages = Stages(search, directory, progress, force, request.limits, jobs, backend, rerun)
         trials, best = stages.trials(prepared.widened, prepared.prunes)
         final = stages.final(search.final(best), prepared.marked(trials, best))
     if not quiet:

@@ -20,7 +20,11 @@ def is_quoted_number(value: Any) -> TypeGuard[str]:
 
 def with_numbers(data: Mapping[str, Any], found: Iterable[tuple[Violation, str]]) -> dict[str, Any] | None:
     """Return a copy of a scenario with numbers where these violations ask for them, or None if none does."""
-    paths = [".".join(error.path) for error, kind in found if kind == NOT_A_NUMBER]
+    paths = [
+        ".".join(error.path)
+        for error, kind in found
+        if kind == NOT_A_NUMBER or error.rule.startswith("must be an integer")
+    ]
     quoted = {path: value for path in paths if is_quoted_number(value := get_path(data, path))}
     if not quoted:
         return None

@@ -46,6 +46,12 @@ TRIALS = "trials"
 TRIALS_TABLE = "trials.parquet"
 """The summary of these trials, which is also written before the final run."""
 
+EARLIER = "earlier"
+"""The folder for the runs that the directory held before it was extended."""
+
+SUPERSEDED = ".superseded"
+"""The file that marks a run from before a `--force`, whose tasks are not reused."""
+
 LOOKS = 20
 RETRY_PAUSE_S = 0.05
 """The number of attempts to read a run whose files are being replaced, and the pause between attempts."""
@@ -200,12 +206,19 @@ class RunDirectory:
     def _has_other_files(self) -> bool:
         """Return whether the directory contains anything besides the lock, tuning trials and temporary files."""
         with path_errors(self.path):
+            if any((self.path / EARLIER).glob("*/manifest.json")):  # it has been a run directory
+                return False
             leftovers = {self.path / LOCK, self.path / TRIALS, self.path / TRIALS_TABLE, *drafts(self.path)}
             return any(path not in leftovers for path in self.path.iterdir())
 
     def require_replaceable(self) -> None:
         """Raise InputError unless the files of the run, and those of its trials, can all be deleted."""
         require_replaceable(self.path, *self._folders(), self.path / TRIALS)
+
+    def own_paths(self) -> list[Path]:
+        """Return the files and folders that a run and its trials may have, the manifest first."""
+        names = ["manifest.json", SCENARIO, SUPERSEDED, TRIALS, TRIALS_TABLE, *(f"{name}.parquet" for name in TABLES)]
+        return [*(self.path / name for name in names), self.trace, self.report, *self._folders()]
 
     def _folders(self) -> list[Path]:
         """Return the folders that a run writes."""

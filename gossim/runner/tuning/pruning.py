@@ -86,12 +86,14 @@ class Screening:
         """Return the names of the leaders so far."""
         return {name for arm, names in self.arms.items() for name in names if self.keys.get(name) == self._best(arm)}
 
-    def run(self, progress: Progress) -> None:
-        """Race the variants that are not decided yet. Raises InputError and RunError, like a run."""
+    def run(self, progress: Progress, others: Sequence[RunDirectory] = ()) -> None:
+        """Race the variants that are not decided here or in `others`. Raises InputError and RunError, like a run."""
         identity, jobs = self.prepare(progress)
+        for other in others:
+            self.take_over(identity, other)
         with (
             self.folder.reserved() if self.folder else nullcontext(),
-            open_backend(None, min(jobs, len(self._batches(identity))), identity.device == "cuda") as backend,
+            open_backend(None, min(jobs, len(self._batches(identity)) or 1), identity.device == "cuda") as backend,
         ):
             run_work(self.works(identity, progress), backend, progress)
 
@@ -114,7 +116,8 @@ class Screening:
             is_part = (
                 len(names) == len(stored.scenario["arms"]) and stored.scenario["repeats"] == self.plan.scenario.repeats
             )
-            if is_part and list(bounds.values()) == list(self.bounds.values()):
+            has_same_target = stored.scenario["target"] == identity.scenario["target"]
+            if is_part and has_same_target and list(bounds.values()) == list(self.bounds.values()):
                 self.keys = {name: keys[was] for name, was in names.items() if was in keys} | self.keys
                 self._add_loaded(loaded_by(header))
 

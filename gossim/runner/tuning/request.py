@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,8 +16,12 @@ from ...errors import InputError
 from ...estimates.limits import require_feasible
 from ...formatting import counted
 from ...results import Results
+from ...scenario.overrides import plain_copy
 from ...scenario.scenario import Scenario
+from ...scenario.user_objects import with_names
 from ...scenario.vary import Values, Variant
+from ..plan import check_run
+from ..reruns import Rerun
 from ..scheduler import AnyCluster, check_backend
 from .search import Search
 from .stages import require_feasible_trials, with_feasible_controls
@@ -78,6 +83,20 @@ class Request(NamedTuple):
     prune: bool
     controls: bool
     limits: bool
+
+    def settled(self, scenario: Scenario, out: Path, is_default: bool, **options: Any) -> Rerun:
+        """Choose the directory of this search, and make room in it. `options` are those of a run. Raises InputError."""
+
+        def check() -> None:
+            self.check_backend(options["cluster"], options["jobs"])
+            self.prepare(scenario, None, is_stored=True)
+            check_run(scenario, limits=self.limits, **options)
+
+        search = self._asdict() | {"over": plain_copy(with_names(self.over, is_grid=True))}
+        del search["limits"], search["prune"]  # neither changes the choice
+        rerun = Rerun(scenario, out, is_default, json.loads(json.dumps(search, default=repr)))
+        rerun.settle(options["force"], check)
+        return rerun
 
     def check_backend(self, cluster: AnyCluster, jobs: int | None) -> None:
         """Raise InputError if the search cannot use this cluster or number of processes."""

@@ -24,6 +24,7 @@ from ...tables.run_directory import TRIALS, TRIALS_TABLE, RunDirectory
 from ..manifest import finished_results, has_all_tasks, reject_overwrite, stored_state
 from ..plan import plan_run, usable_directory
 from ..progress import NoProgress, Progress
+from ..reruns import Rerun
 from ..scheduler import AnyCluster, check_backend
 from ..task import Identity
 from .pruning import Screening
@@ -48,6 +49,7 @@ class Stages:
     limits: bool
     jobs: int | None
     cluster: AnyCluster
+    rerun: Rerun | None = None
 
     @values_budget_of(0)
     def trials(self, widened: Collection[str], prune: bool) -> Choice:
@@ -69,6 +71,8 @@ class Stages:
             if not self.force:
                 stored_state(self.directory, scenario, Identity.of(scenario))  # another run keeps its table
             write_trials(self.directory, trials)
+        if self.rerun:
+            self.rerun.record_search()
         return self.run(scenario)
 
     @one_call()
@@ -81,7 +85,7 @@ class Stages:
             with self._bars(scenario) as bar:
                 options: dict[str, Any] = {"force": self.force, "limits": self.limits, "jobs": self.jobs}
                 plan = plan_run(scenario.trusted(), folder.path if folder else None, cluster=self.cluster, **options)
-                return plan.require_success(plan.execute(bar or NoProgress()))
+                return plan.require_success(plan.execute(bar or NoProgress(), self._sources(trial)))
         except RunError as error:
             return finished_results(error, scenario)
 
@@ -92,7 +96,7 @@ class Stages:
         if not screening.is_finished:
             self._reject_overwrite()
             with self._bars(scenario) as bar:
-                screening.run(bar or NoProgress())
+                screening.run(bar or NoProgress(), self._sources(race.folder))
         return screening.leaders()
 
     def _has_full_trials(self) -> bool:
@@ -105,6 +109,11 @@ class Stages:
         """Raise InputError before new trials if there is a final run, because they may choose other values."""
         if self.directory and not self.force:
             reject_overwrite(self.directory)
+
+    def _sources(self, trial: str | None) -> list[RunDirectory]:
+        """Return the same stage of the earlier searches."""
+        runs = self.rerun.sources if self.rerun else []
+        return [RunDirectory(run.path / TRIALS / trial) for run in runs] if trial else runs
 
     def _folder(self, name: str) -> RunDirectory | None:
         return self.directory and RunDirectory(self.directory.path / TRIALS / name)
@@ -127,6 +136,7 @@ def tune_rates(
     limits: bool,
     jobs: int | None,
     progress: Bars | None = None,
+    rerun: Rerun | None = None,
 ) -> tuple[Scenario, pd.DataFrame, list[str]]:
     """Tune the learning rates of some arms on grids around their own, with widening and pruning, and run nothing else.
 
@@ -136,7 +146,7 @@ def tune_rates(
     search = Search(scenario, rate_grids(scenario, names, {}), RATE_SEEDS, None)
     if limits:
         require_feasible_trials(search)
-    stages = Stages(search, usable_directory(out), progress, force, limits, jobs, None)
+    stages = Stages(search, usable_directory(out), progress, force, limits, jobs, None, rerun)
     trials, best = stages.trials(search.keys, search.can_prune)
     chosen = trials[trials["name"].isin({variant.name for variant in best.values()})]
     return search.final(best), chosen, search.warnings(best, trials, untuned=False)
@@ -151,6 +161,7 @@ def tune_controls(
     jobs: int | None,
     gradients: bool = True,
     progress: Bars | None = None,
+    rerun: Rerun | None = None,
 ) -> tuple[Scenario, list[str]]:
     """Add the controls to a scenario, each with its best learning rate. The trials are stored in `out`, as by `tune`.
 
@@ -165,7 +176,9 @@ def tune_controls(
     if not (gradients and scenario.problem):
         return controlled, notes
     added = [name for name in controlled.arms if name not in scenario.arms]
-    tuned, _, warnings = tune_rates(controlled, added, out, force=force, limits=limits, jobs=jobs, progress=progress)
+    tuned, _, warnings = tune_rates(
+        controlled, added, out, force=force, limits=limits, jobs=jobs, progress=progress, rerun=rerun
+    )
     return tuned, [*notes, *warnings]
 
 

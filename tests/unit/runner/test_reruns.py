@@ -1,0 +1,132 @@
+"""Running again after an edit computes only what the edit affects, loses nothing, and gives fresh tables."""
+
+from __future__ import annotations
+
+import itertools
+from pathlib import Path
+
+import pytest
+import yaml
+from pandas.testing import assert_frame_equal
+
+import gossim
+from gossim.columns import TABLES
+from gossim.runner.task_store import TaskStore
+from gossim.tables import earlier_runs
+from support.commands import gossim_command
+from support.scenarios import BASE
+
+ARMS = {"shared": "dpsgd", "own": {"algorithm": "allreduce", "optimizer": {"learning_rate": 0.2}}}
+FIRST = BASE | {"arms": ARMS, "repeats": 2, "save_models": "mean"}
+THIRD = {"algorithm": "sgd", "probe": {"running_average": True}}
+
+
+@pytest.fixture
+def computed(monkeypatch, tmp_path):
+    tasks = []
+    add = TaskStore.add
+    monkeypatch.setattr(TaskStore, "add", lambda store, task, outcome: (tasks.append(task), add(store, task, outcome)))
+    monkeypatch.setattr("gossim.runner.figures.draw_run", lambda *_: None)
+    monkeypatch.setattr("gossim.runner.tune.draw_run", lambda *_: None)
+    monkeypatch.chdir(tmp_path)
+    return tasks
+
+
+def assert_fresh(path, data):
+    stored = gossim.Results.open(path)
+    fresh = gossim.run(data, "fresh", force=True, figures=False, quiet=True)
+    for name in TABLES:
+        assert_frame_equal(getattr(stored, name), getattr(fresh, name), check_exact=True)
+    assert_frame_equal(stored.summary(), fresh.summary())
+
+
+def command(data, *words):
+    Path("s.yaml").write_text(yaml.safe_dump(data, sort_keys=False), encoding="utf-8")
+    done = gossim_command(words[0], "s.yaml", "--jobs", "1", *words[1:], cwd=Path.cwd())
+    assert done.returncode == 0, done.stderr
+
+
+def test_ten_edits_in_a_row(computed):
+    edits = [
+        ({}, "s", 4),
+        ({"title": "mine"}, "s", 0),
+        ({"repeats": 3}, "s", 2),
+        ({"arms": {"third": THIRD} | ARMS}, "s", 3),
+        ({"optimizer": {"learning_rate": 0.1}}, "s-2", 6),
+        ({"optimizer": BASE["optimizer"]}, "s", 0),
+        ({"target": {"train_loss": 1.0}}, "s-3", 0),
+        ({"target": {"train_loss": 1e-9}}, "s-4", 0),
+        ({"arms": {"renamed": ARMS["own"]}}, "s-5", 0),
+        ({"workers": 5}, "s-6", 3),
+        ({"seed": 1}, "s-7", 3),
+    ]
+    data = FIRST
+    kept = set()
+    for edit, name, count in edits:
+        data = data | edit
+        computed.clear()
+        command(data, "run")
+        assert len(computed) == count, edit
+        assert_fresh(Path("runs", name), data)
+        stored = {path.read_bytes() for path in Path("runs").rglob("probes.parquet")}
+        assert kept <= stored
+        kept = stored
+
+
+def test_nothing_from_before_a_forced_run_is_reused(computed):
+    command(FIRST | {"repeats": 3}, "run")
+    command(FIRST, "run")
+    command(FIRST, "run", "--force")
+    assert len(computed) == 6 + 4
+    command(FIRST | {"repeats": 3, "target": {"train_loss": 1.0}}, "run")
+    assert len(computed) == 6 + 4 + 2
+
+
+def test_nothing_from_another_version_is_reused(computed):
+    gossim.run(FIRST, "run", figures=False)
+    manifest = Path("run/manifest.json")
+    manifest.write_text(manifest.read_text("utf-8").replace(gossim.__version__, "0.5.0"), "utf-8")
+    gossim.run(FIRST | {"repeats": 3}, "run", figures=False)
+    assert len(computed) == 4 + 6
+
+
+def test_a_rejected_edit_leaves_the_run_in_place(computed):
+    gossim.run(FIRST, "run", figures=False)
+    with pytest.raises(gossim.InputError, match="workers was 4 and is 5"):
+        gossim.run(FIRST | {"workers": 5, "repeats": 3}, "run")
+    with pytest.raises(gossim.InputError, match="jobs"):
+        gossim.run(FIRST | {"repeats": 3}, "run", jobs=-1)
+    assert_fresh("run", FIRST)
+
+
+@pytest.mark.parametrize("moved", [0, 1, 5, 11])
+def test_an_interrupted_extension_continues(moved, computed, monkeypatch):
+    gossim.run(FIRST, "run", figures=False)
+    Path("run/notes.txt").touch()
+    calls = itertools.count()
+
+    def rename(path, target):
+        if next(calls) == moved:
+            raise KeyboardInterrupt
+        path.rename(target)
+
+    monkeypatch.setattr(earlier_runs, "rename", rename)
+    with pytest.raises(KeyboardInterrupt):
+        gossim.run(FIRST | {"repeats": 3}, "run", figures=False)
+    gossim.run(FIRST | {"repeats": 3}, "run", figures=False)
+    assert len(computed) == 6
+    assert Path("run/notes.txt").exists()
+    assert_fresh("run", FIRST | {"repeats": 3})
+    assert_fresh("run/earlier/1", FIRST)
+
+
+def test_a_search_is_extended_by_an_arm_and_repeated_with_another_grid(computed):
+    data = BASE | {"arms": ["dpsgd"]}
+    command(data, "tune", "--seeds", "1", "--over", "optimizer.learning_rate=0.1,0.2")
+    data["arms"] = ["dpsgd", "allreduce"]
+    command(data, "tune", "--seeds", "1", "--over", "optimizer.learning_rate=0.1,0.2")
+    assert len(computed) == 3 + 3
+    command(data, "tune", "--seeds", "1", "--over", "optimizer.learning_rate=0.001,0.1,0.2")
+    assert len(computed) == 3 + 3 + 2
+    fresh = gossim.tune(data, {"optimizer.learning_rate": [0.001, 0.1, 0.2]}, seeds=1, quiet=True)
+    assert_frame_equal(gossim.Results.open("runs/s,tuned-2").probes, fresh.results.probes)
