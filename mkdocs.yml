@@ -38,6 +38,7 @@ nav:
       - Exercises: tutorials/exercises.md
       - Notebooks:
           - Overview: tutorials/notebooks/index.md
+          - 0. Analysing a run: tutorials/notebooks/0_analysing_a_run.md
           - 1. Averaging by gossip: tutorials/notebooks/1_averaging_by_gossip.md
           - 2. GoSGD on two parameters: tutorials/notebooks/2_gosgd_on_two_parameters.md
           - 3. Stragglers: tutorials/notebooks/3_stragglers.md

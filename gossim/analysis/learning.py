@@ -9,7 +9,7 @@ from typing import Literal, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ..formatting import format_3_digits, format_seconds
+from ..formatting import format_3_digits
 from ..scenario.scenario import Scenario
 from .summary import time_to_target
 from .target import is_higher_better, is_met
@@ -73,7 +73,7 @@ def untrained_seeds(scenario: Scenario, name: str, by_seed: Mapping[int, pd.Data
     troubles = {}
     for seed, state in states.items():
         if state == "collapsed":
-            troubles[seed] = curves[seed].collapse()
+            troubles[seed] = curves[seed].collapse(scenario)
         elif state == "learned_nothing":
             troubles[seed] = curves[seed].lack_of_progress()
     return troubles
@@ -177,7 +177,7 @@ class _Curve:
             return False
         return bool(np.median(middle) - self.end > RECENT_SHARE * decrease)
 
-    def collapse(self) -> Trouble:
+    def collapse(self, scenario: Scenario) -> Trouble:
         best = int(self.losses.argmin())
         peak = f"its {self.words} fell from {format_3_digits(self.start)} to {format_3_digits(self.losses[best])}"
         end = "but ends near"
@@ -185,7 +185,7 @@ class _Curve:
             best = int(self.accuracies.argmax())
             peak = f"its test accuracy rose to {self.accuracies[best]:.1%}"
             end = f"but its {self.words} ends near"
-        time = format_seconds(self.probes["time_s"].iloc[best])
+        time = scenario.format_time(self.probes["time_s"].iloc[best])
         return Trouble("collapsed", "collapsed", f"collapsed: {peak} at {time}, {end} {self._ending()}")
 
     def lack_of_progress(self) -> Trouble:

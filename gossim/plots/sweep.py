@@ -183,7 +183,9 @@ def _measure_label(results: SweepData, measure: str) -> str:
         target = None
     if measure in TIMES:
         average = "with" if measure == TIME_TO_MODEL else "without"
-        return f"simulated seconds to {target.words if target else 'the target'},\n{average} the final average"
+        counts_steps = all(point.scenario.time_unit == "steps" for point in results.sweep.points)
+        unit = "steps" if counts_steps else "simulated seconds"
+        return f"{unit} to {target.words if target else 'the target'},\n{average} the final average"
     if measure in _custom_measures(results):
         return f"{as_text(measure)} at the end"
     name = logged_name(measure)

@@ -99,7 +99,10 @@ FLOAT32 = {"7_a_small_language_model"}
 @each_notebook
 def test_a_notebook_runs_and_prints_what_it_stores(path: Path, tmp_path: Path) -> None:
     before, source = files(), path.read_bytes()
-    done = executed(path, tmp_path)
+    copy = tmp_path / "notebooks" / path.name  # as after `gossim new notebooks`
+    copy.parent.mkdir()
+    copy.write_bytes(source)
+    done = executed(copy, tmp_path)
     assert done.returncode == 0, re.sub(r"\x1b\[[\d;]*m", "", done.stderr)
     assert files() == before
     assert path.read_bytes() == source
