@@ -200,7 +200,8 @@ def _keys_at_edge(cell: Cell, arm: str) -> Collection[str]:
 def _subject(scenarios: Sequence[Scenario], x: str, unit: str, averages: set[bool]) -> str:
     targets = {scenario.target.words for scenario in scenarios if scenario.target}
     target = targets.pop() if len(targets) == 1 else "the target"
-    budget = {"time": "Seconds", "steps": "Gradient steps", "samples": "Training samples", "bytes": f"{unit} sent"}[x]
+    time = "Steps" if all(scenario.time_unit == "steps" for scenario in scenarios) else "Seconds"
+    budget = {"time": time, "steps": "Gradient steps", "samples": "Training samples", "bytes": f"{unit} sent"}[x]
     if True not in averages:
         return f"{budget} to {target}"
     return f"{budget} to {target}, with the final average{' where it is known' if False in averages else ''}"

@@ -9,6 +9,7 @@ import pandas as pd
 import pytest
 from packaging.requirements import Requirement
 
+import gossim
 from support.commands import ENVIRONMENT, GOSSIM, ROOT, gossim_command, options_by_command
 from support.processes import ran
 
@@ -87,3 +88,11 @@ def test_commands_give_the_same_tables_with_the_packages_of_colab(tmp_path):
         pd.testing.assert_frame_equal(*tables, rtol=1e-12, atol=0, obj=str(file))
     on_colab(*GOSSIM, "report", locked / "run")
     assert gossim_command("report", colab / "run").returncode == 0
+
+
+def test_the_lab_passes_on_the_metadata_of_its_widget(monkeypatch):
+    metadata = {"application/vnd.jupyter.widget-view+json": {"colab": {"custom_widget_manager": {}}}}
+    monkeypatch.setattr("anywidget._util.get_repr_metadata", lambda: metadata)
+    data, passed = gossim.lab()._repr_mimebundle_()
+    assert passed == metadata
+    assert metadata.keys() < data.keys()

@@ -52,6 +52,25 @@ def test_a_gpu_without_kernels_is_not_used(pretend, caplog):
         gossim.run(short(device="cuda"))
 
 
+@pytest.mark.parametrize("cause", ["out of memory", "CUDA-capable device(s) is/are busy or unavailable"])
+def test_an_occupied_gpu_is_reported_as_such(cause, pretend, monkeypatch):
+    def fail(*_):
+        raise torch.cuda.DeferredCudaCallError(cause)
+
+    pretend.gpu()
+    monkeypatch.setattr("torch.cuda.get_device_properties", fail)
+    monkeypatch.setattr("gossim.problems.device.gpu_failure", lambda: f"CUDA error: {cause}")
+    with pytest.raises(InputError, match="other processes on this GPU"):
+        gossim.run(short(device="cuda"))
+
+
+def test_a_run_on_a_gpu_restores_the_flag_of_the_compiler(pretend, monkeypatch):
+    monkeypatch.setattr("torch._inductor.config.deterministic", True)
+    pretend.gpu()
+    gossim.run(short(device="cuda"))
+    assert torch._inductor.config.deterministic
+
+
 def test_a_gpu_with_too_little_memory_is_not_used(pretend, caplog):
     pretend.gpu(total_bytes=10**6)
     assert gossim.run(short()).manifest["device"] == "cpu"
