@@ -5,7 +5,9 @@
 
 from __future__ import annotations
 
+import io
 from collections.abc import Callable, Collection, Mapping
+from functools import partial
 
 from matplotlib.figure import Figure
 
@@ -117,7 +119,14 @@ def draw_one(results: RunData, name: str, theory: bool, width_inches: float | No
             figure = FIGURES[name](results) if name in FIGURES else metrics(results, [name])
     if figure is None:
         raise InputError(f"{name!r}: this run has recorded nothing for it")
+    vars(figure)["_repr_png_"] = partial(_as_png, figure)  # a notebook shows it even if pyplot was never used
     return figure
+
+
+def _as_png(figure: Figure) -> bytes:
+    content = io.BytesIO()
+    figure.savefig(content, format="png", dpi=72)
+    return content.getvalue()
 
 
 def draw_pair(pair: SideBySide, width_inches: float | None = None, look: Look | None = None) -> dict[str, Figure]:

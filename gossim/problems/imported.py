@@ -17,11 +17,11 @@ def import_named(path: str, name: str) -> Any:
 
     Raises InputError if the import fails or is not allowed.
     """
-    if not trust.current_trust().imports:
-        raise InputError(f"{path} = {name!r}: must be imported; {trust.IMPORT_HINT}")
     if SUFFIX.search(name) and name not in COPIES:
         rule = "only the process that defined it has it; run that script again, or define it at the top of a module"
         raise InputError(f"{path} = {name!r}: is an object, a lambda or a nested function, so {rule}")
+    if not trust.current_trust().imports:
+        raise InputError(f"{path} = {name!r}: must be imported; {trust.IMPORT_HINT}")
     module_name, _, attribute = name.partition(":")
     try:
         return COPIES[name]() if name in COPIES else getattr(import_seeded(module_name), attribute)

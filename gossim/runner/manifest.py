@@ -15,6 +15,7 @@ from ..errors import InputError, RunError
 from ..files.atomic import WriteFailed
 from ..files.schema_version import SCHEMA_VERSION
 from ..process.call_cache import call_cache, warn_once
+from ..process.copies import SUFFIX
 from ..results import Results
 from ..scenario.input_hashes import changed_weights, initial_weights
 from ..scenario.loaded_files import LOADED, Loaded, combined, loaded_by, own_packages
@@ -77,7 +78,8 @@ def stored_state(
     stored = Identity.stored(directory, manifest)
     if changes := requested.changes(stored) or stale_dependencies(directory.path, manifest, scenario):
         is_complete = manifest["status"] == "complete"
-        way = _way_to_continue(directory, stored, is_complete) if stored.scenario != requested.scenario else ""
+        has_other_file = stored.scenario != requested.scenario and not SUFFIX.search(str(stored.scenario))
+        way = _way_to_continue(directory, stored, is_complete) if has_other_file else ""
         reject_overwrite(directory, f"; the requested run differs: {list_changes(changes)}{way}")
         return "none"
     warn_of_another_gossim(directory.path, manifest)

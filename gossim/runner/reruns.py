@@ -22,7 +22,7 @@ from ..files.json_files import read_mapping
 from ..formatting import shell_line
 from ..process.copies import SUFFIX
 from ..scenario.code_hashes import locate
-from ..scenario.input_hashes import changed_inputs, changed_weights
+from ..scenario.input_hashes import changed_inputs, changed_weights, initial_weights
 from ..scenario.loaded_files import current_digests, files_of, own_packages
 from ..scenario.scenario import Scenario
 from ..tables.earlier_runs import earlier_runs, finish_moving, move_to_earlier
@@ -32,6 +32,9 @@ from .task import Identity, differences, list_changes, versions
 
 SEARCH = "search.json"
 """The file among the trials with what was requested, because the scenario of the run has the chosen values."""
+
+COPY = re.compile(rf'(?<=")[\w.]+:\w+{SUFFIX.pattern}')
+"""The name of a copied object in JSON."""
 
 CONTROLS = {"tuned": "the controls"}
 """The search of `run --controls`."""
@@ -148,6 +151,8 @@ class Rerun:
             return Edit("unknown", [])
         changed_options = list(differences(options, self.search))
         changes = self.identity.changes(stored) or stale_dependencies(directory.path, manifest, self.scenario)
+        if not changes and list(stored.scenario["arms"]) != list(self.scenario.arms):
+            changes = ["the order of the arms has changed"]
         if not (changes or changed_options):
             return Edit("none", [])
         is_addition = not changed_options and self._only_adds(stored)
@@ -156,7 +161,7 @@ class Rerun:
 
     def _only_adds(self, stored: Identity) -> bool:
         """Return whether the scenario differs at most by its title, its objects, and further seeds and arms."""
-        before, now = (json.loads(SUFFIX.sub("", json.dumps(each.scenario))) for each in (stored, self.identity))
+        before, now = (json.loads(COPY.sub("object", json.dumps(each.scenario))) for each in (stored, self.identity))
         now["title"] = before["title"]
         now["repeats"] = min(now["repeats"], before["repeats"])
         now["arms"] = {name: arm for name, arm in now["arms"].items() if name in before["arms"]}
@@ -171,7 +176,8 @@ class Rerun:
         if own_packages(self.scenario):
             files = files_of(stored_record(directory.path, manifest))
             yield from changed_inputs(files, current_digests(files))
-        for name, fingerprint in (self.identity.weights or {}).items():
+        weights = initial_weights(self.scenario, self.scenario.seeds) if self.identity.with_gradients else {}
+        for name, fingerprint in weights.items():
             if changed_weights(manifest.get("initial_weights") or {}, {name: fingerprint}):
                 yield name
 

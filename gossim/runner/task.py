@@ -16,6 +16,7 @@ from ..errors import RunError, error_line
 from ..estimates.recorded_values import records_values
 from ..files.trust import Trust, trusting
 from ..process.call_cache import call_cache
+from ..process.copies import SUFFIX
 from ..process.file_audit import EDITED
 from ..profiling import Stopwatch
 from ..scenario.arm import Arm
@@ -279,6 +280,8 @@ def input_changes(before: Mapping[str, str], now: Mapping[str, str]) -> list[str
     """Describe the differences between two results of `inputs`."""
     changes = []
     for name in changed_inputs(before, now):
+        if SUFFIX.search(name) and (name in before) != (name in now):
+            continue  # the scenario names another object
         both = f"{before.get(name)} {now.get(name)}"
         if name.startswith(KEPT_LABELS):
             changes.append(f"{name} have changed" if name in before else f"{name} were renumbered, and are now kept")
@@ -322,7 +325,10 @@ def differences(before: Any, now: Any, path: str = "") -> Iterator[str]:
     elif _are_rules(before) and _are_rules(now) and len(before) == len(now):
         yield from differences(dict(enumerate(before)), dict(enumerate(now)), path)
     elif json.dumps(before) != json.dumps(now):  # .nan equals itself
-        yield f"{path} was {short(before)} and is {short(now)}"
+        if SUFFIX.search(f"{before} {now}"):
+            yield f"{path.removesuffix('.name')} is another object"
+        else:
+            yield f"{path} was {short(before)} and is {short(now)}"
 
 
 def _are_rules(value: Any) -> bool:

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any
 
 from ..errors import InputError, error_line
+from ..optimizers import OPTIMIZERS
 from ..process.copies import named_copy, named_reference
 
 SPLITS = 'write `"data": (train, test)`'
@@ -52,6 +53,9 @@ def _model(value: Any) -> Any:
     if isinstance(value, Mapping) and "name" in value:
         return {**value, "name": _model(value["name"])}
     if _is_a(value, "torch.nn", "Module"):
+        for name, parameter in value.named_parameters():
+            if parameter._backward_hooks or parameter._post_accumulate_grad_hooks:
+                raise InputError(f"problem.model: '{name}' has a gradient hook, which its copies would not run")
         return copied("problem.model", partial(_unchanged, value), type(value).__name__)
     return _factory("problem.model", value)
 
@@ -129,13 +133,25 @@ def _loss(value: Any) -> Any:
 def _optimizer(value: Any) -> Any:
     if not _is_a(value, "torch.optim", "Optimizer"):
         return value
+    name = type(value).__name__.lower()
+    rule = "optimizer: is a torch.optim object, but each worker needs its own"
+    if name not in OPTIMIZERS:
+        raise InputError(f"{rule}, and gossim has no {name}; write a section for one of {', '.join(OPTIMIZERS)}")
     group = value.param_groups[0]
-    section = {"name": type(value).__name__.lower(), "learning_rate": float(group["lr"])}
-    section |= {key: group[key] for key in ("momentum", "nesterov", "weight_decay") if group.get(key)}
-    raise InputError(
-        f'optimizer: is a torch.optim object, but each worker needs its own; write `"optimizer": {section}`. '
-        "`gossim list optimizers` has the optimizers and their other keys"
-    )
+    fields = OPTIMIZERS[name].model_fields
+    section = {"name": name, "learning_rate": float(group["lr"])}
+    omitted = ["further parameter groups"] if len(value.param_groups) > 1 else []
+    for key, parameter in inspect.signature(type(value)).parameters.items():
+        setting = group.get(key, parameter.default)
+        renamed = {"epsilon" if key == "eps" else key: setting}
+        if key == "betas":
+            renamed = {"beta1": setting[0], "beta2": setting[1]}
+        if renamed.keys() <= fields.keys():
+            section |= {field: each for field, each in renamed.items() if each != fields[field].default}
+        elif key not in ("params", "lr", "foreach", "fused") and setting != parameter.default:
+            omitted.append(key)
+    rest = f", which leaves out {', '.join(omitted)}; see `gossim list {name}`" if omitted else ""
+    raise InputError(f'{rule}; write `"optimizer": {section}`{rest}')
 
 
 CONVERSIONS: dict[str, Callable[[Any], Any]] = {

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..algorithms import ALGORITHMS, Algorithm
+from ..algorithms._by_path import algorithm_class
 from ..cluster.scipy_distributions import is_frozen, section_of_frozen
 from ..cluster.topology.from_python import with_plain_topologies
 from ..errors import InputError
@@ -80,14 +81,16 @@ def _algorithm_section(algorithm: Algorithm) -> dict[str, Any] | Algorithm:
     built_in = ALGORITHMS.get(algorithm.name)
     if built_in and built_in is not cls and issubclass(cls, built_in):
         return algorithm
+    path = f"{cls.__module__}:{cls.__name__}"
     try:
+        algorithm_class(path)  # an object may have a `worker` that a path may not
         section = algorithm.model_dump(mode="json", include=algorithm.model_fields_set)
         is_recreated = cls.model_validate(section) == algorithm
     except ValueError:
         return algorithm
     if not is_recreated:
         return algorithm
-    return section | {"name": algorithm.name if cls is built_in else f"{cls.__module__}:{cls.__name__}"}
+    return section | {"name": algorithm.name if cls is built_in else path}
 
 
 def _inner_key(outer: str, inner: object) -> str:

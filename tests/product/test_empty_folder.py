@@ -106,13 +106,9 @@ def learning(model):
 def test_a_class_can_be_passed_instead_of_its_name():
     by_name = gossim.load(learning({"name": f"{__name__}:Net"}))
     assert gossim.load(learning(Net)) == gossim.load(learning({"name": Net})) == by_name
-    for wrong, said in [
-        (Net(), "is an instance of Net"),
-        (lambda: Net(), "define it at the top level"),
-        ({"name": Net, "last": torch.nn.Tanh}, "last = Tanh: is stored with the run"),
-    ]:
-        with pytest.raises(InputError, match=said):
-            gossim.run(learning(wrong))
+    assert gossim.run(learning(lambda: Net())).probes.equals(gossim.run(by_name).probes)
+    with pytest.raises(InputError, match="last = Tanh: is stored with the run"):
+        gossim.run(learning({"name": Net, "last": torch.nn.Tanh}))
 
 
 SCRIPT = f"""

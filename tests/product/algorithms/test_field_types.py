@@ -77,7 +77,7 @@ def test_each_type_is_read_stored_and_read_again(folder):
 @pytest.mark.parametrize(
     ("fields", "problems"),
     [
-        ({"weights": [1, "2"]}, ["weights.1 = '2': must be a number"]),
+        ({"weights": [1, "two"]}, ["weights.1 = two: must be a number"]),
         ({"weights": [float("nan")]}, ["weights.0 = .nan: must be finite"]),
         ({"weights": 1}, ["weights = 1: must be a list"]),
         ({"edges": [[0, True]]}, ["edges.0.1 = true: must be an integer"]),
@@ -85,7 +85,7 @@ def test_each_type_is_read_stored_and_read_again(folder):
         ({"sizes": [1]}, ["sizes = [1]: must have at least 2 items"]),
         ({"mode": "slow"}, ["mode = slow: must be 'fast' or 'safe'"]),
         ({"stages": [{"steps": 1, "pears": []}]}, ["stages.0.pears"]),
-        ({"weights": [1], "count": "1"}, ["count = '1': must be an integer"]),
+        ({"weights": [1], "count": "one"}, ["count = one: must be an integer"]),
         ({"weights": [1], "queue": ["a"], "cont": 1}, ["did you mean 'count'", "queue.0 = a: must be an integer"]),
     ],
 )

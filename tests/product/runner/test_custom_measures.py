@@ -91,8 +91,8 @@ def test_local_functions_are_identified_by_the_values_that_they_use(tmp_path: Pa
     np.testing.assert_allclose(probes["along"], (results.values(seed=0) @ direction).max(axis=1))
     np.testing.assert_allclose(probes["deviation"], results.values(seed=0).std(axis=(1, 2)))
     assert gossim.run(projection(direction).override({"repeats": jobs}), tmp_path).manifest == results.manifest
-    with pytest.raises(InputError, match=r"probe\.measures was"):
-        gossim.run(projection([1.0] * 5).override({"repeats": jobs}), tmp_path)
+    other = gossim.run(projection([1.0] * 5).override({"repeats": jobs}), tmp_path, figures=False)
+    np.testing.assert_allclose(other.probes.query("seed == 0")["along"], other.values(seed=0).sum(axis=2).max(axis=1))
     with pytest.raises(InputError, match="only the process that defined it"):
         gossim.run(measuring({"lost": f"__main__:lambda__{'0' * 16}"}))
     with pytest.raises(InputError, match="give each number its own entry"):

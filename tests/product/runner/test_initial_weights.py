@@ -28,7 +28,8 @@ class Net(nn.Sequential):
     def __init__(self):
         super().__init__(nn.Linear(32, 32), nn.Linear(32, 2))
         nn.init.orthogonal_(self[0].weight)
-        with open("start.pt", "r+b") as file:  # not recorded in this mode, so only the weights show a change
+        with open("start.pt", "a+b") as file:  # not recorded in this mode, so only the weights show a change
+            file.seek(0)
             saved = torch.load(file)
         self.trained = nn.Parameter(saved.get(torch.initial_seed(), saved["trained"]))
         self.frozen = nn.Parameter(saved["frozen"], requires_grad=False)

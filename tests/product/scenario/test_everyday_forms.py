@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import copy
 import re
 import threading
@@ -125,6 +126,31 @@ def test_an_optimizer_object_gets_its_section():
         gossim.load(SHORT | {"optimizer": torch.optim.SGD(network().parameters(), 0.3, 0.9)})
 
 
+def test_the_section_of_an_optimizer_keeps_or_names_every_setting():
+    optimizer = torch.optim.AdamW(network().parameters(), 0.3, (0.5, 0.9), 1e-3, weight_decay=0, maximize=True)
+    with pytest.raises(gossim.InputError, match="leaves out maximize") as raised:
+        gossim.load(SHORT | {"optimizer": optimizer})
+    section = ast.literal_eval(re.search("{.*}", str(raised.value))[0])
+    read = gossim.load(SHORT | {"optimizer": section}).optimizer
+    assert (read.beta1, read.beta2, read.epsilon, read.weight_decay) == (0.5, 0.9, 1e-3, 0)
+
+
+def test_a_gradient_hook_is_rejected():
+    model = network()
+    model[0].weight.register_hook(torch.zeros_like)
+    with pytest.raises(gossim.InputError, match="'0.weight' has a gradient hook"):
+        gossim.load(with_problem(model=model))
+
+
+def test_another_object_is_computed_again_and_the_earlier_run_is_kept(tmp_path, caplog):
+    scenarios = [with_problem(), with_problem(model=nn.Linear(5, 3))]
+    for scenario in scenarios:
+        gossim.run(scenario, tmp_path, figures=False)
+    assert "problem.model is another object. The earlier" in caplog.text
+    for scenario, path in zip(scenarios, (tmp_path / "earlier" / "1", tmp_path), strict=True):
+        assert gossim.Results.open(path).probes["test_loss"].iloc[-1] == final_loss(scenario)
+
+
 def test_an_object_is_identified_by_its_content():
     def local(factor):
         class Scaled(nn.Sequential):
@@ -151,6 +177,7 @@ def test_stored_results_open_without_the_objects(tmp_path, monkeypatch):
     assert stored.sentences() == expected.sentences()
     assert "time counts steps" in repr(stored)
     figure = stored.plot("test_accuracy")
+    assert figure._repr_png_().startswith(b"\x89PNG")
     assert figure.get_supxlabel() == "steps"
     assert list(figure.axes[0].lines[0].get_ydata()) == list(stored.of_run("probes", "allreduce", 0)["test_accuracy"])
     assert set(stored.compare("Mine", "allreduce")["first"]) == {"Mine"}

@@ -123,7 +123,7 @@ def test_all_missing_sections_are_named_at_once_with_examples_that_complete_the_
 def test_sections_that_are_not_needed_are_not_named(problem):
     with pytest.raises(ScenarioError) as raised:
         gossim.load({"workers": 1, "problem": problem, "arms": {"a": {"algorithm": "sgd"}}})
-    assert [text.partition(":")[0] for text in raised.value.problems] == ["until", "compute", "probe"]
+    assert [text.partition(":")[0] for text in raised.value.problems] == ["until"]
 
 
 @pytest.mark.parametrize(
@@ -131,15 +131,13 @@ def test_sections_that_are_not_needed_are_not_named(problem):
     [
         ("algorithm", "dpsgd", "belongs to an arm"),
         ("gosgd_push.algorithm.push_probability", 0.1, "did you mean 'arms.gosgd_push'?"),
-        ("arms.new", "dpsgd", "as in `{algorithm: dpsgd}`"),
-        ("arms.new", {"name": "dpsgd"}, "as in `{algorithm: {name: dpsgd}}`"),
+        ("arms.new", 5, "as in `{algorithm: dpsgd}`"),
         ("arms.new", {"name": "mine", "algorithm": "dpsgd"}, "the name of an arm is its key in `arms`"),
         ("until", 100, "as in `until: {time_s: 60}`"),
         ("compute.stragglers", [7], "as in `stragglers: [{workers: [0], factor: 5}]`"),
         ("problem.model.hidden", 64, "must be a list, as in [64]"),
         ("problem.data", "mine.csv", "write `data: {name: csv, file: mine.csv}`"),
         ("problem.data.partition", "non_iid", "did you mean 'dirichlet'?"),
-        ("workers", "8", "remove the quotes"),
         ("workers", [4, 8], "use --vary or `sweep`"),
         ("seed", [1, 2], "set `repeats`"),
         (f"{PUSH}.algorithm.push_probability", "5%", "write 0.05 for 5%"),

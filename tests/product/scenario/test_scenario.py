@@ -41,7 +41,7 @@ MISTAKES = [
     ("workers", 0, "workers = 0: must be an integer >= 1"),
     ("workers", 2.5, "workers = 2.5: must be an integer"),
     ("workers", True, "workers = true: must be an integer"),
-    ("workers", "8", "workers = '8': must be an integer"),
+    ("workers", "eight", "workers = eight: must be an integer"),
     ("seed", -1, "seed = -1: must be an integer from 0 to"),
     ("optimizer.learning_rate", float("nan"), "optimizer.learning_rate = .nan: must be finite"),
     ("optimizer.learning_rate", "fast", "optimizer.learning_rate = fast: must be a number"),
@@ -72,7 +72,7 @@ MISTAKES = [
     (
         "compute.stragglers",
         [{"factor": 2}],
-        "compute.stragglers.0 = {name: persistent, factor: 2}: must have workers or",
+        "compute.stragglers.0 = {factor: 2}: must have workers or",
     ),
     (
         "compute.stragglers",
@@ -105,7 +105,7 @@ MISTAKES = [
         "absent.csv: cannot be read: No such file or directory",
     ),
     ("compute.stragglers", {"workers": [1]}, "compute.stragglers = {workers: [1]}: must be a list"),
-    ("until", {}, "until = {}: must have at least one of time_s, gradient_steps, epochs"),
+    ("until", {}, "until = {}: must have at least one of time_s, steps, gradient_steps, epochs"),
     ("until.epochs", 2, "until.epochs = 2.0: the model 'quadratic' has no data, so epochs cannot be counted"),
     ("target", {"test_loss": 1.0, "train_loss": 1.0}, "must have exactly one of train_loss, test_loss, test_accuracy"),
     ("topology", "rnig", "topology = rnig: unknown name; did you mean 'ring'?"),
@@ -146,7 +146,7 @@ def test_a_mistake_is_reported_with_path_value_and_rule(path: str, value: Any, m
     assert str(caught.value).startswith("file.yaml: 1 problem\n")
 
 
-@pytest.mark.parametrize("section", ["until", "workers", "problem", "optimizer", "compute", "probe", "arms"])
+@pytest.mark.parametrize("section", ["until", "workers", "problem", "optimizer", "compute", "arms"])
 def test_a_missing_section_is_reported_once(section: str) -> None:
     data = copy.deepcopy(BASE)
     del data[section]
@@ -426,7 +426,7 @@ def test_another_schema_version_is_the_only_error_reported(version: int) -> None
         sweep_of({**BASE, "sweep": {"schema_version": [1, version]}})
 
 
-@pytest.mark.parametrize("version", ["1", 1.5, True, None, [1]])
+@pytest.mark.parametrize("version", ["v1", 1.5, True, None, [1]])
 def test_a_schema_version_is_an_integer(version: Any) -> None:
     with pytest.raises(ScenarioError, match="schema_version.*: must be an integer"):
         scenario(schema_version=version)

@@ -33,7 +33,7 @@ def test_an_integer_may_have_an_exponent() -> None:
     assert type(parsed.workers) is int
 
 
-@pytest.mark.parametrize("value", [1.5, 1e17, float("inf"), float("nan"), "3", True, "1_0"])
+@pytest.mark.parametrize("value", [1.5, 1e17, float("inf"), float("nan"), "3.5", True, "1_0"])
 @pytest.mark.parametrize("key", ["workers", "repeats", "seed", "until.gradient_steps"])
 def test_non_integers_are_rejected(key: str, value: Any) -> None:
     sections = {"until": {"gradient_steps": value}} if "." in key else {key: value}

@@ -325,8 +325,7 @@ SCHEDULE_MISTAKES = [
     ({"name": "constant", "over_s": 1}, "optimizer.schedule.over_s = 1: unknown key"),
     (
         {"name": "warmup", "over_s": 1, "then": {"name": "cosine", "over_steps": 9}},
-        "optimizer.schedule.then = {name: cosine, over_steps: 9, final_factor: 0.0}: "
-        "must have over_s, like the warm-up",
+        "optimizer.schedule.then = {name: cosine, over_steps: 9}: must have over_s, like the warm-up",
     ),
     (
         {"name": "warmup", "over_s": 1, "then": {"name": "warmup", "over_s": 1}},

@@ -46,12 +46,13 @@ def command(data, *words):
     assert done.returncode == 0, done.stderr
 
 
-def test_ten_edits_in_a_row(computed):
+def test_edits_in_a_row(computed):
     edits = [
         ({}, "s", 4),
         ({"title": "mine"}, "s", 0),
         ({"repeats": 3}, "s", 2),
         ({"arms": {"third": THIRD} | ARMS}, "s", 3),
+        ({"arms": ARMS | {"third": THIRD}}, "s", 0),
         ({"optimizer": {"learning_rate": 0.1}}, "s-2", 6),
         ({"optimizer": BASE["optimizer"]}, "s", 0),
         ({"target": {"train_loss": 1.0}}, "s-3", 0),
