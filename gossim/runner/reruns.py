@@ -139,7 +139,7 @@ class Rerun:
     def _edit(self, directory: RunDirectory) -> Edit:
         try:
             manifest = directory.begun
-            if manifest is None or not has_results(directory, manifest):
+            if manifest is None or not (has_results(directory, manifest) or _has_diverged(manifest)):
                 return Edit("unknown", [])
             stored = Identity.stored(directory, manifest)
             options = None
@@ -155,7 +155,7 @@ class Rerun:
             changes = ["the order of the arms has changed"]
         if not (changes or changed_options):
             return Edit("none", [])
-        is_addition = not changed_options and self._only_adds(stored)
+        is_addition = not changed_options and self._only_adds(stored) and not self._reads_from(directory)
         is_addition = is_addition and all(map(_belongs_to_caller, self._changed_code(directory, manifest, stored)))
         return Edit("addition" if is_addition else "change", [*changes, *changed_options])
 
@@ -166,6 +166,11 @@ class Rerun:
         now["repeats"] = min(now["repeats"], before["repeats"])
         now["arms"] = {name: arm for name, arm in now["arms"].items() if name in before["arms"]}
         return not self.identity._replace(scenario=now, inputs={}).changes(stored._replace(scenario=before, inputs={}))
+
+    def _reads_from(self, directory: RunDirectory) -> bool:
+        """Return whether the scenario needs a model of the stored run, which must then stay where it is."""
+        starts = (arm.problem.start_from for arm in self.scenario.arms.values() if arm.problem)
+        return any(directory.model_files.holds(Path(start)) for start in starts if start)
 
     def _changed_code(self, directory: RunDirectory, manifest: Mapping[str, Any], stored: Identity) -> Iterator[str]:
         """Yield the inputs, the loaded files and the models of a stored run that have changed."""
@@ -180,6 +185,10 @@ class Rerun:
         for name, fingerprint in weights.items():
             if changed_weights(manifest.get("initial_weights") or {}, {name: fingerprint}):
                 yield name
+
+
+def _has_diverged(manifest: Mapping[str, Any]) -> bool:
+    return any(entry["status"] == "diverged" for entry in manifest["runs"])
 
 
 def _belongs_to_caller(name: str) -> bool:

@@ -91,6 +91,22 @@ def test_nothing_from_another_version_is_reused(computed):
     assert len(computed) == 4 + 6
 
 
+def test_a_diverged_run_is_kept(computed):
+    with pytest.raises(gossim.RunError):
+        gossim.run(BASE | {"optimizer": {"learning_rate": 1e90}}, "runs/s", figures=False)
+    command(BASE, "run")
+    assert gossim.Results.open("runs/s").manifest["runs"][0]["status"] == "diverged"
+    assert_fresh("runs/s-2", BASE)
+
+
+def test_a_run_whose_model_a_new_arm_starts_from_stays_in_place(computed):
+    data = FIRST | {"problem": {"model": "logistic", "data": "digits", "batch_size": 4}}
+    model = gossim.run(data, "runs/s", figures=False).model_path("own")
+    command(data | {"arms": ARMS | {"warm": {"algorithm": "sgd", "problem": {"start_from": str(model)}}}}, "run")
+    assert len(computed) == 4 + 2
+    assert "warm" in gossim.Results.open("runs/s-2").scenario.arms
+
+
 def test_a_rejected_edit_leaves_the_run_in_place(computed):
     gossim.run(FIRST, "run", figures=False)
     with pytest.raises(gossim.InputError, match="workers was 4 and is 5"):
