@@ -19,6 +19,7 @@ from typing import Any, Literal, NamedTuple
 from ..errors import InputError
 from ..files.atomic import delete, write_text
 from ..files.json_files import read_mapping
+from ..files.trust import Trust, trusting
 from ..formatting import shell_line
 from ..process.copies import SUFFIX
 from ..scenario.code_hashes import locate
@@ -145,7 +146,9 @@ class Rerun:
             options = None
             if self.search is not None:
                 request = read_mapping(directory.checked_path(f"{TRIALS}/{SEARCH}"))
-                stored = stored._replace(scenario=request["scenario"], inputs=request["inputs"])
+                with trusting(Trust(imports=False, files=False)):  # this adds the keys of later versions
+                    requested = Scenario.parse(request["scenario"])
+                stored = stored._replace(scenario=requested.to_data(), inputs=request["inputs"])
                 options = request["options"]
         except (InputError, KeyError):  # the command itself reports a damaged run, and resumes an unfinished search
             return Edit("unknown", [])

@@ -169,5 +169,7 @@ def test_a_running_average_can_be_the_target():
     over = {"optimizer.learning_rate": [0.003, 0.02, 0.1]}
     full, pruned = (gossim.tune(task, over, seeds=2, prune=prune, quiet=True) for prune in (False, True))
     assert pruned.chosen == full.chosen
-    # The workers of local SGD agree at these probes, but none has the average of the earlier means.
-    assert charged(full.results) == pytest.approx({"local": 2e-9, "allreduce": 0}, abs=1e-12)
+    # The workers of local SGD agree at every probe, so each can form the running average from its own parameters.
+    assert charged(full.results) == {"local": 0, "allreduce": 0}
+    between_rounds = gossim.run(full.results.scenario.override({"probe.every_s": 0.2505}))
+    assert charged(between_rounds) == pytest.approx({"local": 2e-9, "allreduce": 0}, abs=1e-12)

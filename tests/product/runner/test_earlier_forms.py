@@ -139,4 +139,5 @@ def test_tuning_continues_in_its_form(stored, caplog, command: bool) -> None:
     else:
         gossim.tune(gossim.load("straggler").override(CHANGES), {key: [0.1, 0.2]}, "tuned", seeds=1, quiet=True)
     assert caplog.text.count(WARNING) == 1
+    (stored / "tuned/trials/search.json").unlink()  # the only addition
     assert (contents("tuned/trials"), batch_size("tuned")) == (trials, EARLIER_BATCH)
