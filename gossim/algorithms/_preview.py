@@ -10,6 +10,7 @@ from contextlib import suppress
 from functools import cache
 from typing import Any, NamedTuple
 
+from ..errors import RunError
 from ..schema.periods import periods_in_epochs
 from ..settings import Settings
 from ..sim.core.summary import Observed
@@ -31,6 +32,7 @@ EPOCH_STEPS = 12
 
 MESSAGE_BYTES = 2**20
 MAX_CACHED = 1024
+MAX_SEED = 9
 
 
 class Preview(NamedTuple):
@@ -93,12 +95,22 @@ def _cached(algorithm: Any, cluster: Settings) -> Preview:
     return _previews[key]
 
 
+def _world(algorithm: Any, cluster: Settings, seed: int = 0) -> World:
+    """Build the timing plane with the first seed whose random graph is connected."""
+    try:
+        return World(cluster, algorithm, seed, MESSAGE_BYTES, with_gradients=False, is_preview=True)
+    except RunError:
+        if seed == MAX_SEED:
+            raise
+    return _world(algorithm, cluster, seed + 1)
+
+
 def _start(algorithm: Any, cluster: Settings, shown: Settings) -> Preview:
     """Run an algorithm on a cluster for a moment. It gets the settings that are `shown` if it asks for them."""
     algorithm = algorithm.model_copy(update={name: EPOCH_STEPS for name, _, _ in periods_in_epochs(algorithm)})
     world = None
     with suppress(Exception):  # the run reports an error with its place, if it has the same
-        world = World(cluster, algorithm, 0, MESSAGE_BYTES, with_gradients=False, is_preview=True)
+        world = _world(algorithm, cluster)
         for node in (*world.workers, *world.servers):
             node.settings = shown
         remaining = EVENTS_PER_WORKER * cluster.workers
