@@ -278,7 +278,7 @@ def _apart_after_recovery(entry: Mapping[str, Any], results: RunData) -> Iterato
     before = probes.loc[~is_later, "consensus_distance"]
     last = probes.loc[is_later, "consensus_distance"].to_numpy()[-3:]
     if (before == 0).all() and len(last) == 3 and last[0] > ROUNDED_DISTANCE and np.allclose(last, last[0], rtol=1e-4):
-        time = format_seconds(observed.recovered_alone_s)
+        time = results.scenario.format_time(observed.recovered_alone_s)
         text = f"the workers were equal until one recovered at {time}, and stay {last[-1]:.3g} apart since"
         yield Symptom("stays_apart", "workers stay apart", text)
 

@@ -75,7 +75,6 @@ class LiveProgress(_Bars):
         self.all = self.bars.add_task("all", total=runs, text="preparing")
         self.finished, self.before = Counter[str](), 0.0  # `before` counts tasks done by earlier commands
         self.running: dict[tuple[str, int], _RunningTask] = {}
-        self.has_begun = False
         self.begun_s = time.perf_counter()
         self.due_s = 0.0
         self.line_due_s = self.begun_s + LINE_EVERY_S
@@ -84,11 +83,9 @@ class LiveProgress(_Bars):
             console.print(f"preparing {runs:,} runs: every arm with every seed", highlight=False)
 
     def arm(self, name: str, seed: int, settings: Arm, gradient_steps: int | None) -> None:
-        self.has_begun = True
         self.now = self.running.setdefault((name, seed), _RunningTask(name, seed, settings, gradient_steps))
 
     def kept(self, name: str, seed: int) -> None:
-        self.has_begun = True
         self.finished[name] += 1
         self.before += 1
         self.bars.update(self.tasks[name], completed=self.finished[name])

@@ -8,6 +8,7 @@ import numpy as np
 
 from ...errors import InputError
 from ...formatting import round_significant, shell_line
+from ...process.copies import SUFFIX
 from ...scenario.overrides import LEARNING_RATE
 from ...scenario.scenario import Scenario
 from ...tables.run_data import RunData
@@ -38,7 +39,7 @@ def tune_command(scenario: Scenario, findings: Sequence[Finding], directory: str
         if optimizer and finding.kind in RATE_FACTORS:
             rate = float(np.mean(optimizer.learning_rate)) or 1.0
             grids[finding.arm] = [round_significant(rate * factor, 2) for factor in RATE_FACTORS[finding.kind]]
-    if not grids:
+    if not grids or any(map(SUFFIX.search, scenario.own_code())):  # only the script has its objects
         return None
     words = ["gossim", "tune", f"{directory}/scenario.yaml", "--widen"]
     for arm, rates in grids.items():

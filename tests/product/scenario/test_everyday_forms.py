@@ -244,3 +244,11 @@ def test_a_percentage_of_clients_gets_its_count(share, count):
 
 def test_validate_applies_set():
     assert "7 seed(s)" in gossim_command("validate", "straggler", "--set", "repeats=7").stdout
+
+
+def test_a_report_suggests_no_command_that_would_need_the_objects(tmp_path):
+    frozen = {"optimizer": {"learning_rate": 0}, "until": {"steps": 30}, "target": {"test_loss": 0.1}}
+    gossim.run(with_problem() | frozen, quiet=True).report(tmp_path / "report.html")
+    page = (tmp_path / "report.html").read_text(encoding="utf-8")
+    assert "learned nothing" in page
+    assert "RUN/scenario.yaml" not in page
