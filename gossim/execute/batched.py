@@ -115,10 +115,20 @@ class ParameterBuffer:
             else:
                 with torch.inference_mode(False):
                     for lane, measure in enumerate(details[0].measures):
-                        measure(self.slots[:, lane].index_select(0, reads), details[1])
+                        measure(self._gather(reads, lane), details[1])
                 continue
-            with distinct_indices(result):
-                self.slots.index_copy_(0, outs, result)
+            self._scatter(outs, result)
+
+    def _gather(self, slots: torch.Tensor, lane: int) -> torch.Tensor:
+        """Return one lane of some slots. Selecting from a view of that lane would first copy it for all slots."""
+        return self.slots.view(-1, self.dim).index_select(0, slots * self.lanes + lane if self.lanes > 1 else slots)
+
+    def _scatter(self, slots: torch.Tensor, values: torch.Tensor) -> None:
+        if is_gpu(values.device):
+            with distinct_indices(values):
+                self.slots.index_copy_(0, slots, values)
+        else:  # NumPy copies whole rows, and PyTorch single elements
+            self.slots.numpy()[slots.numpy()] = values.detach().numpy()
 
     def _combine(self, reads: torch.Tensor, coefficients: list[torch.Tensor], count: int) -> torch.Tensor:
         """Return `count` linear combinations. `coefficients` has one tensor `(count, lanes, 1)` per term."""
@@ -126,11 +136,10 @@ class ParameterBuffer:
             return self.slots.new_zeros(count, *self.slots.shape[1:])
         if len(coefficients) > MANY_TERMS:
             combinations = zip(torch.cat(coefficients, dim=2), reads.view(-1, count).T, strict=True)
-            lanes = self.slots.unbind(1)
             sums = [
-                weights @ lane.index_select(0, rows)
+                weights @ self._gather(rows, lane)
                 for by_lane, rows in combinations
-                for weights, lane in zip(by_lane, lanes, strict=True)
+                for lane, weights in enumerate(by_lane)
             ]
             return torch.stack(sums).view(count, self.lanes, -1)
         terms = self.slots.index_select(0, reads).chunk(len(coefficients))

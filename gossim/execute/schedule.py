@@ -75,8 +75,8 @@ class Schedule:
         """Assign each operation the first phase after those that write its inputs.
 
         Gradients run in phases that are multiples of WAVE, so that they are batched even if the preceding chains of
-        linear combinations differ in length. A worker has at most one `Grad` per wave, and all zero vectors share one
-        value, which bounds the number of live values in the buffer.
+        linear combinations differ in length. A worker has at most one `Grad` per wave, which bounds the number of
+        live values in the buffer. Equal sums share one value, as the steps of all workers do after an all-reduce.
         """
         rows = tenant.rows
         phases = self._phases
@@ -84,7 +84,7 @@ class Schedule:
         first = tenant.first_worker
         waves: dict[int, int] = defaultdict(int)  # the last wave of each worker
         probed = 0  # the phase of the last probe
-        zero = 0  # the value that all zero vectors share, once there is one
+        sums: dict[tuple[Any, ...], int] = {}  # the value of each linear combination
         for op in ops:
             value = len(phases)
             if type(op) is Combine:
@@ -92,11 +92,6 @@ class Schedule:
                 if len(terms) == 1 and terms[0][0] == 1:
                     rows[out] = rows[terms[0][1]]
                     continue
-                if not terms:
-                    zero = zero or value
-                    if zero != value:
-                        rows[out] = zero
-                        continue
                 phase = 1
                 reads = []
                 coefficients = []
@@ -106,6 +101,10 @@ class Schedule:
                     coefficients.append(coefficient)
                     if phases[read] >= phase:
                         phase = phases[read] + 1
+                equal = sums.setdefault((*reads, *coefficients), value)
+                if equal != value:
+                    rows[out] = equal
+                    continue
                 groups[phase, Combine, len(reads)].append((value, reads, coefficients))
             elif type(op) is Grad:
                 out, at, worker, step = op

@@ -64,7 +64,7 @@ def stack_columns(name: str, parts: Sequence[Columns]) -> pd.DataFrame:
     """Build the table `name` by concatenating `parts`, each of which is stored by column."""
     if not parts:
         return table(name, [])
-    sizes = [max(np.size(column) for column in part.values()) for part in parts]
+    sizes = [max(len(column) for column in part.values() if isinstance(column, np.ndarray)) for part in parts]
 
     def stacked(column: Column) -> np.ndarray:
         # A NumPy string array would take four bytes per character in every row.

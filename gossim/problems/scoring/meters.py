@@ -110,15 +110,15 @@ class Accuracy(Meter):
     """The fraction of samples whose label has the largest logit. For sequences, every scored position counts."""
 
     def __init__(self) -> None:
-        self.correct = torch.zeros((), dtype=torch.float64)
+        self.correct = 0
         self.count = 0
 
     def add(self, outputs: torch.Tensor, targets: torch.Tensor) -> None:
-        self.correct = self.correct.to(outputs.device) + (outputs.argmax(dim=-1) == targets).sum()
-        self.count += int((targets != IGNORED).sum())
+        self.correct += int(torch.count_nonzero(outputs.argmax(dim=-1) == targets))
+        self.count += int(torch.count_nonzero(targets != IGNORED))
 
     def value(self) -> float:
-        return float(self.correct) / self.count if self.count else math.nan
+        return self.correct / self.count if self.count else math.nan
 
 
 class Perplexity(Meter):

@@ -98,6 +98,15 @@ class StalenessTracker:
         All steps so far must have been recorded, and no further step may finish at the current tick. Each message that
         is still `in_flight` stores the number of steps that were taken before it was sent.
         """
+        uncounted = [message for message in in_flight if message.sent_steps is None]
+        if self._merged or uncounted:
+            self._count_steps(uncounted)
+        self._before += self._count + len(self._single)
+        self.kept = self._count = 0
+        self._single.clear()
+        self._merged.clear()
+
+    def _count_steps(self, uncounted: list[Message]) -> None:
         ends = np.sort(np.concatenate([self._planned[: self._count], _to_tick_array(self._single)]))
 
         def steps_by(instants: list[StepPosition]) -> list[int]:
@@ -109,13 +118,8 @@ class StalenessTracker:
         for (exchange, before, _, _), after, by_then in zip(self._merged, since, until, strict=True):
             exchange.age_steps += by_then - (after if before is None else before)
             exchange.aged += 1
-        uncounted = [message for message in in_flight if message.sent_steps is None]
         for message, steps in zip(uncounted, steps_by([message.after for message in uncounted]), strict=True):
             message.sent_steps = steps
-        self._before += len(ends)
-        self.kept = self._count = 0
-        self._single.clear()
-        self._merged.clear()
 
 
 def _to_tick_array(ticks: list[int]) -> np.ndarray:
