@@ -17,7 +17,7 @@ import torch
 import typer
 from rich.console import Console
 
-from benchmarks import languages, models, own_module, work
+from benchmarks import languages, models, own_module, rounds, work
 from benchmarks.by_hand import along_columns, along_rows, torch_loop
 from benchmarks.clock import arm_of
 from benchmarks.scaling import exponents
@@ -38,6 +38,7 @@ def main(before: Path | None = None, turns: int = 5, growth: bool = True) -> Non
     models.print_table([], before)
     own_module.print_table([])
     languages.print_table(before, turns)
+    rounds.print_table(before, turns)
     print("| algorithm, workers | steps/s | torch loop | by hand |" + " before |" * bool(before))
     with ExitStack() as stack:
         ours, *others = [

@@ -5,17 +5,18 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
 from benchmarks import work
 
 
-def serving(checkout: Path) -> subprocess.Popen[str]:
+def serving(checkout: Path, command: Sequence[str] = (work.__file__,)) -> subprocess.Popen[str]:
     """Start a process that does the work with the gossim of a checkout."""
     environment = os.environ | {"PYTHONPATH": str(checkout), "OMP_NUM_THREADS": "1"}
     return subprocess.Popen(
-        [sys.executable, work.__file__], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environment
+        [sys.executable, *command], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environment
     )
 
 

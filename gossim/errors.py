@@ -69,8 +69,8 @@ class AlgorithmError(_Picklable, RunError):
 
 
 _PACKAGE = str(Path(__file__).parent)
-_ENGINE_PARTS = ("errors.py", "sim", "program", "optimizers", "compat", os.path.join("algorithms", "_"))
-_ENGINE = tuple(os.path.join(_PACKAGE, part) for part in _ENGINE_PARTS)
+_ENGINE_PARTS = ("errors.py", "sim", "program", "optimizers", "compat", "algorithms/_", "runner/lockstep")
+_ENGINE = tuple(os.path.join(_PACKAGE, *part.split("/")) for part in _ENGINE_PARTS)
 
 
 def user_place() -> str:

@@ -36,10 +36,13 @@ class Stopwatch:
 
     In a run with several `jobs`, the time spent waiting for the processes is divided in proportion to their own
     categories. The time spent waiting for a `cluster` or a real run counts as `rest`.
+
+    `paths` has the names of the arms that ran `in lockstep`, and those of the others by the reason why they did not.
     """
 
     def __init__(self, clock: Callable[[], float] = time.perf_counter):
         self.seconds: dict[str, float] = {}
+        self.paths: dict[str, set[str]] = {}
         self.settle = _no_wait
         self._clock = clock
         self._running = "rest"

@@ -77,7 +77,7 @@ class D2(Algorithm):
     timeout_s: Timeout | None = None
 
     def worker(self, w: Worker) -> Process:
-        if w.index == 0 and not w.alone:
+        if not w.alone:
             self.check_graph(w)
         psi = w.x
         while True:
@@ -95,7 +95,7 @@ class D2(Algorithm):
 
     def check_graph(self, w: Worker) -> None:
         """Check the matrix of this seed, if it was not checked before the run."""
-        if not _is_checked_at_start(w.settings):
+        if not _is_checked_at_start(w.settings) or w.index != 0:
             return
         if reason := self.unfit_matrix(w.topology.settings, w.topology.workers, w.seed):
             raise RunError(f"the algorithm '{self.name}' {reason}")

@@ -12,7 +12,7 @@ import numpy as np
 import pandas as pd
 
 from ..errors import InputError, nearest
-from ..problems.scoring.metrics import on_part, part_of
+from ..problems.scoring.metrics import SUBOPTIMALITY, on_part, part_of
 from ..scenario.scenario import Scenario
 from ..scenario.vary import format_values, short_keys
 from ..tables.run_data import RunData
@@ -68,6 +68,8 @@ class View(NamedTuple):
             return self.y
         if scenario.target:
             return scenario.target.measure
+        if scenario.has_suboptimality:
+            return SUBOPTIMALITY
         usual = ("test_loss", "train_loss", "mean_error")
         return next((name for name in usual if name in scenario.measured), "consensus_distance")
 

@@ -22,7 +22,7 @@ from ..cluster.network.section import NetworkSettings
 from ..cluster.topology import Complete
 from ..compat.unobserved import was_model_held
 from ..errors import InputError
-from ..problems.scoring.metrics import part_of
+from ..problems.scoring.metrics import SUBOPTIMALITY, part_of
 from ..readers.from_file import FromFile
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes
@@ -158,7 +158,7 @@ def is_held(arm: Arm, measure: str, observed: Observed, time_s: float, distances
     if observed.has_output_at(time_s) or observed.stayed_equal_until(time_s):
         return True
     # Workers that agree now hold x̄. They hold its running average only if they have agreed at every probe.
-    is_of_mean = measure.startswith(f"{part_of(measure)}_")
+    is_of_mean = measure == SUBOPTIMALITY or measure.startswith(f"{part_of(measure)}_")
     return not (distances[-1] if is_of_mean else any(distances))
 
 

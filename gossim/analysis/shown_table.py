@@ -130,6 +130,8 @@ def _is_charged(summary: pd.DataFrame, column: str) -> bool:
 
 def _optional_measure(name: str, values: pd.Series) -> tuple[str, str, float]:
     """Return the heading, format string and scale factor of an optional measure."""
+    if name == "suboptimality":
+        return "subopti-\nmality", "{:.3g}", 1
     heading = name.replace("_", "\n", 1 + (of_mean_model(name) != name)).replace("validation\n", "valid.\n")
     heading = heading.replace("worst\n", "worst\ntenth\n")
     _, form, scale = _MEASURES.get(on_part("test", of_mean_model(name)), ("", _column_format(values, 4), 1))

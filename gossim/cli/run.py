@@ -264,6 +264,8 @@ def _write_and_exit(
         failure = failure or error
     if stopwatch:
         show(console, wall_time(stopwatch.read()))
+        for path, arms in sorted(stopwatch.paths.items()):
+            console.print(f"{', '.join(sorted(arms))}: {path}", markup=False)
     if results.manifest.get("recorded", 1):
         device = computed_on([results.manifest])
         console.print(f"{device}{written}tables in {store.path}", highlight=False, markup=False, soft_wrap=True)

@@ -53,11 +53,17 @@ def batching_key(arm: Arm, seed: int, has_timeline: bool, device: str) -> Batchi
     return BatchingKey((key.problem, seed if is_custom else None), (key.clock, seed, has_timeline), key.most)
 
 
+def _rounds_alone_as_in_a_batch(arm: Arm, device: str) -> bool:
+    """Return whether a single worker's gradient consists of matrix products, without `vmap` or a product of vectors."""
+    widths = arm.problem.dense_widths() if arm.problem and device == "cpu" else []
+    return bool(widths) and 1 not in (*widths, *arm.batch_sizes)
+
+
 def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
-    # A single worker's gradients are rounded differently, and a custom algorithm may keep state outside its run.
+    # A custom algorithm may keep state outside its run.
     if (
         not (arm.problem and arm.optimizer)
-        or arm.workers == 1
+        or (arm.workers == 1 and not _rounds_alone_as_in_a_batch(arm, device))
         or arm.has_full_batches
         or len(set(arm.batch_sizes)) > 1
         or Capability.STATELESS not in capabilities_of(arm.algorithm)

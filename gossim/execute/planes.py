@@ -20,6 +20,7 @@ from ..scenario.arm import Arm
 from ..sim.state.recipe import Recipe
 from ..tables.probe_rows import Observations
 from .plane_protocol import Plane, Snapshot
+from .recorder import Recorder, gap_of
 
 if TYPE_CHECKING:  # these import torch
     from ..problems.checks.check import Unused
@@ -145,6 +146,7 @@ class TrainingFactory:
             call_cache()[key] = self._check_model(arm, seeds[0], moves, saves)
         if call_cache()[key] is not None:
             _reject_unused(call_cache()[key], Recipe(arm, arm.algorithm, seeds[0]))
+        gap_of(arm, seeds[0])
 
     def measure(self, arm: Arm, seed: int) -> None:
         """Try a custom model on two samples, so that the estimates know its footprint."""
@@ -183,7 +185,6 @@ class TrainingFactory:
 
     def plane(self, arm: Arm, seed: int, observed: Observations) -> Plane:
         from .distributed import Divided
-        from .recorder import Recorder
 
         problem = self.problem(arm, seed)
         recorder = Recorder.of(problem, observed, arm, seed)

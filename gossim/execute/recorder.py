@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
 from ..cluster.byzantine import sound_workers
 from ..errors import Diverged
-from ..problems.scoring.metrics import Measure
+from ..problems.scoring.metrics import SUBOPTIMALITY, Measure
 from ..settings import ProbeSettings, Settings
 from ..sim.state.probe_stats import ProbeStats
 from ..tables.probe_rows import Measurements, Observations
@@ -25,6 +25,15 @@ if TYPE_CHECKING:  # these import torch
     from .in_numpy import ArrayProblem
 
 
+def gap_of(arm: Settings, seed: int) -> Callable[[np.ndarray], float] | None:
+    """Return the argument `gap` of a recorder. Raises InputError if the minimum is not found."""
+    if not (arm.probe.suboptimality and arm.problem and arm.problem.data):
+        return None
+    from ..problems.convex import suboptimality_of  # imports SciPy
+
+    return suboptimality_of(arm.problem, arm.workers, seed)
+
+
 class Recorder:
     """Evaluates probes and records the measurements.
 
@@ -37,6 +46,7 @@ class Recorder:
         save_models: Which models the last probe saves: `none`, `mean` or `all`.
         modes: The eigenspaces among which to divide the consensus variance.
         functions: The custom measures.
+        gap: Computes f(x) − f⋆. It is None for a quadratic, whose loss is that difference.
     """
 
     def __init__(
@@ -49,7 +59,9 @@ class Recorder:
         save_models: str = "none",
         modes: Modes | None = None,
         functions: Sequence[MeasureFunction] = (),
+        gap: Callable[[np.ndarray], float] | None = None,
     ):
+        self.gap = gap
         self.functions = functions
         self.problem: Any = problem
         self.observed = observed
@@ -73,7 +85,9 @@ class Recorder:
             from .custom_measures import MeasureFunction
 
             functions = [MeasureFunction(measure, seed) for measure in arm.probe.measures]
-        return cls(problem, observed, arm.probe, scored, arm.own_measures, arm.save_models, modes, functions)
+        return cls(
+            problem, observed, arm.probe, scored, arm.own_measures, arm.save_models, modes, functions, gap_of(arm, seed)
+        )
 
     def measure(self, rows: Rows, stats: ProbeStats) -> None:
         """Record a probe of `rows`. Raises Diverged, and records nothing, if the measurements are not finite."""
@@ -122,9 +136,12 @@ class Recorder:
             measured = measured._replace(gaps=self._gaps(rows, mean, stats))
         scored = sorted(self.scored.intersection(present)) if self.scored else []
         if scored:
-            local = {m: self.problem.local_losses(rows[m].clone(), m).columns() for m in scored}
+            local = {m: self.problem.local_losses(stacked(rows[m]), m).columns() for m in scored}
             columns = losses.columns() | self._over_workers(local)
             measured = measured._replace(losses=columns, own_models=[*local.items()])
+        if self.probe.suboptimality:
+            gap = self.gap(to_numpy(model)) if self.gap else losses.train_loss
+            measured = measured._replace(losses={**measured.losses, SUBOPTIMALITY: gap})
         if self.functions:
             custom = {function.name: function.value(rows, present, stats.time_s) for function in self.functions}
             measured = measured._replace(losses={**measured.losses, **custom})
@@ -169,8 +186,12 @@ class Recorder:
             next_steps = steps[first : first + count]
             local_rows = torch.stack([rows[worker] for worker in workers])
             local = self.problem.gradients(local_rows, workers, next_steps).double()
+            if self.problem.l2:
+                local = local + self.problem.l2 * local_rows
             del local_rows  # as large as the model
             common = self.problem.gradients(mean.expand(len(workers), -1).contiguous(), workers, next_steps).double()
+            if self.problem.l2:
+                common = common + self.problem.l2 * mean
             differences = torch.linalg.vector_norm(local - common, dim=1).tolist()
             norms = torch.linalg.vector_norm(common, dim=1).tolist()
             gaps += zip(differences, norms, strict=True)

@@ -9,6 +9,7 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from ..problems.scoring.metrics import SUBOPTIMALITY
 from ..scenario.scenario import Scenario
 from ..tables.run_data import RunData
 from .drawing.axes import log_scale
@@ -105,7 +106,9 @@ def loss_by_cost(results: RunData) -> Figure | None:
 
 
 def shown_loss(results: RunData) -> str | None:
-    """Return `test_loss` if it was recorded, else `train_loss`, else None. With two runs, both must have it."""
+    """Return the first of `suboptimality`, `test_loss` and `train_loss` that every run has recorded, or None."""
+    if all(run.scenario.has_suboptimality and run.probes[SUBOPTIMALITY].notna().any() for run in results.runs):
+        return SUBOPTIMALITY
     for measure in ("test_loss", "train_loss"):
         if all(run.probes[measure].notna().any() for run in results.runs):
             return measure
@@ -130,7 +133,9 @@ def _two_panels(results: RunData, curves: pd.DataFrame, measure: str) -> Figure:
 def _format_loss_axis(results: RunData, axes: Axes, measure: str) -> None:
     """Label the loss axis, make it logarithmic if all values are positive, and draw the target."""
     axes.set(ylabel=f"{measure.replace('_', ' ')} of the mean model{as_text(unit_of(results.scenario, measure))}")
-    if not any((np.asarray(line.get_ydata(), dtype=float) <= 0).any() for line in axes.get_lines()):
+    if measure == SUBOPTIMALITY or not any(
+        (np.asarray(line.get_ydata(), dtype=float) <= 0).any() for line in axes.get_lines()
+    ):
         log_scale(axes)
     target = results.scenario.target
     goal = target.goal if target and target.measure == measure else None

@@ -8,7 +8,7 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..problems.scoring.metrics import of_mean_model, on_part, part_of
+from ..problems.scoring.metrics import SUBOPTIMALITY, of_mean_model, on_part, part_of
 from ..tables.run_data import RunData
 from .drawing.axes import log_scale
 from .drawing.layout import entries_of, finish_figure
@@ -62,7 +62,7 @@ def label_measure(results: RunData, axes: Axes, measure: str, label: str) -> Non
     if better is not None:
         axes.set_ylabel(f"{axes.get_ylabel()}\n({better} is better)")
     values = [np.asarray(line.get_ydata(), dtype=float) for line in axes.get_lines()]
-    if better == "lower" and not any((series <= 0).any() for series in values):
+    if better == "lower" and (measure == SUBOPTIMALITY or not any((series <= 0).any() for series in values)):
         log_scale(axes)
     if scenario.target is not None and scenario.target.measure == measure:
         goal = scenario.target.goal

@@ -73,7 +73,8 @@ def _custom_figures(results: SweepData) -> dict[str, str]:
 
 def _choose_measure(completed: pd.DataFrame) -> str | None:
     """Choose the measure to plot: the time to the model, else a final loss, error or distance, else throughput."""
-    candidates = (TIME_TO_TARGET, "test_loss", "train_loss", "mean_error", "consensus_distance", "steps_per_s")
+    losses = ("suboptimality", "test_loss", "train_loss", "mean_error")
+    candidates = (TIME_TO_TARGET, *losses, "consensus_distance", "steps_per_s")
     measure = next((name for name in candidates if name in completed and completed[name].notna().any()), None)
     return time_column(completed) if measure == TIME_TO_TARGET else measure
 

@@ -105,6 +105,8 @@ def build(
             "the file, use a custom model with a fixed number of outputs"
         ) from None
     require_start_size(settings, workers, problem.dim)
+    problem.l2 = settings.l2
+    problem.has_test_split = settings.data.has_test_split
     return problem
 
 

@@ -39,6 +39,8 @@ class FormulaProblem(Problem):
 class NoiseProblem(FormulaProblem):
     """∇L = z, a new standard normal vector for each (worker, step)."""
 
+    has_formulas = True
+
     def __init__(self, spec: Noise, workers: int, seed: int, dtype: torch.dtype, device: torch.device):
         self.dim = spec.dim
         self.dtype = dtype
@@ -55,6 +57,8 @@ class NoiseProblem(FormulaProblem):
 
 class AverageProblem(FormulaProblem):
     """∇L = 0; see `Average`. `values` holds the start of each worker, `(workers, dim)`, rounded to the dtype."""
+
+    has_formulas = True
 
     def __init__(self, values: np.ndarray, seed: int, dtype: torch.dtype, device: torch.device):
         self.dim = values.shape[1]
@@ -89,6 +93,8 @@ class QuadraticProblem(FormulaProblem):
         curvatures: The mean of the A_m.
         optimum: The minimizer of the mean loss.
     """
+
+    has_formulas = True
 
     def __init__(
         self,
@@ -140,9 +146,10 @@ class QuadraticProblem(FormulaProblem):
     def _exact_gradients(self, x: torch.Tensor, workers: Numbers) -> torch.Tensor:
         curvatures = self.own_curvatures
         optima = self.own_optima
-        offsets = x - (optima[np.asarray(workers)] if len(optima) > 1 else optima)
+        index = torch.as_tensor(np.asarray(workers), device=self.device)
+        offsets = x - (optima.index_select(0, index) if optima.shape[0] > 1 else optima)
         if curvatures.dim() == 2:
-            return (curvatures[np.asarray(workers)] if len(curvatures) > 1 else curvatures) * offsets
+            return (curvatures.index_select(0, index) if curvatures.shape[0] > 1 else curvatures) * offsets
         # One row at a time, so that its rounding does not depend on the batch.
         own = (curvatures[worker if len(curvatures) > 1 else 0] for worker in workers)
         return torch.stack([(matrix * row).sum(dim=1) for matrix, row in zip(own, offsets, strict=True)])

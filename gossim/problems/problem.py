@@ -42,6 +42,8 @@ class Problem(ABC):
     device: torch.device
     keys: StepKeys
     needs_autograd: bool = True
+    has_formulas: bool = False
+    """Whether gradients come from built-in formulas, whose rounding does not depend on the other rows of a batch."""
     large_operations: bool = False
     """Whether a gradient is enough work to benefit from several cores."""
     piece_bytes: int = 2**25
@@ -52,6 +54,8 @@ class Problem(ABC):
     """The memory that one gradient keeps for its backward pass."""
     deterministic: bool = True
     """Whether the device has a deterministic implementation of every operation of the model."""
+    l2: float = 0.0
+    """The coefficient λ of `problem.l2`. Gradients do not include λx, which the program adds."""
     true_mean: torch.Tensor | None = None
     """For plain averaging, the mean of the workers' values, `(dim,)`, in float64."""
 

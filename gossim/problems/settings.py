@@ -14,7 +14,7 @@ from ..errors import InputError
 from ..process.call_cache import call_cache
 from ..process.copies import WITHOUT_CODE
 from ..rng import Purpose
-from ..schema.fields import AS_TUPLE, Count, Frozen, must, scalar_or_per_worker
+from ..schema.fields import AS_TUPLE, Count, Frozen, NonNegative, must, scalar_or_per_worker
 from ..schema.violations import MISSING, broken_at
 from .data import AnyData, Dataset, load_data, outputs_of, task_of, worker_indices
 from .data._base import ReadSpec
@@ -22,6 +22,8 @@ from .data._targets import ANY_TASK, inferred_tasks
 from .labels import labelled_for
 from .models import AnyModel
 from .models._formula import Formula
+from .models.logistic import Logistic
+from .models.mlp import MLP
 from .points import AnyStart, Points
 from .scoring.metrics import DEFAULT_METRICS, METRICS, AnyMetric, MaskedMetric, Measure, Metric, on_part, part_of
 from .task import Task
@@ -79,6 +81,8 @@ class ProblemSettings(Frozen):
             worker by its batch size, which gives the mean over the samples of a round.
         loss: `cross_entropy` for labels and tokens, `mse` for regression, or a custom `package.module:function` that
             maps outputs and targets to the loss of each sample. The default depends on the task type.
+        l2: Adds λ/2 ‖x‖² to each worker's objective, and so to its gradients and to the training loss. It covers all
+            parameters, including biases. In contrast, `optimizer.weight_decay` changes only the optimizer's step.
         metrics: A list of `accuracy`, `perplexity`, `rmse`, `r2` or custom `package.module:function` entries. The
             default depends on the task type.
         evaluate: The number of samples that each probe evaluates.
@@ -97,6 +101,7 @@ class ProblemSettings(Frozen):
     evaluate: Evaluate = Evaluate()
     weighting: Literal["equal", "samples", "batches"] = "equal"
     loss: Annotated[str, must(LOSS_RULE, _is_loss)] | None = None
+    l2: NonNegative = 0.0
     metrics: Annotated[tuple[AnyMetric, ...], AS_TUPLE] | None = None
     autocast: Literal["bfloat16"] | None = None
     start_from: Annotated[str, must("the path of a safetensors file", bool)] | None = None
@@ -207,6 +212,12 @@ class ProblemSettings(Frozen):
     @property
     def measures(self) -> dict[str, Measure]:
         """The losses and metrics of the mean model that probes record, by column."""
+        if self.data is None or self.data.has_test_split:
+            return self._measures_with_test
+        return {column: measure for column, measure in self._measures_with_test.items() if part_of(column) != "test"}
+
+    @property
+    def _measures_with_test(self) -> dict[str, Measure]:
         if self.data is None:
             return dict.fromkeys(self.model.measures, Measure("", "lower"))
         entropy = self.loss == "cross_entropy" or (self.loss is None and task_of(self.data) != "regression")
@@ -217,7 +228,7 @@ class ProblemSettings(Frozen):
     @property
     def own_measures(self) -> dict[str, Measure]:
         """The losses and metrics that can be recorded for a worker's local model, by column."""
-        return self.measures | (_also_on("share", self.measures) if self.data else {})
+        return self.measures | (_also_on("share", self._measures_with_test) if self.data else {})
 
     def measure_definition(self, measure: str) -> dict[str, Any]:
         """Return the settings that define a measure: the data set, plus the loss function for a loss column.
@@ -234,6 +245,8 @@ class ProblemSettings(Frozen):
         )
         if part_of(measure) != "validation":
             definition.pop("validation", None)
+        if self.l2 and measure == "train_loss":
+            definition = {"l2": self.l2, **definition}
         if self.data is None or on_part("test", measure) != "test_loss":
             return definition
         return {"loss": self.loss or DEFAULT_LOSS[task_of(self.data)], **definition}
@@ -266,9 +279,39 @@ class ProblemSettings(Frozen):
         for key, advice in (("autocast", "remove this key"), ("start_from", "use problem.start")):
             if self.data is None and getattr(self, key):
                 raise broken_at((key,), getattr(self, key), f"the model '{name}' is not a neural network; {advice}")
+        if self.l2 and self.data is None:
+            raise broken_at(("l2",), self.l2, f"the model '{name}' defines its whole objective; add the term there")
         if self.weighting == "samples" and self.data is None:
             raise broken_at(("weighting",), "samples", f"the model '{name}' has no samples to count; use equal")
         return self
+
+    def dense_widths(self) -> list[int]:
+        """Return the layer widths of a built-in classifier whose gradients are explicit formulas, or an empty list."""
+        model = self.model
+        if self.data is None or task_of(self.data) != "classification" or ":" in (self.loss or "") or self.autocast:
+            return []
+        if isinstance(model, MLP) and not model.dropout:
+            return [math.prod(self.data.shape), *model.hidden, outputs_of(self.data)]
+        if isinstance(model, Logistic):
+            return [math.prod(self.data.shape), 1 if model.binary else outputs_of(self.data)]
+        return []
+
+    def unknown_minimum(self) -> str | None:
+        """Return why the minimum of the objective cannot be computed, or None if it can."""
+        if self.model.name == "quadratic":
+            return None if self.weighting == "equal" else "needs weighting: equal for a quadratic"
+        if self.model.name not in ("logistic", "linear") or ":" in (self.loss or ""):
+            return "needs a model that is known to be convex: logistic or linear with a built-in loss, or quadratic"
+        return None
+
+    def worker_weights(self, workers: int, seed: int) -> list[float] | None:
+        """Return each worker's weight under `weighting`, scaled to a mean of 1, or None if all are equal."""
+        if self.weighting == "equal":
+            return None
+        count_of = self.batch_sizes if self.weighting == "batches" else self.sample_counts
+        counts = count_of(workers, seed)
+        total = sum(counts)
+        return [workers * count / total for count in counts]
 
     def given_start(self, dim: int | None = None) -> Points | None:
         """Return the points that the scenario gives as starts, or None. `dim` is required for a model with data."""

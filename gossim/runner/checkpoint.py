@@ -58,6 +58,10 @@ class NotRepeated(Exception):
     """Replaying the timing plane does not reproduce the run up to its checkpoint, because some code has changed."""
 
 
+class OtherWorld(NotRepeated):
+    """The checkpoint was made in lockstep and the task is not, or the reverse."""
+
+
 class Position(NamedTuple):
     """Where a checkpoint was taken.
 
@@ -68,6 +72,7 @@ class Position(NamedTuple):
         seconds: The wall time spent up to this point.
         waves: How many waves of the last window were executed; None if all were.
         copies: Pairs of a row that is not stored, and the stored row that has the same content.
+        simulated: The number of workers that the world simulates, which is 1 in lockstep.
     """
 
     windows: int
@@ -76,6 +81,7 @@ class Position(NamedTuple):
     seconds: float
     waves: int | None
     copies: list[tuple[int, int]]
+    simulated: int
 
 
 class Checkpoints:
@@ -120,6 +126,8 @@ class Checkpoints:
         self._can_save = record.parts is not None
         self.has_warned = False
         self.ahead: Position | None = agreed(self._load())
+        if self.ahead and self.ahead.simulated != len(world.workers):
+            raise OtherWorld
 
     def count(self, window: Sequence[Op]) -> None:
         """Count the next window and add it to the digest."""
@@ -219,7 +227,10 @@ class Checkpoints:
         parts = self.record.parts
         # A checkpoint does not contain the final models.
         if parts is not None and self._can_save and not self.record.observed.models:
-            position = Position(self.windows, self.digest, rows, begun_s - self.begun_s, waves, [*copies.items()])
+            seconds = begun_s - self.begun_s
+            position = Position(
+                self.windows, self.digest, rows, seconds, waves, [*copies.items()], len(self.world.workers)
+            )
             try:
                 self._write(parts, position, blocks)
             except OSError as error:
@@ -259,7 +270,10 @@ class Checkpoints:
             waves = int(about.get("waves") or 0) or None
             copies = dict(about.get("copies", ()))
             seconds = float(about["seconds"])
-            position = Position(int(about["windows"]), int(about["digest"]), rows, seconds, waves, [*copies.items()])
+            simulated = int(about.get("simulated", self.world.context.settings.workers))
+            position = Position(
+                int(about["windows"]), int(about["digest"]), rows, seconds, waves, [*copies.items()], simulated
+            )
             with zipfile.ZipFile(path) as whole, whole.open(VALUES) as file:  # read in chunks, without a second copy
                 self.values = np.lib.format.read_array(file, allow_pickle=False)
             stored = set(rows) - copies.keys()

@@ -18,6 +18,7 @@ from ..process.memory import release_memory
 from ..process.signals import signals_deferred
 from .backends.base import Backend, Cluster, CustomCluster, ThisProcess
 from .backends.processes import Processes
+from .lockstep import LOCKSTEP, exchanges_in_lockstep
 from .progress import Progress, announce
 from .simulate import Job
 from .task import Outcome, OutOfMemory, Resources, Task
@@ -230,6 +231,9 @@ class _Loop:
         kept = [(store, task, outcome) for (store, task), outcome in pairs if outcome and store in self.begun]
         for store, task, outcome in kept:
             store.add(task, outcome)
+            if store.resources.stopwatch and outcome.path:
+                how = LOCKSTEP if outcome.path == LOCKSTEP else f"not {LOCKSTEP}: {outcome.path}"
+                store.resources.stopwatch.paths.setdefault(how, set()).add(task.name)
         return kept
 
     def _report(self, task: Task, outcome: Outcome, is_announced: bool) -> None:
@@ -267,4 +271,5 @@ def _batching_key(store: TaskStore, task: Task) -> BatchingKey | None:
         or (parts and parts.checkpoint(task.place, task.seed).exists())
     ):
         return None
-    return batching_key(task.arm, task.seed, task.has_timeline, identity.device or "cpu")
+    key = batching_key(task.arm, task.seed, task.has_timeline, identity.device or "cpu")
+    return None if key and exchanges_in_lockstep(task) else key

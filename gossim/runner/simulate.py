@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
 from ..analysis.contraction import spectral_factor
@@ -28,7 +29,9 @@ from ..tables.manifest import WarningKind, add_warnings
 from ..tables.parts import Part
 from ..tables.recording import Recording
 from ..tables.utilisation import overload_warnings
-from .checkpoint import Checkpoints, NotRepeated, rows_in_use, rows_to_keep
+from . import lockstep
+from .checkpoint import Checkpoints, NotRepeated, OtherWorld, rows_in_use, rows_to_keep
+from .lockstep import OutOfStep
 from .progress import Progress
 from .task import Outcome, OutOfMemory, Resources, Task
 
@@ -42,6 +45,8 @@ RESTARTED = (
 )
 """The warning about a task that could not resume."""
 
+IN_GROUP = "it does not gossip in lockstep from the start, so it is batched with other tasks"
+
 
 class Job(NamedTuple):
     """A task, with its resources and the receiver of its progress."""
@@ -52,18 +57,26 @@ class Job(NamedTuple):
 
 
 def simulate(
-    task: Task, resources: Resources, progress: Progress, planes: Callable[..., None] | None = None
+    task: Task,
+    resources: Resources,
+    progress: Progress,
+    planes: Callable[..., None] | None = None,
+    left: str | None = None,
 ) -> Outcome:
     """Run a task from its last checkpoint. Even if it fails, the outcome holds everything recorded so far.
 
-    A real run passes `planes`, a function that replaces the simulation.
+    A real run passes `planes`, a function that replaces the simulation. `left` says why an earlier attempt has left
+    lockstep.
     """
     entry: dict[str, Any] = {"arm": task.name, "seed": task.seed, "status": "failed"}
     record = Recording(task.name, task.seed, resources.parts, task.place, task.with_values)
     raised: BaseException | None = None
+    path = left
     try:
-        (planes or _run_planes)(task, resources, progress, record, entry)
+        path = (planes or partial(_run_planes, left=left))(task, resources, progress, record, entry)
         entry |= {"status": "complete", **_predicted(task)}
+    except OutOfStep as error:
+        return simulate(task, resources, progress, left=str(error))
     except NotRepeated:
         if resources.parts:
             delete(resources.parts.checkpoint(task.place, task.seed))
@@ -83,10 +96,13 @@ def simulate(
     if isinstance(raised, OutOfMemory):
         release_memory()
     with (resources.stopwatch or NullStopwatch()).share("writing"):
-        return Outcome(entry | {LOADED: task.loaded()}, record.recorded(), raised)
+        return Outcome(entry | {LOADED: task.loaded()}, record.recorded(), raised, path)
 
 
-def _run_planes(task: Task, resources: Resources, progress: Progress, record: Recording, entry: dict[str, Any]) -> None:
+def _run_planes(
+    task: Task, resources: Resources, progress: Progress, record: Recording, entry: dict[str, Any], left: str | None
+) -> str:
+    """Simulate a task, and return its `Outcome.path`."""
     arm = task.arm
     watch = resources.stopwatch or NullStopwatch()
     with watch.share("preparing"):
@@ -99,14 +115,25 @@ def _run_planes(task: Task, resources: Resources, progress: Progress, record: Re
             plane = TimingOnlyFactory().plane(arm, task.seed, record.observed)
     with plane.run_context(), task_threads(task, resources.threads):
         with watch.share("events"):
-            world = new_world(task, arm)
+            world, path = lockstep.begin(task, plane, partial(new_world, task, arm), left)
         try:
             _run_windows(task, resources, progress, world, plane, record)
+        except (OutOfStep, RunError) as error:
+            if path != lockstep.LOCKSTEP:
+                raise
+            if resources.parts:
+                delete(resources.parts.checkpoint(task.place, task.seed))
+            raise OutOfStep(str(error)) from None  # after an error, the totals depend on the event loop's windows
+        except OtherWorld:
+            if path != lockstep.LOCKSTEP:
+                raise
+            raise OutOfStep("it resumes from a checkpoint of the event loop") from None
         finally:
             with watch.share("writing"):
                 summary = world.summary()
                 add_totals(summary, entry)
                 record.end(summary)
+    return path
 
 
 def _run_windows(
@@ -219,7 +246,7 @@ class _Member:
             summary = self.world.summary()
             add_totals(summary, entry)
             self.record.end(summary)
-        self.outcome = Outcome(entry, self.record.recorded(), raised)
+        self.outcome = Outcome(entry, self.record.recorded(), raised, lockstep.obstacle(self.task) or IN_GROUP)
         return self.outcome
 
 
@@ -269,9 +296,11 @@ def with_rates(arms: list[Arm]) -> Arm:
     return first.model_copy(update={"optimizer": first.optimizer.model_copy(update={"learning_rate": ByLane(rates)})})
 
 
-def new_world(task: Task, arm: Arm, machines: Machines | None = None, with_timeline: bool = True) -> World:
+def new_world(
+    task: Task, arm: Arm, machines: Machines | None = None, with_timeline: bool = True, kind: type[World] = World
+) -> World:
     intervals = TIMELINE_INTERVALS if task.has_timeline and with_timeline else 0
-    return World(
+    return kind(
         arm,
         arm.algorithm,
         task.seed,

@@ -189,12 +189,14 @@ class Outcome(NamedTuple):
     """What a task has recorded, and its `entry` in the manifest.
 
     `raised` is the exception that stopped it early, such as Ctrl-C, `OutOfMemory` or an error in user code. If it is
-    None, the task has finished, even if it diverged, and is never run again.
+    None, the task has finished, even if it diverged, and is never run again. `path` says that it ran in lockstep, or
+    why it did not.
     """
 
     entry: dict[str, Any]
     recorded: RecordedTables
     raised: BaseException | None = None
+    path: str | None = None
 
 
 class OutOfMemory(RunError):

@@ -10,7 +10,7 @@ from pydantic import PrivateAttr
 
 from ..files.trust import OWN, Trust, trusting
 from ..problems.models._formula import Formula
-from ..problems.scoring.metrics import of_mean_model, part_of
+from ..problems.scoring.metrics import SUBOPTIMALITY, of_mean_model, part_of
 from ..schema.violations import short
 from ..settings import Settings
 from .arm import Arm
@@ -52,6 +52,8 @@ class Compared(Shared):
 def unlike(measure: str, labelled: Labelled) -> str:
     """Like `Compared.unlike`, for any settings. Those without the measure are skipped."""
     labelled = list(labelled)
+    if measure == SUBOPTIMALITY:
+        return unlike("train_loss", [(label, each) for label, each in labelled if each.probe.suboptimality])
     return unlike_definitions(measure, labelled) or unlike_terms(measure, labelled)
 
 

@@ -195,6 +195,11 @@ class Scenario(Compared):
         return _extra_columns([*arm.probed_measures, *arm.accounts] for arm in self.arms.values())
 
     @property
+    def has_suboptimality(self) -> bool:
+        """Whether all arms record f(x̄) − f⋆, which then replaces the loss in figures, verdicts and tuning."""
+        return all(arm.probe.suboptimality for arm in self.arms.values())
+
+    @property
     def custom_measures(self) -> list[str]:
         """The names of the measures in `probe.measures` of any arm, which are among the `metric_columns`."""
         return list(dict.fromkeys(measure.name for arm in self.arms.values() for measure in arm.probe.measures))
@@ -219,7 +224,7 @@ class Scenario(Compared):
                     rule = f"'{custom.name}' is {functions[custom.name]} in another arm; give them different names"
                     return Violation(("arms", name, "probe", "measures"), custom.function, rule)
             for index, metric in enumerate(arm.problem.measured_metrics if arm.problem else ()):
-                if metric.measure != measured[metric.column]:
+                if metric.measure != measured.get(metric.column, metric.measure):
                     rule = f"{metric.column} has a different unit or `better` direction in another arm"
                     return Violation(("arms", name, "problem", "metrics", str(index)), metric.name, rule)
         return None

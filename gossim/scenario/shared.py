@@ -10,7 +10,7 @@ from pydantic import model_validator
 from ..errors import nearest
 from ..files.schema_version import SCHEMA_VERSION, SUPPORTED
 from ..limits import NAME_CHARACTERS, TITLE_CHARACTERS
-from ..problems.scoring.metrics import of_mean_model, part_of
+from ..problems.scoring.metrics import SUBOPTIMALITY, of_mean_model, part_of
 from ..schema.bounds import Bounds
 from ..schema.fields import AS_INTEGER, must, named
 from ..schema.violations import broken_at
@@ -65,12 +65,16 @@ class Shared(Settings):
                 known = self.probed_measures
                 if part_of(measure) == "validation" and "validation_loss" not in known:
                     raise broken_at(("target", measure), goal, "needs problem.data.validation, such as 0.1")
+                if measure == SUBOPTIMALITY:
+                    raise broken_at(("target", measure), goal, "needs probe.suboptimality: true")
                 key = "running_average" if measure.startswith("averaged_") else "own_models"
                 if of_mean_model(measure) != measure and not getattr(self.probe, key):
                     raise broken_at(("target", measure), goal, f"needs probe.{key}: true")
                 if self.problem and self.problem.data:
                     subject = f"problem.data = {self.problem.data.name} with these metrics"
                 raise broken_at(("target", measure), goal, f"{subject} has no such measure{nearest(measure, known)}")
+            if measure == SUBOPTIMALITY and goal <= 0:
+                raise broken_at(("target", measure), goal, "must be above 0")
             if self.probed_measures[measure].better is None:
                 rule = "needs a direction: problem.metrics: [{name: package.module:function, better: higher}]"
                 raise broken_at(("target", measure), goal, rule)

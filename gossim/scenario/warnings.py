@@ -144,7 +144,10 @@ def _weight_warnings(arm: Arm) -> Iterator[Violation]:
 
 
 def _cautions(arm: Arm) -> Iterator[Violation]:
-    """Yield what the algorithm says about settings under which it runs, but may not do what is expected."""
+    """Yield the settings under which an arm runs, but may not do what is expected."""
+    if arm.probe.suboptimality and arm.optimizer and any(part.weight_decay for part in arm.optimizer.by_group()):
+        rule = "does not reach 0, because weight_decay is not part of the objective; use problem.l2 instead"
+        yield Violation(("probe", "suboptimality"), True, rule)
     cautions = [*start_cautions(arm.algorithm, arm), *arm.algorithm.cautions(arm)]
     for caution in cautions:
         yield Violation(("algorithm",), arm.algorithm.name, caution)

@@ -18,7 +18,7 @@ from ..files import trust, yaml12
 from ..files.shipped import named_scenarios, scenario_file
 from ..limits import YAML_CHARACTERS
 
-FILE_KEYS = ("file", "matrix", "replay", "directory")
+FILE_KEYS = ("file", "test_file", "matrix", "replay", "directory")
 
 LIMITS = ("bandwidth_bytes_per_s", "up", "down", "uplink")
 """Keys for which null means unlimited, so that an accidentally empty value is an error."""

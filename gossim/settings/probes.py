@@ -7,7 +7,7 @@ from typing import Annotated, Any
 from pydantic import BeforeValidator, ConfigDict, GetJsonSchemaHandler, model_serializer, model_validator
 
 from ..errors import nearest
-from ..problems.scoring.metrics import COLUMN, of_mean_model, on_part
+from ..problems.scoring.metrics import COLUMN, SUBOPTIMALITY, of_mean_model, on_part
 from ..rng import Purpose, stream
 from ..schema.bounds import Bounds
 from ..schema.fields import (
@@ -64,6 +64,8 @@ class ProbeSettings(Frozen):
         every_s: Interval between probes, in simulated seconds. By default, a run has about 50 probes.
         gradient_gap: Whether to measure the distance of each worker's gradient from the gradient at the mean
             parameters. This costs two more gradients per worker and probe.
+        suboptimality: Whether to measure f(x̄) − f⋆ for a convex model, where f is the objective that the workers
+            minimize together.
         layers: Whether to measure the consensus distance in each parameter tensor of the model.
         own_models: Whether to also evaluate each worker's local model. Each costs as much as evaluating the mean model.
         own_models_sample: The number of workers whose local models are evaluated, sampled once per seed; by default
@@ -78,6 +80,7 @@ class ProbeSettings(Frozen):
 
     every_s: Lasting
     gradient_gap: bool = False
+    suboptimality: bool = False
     layers: bool = False
     own_models: bool = False
     own_models_sample: Count | None = None
@@ -94,6 +97,8 @@ class ProbeSettings(Frozen):
     def _check_sample(self) -> ProbeSettings:
         if self.own_models_sample and not self.own_models:
             raise broken_at(("own_models_sample",), self.own_models_sample, "needs own_models: true")
+        if self.suboptimality and any(measure.name == SUBOPTIMALITY for measure in self.measures):
+            raise broken_at((SUBOPTIMALITY,), True, "one of probe.measures has the same name; rename that measure")
         return self
 
     def scored_workers(self, workers: int, seed: int) -> list[int]:
@@ -115,7 +120,8 @@ class Target(Frozen):
 
     Give exactly one key: `train_loss`, `test_loss`, `test_accuracy`, or `test_<metric>` for another metric in
     `problem.metrics`. The corresponding columns for validation data, such as `validation_loss`, and for the workers'
-    local models are also accepted. Plain averaging has `mean_error` and `consensus_variance` instead.
+    local models are also accepted, as is `suboptimality`. Plain averaging has `mean_error` and
+    `consensus_variance` instead.
 
     With `hold_probes`, that many probes in a row must meet the target. The time is that of the first of them.
     """
@@ -130,8 +136,8 @@ class Target(Frozen):
     @model_validator(mode="after")
     def _require_one_goal(self) -> Target:
         for name in self.__pydantic_extra__:
-            if not COLUMN.fullmatch(name) and name not in AGREEMENT:
-                known = [*Target.model_fields, "validation_loss", "test_<metric>", *AGREEMENT]
+            if not COLUMN.fullmatch(name) and name not in (*AGREEMENT, SUBOPTIMALITY):
+                known = [*Target.model_fields, "validation_loss", "test_<metric>", *AGREEMENT, SUBOPTIMALITY]
                 rule = f"unknown key{nearest(name, known)}"
                 raise broken_at((name,), self.__pydantic_extra__[name], rule)
             if on_part("test", of_mean_model(name)) == "test_accuracy" and not 0 <= (getattr(self, name) or 0) <= 1:
@@ -150,7 +156,7 @@ class Target(Frozen):
         """Allow additional keys in the JSON schema only if they are named like metric columns."""
         described = handler(schema)
         definition = handler.resolve_ref_schema(described)
-        names = "|".join([COLUMN.pattern, *AGREEMENT])
+        names = "|".join([COLUMN.pattern, *AGREEMENT, SUBOPTIMALITY])
         definition["patternProperties"] = {f"^({names})$": definition.pop("additionalProperties", {})}
         definition["additionalProperties"] = False
         return described

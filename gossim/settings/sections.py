@@ -23,7 +23,7 @@ from ..files import trust
 from ..limits import PAIRWISE_WORKERS
 from ..optimizers import AnyOptimizer
 from ..problems import ProblemSettings
-from ..problems.scoring.metrics import Measure
+from ..problems.scoring.metrics import SUBOPTIMALITY, Measure
 from ..problems.starts import check_points
 from ..schema.fields import (
     AS_TUPLE,
@@ -83,7 +83,16 @@ class Settings(Frozen):
             raise broken_at(("optimizer",), self.optimizer.name, rule)
         if self.problem is None and self.network is not None and self.network.message_bytes is None:
             raise broken_at(("network", "message_bytes"), None, "is required if there is no problem", MISSING)
-        for key in ("gradient_gap", "layers", "own_models", "pairwise", "modes", "running_average", "values"):
+        for key in (
+            "gradient_gap",
+            "layers",
+            "own_models",
+            "pairwise",
+            "modes",
+            "running_average",
+            "values",
+            SUBOPTIMALITY,
+        ):
             if self.problem is None and getattr(self.probe, key):
                 raise broken_at(("probe", key), True, "cannot be measured without a `problem`")
         if self.problem is None and self.save_models != "none":
@@ -128,6 +137,8 @@ class Settings(Frozen):
                 raise broken_at(path, measure.name, "is a key of the scenario, and so a column in a sweep; rename it")
         if self.probe.running_average and self.problem and not self.problem.measures:
             raise broken_at(("probe", "running_average"), True, "this model has no loss to evaluate")
+        if self.probe.suboptimality and self.problem and (reason := self.problem.unknown_minimum()):
+            raise broken_at(("probe", SUBOPTIMALITY), True, reason)
         if self.probe.pairwise and self.workers > PAIRWISE_WORKERS.maximum:
             rule = f"adds a row for each pair at each probe, and allows at most {PAIRWISE_WORKERS.maximum} workers"
             raise broken_at(("probe", "pairwise"), True, rule)
@@ -274,6 +285,8 @@ class Settings(Frozen):
             measures |= {f"averaged_{column}": measure for column, measure in measures.items()}
         for column, measure in self.own_measures.items():
             measures |= {f"own_{column}": measure} | ({f"worst_{column}": measure} if measure.better else {})
+        if self.probe.suboptimality:
+            measures[SUBOPTIMALITY] = Measure("", "lower")
         return measures | custom
 
     @property

@@ -30,7 +30,7 @@ from .state.accounting import Stalls, accounting_totals, traffic_cost
 from .state.capabilities import Capability
 from .state.context import Context
 from .state.global_draws import GlobalDraws
-from .state.probe_stats import ProbeStats, by_worker
+from .state.probe_stats import ByWorker, ProbeStats, by_worker
 from .state.protocols import DistributedAlgorithm, Peers
 from .vectors.leases import MAX_UNCOLLECTED
 from .vectors.readings import Evaluate
@@ -208,7 +208,7 @@ class World:
     def summary(self) -> Summary:
         """Return a plain record of the traffic, the activities and the timeline up to the current time."""
         network = self.network
-        workers = len(self.workers)
+        workers = self.context.settings.workers
         kinds: tuple[ActivityKind, ...] = ("computing", "waiting", "sending", "down")
         staleness_steps, staleness_s = self.staleness()
         unread = (message for worker in self.workers if worker.finished for message in worker.mailbox)
@@ -368,6 +368,9 @@ class World:
         settings = self.context.settings
         return max(settings.budget_s(traffic_cost(settings, self.network)), self.clock.now_s)
 
+    def _by_worker(self) -> ByWorker:
+        return by_worker(self.workers, self.network.unit, self.context.algorithm.weighted)
+
     def _probe(self, time_s: float) -> None:
         self._probed_at = self.clock.now
         self.steps.update_staleness()
@@ -384,7 +387,7 @@ class World:
             self.network.messages_sent,
             self.alpha_in_flight(),
             self.network.alpha_lost if self.context.algorithm.weighted else None,
-            by_worker(self.workers, self.network.unit, self.context.algorithm.weighted),
+            self._by_worker(),
             len(rows) > len(self.workers),
             self.context.counts_for,
             self._accounting_totals(time_s),

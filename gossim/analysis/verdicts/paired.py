@@ -9,6 +9,7 @@ import numpy as np
 import pandas as pd
 
 from ...errors import InputError, nearest
+from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...scenario.scenario import Scenario
 from ...tables.run_data import RunData
 from ..comparison import finished_tasks
@@ -53,7 +54,9 @@ class PairedTasks:
             return None
         if scenario.target and not scenario.unlike(scenario.target.measure, pair):
             return self.time
-        finals = ("test_loss", "train_loss", "test_accuracy", *scenario.metric_columns)
+        finals = ["test_loss", "train_loss", "test_accuracy", *scenario.metric_columns]
+        if scenario.has_suboptimality:
+            finals.insert(0, SUBOPTIMALITY)
         measured = (name for name in finals if any(self._by_arm[arm][name].notna().any() for arm in pair))
         return next((name for name in measured if not scenario.unlike(name, pair)), None)
 

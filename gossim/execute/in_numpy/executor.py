@@ -54,6 +54,10 @@ class NumpyExecutor:
         """Return the contents of these rows, `(rows, dim)`."""
         return np.stack([self.rows[row] for row in rows])
 
+    def restore(self, rows: Sequence[int], values: np.ndarray) -> None:
+        """Set these rows to `values`, `(rows, dim)`."""
+        self.rows |= zip(rows, values, strict=True)
+
     def read(self, requests: Sequence[Request]) -> list[Any]:
         """Return a float, or an array `(dim,)`, for each request of the timing plane."""
         values: list[Any] = []

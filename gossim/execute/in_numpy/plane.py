@@ -31,7 +31,6 @@ class NumpyFactory:
             "device": arm.device == "cuda",
             "save_models": arm.save_models != "none",
             "probe.gradient_gap": arm.probe.gradient_gap,
-            "probe.own_models": arm.probe.own_models,
             "probe.running_average": arm.probe.running_average,
             "probe.measures": arm.probe.measures,
         }
@@ -58,4 +57,4 @@ class _NumpyPlane:
         return Snapshot({}, [self.executor.values(rows)])
 
     def restore(self, rows: Sequence[int], values: np.ndarray) -> None:
-        self.executor.rows |= dict(zip(rows, values, strict=True))
+        self.executor.restore(rows, values)

@@ -41,6 +41,10 @@ class ArrayProblem:
     def gradient(self, x: np.ndarray, worker: int, step: int) -> np.ndarray:
         return self.exact_gradient(x, worker)
 
+    def gradients(self, x: np.ndarray, step: int) -> np.ndarray:
+        """Return the `gradient` of every worker at its row of `x`, `(workers, dim)`."""
+        return np.stack([self.gradient(row, worker, step) for worker, row in enumerate(x)])
+
     def exact_gradient(self, x: np.ndarray, worker: int) -> np.ndarray:
         """Return the gradient of `worker_loss`, without noise."""
         return np.zeros_like(x)
@@ -51,6 +55,9 @@ class ArrayProblem:
 
     def losses(self, x: np.ndarray) -> Losses:
         return Losses(None, None, None)
+
+    def local_losses(self, x: np.ndarray, worker: int) -> Losses:
+        return self.losses(x)
 
     def among(self, workers: Sequence[int]) -> Self:
         return self
@@ -63,6 +70,9 @@ class ArrayAverage(ArrayProblem):
         super().__init__(values[0])
         self.values = values
         self.true_mean = values.mean(axis=0, dtype=np.float64)
+
+    def gradients(self, x: np.ndarray, step: int) -> np.ndarray:
+        return np.zeros_like(x)
 
     def among(self, workers: Sequence[int]) -> Self:
         return type(self)(self.values[list(workers)])

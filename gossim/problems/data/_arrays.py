@@ -39,14 +39,14 @@ Pair = tuple[Any, Any]
 """Inputs `(n, ...)` and targets: labels `(n,)`, real values `(n,)` or `(n, outputs)`, or tokens `(n, length)`."""
 
 
-def require_readable(file: str) -> None:
+def require_readable(file: str, key: str = "file") -> None:
     """Raise InputError unless the file exists and the current trust settings allow opening it."""
     if not trust.current_trust().files:
-        raise InputError(f"problem.data.file = {file!r}: must be opened; {trust.IMPORT_HINT}")
+        raise InputError(f"problem.data.{key} = {file!r}: must be opened; {trust.IMPORT_HINT}")
     if not os.path.exists(file):
-        raise InputError(f"problem.data.file = {file!r}: there is no such file")
+        raise InputError(f"problem.data.{key} = {file!r}: there is no such file")
     if not os.path.isfile(file):
-        raise InputError(f"problem.data.file = {file!r}: is not a regular file")
+        raise InputError(f"problem.data.{key} = {file!r}: is not a regular file")
 
 
 def file_version(file: str) -> object:

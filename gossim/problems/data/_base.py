@@ -60,6 +60,11 @@ class DataSpec(Frozen):
         return self
 
     @property
+    def has_test_split(self) -> bool:
+        """Whether probes score test samples."""
+        return True
+
+    @property
     def validates(self) -> bool:
         """Whether there is a validation split."""
         return self.validation is not None

@@ -91,11 +91,7 @@ class Dense:
         for weight, bias in zip(weights, parts[1::2], strict=True):
             z = torch.baddbmm(bias.unsqueeze(2), weight, outputs[-1])
             outputs.append(z if len(outputs) == len(weights) else z.relu_())
-        grad = torch.softmax(outputs.pop(), dim=1)
-        labels = labels.unsqueeze(1)
-        with distinct_indices(grad):
-            grad.scatter_add_(1, labels, self._cached_minus_one(grad).expand_as(labels))
-        grad.div_(labels.shape[2])
+        grad = self._errors(outputs.pop(), labels).div_(labels.shape[1])
         outs = iter(() if out is None else out.split_with_sizes(self.sizes, dim=1)[::-1])
         for weight, flat, bias, output in zip(weights[::-1], parts[-2::-2], parts[::-2], outputs[::-1], strict=True):
             delta = grad
@@ -107,8 +103,55 @@ class Dense:
                 torch.bmm(delta, output.transpose(1, 2), out=None if out is None else next(outs).view_as(weight)),
             )
 
+    def _errors(self, z: torch.Tensor, labels: torch.Tensor) -> torch.Tensor:
+        """Return the derivative of each sample's loss by its outputs `z`, `(batch, outputs, B)`."""
+        errors = torch.softmax(z, dim=1)
+        labels = labels.unsqueeze(1)
+        with distinct_indices(errors):
+            return errors.scatter_add_(1, labels, self._cached_minus_one(errors).expand_as(labels))
+
     def _cached_minus_one(self, like: torch.Tensor) -> torch.Tensor:
         """Return a cached scalar −1. Creating it each time would take about 2% of a step of a few workers."""
         if self._minus_one is None or self._minus_one.dtype != like.dtype or self._minus_one.device != like.device:
             self._minus_one = like.new_tensor(-1.0)
         return self._minus_one
+
+
+class OneLayer(Dense):
+    """The linear models that `Dense` lacks: those without biases, with one logit for two classes, or for regression.
+
+    With one logit, δ = (σ(z) − y) / B. For the mean squared error of k outputs, δ = 2 (z − y) / (kB).
+    """
+
+    def __init__(self, layer: nn.Linear, is_binary: bool):
+        super().__init__([layer.in_features, layer.out_features])
+        self.has_bias = layer.bias is not None
+        self.is_binary = is_binary
+
+    def write_gradient(self, x: torch.Tensor, inputs: torch.Tensor, labels: torch.Tensor, out: torch.Tensor) -> None:
+        out.copy_(self.gradients(x, inputs, labels))
+
+    def logits(self, x: torch.Tensor, inputs: torch.Tensor) -> torch.Tensor:
+        weight, bias = x.tensor_split(self.sizes[:1])
+        z = nn.functional.linear(inputs.flatten(1), weight.view(self.shapes[0]), bias if self.has_bias else None)
+        return nn.functional.pad(z, (1, 0)) if self.is_binary else z
+
+    def _layer_gradients(
+        self, x: torch.Tensor, inputs: torch.Tensor, labels: torch.Tensor, out: torch.Tensor | None = None
+    ) -> Iterator[tuple[torch.Tensor, torch.Tensor]]:
+        weight, bias = x.tensor_split(self.sizes[:1], dim=1)
+        samples = inputs.flatten(2)
+        z = torch.bmm(weight.view(-1, *self.shapes[0]), samples.transpose(1, 2))
+        if self.has_bias:
+            z.add_(bias.unsqueeze(2))
+        delta = self._errors(z, labels).div_(samples.shape[1])
+        if self.has_bias:
+            yield bias, delta.sum(dim=2)
+        yield weight, torch.bmm(delta, samples)
+
+    def _errors(self, z: torch.Tensor, labels: torch.Tensor) -> torch.Tensor:
+        if labels.is_floating_point():
+            return z.sub_(labels.transpose(1, 2)).mul_(2 / self.widths[-1])
+        if self.is_binary:  # the rounding of `torch.sigmoid` depends on the position of an element in its tensor
+            return z.neg_().exp_().add_(1).reciprocal_().sub_(labels.unsqueeze(1))
+        return super()._errors(z, labels)

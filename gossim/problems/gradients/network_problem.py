@@ -53,6 +53,7 @@ class NetworkProblem(Problem):
 
     unbatched: Copies | None = None
     chunk = EVALUATION_CHUNK
+    has_test_split = True
 
     def __init__(
         self,
@@ -121,17 +122,28 @@ class NetworkProblem(Problem):
     def losses_on(self, x: torch.Tensor, part: str) -> Losses:
         return self._losses(x, {part: self.samples.measured[part]})
 
+    def penalty(self, x: torch.Tensor) -> float:
+        """Return the L2 term λ/2 ‖x‖², which is part of every loss on training data."""
+        if not self.l2:
+            return 0.0
+        with one_thread():
+            return self.l2 / 2 * float(x.double().square().sum())
+
     def _losses(self, x: torch.Tensor, parts: Mapping[str, Part]) -> Losses:
         statistics = self.statistics(x)
         values = {}
         self.samples.require_unchanged()
         for name, part in parts.items():
+            if name == "test" and not self.has_test_split:
+                continue
             meters = {on_part(name, column): make() for column, make in self.meters.items() if name != "train"}
             predictions = self.predictions(x, statistics, self.samples.chunks(part, self.chunk))
             loss = self.mean_loss(predictions, meters.values())
             if loss is None and name != "share":
                 raise InputError(f"problem.data: all labels of the {name} samples that are evaluated are {IGNORED}")
             values[f"{name}_loss"] = math.nan if loss is None else loss
+            if name in ("train", "share"):
+                values[f"{name}_loss"] += self.penalty(x)
             values |= {column: meter.value() for column, meter in meters.items()}
         train_loss = values.pop("train_loss", None)
         test_loss = values.pop("test_loss", None)
@@ -140,14 +152,15 @@ class NetworkProblem(Problem):
     @torch.no_grad()
     def mean_loss(self, predictions: Iterable[Prediction], meters: Collection[Meter] = ()) -> float | None:
         """Return the mean loss, or None if all labels are ignored, and pass the outputs to `meters`."""
-        loss = count = torch.zeros((), dtype=torch.float64, device=self.device)
+        loss = 0.0
+        count = 0.0
         for prediction in predictions:
-            total, weight = self.objective.total(prediction)
-            loss = loss + total
-            count = count + weight
+            total, weight = self.objective.total(prediction, self.samples.ignores_labels or not self.known)
+            loss += float(total)
+            count += float(weight)
             for meter in meters:
                 meter.add(prediction.outputs, prediction.targets)
-        return float(loss) / float(count) if count else None
+        return loss / count if count else None
 
     @torch.no_grad()
     def predictions(self, x: torch.Tensor, statistics: Statistics, chunks: Chunks) -> Iterator[Prediction]:

@@ -95,10 +95,10 @@ class Objective:
             outputs = outputs.float()
         return Prediction(outputs.detach(), targets, None if loss is None else loss.detach())
 
-    def total(self, prediction: Prediction) -> tuple[torch.Tensor, torch.Tensor | int]:
+    def total(self, prediction: Prediction, may_ignore: bool = True) -> tuple[torch.Tensor, torch.Tensor | int]:
         """Return the loss of a batch times its weight in the mean over a split, in float64, and this weight."""
         outputs, targets, loss = prediction
-        weight = self._weight_of_targets(targets)
+        weight = self._weight_of_targets(targets) if may_ignore else len(targets)
         if loss is None:
             return self.loss.per_sample(outputs, targets).double().sum(), weight
         return torch.where(torch.as_tensor(weight) > 0, loss.double() * weight, 0.0), weight  # else the loss is NaN

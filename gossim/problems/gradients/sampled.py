@@ -15,11 +15,15 @@ from ..counter_random import StepKeys, mix
 from ..partition import RedrawnShare, Share
 from ..problem import Losses, Numbers
 from ..sampling.minibatches import Sampling, sampler_of
+from ..sampling.samples import Inputs, main_input
 from .network_problem import NetworkProblem
 from .unbatched import Batch
 
 NO_KEY = torch.zeros((), dtype=torch.int64)
 """The key of a minibatch for a model that draws no random numbers."""
+
+FULL_BATCH_BYTES = 2**27
+"""The total size of the full batches from which on they are discarded before another one is kept."""
 
 
 class SampledProblem(NetworkProblem):
@@ -33,6 +37,9 @@ class SampledProblem(NetworkProblem):
         self.minibatches = sampler_of(sampling, assigned, views, sizes, seed, self.samples.in_files)
         self.workers = len(assigned)
         self.assigned = assigned
+        is_fixed = sampling == "in_order" and views == 1 and not isinstance(assigned[0], RedrawnShare)
+        self._full_batches: dict[Any, tuple[Inputs, torch.Tensor]] | None = {} if is_fixed else None
+        self._kept_bytes = 0
         self.keys = StepKeys(seed, Purpose.DROPOUT, len(assigned), self.device)
 
     def concatenate(self, problems: Sequence[Any]) -> Self:
@@ -47,7 +54,7 @@ class SampledProblem(NetworkProblem):
     def selected_loss(self, x: torch.Tensor, worker: int, selection: Selection) -> float:
         chunks = ((batch.inputs, batch.labels) for batch in self._selected_batches(worker, selection))
         loss = self.mean_loss(self.predictions(x, self.statistics(x), chunks))
-        return math.nan if loss is None else loss
+        return math.nan if loss is None else loss + self.penalty(x)
 
     def _selected_batches(self, worker: int, selection: Selection) -> Iterator[Batch]:
         """Yield minibatches as in training, or else chunks of samples as they are evaluated, without augmentation."""
@@ -73,6 +80,19 @@ class SampledProblem(NetworkProblem):
         return Batch(
             inputs, labels, labels.new_zeros(len(workers)) if self.draws is None else self._keys(workers, steps)
         )
+
+    def _stacked(self, workers: Numbers, steps: Numbers) -> tuple[Inputs, torch.Tensor]:
+        """Return the samples of `batch`, which must not be modified: full batches are kept for the next step."""
+        if self._full_batches is None:
+            return self.samples.batch(*self.minibatches.indices(workers, steps))
+        key = np.asarray(workers).tobytes(), self.dtype
+        if key not in self._full_batches:
+            if self._kept_bytes > FULL_BATCH_BYTES:
+                self._full_batches.clear()
+                self._kept_bytes = 0
+            self._full_batches[key] = self.samples.batch(*self.minibatches.indices(workers, steps))
+            self._kept_bytes += main_input(self._full_batches[key][0]).nbytes
+        return self._full_batches[key]
 
     def minibatch(self, worker: int, step: int) -> Batch:
         """Return one minibatch. It equals a row of `batch`, and takes fewer operations."""

@@ -2,7 +2,8 @@
 
 Each problem uses the first of three methods that applies:
 
-1. Explicit formulas (`dense`), for linear layers with ReLU between them and the built-in cross-entropy loss.
+1. Explicit formulas (`dense`), for linear layers with ReLU between them and the built-in cross-entropy loss, and
+   for the built-in linear models.
 2. `vmap`, which computes the gradients of many workers in one call. All of the following must hold:
     - The model is smaller than `LARGE_ROW_BYTES` for its device.
     - It neither draws from PyTorch's global generator nor uses gradient hooks (see `ModelTraits`).
@@ -25,10 +26,11 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from copy import copy
-from typing import NamedTuple, Self
+from typing import NamedTuple, Self, cast
 
 import numpy as np
 import torch
+from torch import nn
 from torch.utils.weak import WeakIdKeyDictionary
 
 from ...program.expressions import Selection
@@ -37,14 +39,15 @@ from ..device import deterministic_algorithms, is_gpu, wave_bytes
 from ..footprint import Footprint, record_footprint
 from ..models import ModelSpec
 from ..models._base import LARGE_ROW_BYTES
+from ..models.logistic import Logistic
 from ..partition import Share
 from ..problem import Factor, Numbers, Tensors, move
 from ..sampling.minibatches import Sampling
 from ..sampling.samples import Float64Samples, Samples, main_input
-from ..scoring.losses import CrossEntropy, Loss
+from ..scoring.losses import CrossEntropy, Loss, SquaredError
 from ..scoring.metrics import Metric
 from ..threads import one_thread
-from .dense import Dense
+from .dense import Dense, OneLayer
 from .frozen import frozen_parameters
 from .functional import flat_gradients, single_gradient, vmap_gradients
 from .layers import runs_no_custom_code
@@ -115,12 +118,17 @@ class SupervisedProblem(SampledProblem):
         self.may_batch = not (samples.input_names or autocast or ignores_samples)
         has_formulas = self.may_batch and samples.task == "classification" and type(loss) is CrossEntropy
         self.dense = Dense.of(self.network) if has_formulas else None
+        # Regression on minibatches keeps `vmap`, so that stored runs resume with the same rounding.
+        is_least_squares = self.may_batch and type(loss) is SquaredError and sampling == "in_order"
+        if self.dense is None and isinstance(spec, Logistic) and (has_formulas or is_least_squares):
+            self.dense = OneLayer(cast(nn.Linear, self.network.get_submodule("1")), spec.binary)
         self.large_rows = self.dim * self.dtype.itemsize >= LARGE_ROW_BYTES["cuda" if is_gpu(self.device) else "cpu"]
         self._parts_by_row = WeakIdKeyDictionary()
         self.at_once = 2**62  # the maximum number of rows in one `vmap` call
         if self.dense:
             self.piece_bytes = DENSE_PIECE_BYTES
             self.needs_autograd = False
+            self.has_formulas = True
             self._fit_waves(max(sizes) * sum(self.dense.widths) * self.dtype.itemsize)
         else:
             self._choose_gradient_method(max(sizes), method)
@@ -325,7 +333,7 @@ class SupervisedProblem(SampledProblem):
             return False
 
     def _dense_batch(self, workers: Numbers, steps: Numbers) -> tuple[torch.Tensor, torch.Tensor]:
-        inputs, labels = self.samples.batch(*self.minibatches.indices(workers, steps))
+        inputs, labels = self._stacked(workers, steps)
         return main_input(inputs), labels
 
     def _run_unbatched(self, jobs: Sequence[tuple[Tensors, Batch, Tensors]]) -> None:

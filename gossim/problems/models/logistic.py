@@ -5,6 +5,8 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Literal
 
+from ...errors import InputError
+from ..task import Task
 from ._base import ModelSpec
 
 if TYPE_CHECKING:
@@ -12,14 +14,33 @@ if TYPE_CHECKING:
 
 
 class Logistic(ModelSpec):
-    """Multinomial logistic regression: one linear layer on the flattened sample."""
+    """Logistic regression: one linear layer on the flattened sample, with one output per class.
+
+    Attributes:
+        binary: Whether two classes share one output, which is the log-odds of the larger label.
+        bias: Whether each output has a bias.
+    """
 
     name: Literal["logistic"] = "logistic"
+    binary: bool = False
+    bias: bool = True
+
+    def unfit(self, shape: tuple[int, ...], task: Task) -> str | None:
+        return (
+            "binary: true needs two classes, but the task is regression"
+            if self.binary and task == "regression"
+            else None
+        )
 
     def parameters(self, shape: tuple[int, ...], classes: int) -> int:
-        return (math.prod(shape) + 1) * classes
+        return (math.prod(shape) + self.bias) * (1 if self.binary else classes)
 
     def network(self, shape: tuple[int, ...], classes: int) -> nn.Module:
         from torch import nn
 
-        return nn.Sequential(nn.Flatten(), nn.Linear(math.prod(shape), classes))
+        if not self.binary:
+            return nn.Sequential(nn.Flatten(), nn.Linear(math.prod(shape), classes, self.bias))
+        if classes != 2:
+            raise InputError(f"problem.model.binary = true: needs two classes, but the data have {classes}")
+        # The logit of the first class is 0, so losses and metrics are those of any other classifier.
+        return nn.Sequential(nn.Flatten(), nn.Linear(math.prod(shape), 1, self.bias), nn.ZeroPad1d((1, 0)))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 from typing import Annotated, Any, Literal, NamedTuple
 
 from pydantic import BeforeValidator, model_serializer, model_validator
@@ -30,6 +31,9 @@ the mean over the worst 10% of them. `averaged_` is the running average of the m
 worker's local training data.
 """
 
+SUBOPTIMALITY = "suboptimality"
+"""The column of `probe.suboptimality`. Without that key, a custom measure may have this name."""
+
 
 def part_of(column: str) -> str | None:
     """Return the data split on which a column is measured, or None if the column is not a loss or metric."""
@@ -37,6 +41,7 @@ def part_of(column: str) -> str | None:
     return match[2] if match else None
 
 
+@lru_cache(maxsize=1024)
 def on_part(part: str, column: str) -> str:
     """Return the column of the same measure on another data split."""
     return COLUMN.sub(rf"\g<1>{part}_\3", column, count=1)

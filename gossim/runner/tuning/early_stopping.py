@@ -13,6 +13,7 @@ import math
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pandas as pd
@@ -21,7 +22,8 @@ from ...analysis.target import Streak, is_higher_better
 from ...errors import Diverged, RunError
 from ...estimates.grouping import batching_key, groups_of
 from ...execute.planes import TrainingFactory, TrainingPlane
-from ...problems.scoring.metrics import of_mean_model, part_of
+from ...problems.scores import Losses
+from ...problems.scoring.metrics import SUBOPTIMALITY, of_mean_model, part_of
 from ...process.gc_control import collector_resting
 from ...process.global_rng import GLOBAL_RNG_LOCK
 from ...process.memory import is_out_of_memory, release_memory
@@ -35,6 +37,7 @@ from ...sim.state.probe_stats import ProbeStats
 from ...sim.vectors.readings import Evaluate
 from ...sim.world import World
 from ...tables.probe_rows import Observations
+from .. import lockstep
 from ..checkpoint import rows_in_use, rows_to_keep
 from ..plan import plan_run
 from ..progress import NoProgress
@@ -46,7 +49,7 @@ if TYPE_CHECKING:  # torch
     import torch
 
     from ...execute.arrays import OnProbe, Rows
-    from ...problems.problem import Losses, Problem
+    from ...problems.problem import Problem
 
 WINDOW_GRADIENTS = 16
 """Gradients per worker between two decisions. A trial runs up to this much longer than necessary."""
@@ -148,7 +151,12 @@ def run_batch_locally(scenario: Scenario, batch: TrialBatch, limits: bool = True
 
 
 class _OnePart:
-    """Stands in for a problem at probes. It evaluates one part of the data, and keeps the last model evaluated."""
+    """Stands in for a problem at probes. It evaluates one part of the data, and keeps the last model evaluated.
+
+    While `is_skipped`, it evaluates nothing.
+    """
+
+    is_skipped = False
 
     def __init__(self, problem: Problem, part: str):
         self.problem = problem
@@ -159,7 +167,7 @@ class _OnePart:
 
     def losses(self, x: torch.Tensor) -> Losses:
         self.last = x.clone()
-        return self.problem.losses_on(x, self.part)
+        return Losses(None, None, None) if self.is_skipped else self.problem.losses_on(x, self.part)
 
 
 class _Trial:
@@ -182,10 +190,11 @@ class _Trial:
         self.first: dict[str, float] = {}  # the first probe of the streak
         self.evaluated: Any = None
         self.recorder: Any = None
+        self.gap: float | None = None
 
     def begin(self, problem: Problem) -> OnProbe:
         """Start from the beginning, and return the function to call at each probe."""
-        from ...execute.recorder import Recorder  # imports torch
+        from ...execute.recorder import Recorder, gap_of  # imports torch
 
         arm = self.task.arm
         seed = self.task.seed
@@ -197,7 +206,9 @@ class _Trial:
         self.streak.length = 0
         self.progress = TrialProgress()
         self.evaluated = _OnePart(problem, part_of(of_mean) or "train")
-        self.recorder = Recorder(self.evaluated, Observations(self.task.name, seed), probe, scored, arm.own_measures)
+        self.recorder = Recorder(
+            self.evaluated, Observations(self.task.name, seed), probe, scored, arm.own_measures, gap=gap_of(arm, seed)
+        )
         return self.measure
 
     def measure(self, rows: Rows, stats: ProbeStats) -> None:
@@ -207,12 +218,18 @@ class _Trial:
             self.progress.time_s = stats.time_s
             self.progress.steps = stats.gradient_steps
         try:
+            self.evaluated.is_skipped = self.column.startswith("averaged_")  # only the running average counts
             measured = self.recorder.measured_alone(rows, stats)
+            self.evaluated.is_skipped = False
+            self.gap = measured.losses.get(SUBOPTIMALITY)
             scored = self.evaluated.last  # the final loss is not that of the running average
-            value = self.recorder.with_average(measured, stats).losses.get(self.column)
+            losses = self.recorder.with_average(measured, stats).losses
             self.evaluated.last = scored
+            if not all(math.isfinite(losses.get(f"averaged_{part}_loss", 0)) for part in ("train", "test")):
+                raise Diverged(stats.time_s, stats.gradient_steps)
         except Diverged as error:  # the full trial checks the same numbers and more, so it diverges too
             return self.fail(error)
+        value = losses.get(self.column)
         value = math.nan if value is None else value
         self.streak.add(value)
         self.progress.curve.append((stats.time_s, value))
@@ -242,7 +259,8 @@ class _Trial:
         if self.state == "running":
             problem = self.evaluated.problem
             with GLOBAL_RNG_LOCK, threads_for(problem), repeatable(problem.device, self.task.arm.dtype):
-                self.final_loss = problem.losses(self.evaluated.last).columns()[self.loss]
+                losses = problem.losses(self.evaluated.last).columns() | {SUBOPTIMALITY: self.gap}
+            self.final_loss = losses[self.loss]
             self.stop("missed")
 
     def stop(self, state: str) -> None:
@@ -273,7 +291,8 @@ class _Race:
         trials = [*itertools.chain(*self.trials.values())]
         device = self.job.task.identity.device or "cpu"
         keyed = [(trial, batching_key(trial.task.arm, trial.task.seed, False, device)) for trial in trials]
-        groups = groups_of([(trial, key) for trial, key in keyed if key], processes=1)
+        grouped = [(trial, key) for trial, key in keyed if key and not lockstep.exchanges_in_lockstep(trial.task)]
+        groups = groups_of(grouped, processes=1)
         has_failed = False
         try:
             self._take_turns(map(self._together, groups), MAX_GROUPS[device])
@@ -319,20 +338,23 @@ class _Race:
                 for trial in trials:
                     trial.stop("out")
 
-    def _alone(self, trial: _Trial) -> Iterator[World]:
+    def _alone(self, trial: _Trial, left: str | None = None) -> Iterator[World]:
         task = trial.task
         planes = TrainingFactory({task.name: task.arm}, task.identity.executor, auto=task.identity.device)
         problem = planes.problem(task.arm, task.seed)
         executor = planes.executor(problem, trial.begin(problem), task.arm.algorithm.reads_values())
         plane = TrainingPlane(problem, executor, task.arm.dtype)
         try:
-            world = new_world(task, task.arm, with_timeline=False)
+            world, _ = lockstep.begin(task, plane, partial(new_world, task, task.arm, with_timeline=False), left)
             trial.progress.observed = world.context.observed
             for window in _windows(world, task, plane.read):
                 plane.run(window, rows_to_keep(world))
                 yield world
                 if trial.state != "running":
                     return
+        except lockstep.OutOfStep as error:
+            if trial.state == "running":
+                yield from self._alone(trial, str(error))
         except RunError as error:  # the full trial fails with the same error, unless memory was short
             if is_out_of_memory(error):
                 raise

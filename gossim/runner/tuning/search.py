@@ -13,7 +13,7 @@ import pandas as pd
 from ...analysis.summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed
 from ...errors import InputError, nearest
 from ...files.trust import trusting
-from ...problems.scoring.metrics import on_part, part_of
+from ...problems.scoring.metrics import SUBOPTIMALITY, on_part, part_of
 from ...scenario.scenario import Scenario
 from ...scenario.sweep import cells
 from ...scenario.vary import Values, Variant, variant_of, variants, with_arms
@@ -45,6 +45,8 @@ def trial_criteria(scenario: Scenario) -> tuple[str, dict[str, Any]]:
     target = scenario.target
     if all(arm.measures("mean_error") for arm in scenario.arms.values()):  # plain averaging has no loss
         loss = "mean_error"
+    if scenario.has_suboptimality:
+        loss = SUBOPTIMALITY
     if target is None:
         return loss, {}
     is_replaced = has_validation and part_of(target.measure) == "test"
@@ -113,7 +115,7 @@ class Search:
     @property
     def can_prune(self) -> bool:
         """Whether the beginning of a trial gives an exact bound on its metric, as it does for the time to a target."""
-        if self.metric != TIME_TO_TARGET or part_of(self.measure) is None:
+        if self.metric != TIME_TO_TARGET or (part_of(self.measure) is None and self.measure != SUBOPTIMALITY):
             return False
         return all(arm.measures(self.measure) and arm.measures(self.loss) for arm in self._first_trials.arms.values())
 

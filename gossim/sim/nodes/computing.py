@@ -50,6 +50,7 @@ class Computing(Recovering):
     shared_mean: ref[Vector] | None = None  # the last mean over all workers, until `step` has applied it
     has_altered_mean = False  # whether it has stepped with something else in place of such a mean
     _accumulate = 1
+    _l2 = 0.0
     _clip: ClipNorm | None = None
     _proximal: tuple[float, int] | None = None
     hooks: Any = None  # an object whose `gradient`, `compute` and `step` replace these; see `gossim.compat.subclasses`
@@ -65,6 +66,9 @@ class Computing(Recovering):
                 self.optimizer.clips = False
             if given.accumulate > 1:
                 self._accumulate = given.accumulate
+            if settings.problem and settings.problem.l2:
+                self._l2 = settings.problem.l2
+                self.optimizer.plain = None
         self.taken = 0  # steps counted so far; `steps` also includes finished planned steps
         self.gradients = 0
         self.activity = Activity(context.timeline, index)
@@ -95,7 +99,7 @@ class Computing(Recovering):
     @property
     def modifies_gradients(self) -> bool:
         """Whether `gradient` returns something other than the gradient of the loss on one minibatch."""
-        return self._accumulate > 1 or self._clip is not None or self._proximal is not None
+        return self._accumulate > 1 or self._l2 > 0 or self._clip is not None or self._proximal is not None
 
     def _schedule_position(self) -> float:
         """The schedule follows the counted steps until the first `step`, and the optimizer from then on."""
@@ -169,12 +173,14 @@ class Computing(Recovering):
         self.context.program.grad(row, at, self.index, first)
         if self._accumulate > 1:
             self._average_with_further_minibatches(row, at, first)
-        if self._proximal or self._clip:
+        if self._l2 or self._proximal or self._clip:
             self._modify_gradient(row, at)
 
     def _modify_gradient(self, row: int, at: int) -> None:
-        """Add the proximal term to a gradient and clip it, if the worker does either."""
+        """Add the L2 term and the proximal term to a gradient, and clip it, as far as the worker does so."""
         program = self.context.program
+        if self._l2:
+            program.combine(row, [(1.0, row), (self._l2, at)])
         if self._proximal:
             mu, centre = self._proximal
             program.combine(row, [(1.0, row), (mu, at), (-mu, centre)])

@@ -69,7 +69,7 @@ def _start_worker(worker: Worker) -> None:
     outages = _outages(worker)
     first = next(outages, None)
     if first is None:
-        _start_process(worker, context.recipe.algorithm_of(worker.index).worker(worker))
+        _start_process(worker, context.recipe.algorithm_of(worker.index).worker(worker._for_algorithm()))
     else:
         context.clock.process(_run_with_outages(worker, first, outages))
 

@@ -64,6 +64,10 @@ class Worker(Gossiping):
         self.allreduces = allreduces
         self.rng = PeerRandom(context.seed, index)
 
+    def _for_algorithm(self) -> Any:
+        """Return the argument `w` of the algorithm's method `worker`."""
+        return self
+
     @property
     def counts_for(self) -> float:
         """The worker's sample weight: M n_m/n with `problem.weighting: samples`, otherwise 1.

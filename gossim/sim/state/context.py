@@ -147,7 +147,8 @@ class Context:
         self.ties = Ties(seed)
         self.turns = Turns(self.clock, self.ties)
         self.lottery = Lottery(self.clock, self.ties)
-        self.counts_for = _counts_for(settings, seed) if with_gradients else None
+        problem = settings.problem if with_gradients else None
+        self.counts_for = problem.worker_weights(settings.workers, seed) if problem else None
         self.weights_due = 0  # the number of steps at which `enlarge_weights` checks again
 
     def check_call(self, method: str, options: Mapping[str, Any]) -> None:
@@ -185,13 +186,3 @@ class Context:
         return (
             None if problem is None or problem.data is None else problem.sample_counts(self.settings.workers, self.seed)
         )
-
-
-def _counts_for(settings: Settings, seed: int) -> list[float] | None:
-    """Return each worker's weight under `problem.weighting`, scaled to a mean of 1, or None if all are equal."""
-    problem = settings.problem
-    if problem is None or problem.weighting == "equal":
-        return None
-    count_of = problem.batch_sizes if problem.weighting == "batches" else problem.sample_counts
-    counts = count_of(settings.workers, seed)
-    return [settings.workers * count / sum(counts) for count in counts]

@@ -75,7 +75,7 @@ class Steps:
         round.
         """
         self.ages.stepped(self.clock, worker)
-        self._count(1)
+        self.count(1)
         if self.on_step:
             self.on_step()
 
@@ -94,7 +94,7 @@ class Steps:
         """Record that planned steps have ended at these ticks after the `origin`."""
         self.ages.stepped_at(ends, origin)
         self.ahead -= len(ends)
-        self._count(len(ends))
+        self.count(len(ends))
 
     def end(self) -> None:
         """End the run once this instant is over."""
@@ -120,7 +120,8 @@ class Steps:
         """Return the number of steps before the run ends that are neither taken nor planned."""
         return self.limit - self.taken - self.ahead
 
-    def _count(self, steps: int) -> None:
+    def count(self, steps: int) -> None:
+        """Add steps to the total, without their effect on staleness."""
         before = self.taken
         self.taken = self.taken + steps
         if self.limit < math.inf and not self._near_end and self._unplanned_steps() <= 3 * len(self.workers):

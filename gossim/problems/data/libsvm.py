@@ -1,0 +1,99 @@
+"""Custom data from a file in the format of LIBSVM and SVMlight."""
+
+from __future__ import annotations
+
+import zlib
+from pathlib import Path
+from typing import Any, Literal
+
+import numpy as np
+
+from ...errors import InputError, error_line
+from ...limits import DENSE_BYTES
+from ...readers.from_file import cache_by_file
+from ...schema.fields import FileName
+from ._arrays import file_version, from_arrays, require_readable
+from ._base import ReadSpec
+from ._dataset import Dataset
+from ._targets import Tasks, are_integers, tasks_of
+
+CHECKED_SAMPLES = 64
+"""Without a test file, the start-up checks use this many training samples in its place. Probes do not score them."""
+
+
+class LibSVM(ReadSpec):
+    """A file with one sample per line, as in `-1 3:0.5 7:1`, which may be compressed as .gz or .bz2.
+
+    All of `file` is training data. Without a `test_file`, there is no test loss. Two distinct labels are two classes,
+    unless `task` is `regression`. Features are numbered from 1, or from 0 if either file uses that index.
+    """
+
+    name: Literal["libsvm"] = "libsvm"
+    file: FileName
+    test_file: FileName | None = None
+    task: Literal["classification", "regression"] = "classification"
+
+    @property
+    def has_test_split(self) -> bool:
+        return self.test_file is not None
+
+    def files(self) -> dict[str, Path]:
+        return {file: Path(file) for file in (self.file, self.test_file) if file}
+
+    def version(self) -> object:
+        return tuple(map(file_version, self.files()))
+
+    def tasks(self) -> Tasks:
+        return tasks_of(_as_labels([targets for _, targets in self._sparse()]), False)
+
+    def load(self) -> Dataset:
+        matrices, targets = map(list, zip(*self._sparse(), strict=True))
+        if self.task == "classification":
+            targets = _as_labels(targets)
+        train, *tests = zip(self._dense(matrices), targets, strict=True)
+        test = tests[0] if tests else (train[0][:CHECKED_SAMPLES], train[1][:CHECKED_SAMPLES])
+        return from_arrays(self.file, train, test, self.task)
+
+    def _sparse(self) -> list[tuple[Any, np.ndarray]]:
+        files = {"file": self.file} | ({"test_file": self.test_file} if self.test_file else {})
+        for key, file in files.items():
+            require_readable(file, key)
+        return [_read(file) for file in files.values()]
+
+    def _dense(self, matrices: list[Any]) -> list[np.ndarray]:
+        """Return the inputs of the files with the same features. Raises InputError if they are too large."""
+        first = min(1, *(int(matrix.indices.min()) for matrix in matrices))
+        end = max(matrix.shape[1] for matrix in matrices)
+        samples = sum(matrix.shape[0] for matrix in matrices)
+        size_bytes = 8 * samples * (end - first)
+        if size_bytes > DENSE_BYTES.maximum:
+            raise InputError(
+                f"{self.file}: {samples:,} samples with {end - first:,} features take {size_bytes / 1e9:,.1f} GB as a "
+                f"dense array, and the limit is {DENSE_BYTES.maximum / 1e9:g} GB; keep fewer samples or features"
+            )
+        return [np.pad(matrix[:, first:].toarray(), ((0, 0), (0, end - matrix.shape[1]))) for matrix in matrices]
+
+
+@cache_by_file
+def _read(file: str) -> tuple[Any, np.ndarray]:
+    """Return a sparse matrix whose columns are the indices as they are written, and the targets."""
+    from sklearn.datasets import load_svmlight_file
+
+    try:
+        inputs, targets = load_svmlight_file(file, zero_based=True)
+    except (ValueError, OverflowError, OSError, EOFError, zlib.error) as error:
+        rule = "must be ASCII text with lines such as `-1 3:0.5 7:1`"
+        raise InputError(f"{file}: a LIBSVM file {rule} ({error_line(error):.200})") from None
+    if not inputs.nnz:
+        raise InputError(f"{file}: has no features; a LIBSVM file has lines such as `-1 3:0.5 7:1`")
+    if not np.isfinite(targets).all():
+        raise InputError(f"{file}: the label of sample {np.argmin(np.isfinite(targets)) + 1} is not finite")
+    return inputs, targets
+
+
+def _as_labels(targets: list[np.ndarray]) -> list[np.ndarray]:
+    """Convert the targets of all files to integers, if they are integers or have only two values."""
+    values = np.unique(np.concatenate(targets))
+    if are_integers(values):
+        return [each.astype(np.int64) for each in targets]
+    return [values.searchsorted(each) for each in targets] if len(values) == 2 else targets

@@ -1,0 +1,97 @@
+"""Decide whether a task starts in lockstep."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+from pydantic import BaseModel
+
+from ...cluster.network.section import NetworkSettings
+from ...execute.planes import NUMPY
+from ...process.call_cache import call_cache
+from ...scenario.defaults import NO_CLUSTER
+from ...scenario.derived import message_bytes, window_size
+from ...sim.state.inspection import CONSTANTS, is_self_contained
+from ...sim.world import World
+from ..task import Task
+from .executor import NumpyMatrices, TorchMatrices
+from .world import LockstepWorld
+
+LOCKSTEP = "in lockstep"
+
+_FREE = NetworkSettings.model_validate(NO_CLUSTER["network"]).model_dump(exclude={"message_bytes"})
+
+
+def obstacle(task: Task) -> str | None:
+    """Return why the scenario rules out lockstep, or None if it does not."""
+    arm = task.arm
+    if not task.with_gradients or task.identity.device == "cuda" or task.identity.executor == "reference":
+        return "it does not use the default executor on a CPU"
+    if arm.workers == 1 or arm.network is None:
+        return "it has one worker"
+    if not isinstance(arm.compute.time_s, int | float) or arm.compute.stragglers or arm.times_of:
+        return "the step times are not one constant"
+    if arm.network.shared != "none" or arm.network.model_dump(include=set(_FREE)) | {"sharing": None} != _FREE:
+        return "messages are not free"
+    for key in ("faults", "byzantine", "restart", "prices", "watts"):
+        if getattr(arm, key):
+            return f"the scenario has `{key}`"
+    if arm.optimizer and not arm.optimizer.one_rate:
+        return "the workers have different learning rates"
+    if arm.algorithm.weighted or arm.algorithm.servers_among(arm.workers) or arm.algorithm.reads_values():
+        return "the algorithm has weights α or a server, or reads values"
+    if not (is_self_contained(type(arm.algorithm)) and all(_is_constant(value) for _, value in arm.algorithm)):
+        return "the algorithm may have effects outside its run"
+    return None
+
+
+def _is_constant(value: object) -> bool:
+    """Return whether a hyperparameter has neither a state that workers could share, nor code of the user."""
+    if isinstance(value, BaseModel):
+        return type(value).__module__.startswith("gossim.")
+    return all(map(_is_constant, value)) if isinstance(value, tuple) else isinstance(value, CONSTANTS)
+
+
+def begin(task: Task, plane: Any, new_world: Callable[..., World], reason: str | None) -> tuple[World, str]:
+    """Return the world of a task, and `LOCKSTEP` or why it simulates every worker.
+
+    Args:
+        task: The task.
+        plane: Its numeric plane, which has not run yet. For lockstep, its executor is replaced.
+        new_world: Builds the task's world, given its class as `kind`.
+        reason: Why an earlier attempt has left lockstep, if there was one.
+    """
+    reason = reason or obstacle(task)
+    if not reason and task.identity.executor != NUMPY:
+        if plane.problem.large_rows or not plane.problem.has_formulas:
+            reason = "the model is large, or its gradients need autograd"
+        elif not hasattr(plane.executor, "tenant"):
+            reason = "it is divided among processes"
+    if reason:
+        return new_world(kind=World), reason
+    world = new_world(kind=LockstepWorld)
+    weights = world.context.counts_for or [1.0] * task.arm.workers
+    replaced = plane.executor
+    if task.identity.executor == NUMPY:
+        plane.executor = NumpyMatrices(replaced.problem, replaced.measure, weights)
+    else:
+        plane.executor = TorchMatrices(replaced.buffer.problem, replaced.tenant.measures[0], weights)
+    return world, LOCKSTEP
+
+
+def exchanges_in_lockstep(task: Task) -> bool:
+    """Return whether a task sends messages in lockstep within two steps. It is then faster alone than in a group."""
+    arm = task.arm
+    key = "exchanges in lockstep", id(arm)
+    if key not in call_cache():
+        messages = 0
+        if not obstacle(task) and arm.problem and (arm.problem.model.name == "quadratic" or arm.problem.dense_widths()):
+            with suppress(Exception):  # the task itself reports errors
+                world = LockstepWorld(arm, arm.algorithm, task.seed, message_bytes(arm), 2 * arm.workers)
+                deque(world.windows(*window_size(arm.workers, 1)), maxlen=0)
+                messages = world.network.messages_sent
+        call_cache()[key] = arm, messages  # holds the arm, so its id is not reused
+    return bool(call_cache()[key][1])
