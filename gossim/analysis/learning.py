@@ -10,6 +10,7 @@ import numpy as np
 import pandas as pd
 
 from ..formatting import format_3_digits
+from ..problems.scoring.metrics import SUBOPTIMALITY
 from ..scenario.scenario import Scenario
 from .summary import time_to_target
 from .target import is_higher_better, is_met
@@ -53,6 +54,8 @@ class Trouble(NamedTuple):
 def judged_columns(scenario: Scenario) -> list[str]:
     """Return the columns of `probes` that this module reads."""
     columns = ["arm", "seed", "time_s", "gradient_steps", "train_loss", "test_loss", "test_accuracy"]
+    if scenario.has_suboptimality:
+        columns.append(SUBOPTIMALITY)
     if scenario.target and scenario.target.measure in scenario.measured:
         columns.append(scenario.target.measure)
     return list(dict.fromkeys(columns))
@@ -120,6 +123,10 @@ class _Curve:
     def __init__(self, probes: pd.DataFrame):
         self.probes = probes
         column = "train_loss" if probes["train_loss"].notna().all() else "test_loss"
+        if (
+            SUBOPTIMALITY in probes and probes[SUBOPTIMALITY].notna().all()
+        ):  # the objective may weight samples otherwise
+            column = SUBOPTIMALITY
         self.words = column.replace("_", " ")
         self.losses = probes[column].to_numpy(dtype=float)
         self.accuracies = probes["test_accuracy"].to_numpy(dtype=float)  # NaN if it is not measured

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from functools import lru_cache, partial
 
 import numpy as np
+from scipy.linalg import lstsq
 from scipy.optimize import minimize
 from scipy.sparse.linalg import LinearOperator, cg
 from scipy.special import log_softmax, logsumexp, softmax
@@ -28,6 +29,7 @@ NEWTON_STEPS = 5
 SETTLED = 1e-7
 """The minimum is found if one of these final steps changes no output by more than this, relative to the targets."""
 
+DIRECT_FEATURES = 4000
 LARGE_LOGIT = 30.0
 
 
@@ -72,7 +74,8 @@ class _Objective:
         self.width = 1 if self.model.binary else data.outputs
         stored = data.train_x.reshape(len(weights), -1)
         self.inputs = np.asarray(stored, float)
-        self.minimizer = self._minimize()
+        is_direct = self.is_regression and stored.shape[1] <= DIRECT_FEATURES
+        self.minimizer = self._least_squares() if is_direct else self._minimize()
         self.log_probabilities = log_softmax(self._outputs(self.minimizer), axis=1)
         self.inputs = stored  # every seed may have its own objective, and none keeps a copy of the data
 
@@ -128,6 +131,18 @@ class _Objective:
 
         return LinearOperator((len(x), len(x)), times, dtype=float)
 
+    def _least_squares(self) -> np.ndarray:
+        """Solve a regression by a factorization, which also suits ill-conditioned and collinear features."""
+        features = self.inputs.shape[1]
+        inputs = np.c_[self.inputs, np.ones(len(self.inputs))] if self.model.bias else self.inputs
+        roots = np.sqrt(self.weights)[:, None]
+        matrix = np.vstack([roots * inputs, np.sqrt(self.l2 * self.width / 2) * np.eye(inputs.shape[1])])
+        targets = np.vstack([roots * self.targets, np.zeros((inputs.shape[1], self.width))])
+        norms = np.linalg.norm(matrix, axis=0)
+        norms[norms == 0] = 1
+        solution = lstsq(matrix / norms, targets, cond=max(matrix.shape) * np.finfo(float).eps)[0] / norms[:, None]
+        return np.append(solution[:features].T, solution[features:])
+
     def _minimize(self) -> np.ndarray:
         """Approach the minimum by a trust-region method, and then take Newton steps, which need no values of f."""
         squares = self._backward(np.ones_like(self.targets), np.square(self.inputs)) + self.l2
@@ -154,7 +169,8 @@ class _Objective:
             point += step
             if np.abs(self._outputs(scale * step)).max() <= SETTLED * size:
                 return np.asarray(scale * point)
+        cause = "it is ill-conditioned" if self.is_regression else "it is ill-conditioned, or the classes are separable"
         raise InputError(
-            f"probe.suboptimality: the minimum of the objective was not found with problem.l2 = {self.l2:g}. Separable "
-            "classes have none without an L2 term; raise problem.l2"
+            f"probe.suboptimality: the minimum of the objective was not found, probably because {cause}; raise "
+            f"problem.l2, which is {self.l2:g}"
         )

@@ -139,6 +139,9 @@ class ControlRules:
         return best_allreduce(cluster, **fixed, **self.fixed)
 
     def one_worker(self) -> Sections:
+        data = self.cluster.problem and self.cluster.problem.data
+        if self.cluster.has_full_batches and data and data.partition.name != "iid":
+            raise InputError("with batch_size: all, it would process all samples in the time of one worker's share")
         sound: Sections = {"byzantine": []} if self.cluster.byzantine else {}  # one worker sends nothing
         return _one_fast_worker(self.cluster, self.notes) | plain_copy(ALONE) | sound
 

@@ -14,6 +14,7 @@ from ...readers.from_file import cache_by_file
 from ...schema.fields import FileName
 from ._arrays import file_version, from_arrays, require_readable
 from ._base import ReadSpec
+from ._columns import standardize_columns
 from ._dataset import Dataset
 from ._targets import Tasks, are_integers, tasks_of
 
@@ -25,13 +26,15 @@ class LibSVM(ReadSpec):
     """A file with one sample per line, as in `-1 3:0.5 7:1`, which may be compressed as .gz or .bz2.
 
     All of `file` is training data. Without a `test_file`, there is no test loss. Two distinct labels are two classes,
-    unless `task` is `regression`. Features are numbered from 1, or from 0 if either file uses that index.
+    unless `task` is `regression`. Features are numbered from 1, or from 0 if either file uses that index. With
+    `standardize`, each is standardized with its mean and standard deviation in the training split.
     """
 
     name: Literal["libsvm"] = "libsvm"
     file: FileName
     test_file: FileName | None = None
     task: Literal["classification", "regression"] = "classification"
+    standardize: bool = False
 
     @property
     def has_test_split(self) -> bool:
@@ -44,15 +47,21 @@ class LibSVM(ReadSpec):
         return tuple(map(file_version, self.files()))
 
     def tasks(self) -> Tasks:
-        return tasks_of(_as_labels([targets for _, targets in self._sparse()]), False)
+        return tasks_of(_as_labels([self._sparse()[0][1]]), False)
 
     def load(self) -> Dataset:
         matrices, targets = map(list, zip(*self._sparse(), strict=True))
         if self.task == "classification":
+            unknown = np.setdiff1d(targets[-1], targets[0])
+            if len(unknown):
+                raise InputError(f"{self.test_file}: has the label {unknown[0]:g}, which {self.file} does not have")
             targets = _as_labels(targets)
         train, *tests = zip(self._dense(matrices), targets, strict=True)
         test = tests[0] if tests else (train[0][:CHECKED_SAMPLES], train[1][:CHECKED_SAMPLES])
-        return from_arrays(self.file, train, test, self.task)
+        data = self.hold_out(from_arrays(self.file, train, test, self.task))
+        if not self.standardize:
+            return data
+        return standardize_columns(self.file, data, [str(number + 1) for number in range(train[0].shape[1])])
 
     def _sparse(self) -> list[tuple[Any, np.ndarray]]:
         files = {"file": self.file} | ({"test_file": self.test_file} if self.test_file else {})
@@ -82,7 +91,7 @@ def _read(file: str) -> tuple[Any, np.ndarray]:
     try:
         inputs, targets = load_svmlight_file(file, zero_based=True)
     except (ValueError, OverflowError, OSError, EOFError, zlib.error) as error:
-        rule = "must be ASCII text with lines such as `-1 3:0.5 7:1`"
+        rule = "must be ASCII text with lines such as `-1 3:0.5 7:1`, without a byte order mark, or such a .gz or .bz2"
         raise InputError(f"{file}: a LIBSVM file {rule} ({error_line(error):.200})") from None
     if not inputs.nnz:
         raise InputError(f"{file}: has no features; a LIBSVM file has lines such as `-1 3:0.5 7:1`")

@@ -14,7 +14,7 @@ from ...execute.planes import NUMPY
 from ...process.call_cache import call_cache
 from ...scenario.defaults import NO_CLUSTER
 from ...scenario.derived import message_bytes, window_size
-from ...sim.state.inspection import CONSTANTS, is_self_contained
+from ...sim.state.inspection import CONSTANTS, is_self_contained, may_share_a_cache
 from ...sim.world import World
 from ..task import Task
 from .executor import NumpyMatrices, TorchMatrices
@@ -43,8 +43,11 @@ def obstacle(task: Task) -> str | None:
         return "the workers have different learning rates"
     if arm.algorithm.weighted or arm.algorithm.servers_among(arm.workers) or arm.algorithm.reads_values():
         return "the algorithm has weights α or a server, or reads values"
-    if not (is_self_contained(type(arm.algorithm)) and all(_is_constant(value) for _, value in arm.algorithm)):
+    kind: type = type(arm.algorithm)
+    if not is_self_contained(kind):
         return "the algorithm may have effects outside its run"
+    if may_share_a_cache(kind) or not all(_is_constant(value) for _, value in arm.algorithm):
+        return "the workers may share a cached or mutable object"
     return None
 
 

@@ -14,7 +14,7 @@ import itertools
 import os
 import sys
 from collections.abc import Iterator
-from functools import cache, lru_cache
+from functools import cache, cached_property, lru_cache
 from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
 from typing import NamedTuple
 
@@ -109,6 +109,22 @@ def is_self_contained(algorithm: type) -> bool:
     return True
 
 
+@lru_cache(maxsize=256)
+def may_share_a_cache(algorithm: type) -> bool:
+    """Return whether the workers may share an object that the user's code caches, or stores in a `__dict__`."""
+    functions = [function for function in _functions(algorithm) if not str(function.__module__).startswith("gossim.")]
+    names = {name for function in functions for code in _codes(function.__code__) for name in code.co_names}
+    used = [inspect.getattr_static(algorithm, name, None) for name in names]
+    used += [value for function in functions for value in _values(function)]
+    used += [vars(value).get(name) for value in used if isinstance(value, type) for name in names]
+    for value in used:
+        if isinstance(value, cached_property) or hasattr(type(getattr(value, "__func__", value)), "cache_info"):
+            return True
+        if isinstance(value, FunctionType) and names & vars(value).keys():
+            return True
+    return bool(names & {"__dict__", "__setattr__"})
+
+
 def _keeps_state(instruction: dis.Instruction, function: FunctionType, shared: dict[str, object]) -> bool:
     """Return whether an instruction may use state that outlasts a run. `shared` has the attributes of classes."""
     name = instruction.argval
@@ -126,6 +142,7 @@ def _keeps_state(instruction: dis.Instruction, function: FunctionType, shared: d
 def _values(function: FunctionType) -> Iterator[object]:
     """Yield the globals, built-ins, defaults and captured variables that a function uses, such as `np.sign`."""
     yield from function.__defaults__ or ()
+    yield from (function.__kwdefaults__ or {}).values()
     if _has_filled_cells(function):
         yield from (cell.cell_contents for cell in function.__closure__ or ())
     for code in _codes(function.__code__):

@@ -143,3 +143,26 @@ def test_the_shipped_scenario_separates_exact_methods_from_dpsgd():
     (axes,) = results.plot("loss").axes
     assert axes.get_yscale() == "log"
     assert "suboptimality" in axes.get_ylabel()
+
+
+def test_a_test_file_with_other_labels_is_rejected(tmp_path):
+    (tmp_path / "test").write_text("0 1:1\n1 1:2\n")
+    with pytest.raises(gossim.InputError, match="test: has the label 0"):
+        run(problem__data__test_file="test")
+
+
+def test_ill_conditioned_least_squares_has_its_minimum():
+    inputs = np.vander(np.linspace(0, 1, 60), 10)  # its last column repeats the bias
+    dump_svmlight_file(inputs, SCORES, "other", zero_based=False)
+    probes = run(
+        problem__model="linear", problem__data__file="other", problem__l2=0, problem__weighting="samples"
+    ).probes
+    (residual,) = np.linalg.lstsq(inputs, SCORES)[1]
+    np.testing.assert_allclose(probes["train_loss"] - probes["suboptimality"], residual / 60, rtol=1e-7)
+
+
+def test_an_arm_at_the_optimum_has_learned_even_if_the_training_loss_rose(tmp_path):
+    (tmp_path / "other").write_text("1 1:1\n" * 20 + "-1 1:1\n" * 40)
+    results = run(problem__data__file="other", problem__start=[[0.0]] * 3, until__steps=200)
+    assert results.probes["train_loss"].iloc[-1] > results.probes["train_loss"].iloc[0]
+    assert results.diagnosis().empty

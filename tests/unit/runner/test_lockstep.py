@@ -1,7 +1,9 @@
 """Lockstep gives the tables of the event loop to the bit, and gives way to it wherever workers could differ."""
 
+import itertools
 import math
 import tracemalloc
+from functools import cache, cached_property
 from unittest.mock import patch
 
 import networkx as nx
@@ -240,6 +242,32 @@ class Appends(Mine):
 def test_code_with_effects_runs_once_for_each_worker():
     assert "effects" in run(scenario_of(Appends))[1]
     assert len(CALLS) == 4
+
+
+class CachesCounter(gossim.Algorithm):
+    @cached_property
+    def counter(self):
+        return itertools.count(1)
+
+    def worker(self, w):
+        while True:
+            w.step((yield from w.compute_gradient()) / next(self.counter))
+
+
+@cache
+def shared_counter():
+    return itertools.count(1)
+
+
+class SharesCounter(gossim.Algorithm):
+    def worker(self, w):
+        while True:
+            w.step((yield from w.compute_gradient()) / next(shared_counter()))
+
+
+@pytest.mark.parametrize("algorithm", [CachesCounter, SharesCounter])
+def test_workers_that_share_a_cached_object_are_all_simulated(algorithm):
+    assert "cached" in run(scenario_of(algorithm))[1]
 
 
 @pytest.mark.parametrize(("after", "saves"), [(10**6, 3), (600, 3), (150, 5)])
