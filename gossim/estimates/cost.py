@@ -254,6 +254,12 @@ def _parameter_memory(arm: Arm, dim: int, steps: float, peers: float) -> Amounts
     return {"for parameters (workers, problem.model)": rows * row_bytes + arm.workers * WORKER_BYTES}
 
 
+def _largest_batch(arm: Arm) -> int:
+    """Return the largest batch size, without listing one for each of what may be a billion workers."""
+    size = arm.problem.batch_size if arm.problem else None
+    return max(arm.batch_sizes) if size == "all" or isinstance(size, tuple) else size or 1
+
+
 def data_memory(arm: Arm, dim: int, on_gpu: bool) -> Amounts:
     """Estimate the memory of the data, the activations and the frozen parameters on the device that computes."""
     problem = arm.problem
@@ -262,7 +268,7 @@ def data_memory(arm: Arm, dim: int, on_gpu: bool) -> Amounts:
     footprint = _footprint(arm)
     if problem and problem.data:
         data = problem.data
-        batch = max(arm.batch_sizes)
+        batch = _largest_batch(arm)
         activations = batch * footprint.activations * itemsize
         if activations and not on_gpu:
             activations *= min(arm.workers, torch_threads(), concurrent_gradients(activations + dim * itemsize))
@@ -302,4 +308,4 @@ def _operations(arm: Arm, dim: int, steps: float, probes: float) -> float:
     evaluated = 1.25 * (problem.evaluate.train_samples or problem.data.train_samples)
     own = arm.probe.own_models * min(arm.workers, arm.probe.own_models_sample or arm.workers)
     evaluated *= 1 + own + bool(arm.probe.running_average)
-    return moved + (dim + _footprint(arm).frozen) * uses * (6 * steps * max(arm.batch_sizes) + 2 * probes * evaluated)
+    return moved + (dim + _footprint(arm).frozen) * uses * (6 * steps * _largest_batch(arm) + 2 * probes * evaluated)
