@@ -124,7 +124,7 @@ class TorchMatrices(Matrices):
         return total
 
     def _weighted(self, sums: Sums, matrix: Array) -> Array:
-        count = len(sums.senders)
+        count = sums.senders.shape[0]
         if count > MANY_TERMS:
             pairs = zip(sums.weights.T.contiguous(), sums.senders.T, strict=True)
             return self.xp.stack([weights @ matrix.index_select(0, senders) for weights, senders in pairs])

@@ -75,8 +75,16 @@ class Representative(Worker):
     ) -> None:
         if self._round <= self.told_round or self._unanswered or size_bytes == 0:
             self._world.leave("a round of gossip is repeated, abandoned or empty")
-        super()._tell_values(values, peers, size_bytes, note)
+        for value in values:
+            value.lease()
+        self.told_round = self._round
         self._world.traffic.send(self._round, size_bytes or sum(map(self.size_of, values)))
+
+    def _begin_round(self, *_: Any, **__: Any) -> None:
+        self.activity.progress()
+
+    def _take_gossip(self, weights: dict[int, float]) -> list[Any]:
+        return []
 
     def _weighted_sums(self, values: Sequence[Vector | Scalar], *_: Any, **__: Any) -> list[Vector | Scalar]:
         mix = Mix(self._world.traffic.merge())
