@@ -58,7 +58,8 @@ class Run:
         self.problem, self.world, self.rows = observed(seed=7, algorithm=algorithm, **sections)
         self.start = np.tile(self.problem.initial().numpy(), (M, 1))
 
-    def gradients(self, k: int, x: Vectors) -> Vectors:
+    def checked_gradients(self, k: int, x: Vectors) -> Vectors:
+        """Assert that the workers took their k-th gradients at `x`, and return these gradients."""
         np.testing.assert_allclose(self.problem.points(k).numpy(), x, **SAME)
         return self.problem.slopes(k).numpy()
 

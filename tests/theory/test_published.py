@@ -25,14 +25,14 @@ def test_dpsgd_follows_its_published_equations() -> None:
     run = Run({"name": "dpsgd"})
     x = run.start
     for k in range(K):
-        x = RING @ x - ETA * run.gradients(k, x)
+        x = RING @ x - ETA * run.checked_gradients(k, x)
 
 
 def test_dpsgd_that_steps_first_follows_its_published_equations() -> None:
     run = Run({"name": "dpsgd", "order": "adapt_then_combine"})
     x = run.start
     for k in range(K):
-        x = RING @ (x - ETA * run.gradients(k, x))
+        x = RING @ (x - ETA * run.checked_gradients(k, x))
 
 
 @pytest.mark.parametrize("topology", ["static_exponential", "one_peer_exponential", "star"])
@@ -51,7 +51,7 @@ def test_stochastic_gradient_push_follows_its_published_equations(topology: str)
                 receives[(j + hop) % M, j] = 1
         p = receives / receives.sum(axis=0)
         z = u / w[:, None]
-        u, w = p @ (u - ETA * run.gradients(k, z)), p @ w
+        u, w = p @ (u - ETA * run.checked_gradients(k, z)), p @ w
     assert (topology == "star") == (abs(w - 1).max() > 0.1)
 
 
@@ -64,7 +64,7 @@ def test_choco_with_top_k_follows_its_published_algorithm(fraction: float) -> No
     )
     x, public = run.start, np.zeros((M, DIM))
     for k in range(K):
-        half = x - ETA * run.gradients(k, x)
+        half = x - ETA * run.checked_gradients(k, x)
         q = half - public
         for row in q:
             row[np.argsort(abs(row))[: DIM - kept]] = 0
@@ -76,11 +76,11 @@ def test_gradient_tracking_follows_its_published_equations() -> None:
     """Nedić, Olshevsky, Shi 2017, DIGing: x ← W x − α y; y ← W y + ∇f(x new) − ∇f(x old), y = ∇f(x) at first."""
     run = Run({"name": "gradient_tracking"}, compute={"time_s": 0.1})
     x = run.start
-    old = run.gradients(0, x)
+    old = run.checked_gradients(0, x)
     y = old
     for k in range(1, K):
         x = RING @ x - ETA * y
-        new = run.gradients(k, x)
+        new = run.checked_gradients(k, x)
         y = RING @ y + new - old
         old = new
 
@@ -92,7 +92,7 @@ def test_diloco_follows_its_published_equations() -> None:
     run = Run({"name": "diloco", "period": period, "outer": outer})
     theta, velocity, x = run.start[0], np.zeros(DIM), run.start
     for k in range(K):
-        x = x - ETA * run.gradients(k, x)
+        x = x - ETA * run.checked_gradients(k, x)
         if (k + 1) % period == 0:
             delta = theta - x.mean(axis=0)
             velocity = mu * velocity + delta
@@ -115,7 +115,7 @@ def test_streaming_diloco_follows_its_published_equations(fragments: int, late: 
     theta, velocity, x, under_way = run.start[0].copy(), np.zeros(DIM), run.start, {}
     parts = [range(DIM * p // fragments, DIM * (p + 1) // fragments) for p in range(fragments)]
     for k in range(1, K + 1):
-        x = x - ETA * run.gradients(k - 1, x)
+        x = x - ETA * run.checked_gradients(k - 1, x)
         for p, part in enumerate(parts):
             if k % period == (p + 1) * period // fragments % period:
                 under_way[k + late] = part, theta[part] - x[:, part].mean(axis=0)
@@ -131,7 +131,7 @@ def test_gossip_pga_follows_its_published_equations() -> None:
     run = Run({"name": "gossip_pga", "period": 4})
     x = run.start
     for k in range(K):
-        half = x - ETA * run.gradients(k, x)
+        half = x - ETA * run.checked_gradients(k, x)
         x = RING @ half if (k + 1) % 4 else np.tile(half.mean(axis=0), (M, 1))
 
 

@@ -34,7 +34,7 @@ def test_demo_without_the_sign(barrier):
     run = Run({"name": "demo", "top_k": 2, "beta": 0.9, "sign": False, "collective": ring})
     x, momenta = run.start, np.zeros_like(run.start)
     for k in range(K):
-        momenta = 0.9 * momenta + ETA * run.gradients(k, x)
+        momenta = 0.9 * momenta + ETA * run.checked_gradients(k, x)
         x = x - direction(momenta, [np.arange(5)], 2)
 
 

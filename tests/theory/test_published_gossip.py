@@ -30,10 +30,10 @@ BIASED: dict[str, Any] = {
 def test_d2_follows_its_published_equations() -> None:
     """Tang et al. 2018: x₁ = W (x₀ − γ g₀); x_{t+1} = W (2 x_t − x_{t−1} − γ g_t + γ g_{t−1})."""
     run = Run({"name": "d2"})
-    x, g = run.start, run.gradients(0, run.start)
+    x, g = run.start, run.checked_gradients(0, run.start)
     old, x = x, RING @ (x - ETA * g)
     for k in range(1, K):
-        new = run.gradients(k, x)
+        new = run.checked_gradients(k, x)
         old, x = x, RING @ (2 * x - old - ETA * new + ETA * g)
         g = new
 
@@ -43,17 +43,17 @@ def test_exact_diffusion_follows_its_published_equations() -> None:
     run = Run({"name": "exact_diffusion"})
     w, before = run.start, run.start
     for k in range(K):
-        psi = w - ETA * run.gradients(k, w)
+        psi = w - ETA * run.checked_gradients(k, w)
         w, before = LAZY @ (psi + w - before), psi
 
 
 def test_extra_follows_its_published_equations() -> None:
     """Shi et al. 2015: x¹ = W x⁰ − α ∇f(x⁰); x^{k+2} = (I + W) x^{k+1} − W̃ x^k − α (∇f(x^{k+1}) − ∇f(x^k))."""
     run = Run({"name": "extra"})
-    old, g = run.start, run.gradients(0, run.start)
+    old, g = run.start, run.checked_gradients(0, run.start)
     x = RING @ old - ETA * g
     for k in range(1, K):
-        new = run.gradients(k, x)
+        new = run.checked_gradients(k, x)
         old, x = x, x + RING @ x - LAZY @ old - ETA * (new - g)
         g = new
 
@@ -64,7 +64,7 @@ def test_quasi_global_momentum_follows_its_published_equations() -> None:
     run = Run({"name": "qg_dsgdm", "beta": beta})
     x, m = run.start, np.zeros_like(run.start)
     for k in range(K):
-        new = RING @ (x - ETA * (beta * m + run.gradients(k, x)))
+        new = RING @ (x - ETA * (beta * m + run.checked_gradients(k, x)))
         x, m = new, beta * m + (1 - beta) * (x - new) / ETA
 
 
@@ -74,7 +74,7 @@ def test_decentlam_follows_its_published_equations() -> None:
     run = Run({"name": "decentlam", "beta": beta})
     x, m = run.start, np.zeros_like(run.start)
     for k in range(K):
-        m = beta * m + x / ETA - RING @ (x - ETA * run.gradients(k, x)) / ETA
+        m = beta * m + x / ETA - RING @ (x - ETA * run.checked_gradients(k, x)) / ETA
         x = x - ETA * m
 
 
@@ -86,7 +86,7 @@ def test_gossipgrad_follows_its_published_rotation() -> None:
     run = Run({"name": "gossipgrad"})
     x = run.start
     for k in range(K):
-        half = x - ETA * run.gradients(k, x)
+        half = x - ETA * run.checked_gradients(k, x)
         circle = random_stream(7, "rotation", k // 3).permutation(M).tolist()
         heard = [circle[(circle.index(m) - 2 ** (k % 3)) % M] for m in range(M)]
         x = (half + half[heard]) / 2
@@ -205,7 +205,7 @@ def test_noloco_follows_its_published_equations(group_size: int) -> None:
     run = Run(algorithm)
     theta, phi, delta = run.start, run.start, np.zeros_like(run.start)
     for k in range(K):
-        theta = theta - ETA * run.gradients(k, theta)
+        theta = theta - ETA * run.checked_gradients(k, theta)
         if (k + 1) % period == 0:
             order = random_stream(7, "matching", k // period).permutation(M)
             mean = np.zeros((M, M))
@@ -222,7 +222,7 @@ def test_slowmo_follows_its_published_equations() -> None:
     run = Run({"name": "slowmo", "period": period, "slow_rate": alpha, "slow_momentum": beta})
     x, anchor, u = run.start, run.start[0], np.zeros_like(run.start[0])
     for k in range(K):
-        x = RING @ (x - ETA * run.gradients(k, x))
+        x = RING @ (x - ETA * run.checked_gradients(k, x))
         if (k + 1) % period == 0:
             u = beta * u + (anchor - x.mean(axis=0)) / ETA
             anchor = anchor - alpha * ETA * u

@@ -53,7 +53,7 @@ def test_relay_sgd_is_the_mean_of_delayed_parameters(topology, period):
     run = Run({"name": "relay_sgd", "local_steps": period}, topology=topology)
     x, past = run.start, []
     for k in range(K):
-        x = x - ETA * run.gradients(k, x)
+        x = x - ETA * run.checked_gradients(k, x)
         if (k + 1) % period:
             continue
         past.append(x.copy())
@@ -75,7 +75,7 @@ def test_el_oracle_averages_on_a_new_graph_in_each_round(algorithm):
     run, graphs = Run({**algorithm, "local_steps": 2}, topology=topology), redrawn(M, 2)
     x = run.start
     for k in range(K):
-        x = x - ETA * run.gradients(k, x)
+        x = x - ETA * run.checked_gradients(k, x)
         if k % 2:
             x = np.array([x[[m, *graphs.neighbours(m, k // 2)]].sum(axis=0) / 3 for m in range(M)])
 
@@ -90,7 +90,7 @@ def test_shatter_averages_each_coordinate_over_its_copies():
     run, graphs = Run({"name": "shatter", "degree": 3}), redrawn(2 * M, 3)
     x = run.start
     for k in range(K):
-        x = x - ETA * run.gradients(k, x)
+        x = x - ETA * run.checked_gradients(k, x)
         total, copies = x.copy(), np.ones_like(x)
         for sender, receiver in graphs.graph(k).to_directed().edges:
             half = HALVES[sender % 2]

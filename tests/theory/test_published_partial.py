@@ -35,7 +35,7 @@ def test_hop_follows_its_published_waiting_times(backup: int, gap: int) -> None:
     took = np.array([seconds(m, slow=True) for m in range(M)])
     begins, x, alone = np.zeros((rounds + 1, M)), run.start, 0
     for r in range(rounds):
-        gradients, old = run.gradients(r, x), x
+        gradients, old = run.checked_gradients(r, x), x
         x, mixed = np.empty_like(old), np.empty(M)
         for i in range(M):
             neighbours = [(i - 1) % M, (i + 1) % M]
@@ -59,7 +59,7 @@ def test_sparta_workers_average_the_same_coordinates(compression: Any) -> None:
     run, averaged = Run({"name": "sparta", "fraction": 0.4, "compression": compression}), np.zeros(DIM)
     x = run.start
     for k in range(K):
-        stepped, after = x - ETA * run.gradients(k, x), run.problem.points(k + 1).numpy()
+        stepped, after = x - ETA * run.checked_gradients(k, x), run.problem.points(k + 1).numpy()
         changed = (abs(after - stepped) > 1e-9).any(axis=0)
         assert changed.sum() == 2
         averaged += changed

@@ -283,7 +283,7 @@ def test_updates_within_the_grace_period_give_the_same_parameters() -> None:
     )  # fmt: skip
     x = run.start
     for k in range(K):
-        x = x - 0.2 * ETA * run.gradients(k, x).sum(axis=0)
+        x = x - 0.2 * ETA * run.checked_gradients(k, x).sum(axis=0)
     assert run.problem.whole_steps == K + 1
 
 

@@ -35,7 +35,7 @@ def test_iterates_match_tvopt(algorithm, mixing, solver, options, topology):
     run = Run(algorithm, topology={"name": topology, "mixing": mixing})
     steps = iter(range(K))
     # tvopt stores one worker per column. `run.gradients` asserts that gossim was at the same point in that step.
-    cost = SimpleNamespace(dom=run.start.T, gradient=lambda x: run.gradients(next(steps), x.T).T)
+    cost = SimpleNamespace(dom=run.start.T, gradient=lambda x: run.checked_gradients(next(steps), x.T).T)
     problem = {"f": cost, "network": Network(nx.to_numpy_array(GRAPHS[topology]))}
     getattr(solvers, solver)(problem, ETA, x_0=run.start.T, num_iter=K, **options)
     assert not list(steps)

@@ -56,7 +56,7 @@ def test_allreduce_with_error_feedback_is_the_published_rule(feedback: float) ->
     run = Run({"name": "allreduce", "compression": TOP, "error_feedback": feedback})
     x, memory = run.start, np.zeros((M, DIM))
     for k in range(K):
-        memory = feedback * memory + run.gradients(k, x)
+        memory = feedback * memory + run.checked_gradients(k, x)
         sent = largest(memory, 0.4)
         memory = memory - sent
         x = x - ETA * sent.mean(axis=0)
@@ -69,7 +69,7 @@ def test_local_sgd_adds_the_mean_of_compressed_changes(kind: Any) -> None:
     run = Run({"name": "local_sgd", "period": period, "compression": kind, "error_feedback": 1.0})
     x, last, memory = run.start, run.start, np.zeros((M, DIM))
     for k in range(K):
-        x = x - ETA * run.gradients(k, x)
+        x = x - ETA * run.checked_gradients(k, x)
         if (k + 1) % period == 0:
             memory = memory + x - last
             sent = largest(memory, 0.4) if kind == TOP else np.sign(memory) * abs(memory).mean(axis=1, keepdims=True)
@@ -89,7 +89,7 @@ def test_sparse_loco_is_diloco_with_top_k_and_error_feedback(fragments: int, lat
     theta, velocity, memory, x = run.start[0].copy(), np.zeros(DIM), np.zeros((M, DIM)), run.start
     delta = np.zeros(DIM)
     for k in range(1, K + 1):
-        x = x - ETA * run.gradients(k - 1, x)
+        x = x - ETA * run.checked_gradients(k - 1, x)
         for p in range(fragments):
             part, due = slice(DIM * p // fragments, DIM * (p + 1) // fragments), (p + 1) * period // fragments
             if k % period == due % period:
@@ -225,6 +225,6 @@ def test_a_gradient_that_is_too_late_leaves_the_memory_as_it_was() -> None:
     seconds = np.array([random_stream(7, "compute", m).standard_normal(K) for m in range(M)])
     x, memory = run.start, Memory(True, DIM)
     for k in range(K):
-        late, gradients = int(np.argmax(seconds[:, k])), run.gradients(k, x)
+        late, gradients = int(np.argmax(seconds[:, k])), run.checked_gradients(k, x)
         sent = [memory.sent(m, gradients[m], counts=m != late) for m in range(M)]
         x = x - ETA * np.mean([vector for m, vector in enumerate(sent) if m != late], axis=0)

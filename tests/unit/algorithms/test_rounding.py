@@ -128,7 +128,7 @@ def test_dpsgd_adds_differences_of_rounded_parameters() -> None:
     x = run.start
     for k in range(K):
         sent = q(x)
-        x = x + RING @ sent - sent - ETA * run.gradients(k, x)
+        x = x + RING @ sent - sent - ETA * run.checked_gradients(k, x)
 
 
 def test_noloco_rounds_changes_and_anchors() -> None:
@@ -139,7 +139,7 @@ def test_noloco_rounds_changes_and_anchors() -> None:
     theta = phi = run.start
     delta = np.zeros_like(phi)
     for k in range(K):
-        theta = theta - ETA * run.gradients(k, theta)
+        theta = theta - ETA * run.checked_gradients(k, theta)
         if (k + 1) % period == 0:
             order, mean = random_stream(7, "matching", k // period).permutation(M), np.zeros((M, M))
             for begin in range(0, M, 2):
