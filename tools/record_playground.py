@@ -18,7 +18,7 @@ import gossim
 FIGURES = Path(__file__).parents[1] / "docs" / "assets"
 
 FRAMES_PER_SECOND = 6
-PACE = 12
+PACE = 16
 """Simulated seconds per second of the recording."""
 
 PAUSE_MS = 2500
@@ -43,7 +43,7 @@ def record_race(page: Page, path: Path) -> None:
     for time_s in (*times_s, end_s):
         page.evaluate(SEEK, time_s)
         frames.append(Image.open(io.BytesIO(page.locator("main").screenshot(animations="disabled"))).convert("RGB"))
-    palette = frames[len(frames) // 2].quantize(COLOURS, Image.Quantize.FASTOCTREE)
+    palette = frames[-1].quantize(COLOURS, Image.Quantize.FASTOCTREE)
     first, *others = (frame.quantize(palette=palette, dither=Image.Dither.NONE) for frame in frames)
     durations_ms = [1000 // FRAMES_PER_SECOND] * len(others) + [PAUSE_MS]
     first.save(path, save_all=True, append_images=others, duration=durations_ms, loop=0)

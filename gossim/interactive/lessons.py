@@ -20,6 +20,8 @@ PACKAGE = files(__package__)
 OWN_SCENARIO = "scenario"
 """The name of the lesson without questions in which `gossim lab` shows the user's scenario."""
 
+SHOWN_KEYS = ("name", "tab", "title", "text", "summary", "earlier", "explore", "axes")
+
 STARTERS = ("gosgd_push", "dpsgd", "allreduce")
 """The algorithms that the editor offers, written with vectors. The first stands in for all others."""
 
@@ -80,7 +82,10 @@ class Lesson:
         else:
             controls = [self._restricted(each) for each in standard if each.key in listed]
         for menu in self.definition.get("menus", ()):
-            options = [Option(each["value"], each["label"], each.get("changes", {})) for each in menu["options"]]
+            options = []
+            for each in menu["options"]:
+                changes = each.get("changes", {}) | each.get("by_arm", {}).get(arm, {})
+                options.append(Option(each["value"], each["label"], changes))
             controls.append(Control(menu["key"], menu["label"], options, options[0].value))
         return controls
 
@@ -106,7 +111,7 @@ class Lesson:
         is_portable = all(map(runs_in_numpy, arms.values())) and not self.scenario.own_code()
         runnable = {key: value for key, value in self.definition.items() if key != "questions"}
         return {
-            **{key: self.definition.get(key) for key in ("name", "tab", "title", "text", "explore", "axes")},
+            **{key: self.definition.get(key) for key in SHOWN_KEYS},
             "subject": self.definition.get("subject", "cluster"),
             "seed": self.scenario.seed,
             "questions": self.definition.get("questions", []),
@@ -116,7 +121,7 @@ class Lesson:
 
 
 def course() -> list[Lesson]:
-    """Return the opening race and the lessons, in order."""
+    """Return the opening race, the lessons and the summary, followed by the races that only old links open."""
     return [Lesson(definition) for definition in yaml12.read((PACKAGE / "lessons.yaml").read_text(encoding="utf-8"))]
 
 

@@ -2,11 +2,13 @@
 #
 #   name, tab, title   the lesson's name in a link, its label in the header, and its heading
 #   scenario           an ordinary scenario
-#   controls, menus    the standard controls to show, and further menus with the changes of each option
+#   controls, menus    the standard controls to show, and further menus with the `changes` of each option, or `by_arm`
 #   options            for a standard control, the only values to offer
 #   subject            the largest picture: `cluster` by default, `plane`, `timeline`, or `race` between the two arms
 #   axes               the fixed range of each chart
 #   text, explore      for a lesson without questions: its sentence, and its controls
+#   summary            paragraphs in place of that sentence, with commands in backticks
+#   earlier            marks a lesson without a tab that only old links open, with the `starts` of their questions
 #   questions          each has a run to `start` from, a `text`, `choices` and the index of the `correct` one, a `task`
 #                      and the `change` that it amounts to, the parts that it `shows`, and an `answer`
 #
@@ -19,33 +21,32 @@
 # phone has the pictures in this order. The page also shows the controls of `change`, and those that the task lets the
 # student `explore`. The runs with all of these are stored when the page is built.
 
-- name: race
+- name: opening
   tab: Race
   title: All-reduce against gossip
   text: >-
-    Eight workers train one model, and one of them is slow: all-reduce waits for it in every step, while gossip lets the
-    others carry on.
+    Eight workers train one model. All-reduce waits for the slow one. Gossip does not, but it needs more gradients.
   scenario: &race
     workers: 8
-    problem: &bowl
-      model: {name: quadratic, spectrum: [1, 2], optimum: [0, 0], start: [-6, 2], gradient_noise: 1}
+    problem:
+      model: {name: quadratic, dim: 100, condition_number: 2, gradient_noise: 1}
       batch_size: 1
-    optimizer: {learning_rate: 0.1}
+    optimizer: {learning_rate: 0.04}
     topology: {name: complete}
-    target: {test_loss: 0.1}
-    until: {time_s: 160}
+    target: {own_test_loss: 0.3}  # on a quadratic, the mean model would be as good without any messages
+    until: {time_s: 360}
     compute:
       time_s: {distribution: lognorm, s: 0.1, scale: 1}
       stragglers: [{workers: [7], factor: 5}]
     network: {latency_s: 0.01, bandwidth_bytes_per_s: null}
-    probe: {every_s: 1}
+    probe: {every_s: 2, own_models: true}
     dtype: float64
     arms:
-      allreduce: {algorithm: {name: allreduce}}
-      gossip: &push_sum {algorithm: {name: gosgd_push, push_probability: 1}}
+      allreduce: {algorithm: {name: allreduce, collective: direct}, optimizer: {learning_rate: 0.08}}
+      gossip: {algorithm: {name: gosgd_push, push_probability: 1}, until: {time_s: 280}}
   subject: race
   controls: [slowdown]
-  options: &moderate {slowdown: ["1", "2", "3", "5", "10"]}  # beyond these, gossip only touches the target by chance
+  options: &moderate {slowdown: ["1", "2", "3", "5", "10"]}  # the learning rates are tuned for these
   explore: [slowdown]
 
 - name: pair
@@ -79,19 +80,21 @@
       task: Watch the message travel.
       change: {}
       one_seed: true
-      shows: [cluster, story]
+      shows: [cluster, alpha, story]
       answer: >-
-        The message has the weight 0.25, and the receiver has 0.5, so the receiver's value counts twice as much. The
-        receiver keeps both weights, so its disc grows.
-    - text: Both workers keep sending at random times. Where do their values end?
+        The message has the weight 0.25, and the receiver has 0.5, so its own value counts twice as much. It keeps both
+        weights. The bar shows Σα, the total weight of all workers and messages. Weight only moves, so Σα stays 1.
+    - text: >-
+        The consensus distance is the mean distance of the workers from their current mean. It starts at 30, and is 0 if
+        they agree. Both workers keep sending at random times. Where do their values end?
       choices: [At 20, "At their mean, 30", At 40]
       correct: 1
       task: Run for 30 s.
       change: {values: {length: long}}
-      shows: [values, cluster]
+      shows: [values, distance, cluster]
       answer: >-
         Each merge moves the receiver towards the sender, and the weights remember how much of each value it holds.
-        Both reach the mean, although neither ever waits for the other.
+        The consensus distance falls towards 0, and both reach the mean, although neither ever waits for the other.
 
 - name: rounds
   tab: Rounds
@@ -120,7 +123,7 @@
       change: {values: {workers: "16", duration: "120"}}
       shows: [measure, cluster, gap]
       answer: >-
-        They need 99 rounds. A round shrinks the disagreement by |λ₂|, the second largest eigenvalue of W in modulus.
+        They need 99 rounds. A round shrinks the consensus distance by about |λ₂|, the second largest eigenvalue of W in modulus.
         The spectral gap, 1−|λ₂|, falls from 0.195 to 0.051: on a ring, it falls as 1/M².
     - text: >-
         Each link has the weight 1/3. With 1/2, a worker listens only to its neighbours, and not to itself. What happens?
@@ -163,7 +166,7 @@
     <<: *averaging
     topology: {name: complete}
     arms:
-      push_sum: *push_sum
+      push_sum: &push_sum {algorithm: {name: gosgd_push, push_probability: 1}}
   controls: [workers, graph, p, loss, latency, duration]
   axes: *averaging_axes
   questions:
@@ -295,7 +298,9 @@
   title: SGD on two parameters
   scenario: &training
     workers: 8
-    problem: *bowl
+    problem: &bowl
+      model: {name: quadratic, spectrum: [1, 2], optimum: [0, 0], start: [-6, 2], gradient_noise: 1}
+      batch_size: 1
     optimizer: {learning_rate: 0.1}
     topology: {name: complete}
     until: {time_s: 60}
@@ -417,15 +422,136 @@
       task: Set backup to 1.
       change: {values: {backup: "1"}}
       explore: [data]
-      shows: [measure, timeline, cluster]
+      shows: [measure, cluster]
       answer: >-
         The rounds are fast again, but the gradient of worker 7 is always late, so its data is never used. The loss stays
         near 2. Now try the same data on all workers: the backup worker then costs almost nothing.
 
-- name: rematch
-  tab: Rematch
-  title: The race again
+- name: who_wins
+  tab: Who wins?
+  title: When gossip wins
   scenario: *race
+  subject: race
+  controls: []
+  menus: &conditions
+    - key: setting
+      label: cluster
+      options:
+        - {value: straggler, label: one slow worker}
+        - {value: equal, label: equal workers, changes: {compute.stragglers: []}}
+        - value: slow_links
+          label: slow links
+          changes: {compute.stragglers: [], network.latency_s: 3}
+          by_arm: {gossip: {optimizer.learning_rate: 0.048}}
+    - key: sync
+      label: all-reduce
+      options:
+        - {value: plain, label: waits for all}
+        - value: backup
+          label: has a backup worker
+          by_arm: {allreduce: {algorithm.backup: 1, optimizer.learning_rate: 0.067}}
+        - value: accumulate
+          label: accumulates 4 gradients
+          by_arm: {allreduce: {optimizer.accumulate: 4, optimizer.learning_rate: 0.24}}
+  questions:
+    - text: >-
+        Back to the race, in which each lane has a tuned learning rate. With one slow worker, gossip beats waiting. Who
+        wins if all workers are equally fast?
+      choices: [Gossip, All-reduce, They tie]
+      correct: 1
+      task: Choose equal workers, and compare the numbers of gradients.
+      change: {values: {setting: equal}}
+      shows: []
+      answer: >-
+        Gossip needs more than twice as many gradients. It averages their noise only gradually, so it must take smaller
+        steps. It wins only if it saves enough waiting to make up for that.
+    - text: >-
+        The slow worker is back. All-reduce now gets a backup worker: it takes a step as soon as seven gradients have
+        arrived. Who wins?
+      choices: [Gossip, All-reduce, They tie]
+      correct: 1
+      task: Give all-reduce a backup worker.
+      change: {values: {sync: backup}}
+      shows: []
+      answer: >-
+        Now neither lane waits for the slow worker, so the one that needs fewer gradients wins. Dropping the late gradients
+        costs little here, because all workers have the same data.
+    - text: >-
+        Now the links are slow instead of a worker: a message takes 3 s, as long as three steps. All-reduce keeps its
+        backup worker. Who wins?
+      choices: [Gossip, All-reduce, They tie]
+      correct: 0
+      start: {values: {sync: backup}}
+      task: Choose slow links.
+      change: {values: {setting: slow_links}}
+      shows: []
+      answer: >-
+        A backup worker cannot avoid the network: all-reduce spends six seconds on messages in every step. Gossip keeps computing
+        while its messages travel.
+    - text: >-
+        On the slow links, each worker of all-reduce now accumulates four gradients before it communicates. Who wins?
+      choices: [Gossip, All-reduce, They tie]
+      correct: 1
+      start: {values: {setting: slow_links, sync: backup}}
+      task: Let all-reduce accumulate.
+      change: {values: {sync: accumulate}}
+      shows: []
+      answer: >-
+        The larger batch has less noise, which allows three times the learning rate, and so far fewer rounds. This works
+        especially well on a simple bowl. On a neural network, larger batches soon stop helping.
+
+- name: summary
+  tab: Summary
+  title: What you have seen
+  summary:
+    - Gossip waits less, but learns less from each gradient. It wins where the first effect is larger.
+    - >-
+      It beats an all-reduce that waits for slow workers or links. Backup workers and larger batches avoid much of that
+      waiting, so compare with them too.
+    - >-
+      The consensus distance shows whether the workers agree, and Σα = 1 shows that no weight was lost. Neither shows that
+      the result is right.
+    - >-
+      Next, race on a neural network: install gossim, and run `gossim run straggler --controls` For the mathematics, copy
+      the notebooks: `gossim new notebooks`
+  scenario: *race
+  subject: race
+  controls: []
+  menus: *conditions
+  explore: [setting, sync]
+
+- name: race
+  title: An earlier race
+  earlier: {starts: [{}]}
+  summary: &superseded
+    - >-
+      This link opens the race of gossim 0.5. It is not a fair comparison: both lanes have the same learning rate, and one
+      worker alone can beat both. The tab “Race” has the current one.
+  scenario: &earlier_race
+    workers: 8
+    problem: *bowl
+    optimizer: {learning_rate: 0.1}
+    topology: {name: complete}
+    target: {test_loss: 0.1}
+    until: {time_s: 160}
+    compute:
+      time_s: {distribution: lognorm, s: 0.1, scale: 1}
+      stragglers: [{workers: [7], factor: 5}]
+    network: {latency_s: 0.01, bandwidth_bytes_per_s: null}
+    probe: {every_s: 1}
+    dtype: float64
+    arms:
+      allreduce: {algorithm: {name: allreduce}}
+      gossip: *push_sum
+  subject: race
+  controls: [slowdown]
+  options: *moderate
+
+- name: rematch
+  title: An earlier race
+  earlier: {starts: [{}, {values: {data: different}}]}
+  summary: *superseded
+  scenario: *earlier_race
   subject: race
   controls: [slowdown, backup]
   options: *moderate
@@ -436,29 +562,3 @@
       options:
         - {value: near, label: loss 0.1}
         - {value: far, label: loss 0.03 for 10 s, changes: {target: {test_loss: 0.03, hold_probes: 11}}}
-  questions:
-    - text: >-
-        Back to the race, which gossip won. All-reduce now gets a backup worker: it takes a step as soon as seven
-        gradients have arrived. Who wins?
-      choices: [Still gossip, All-reduce, Neither finishes]
-      correct: 1
-      task: Set backup to 1.
-      change: {values: {backup: "1"}}
-      shows: []
-      answer: >-
-        All-reduce no longer waits, and it drops the late gradients. Gossip keeps merging the slow worker's stale
-        parameters, which hold the others back. Dropping costs little here, because all workers have the same data.
-    - text: >-
-        Now each worker has different data, so all-reduce needs the slow one, and waits again. Gossip is first to
-        a loss of 0.1. Suppose that the finish line moves to a loss of 0.03, which must hold for ten seconds. Who wins?
-      choices: [Gossip, All-reduce, They tie]
-      correct: 1
-      start: {values: {data: different}}
-      task: Move the finish line.
-      change: {values: {finish: far}}
-      one_seed: true
-      shows: []
-      answer: >-
-        Gossip gets close first. But between merges, the workers drift towards their own optima, and with this learning
-        rate their mean does not settle: it finishes by luck in 2 of 20 seeds. All-reduce is slow, but every step uses the
-        data of all workers.

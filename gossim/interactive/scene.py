@@ -30,6 +30,7 @@ def trace_of(scenario: Scenario, tracer: Tracer) -> Record:
     activities = tracer.activities()
     return {
         "workers": arm.workers,
+        "accumulate": arm.accumulate,
         "is_weighted": arm.algorithm.weighted,
         "has_collective": any(activity == "sending" for _, activity, *_ in activities) or _is_collective(arm, tracer),
         "end_s": world.clock.now_s,

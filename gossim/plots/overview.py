@@ -148,7 +148,7 @@ def _curves(results: RunData, arms: list[str]) -> _Section | None:
     apart = disagreement(results, probes, "consensus_distance")
     if measure != "gradient_steps" or not apart:
         panels.append(partial(_draw_progress, results, curves, measure))
-        subjects.append(as_text(measure.replace("_", " ")))
+        subjects.append(_name_of(measure))
     drawn = set(curves["arm"])
     note = ""
     if apart:
@@ -159,6 +159,10 @@ def _curves(results: RunData, arms: list[str]) -> _Section | None:
     subject = " and ".join(subjects)
     heading = _heading(subject[0].upper() + subject[1:], band(curves), _some_of(shown, arms))
     return _Section(heading, 3.9, panels, partial(_arm_entries, results, shown, drawn), note)
+
+
+def _name_of(measure: str) -> str:
+    return "mean squared error" if measure == "mean_error" else as_text(measure.replace("_", " "))
 
 
 def _progress_measure(results: RunData) -> str:
@@ -172,7 +176,7 @@ def _progress_measure(results: RunData) -> str:
 
 def _draw_progress(results: RunData, curves: pd.DataFrame, measure: str, axes: Axes) -> None:
     """Draw one measure of the arms, with the target. An error of averaging is drawn like a distance."""
-    words = as_text(measure.replace("_", " "))
+    words = _name_of(measure)
     if measure in ("mean_error", "consensus_variance") and (errors := disagreement(results, curves, measure)):
         draw_disagreement(results, errors, axes)
         axes.set_ylabel(words)
@@ -195,6 +199,8 @@ def _about_zeros(results: RunData, apart: Disagreement) -> str:
         "is 0 after each average, which the curve misses, in": hidden_sawteeth(results, apart.curves),
     }
     clauses = [f"{words} {as_text(listed(arms))}" for words, arms in cases.items() if arms]
+    if apart.logarithmic is not None and apart.logarithmic["time_s"].min() > 0:
+        clauses.insert(0, "starts at 0, which the logarithmic axis cannot show")
     return f"The consensus distance {'; it '.join(clauses)}." if clauses else ""
 
 

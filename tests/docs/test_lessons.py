@@ -2,11 +2,27 @@
 
 from __future__ import annotations
 
+import re
+from functools import cache
+
 import numpy as np
 import pytest
 
+import gossim
 from support.averaging import ring
-from support.playground import LESSONS, WITH_QUESTIONS, alpha_sums, question, question_run, states, traced
+from support.commands import ROOT
+from support.files import read_yaml
+from support.playground import (
+    ACTIVITY_COLOURS,
+    LESSONS,
+    WITH_QUESTIONS,
+    alpha_sums,
+    asked,
+    question,
+    question_run,
+    spent_at_target,
+    states,
+)
 
 SEEDS = range(20)
 EACH_SEED = pytest.mark.parametrize("seed", [pytest.param(seed, marks=pytest.mark.slow) for seed in SEEDS])
@@ -16,10 +32,10 @@ START = np.linspace(0, 70, 8)
 
 def says(lesson: str, number: int, choice: str, *phrases: str) -> None:
     """Check which choice a question calls correct, and that it has these phrases."""
-    asked = question(lesson, number)
-    assert asked["choices"][asked["correct"]] == choice
+    entry = question(lesson, number)
+    assert entry["choices"][entry["correct"]] == choice
     for phrase in phrases:
-        assert phrase in f"{asked['text']} {asked['answer']}"
+        assert phrase in f"{entry['text']} {entry['answer']}"
 
 
 def final(trace, column="mean_error"):
@@ -47,38 +63,72 @@ def second_modulus(matrix):
 
 def test_each_question_has_its_check() -> None:
     counts = {name: len(LESSONS[name].definition["questions"]) for name in WITH_QUESTIONS}
-    assert counts == {"pair": 2, "rounds": 4, "push_sum": 4, "faults": 5, "sgd": 3, "straggler": 4, "rematch": 2}
+    assert counts == {"pair": 2, "rounds": 4, "push_sum": 4, "faults": 5, "sgd": 3, "straggler": 4, "who_wins": 4}
 
 
-def finish(arm, seed, **values):
-    """The time at which an arm finishes the race, or infinity."""
-    return traced("rematch", arm=arm, seed=seed, values=values)["target"]["reached_s"] or np.inf
+@cache
+def lane(lesson, arm, **values):
+    """The scenario that the page exports for a lane."""
+    return gossim.load(read_yaml(asked(lesson, arm=arm, values=values)["scenario"]))
 
 
-@EACH_SEED
-class TestRace:
-    def test_gossip_wins_because_of_the_slow_worker(self, seed: int) -> None:
-        assert LESSONS["race"].scenario == LESSONS["rematch"].scenario
-        assert finish("allreduce", seed) > 2 * finish("gossip", seed)
-        assert finish("allreduce", seed, slowdown="1") == pytest.approx(finish("gossip", seed, slowdown="1"), rel=0.25)
+def raced(scenario, seeds=range(8), **changes):
+    """The times to the finish line, which are infinite if it is missed, and the gradient steps until then."""
+    spent = spent_at_target(scenario.override({"seed": seeds[0], "repeats": len(seeds), "unused": "warn", **changes}))
+    return np.nan_to_num(spent["time_s"], nan=np.inf), np.array(spent["gradient_steps"])
 
-    def test_a_backup_worker_turns_the_race(self, seed: int) -> None:
-        assert finish("allreduce", seed, backup="1") < finish("gossip", seed)
-        assert (
-            finish("gossip", seed) > finish("gossip", seed, slowdown="1") / 0.9
-        )  # more than its missing steps explain
-        says("rematch", 1, "All-reduce")
+
+@pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 10), marks=pytest.mark.slow)])
+def test_gossip_beats_waiting_one_worker_and_workers_that_never_communicate(seeds):
+    scenario = lane("opening", "gossip")
+    gossip_s, _ = raced(scenario, seeds)
+    until = {"time_s": float(gossip_s.max())}
+    assert (gossip_s < raced(lane("opening", "allreduce"), seeds, until=until)[0]).all()
+    for workers in (1, 8):
+        for rate in (0.008, 0.012, 0.017, 0.024):
+            arm = {"algorithm": "sgd", "workers": workers, "optimizer": {"learning_rate": rate}}
+            assert (gossip_s < raced(scenario, seeds, arms={"alone": arm}, until=until)[0]).all()
 
 
 @pytest.mark.slow
-def test_on_different_data_only_all_reduce_settles() -> None:
-    def finishes(arm, data):
-        return [seed for seed in SEEDS if finish(arm, seed, data=data, finish="far") < np.inf]
+@pytest.mark.parametrize("number", [1, 2, 3, 4])
+def test_the_stated_lane_wins_in_every_seed(number):
+    entry = question("who_wins", number)
+    values = entry.get("start", {}).get("values", {}) | entry["change"]["values"]
+    gossip_s, gossip_steps = raced(lane("who_wins", "gossip", **values))
+    allreduce_s, allreduce_steps = raced(lane("who_wins", "allreduce", **values))
+    (winner,) = set(np.where(gossip_s < allreduce_s, "Gossip", "All-reduce"))
+    says("who_wins", number, winner)
+    assert np.median(gossip_steps) > 2 * np.nanmedian(allreduce_steps)
+    alone = {"algorithm": "sgd", "workers": 1, "optimizer": {"learning_rate": 0.012}}
+    assert (gossip_s < raced(lane("opening", "gossip"), arms={"alone": alone})[0]).all()
 
-    assert finishes("allreduce", "different") == finishes("gossip", "same") == list(SEEDS)  # so the data are the cause
-    lucky = finishes("gossip", "different")
-    assert 0 not in lucky
-    says("rematch", 2, "All-reduce", f"in {len(lucky)} of {len(SEEDS)} seeds")
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("lesson", "arm", "values"),
+    [
+        *(("opening", "gossip", {"slowdown": factor}) for factor in ("1", "5", "10")),
+        *(("opening", "allreduce", {"slowdown": factor}) for factor in ("1", "5")),
+        ("who_wins", "gossip", {"setting": "slow_links"}),
+        ("who_wins", "allreduce", {"sync": "backup"}),
+        ("who_wins", "allreduce", {"setting": "slow_links", "sync": "accumulate"}),
+    ],
+)
+def test_no_neighbouring_learning_rate_is_faster(lesson, arm, values):
+    scenario = lane(lesson, arm, **values)
+    rates = scenario.optimizer.learning_rate * np.array([1, 1 / 1.4, 1.4])
+    tuned_s, *others_s = (
+        raced(scenario, range(100, 105), optimizer={"learning_rate": rate})[0].mean() for rate in rates.tolist()
+    )
+    assert tuned_s < min(others_s)
+
+
+def test_activities_have_the_same_colours_everywhere():
+    for sheet in ("interactive/page/style.css", "report/page.css"):
+        text = (ROOT / "gossim" / sheet).read_text(encoding="utf-8")
+        for activity in ("waiting", "sending"):
+            assert re.search(rf"--{activity}: [^#]*(#\w+)", text)[1] == ACTIVITY_COLOURS[activity]
 
 
 class TestPair:

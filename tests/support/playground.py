@@ -12,10 +12,18 @@ import gossim
 from gossim.files import yaml12
 from gossim.interactive.browser import respond
 from gossim.interactive.lessons import course, starter_code
+from gossim.plots.timeline import ACTIVITIES
+from gossim.study.trials import evaluate
 
 LESSONS = {lesson.name: lesson for lesson in course()}
 WITH_QUESTIONS = [name for name, lesson in LESSONS.items() if "questions" in lesson.definition]
 STARTERS = starter_code()
+ACTIVITY_COLOURS = ACTIVITIES
+
+
+def spent_at_target(scenario):
+    """The time and the steps of each seed of the only arm, which runs no further than its target."""
+    return evaluate(scenario.written()).spent
 
 
 def question(lesson: str, number: int) -> dict[str, Any]:

@@ -92,7 +92,7 @@ export class Charts {
 }
 
 function drawProbes(chart, column, {replay, previous, end, ranges, seek}) {
-  const title = capitalized(words(column))
+  const title = column === "mean_error" ? "Mean squared error" : capitalized(words(column))
   const isProjected = replay.trace.dim > 2 // the page's x is then not the x of the definition
   const definition = DEFINITIONS[column] && (isProjected ? "of all parameters" : DEFINITIONS[column])
   chart.querySelector("h2").replaceChildren(title, html("span", {class: "soft"}, definition))

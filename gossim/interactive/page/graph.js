@@ -15,6 +15,9 @@ const GLIDE_STEPS = 0.7
 // The area of a disc is proportional to α, up to this multiple of the mean weight.
 const LARGEST_WEIGHT = 3.5
 
+// Below this fraction of the usual radius, the numbers would cover a disc.
+const SMALL_DISC = 0.62
+
 const CENTRE = {x: 0, y: 0}
 const NEXT_CLICK = {slow: "stop it", stop: "restart it"}
 
@@ -97,7 +100,7 @@ export class Graph {
     return asButton(set(element, {id: `worker-${node}`}), () => onClick([node]))
   }
 
-  /** Size a disc by its weight. Its halo and its labels leave room for the numbers, however small it is. */
+  /** Size a disc by its weight, and return its radius. Its halo and its labels always leave room for the numbers. */
   #resize(element, node, alpha) {
     const share = alpha === null || this.isPlain ? 1 : alpha * this.replay.trace.workers
     const r = this.radius * Math.sqrt(Math.min(LARGEST_WEIGHT, Math.max(0, share || 0)))
@@ -111,6 +114,7 @@ export class Graph {
     set(halo, {r: (outer + Math.min(5, this.radius / 4)).toFixed(1)})
     set(badge, {transform: `translate(${this.isPlain ? x / 3 : 0} ${((y > 1 ? 1 : -1) * (outer + 8 * scale)).toFixed(1)}) scale(${scale})`})
     set(index, {x: (outward.x * (outer + 14)).toFixed(1), y: (outward.y * (outer + 14)).toFixed(1)})
+    return r
   }
 
   #hub() {
@@ -138,13 +142,16 @@ export class Graph {
       replay.trace.faulty.includes(node) && "faulty",
     ]
     set(element, {class: classes.filter(Boolean).join(" "), hue: replay.hue(x)})
-    this.#resize(element, node, alpha)
+    const r = this.#resize(element, node, alpha)
     const [first, second, weight, badgeText] = element.querySelectorAll("text")
     setText(badgeText, badge && node < replay.trace.workers && !this.isPlain ? `${node}: ${badge}` : badge)
     const width = 7.2 * badgeText.textContent.length + 14
     set(badgeText.previousSibling, {x: -width / 2, width})
     if (this.isPlain) return
     const lines = this.#lines(x, alpha)
+    const isSmall = r < SMALL_DISC * this.radius
+    element.classList.toggle("small", isSmall)
+    if (isSmall) moveOutside(lines, r)
     for (const [index, text] of [first, second, weight].entries()) {
       setText(text, lines[index]?.text ?? "")
       if (lines[index]) set(text, {y: lines[index].y, "font-size": lines[index].size})
@@ -311,4 +318,15 @@ function arrowKeyGroup(elements) {
     set(button, {tabindex: index ? -1 : 0, onkeydown, onfocus})
   })
   return elements
+}
+
+/** Put the coordinates above a disc of this radius, and α below it. */
+function moveOutside([first, second, weight], radius) {
+  let top = -radius - 1
+  for (const line of [second, first].filter(Boolean)) {
+    line.size = 0.8 * line.size
+    line.y = top - line.size / 2
+    top -= line.size
+  }
+  if (weight) weight.y = radius + 2 + weight.size / 2
 }

@@ -40,10 +40,12 @@ export function showLesson(lesson, index, progress, notes, actions) {
   )
 }
 
-function introduction({text}, {next}) {
-  if (!text) return INTRODUCTION.map(line => html("p", {}, line))
+function introduction({text, summary}, {next}) {
+  if (!text) return (summary ?? INTRODUCTION).map(line => html("p", {}, ...withCommands(line)))
   return [html("p", {}, text), html("button", {id: "go-on", class: "primary", onclick: next}, "See how gossip works")]
 }
+
+const withCommands = text => text.split("`").map((part, index) => (index % 2 ? html("code", {}, part) : part))
 
 const unbroken = text => text.split(FORMULA).map((part, index) => (index % 2 ? html("span", {class: "whole"}, part) : part))
 

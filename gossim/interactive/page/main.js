@@ -46,6 +46,7 @@ let canContinue = false
 const currentLesson = () => lessons.find(lesson => lesson.name === state.lesson)
 const runningCode = () => (state.code === approvedCode ? state.code : null)
 const pausedTime = () => (stage.player.isPlaying ? null : stage.player.position.time)
+const isNarrow = () => getComputedStyle(main).display === "flex"
 const fromStart = () => ({time: 0, isPlaying: !matchMedia("(prefers-reduced-motion: reduce)").matches})
 
 const currentArm = () => currentLesson().arms.find(arm => arm.name === state.arm) ?? currentLesson().arms[0]
@@ -149,12 +150,13 @@ function explainIfShown() {
   const {position, end} = stage.player
   if (progress.isDone || !progress.isShowable || position.time < end) return
   progress.isDone = true
+  if (isNarrow() && progress.prediction !== null) editor.setOpen(false) // it would push the result off the screen
   showPanels()
 }
 
 function showTabs() {
   const course = lessons.filter(lesson => lesson.questions.length)
-  const tabs = lessons.map(lesson => {
+  const tabs = lessons.filter(lesson => !lesson.earlier).map(lesson => {
     const attributes = {id: `tab-${lesson.name}`, "aria-current": lesson.name === state.lesson}
     const numbered = [`${course.indexOf(lesson) + 1} `, html("span", {}, lesson.tab)]
     const texts = course.includes(lesson) ? numbered : [lesson.tab]
@@ -168,7 +170,8 @@ function showPanels() {
   const following = lessons[lessons.indexOf(lesson) + 1]
   const open = question => visit(lesson, question)
   const hasMore = state.question + 1 < lesson.questions.length
-  const next = hasMore ? () => open(state.question + 1) : following?.questions.length && (() => visit(following))
+  const goesOn = following?.questions.length || following?.summary
+  const next = hasMore ? () => open(state.question + 1) : goesOn && (() => visit(following))
   showLesson(lesson, state.question, progress, notes, {open, predict, solve, skip, next, more: canContinue && more})
   parts.arrange(progress.prediction !== null && !progress.isDone && !progress.isShowable)
   const obstacle = !runner.browser ? NO_ENGINE : lesson.definition ? null : NEEDS_TORCH

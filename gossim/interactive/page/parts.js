@@ -31,7 +31,7 @@ export class Parts {
     const question = lesson.questions[index]
     const earlier = this.questions.slice(0, this.questions.indexOf(question)).flatMap(partsOf)
     this.subject = lesson.subject
-    this.#isGuided = Boolean(question ?? lesson.text)
+    this.#isGuided = Boolean(question ?? lesson.explore)
     this.#shown = partsOf(question ?? lesson)
     this.#new = question ? question.shows.filter(part => part !== "cluster" && !earlier.includes(part)) : []
     this.#asked = question ? controlsOf(question) : []

@@ -6,13 +6,15 @@ import {Graph} from "./graph.js"
 import {Replay} from "./replay.js"
 
 const NAMES = {allreduce: "All-reduce", gossip: "Gossip"}
+const MEASURES = {test_loss: "loss", own_test_loss: "the workers' mean loss is"}
+const ACTIVITIES = ["computing", "waiting", "sending"]
 
 // An arm that has touched the target without staying there is drawn short of the line.
 const NEAR_THE_LINE = 0.97
 
 export class Race {
   /** Simulated seconds per second. It is the same in every race, so that a slower race takes longer. */
-  pace = 8
+  pace = 12
 
   constructor(answers) {
     this.lanes = answers.map(answer => new Lane(answer))
@@ -26,8 +28,8 @@ export class Race {
       html(
         "div",
         {class: "race-key soft"},
-        html("span", {}, html("i", {class: "busy"}), "computing", html("i", {class: "idle"}), "waiting"),
-        html("span", {}, `finish line: ${measure.replace("test_", "")} ${number(target.goal)}${held}`),
+        html("span", {}, ...ACTIVITIES.flatMap(activity => [html("i", {class: activity}), activity])),
+        html("span", {}, `finish line: ${MEASURES[measure]} ${number(target.goal)}${held}`),
       ),
     )
   }
@@ -51,8 +53,9 @@ class Lane {
     this.graph = new Graph(ring, this.replay, [], null)
     this.bar = html("div", {class: "progress"})
     this.result = html("span", {class: "result"})
+    this.gradients = html("div", {class: "gradients soft"})
     const caption = html("div", {class: "caption"}, html("h2", {}, NAMES[arm]), this.result)
-    const track = html("div", {class: "course"}, caption, html("div", {class: "track"}, this.bar))
+    const track = html("div", {class: "course"}, caption, html("div", {class: "track"}, this.bar), this.gradients)
     this.element = html("div", {class: "lane", id: `lane-${arm}`}, ring, track)
   }
 
@@ -68,6 +71,7 @@ class Lane {
     this.bar.style.width = `${100 * (hasFinished ? 1 : Math.min(NEAR_THE_LINE, Math.max(0, share)))}%`
     const running = time >= end_s ? `not finished after ${number(end_s)} s` : `loss ${number(loss, 2)}`
     setText(this.result, hasFinished ? `finished after ${number(finish)} s` : running)
+    setText(this.gradients, `${replay.probed("gradient_steps", now) * replay.trace.accumulate} gradients`)
     set(this.element, {class: hasFinished && finish === first ? "lane winner" : "lane"})
   }
 }

@@ -8,9 +8,11 @@ const FIRST_OF_0_4 = "rounds"
 
 const CLICK = /^(slow|stop|cut)_(\d+(?:-\d+)?)_([\d.]+)(?:_([\d.]+))?$/
 
+const startsOf = lesson => lesson.earlier?.starts ?? lesson.questions.map(question => question.start)
+
 /** The state in which a lesson's question starts. */
 export function startOf(lesson, question = 0) {
-  const {arm = null, values = {}} = lesson.questions[question]?.start ?? {}
+  const {arm = null, values = {}} = startsOf(lesson)[question] ?? {}
   return {lesson: lesson.name, question, arm, seed: null, values: {...values}, clicks: [], code: null}
 }
 
@@ -27,7 +29,7 @@ export function readLink(lessons) {
   const unnamed = link.size && lessons[0].subject === "race" ? named(FIRST_OF_0_4) : lessons[0]
   const lesson = named(link.get("lesson")) ?? unnamed
   const question = Number(link.get("question") ?? 1) - 1
-  const start = startOf(lesson, question in lesson.questions ? question : 0)
+  const start = startOf(lesson, question in startsOf(lesson) ? question : 0)
   const problems = []
   if (link.has("lesson") && link.get("lesson") !== lesson.name) {
     problems.push(`The link names an unknown lesson, “${link.get("lesson").slice(0, 40)}”.`)

@@ -40,7 +40,7 @@ ONE_WORKER = "sgd on one worker"
 
 USUAL_COLOURS = {
     "gosgd_push": "blue",
-    "gosgd_pull": "sky",
+    "gosgd_pull": "mint",
     "allreduce": "vermilion",
     "dpsgd": "green",
     "adpsgd": "teal",

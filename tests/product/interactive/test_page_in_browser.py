@@ -72,14 +72,35 @@ def test_the_page_opens_with_the_race_and_one_slider(without_python: Page) -> No
     page.open()
     assert page.visible_controls() == ["slowdown"]
     assert page.page.get_attribute("main", "data-engine") == "off"
-    for slowdown in ("5", "1", "3"):
+    for slowdown in ("1", "3", "5"):
         page.choose("slowdown", slowdown)
         assert "finished" not in page.text("#race")
         page.page.press("#cursor", "End")
         for arm in ("allreduce", "gossip"):
-            reached_s = traced("race", arm=arm, values={"slowdown": slowdown})["target"]["reached_s"]
+            reached_s = traced("opening", arm=arm, values={"slowdown": slowdown})["target"]["reached_s"]
             assert page.text(f"#lane-{arm} .result") == f"finished after {reached_s:g} s"
     assert page.text(".winner h2") == "Gossip"
+
+
+@pytest.mark.slow
+def test_the_links_of_0_5_open_their_races(page):
+    page.open("lesson=race")
+    page.page.press("#cursor", "End")
+    assert [page.text(f"#lane-{arm} .result") for arm in ("gossip", "allreduce")] == [
+        "finished after 44 s",
+        "finished after 128 s",
+    ]
+    page.open("lesson=rematch&question=2&finish=far")
+    assert page.page.input_value("#control-data") == "different"
+    assert "not a fair comparison" in page.text("#lesson")
+
+
+@pytest.mark.slow
+def test_the_last_answer_leads_to_the_summary(without_python):
+    without_python.open("lesson=who_wins&question=4")
+    without_python.answer(LESSONS["who_wins"].definition["questions"][-1])
+    without_python.click("#go-on")
+    assert "Next, " in without_python.text("#lesson")
 
 
 @pytest.mark.sample("push_sum")
@@ -93,8 +114,8 @@ def test_a_lesson_by_clicking_needs_no_python(without_python: Page, lesson: str,
         assert set(page.visible_controls()) == {*asked["change"].get("values", {}), *asked.get("explore", ())}
         page.answer(asked)
         assert page.overflow() == []
-        if lesson == "rematch":
-            assert page.text(".winner h2") == "All-reduce"
+        if lesson == "who_wins":
+            assert page.text(".winner h2") == asked["choices"][asked["correct"]]
             continue
         page.show_everything()
         assert page.overflow() == []
