@@ -7,7 +7,7 @@
 # make docs       builds the pages and the reference into site/; open site/index.html
 # make playground builds the classroom page into site/playground/; it needs npm, and `make docs` removes it again
 # make notebooks  runs the notebooks and stores their outputs in them, in about ten minutes
-# make gallery    writes docs/findings/gallery.md, whose section "Method" has the cost, and then the ranking and the maps, in hours
+# make gallery    writes docs/findings/gallery.md, whose section "Method" has the cost, and then the other findings, in hours
 # make benchmark  measures the speed; BEFORE=DIR compares it with another checkout
 # make validation compares the clock with what was measured, in minutes, and writes docs/findings/validation.md
 # Each sets up .venv first, in the versions that requirements.lock names: `make run` with what running needs, the others
@@ -95,6 +95,9 @@ notebooks: $(READY)
 
 gallery: $(READY)
 	$(BIN)/python -m tools.gallery
+	$(BIN)/python -m tools.finding runs/finding
+	$(BIN)/python -m tools.finding runs/finding --checks
+	cp runs/finding/figures/finding.png runs/finding/*.csv docs/findings/gallery/
 	$(BIN)/gossim rank
 	cp runs/ranking/ranking.html runs/ranking/ranking.png docs/findings/gallery/
 	$(BIN)/python -m tools.maps runs/maps

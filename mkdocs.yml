@@ -110,6 +110,7 @@ nav:
       - Compatibility: reference/compatibility.md
       - Changes: reference/changes.md
   - Findings:
+      - When gossip wins: findings/when_gossip_wins.md
       - The map: findings/map.md
       - The ranking: findings/ranking.md
       - Gallery: findings/gallery.md

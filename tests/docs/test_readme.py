@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import runpy
 import shlex
 import sys
 from pathlib import Path
@@ -165,6 +166,15 @@ def test_the_algorithm_of_the_readme_is_compared_with_the_controls(tmp_path):
     loss = gossim.Results.open(tmp_path / "runs" / "mine").summary()["test_loss"]
     assert {"mine", "sync_best", "no_communication"} <= set(loss.index)
     assert loss["mine"] < 2.3  # the loss of guessing
+
+
+def test_the_script_of_the_readme_runs_as_pasted(tmp_path, monkeypatch):
+    (code,) = blocks(README, "python")
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "pasted.py").write_text(code)
+    results = runpy.run_path("pasted.py", run_name="__main__")["results"]
+    assert (results.summary()["test_accuracy"] > 0.9).all()
+    assert (tmp_path / "loss.png").exists()
 
 
 def test_the_readme_asks_for_the_advice_that_its_page_shows():

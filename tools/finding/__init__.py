@@ -1,0 +1,1 @@
+"""The published comparison of gossip with synchronous SGD: `python -m tools.finding DIRECTORY`."""

@@ -1,0 +1,106 @@
+"""Write `finding.csv` and `figures/finding.png` in a directory, or resume doing so. `--checks` tries to refute them."""
+
+from __future__ import annotations
+
+import json
+import time
+from pathlib import Path
+from typing import NamedTuple
+
+import pandas as pd
+import typer
+
+from gossim.analysis.controls.arms import WITHOUT_COMMUNICATION
+from gossim.decide.map.entrants import GOSSIP, SYNC
+from gossim.files.atomic import write_text
+from gossim.plots.figure_files import write_figures
+from gossim.scenario.key_labels import PARTITION
+from gossim.scenario.overrides import LEARNING_RATE, Sections
+from gossim.study.axes import MOMENTUM
+from gossim.study.score import Score
+
+from ..map_checks import CHANGES
+from ..maps import PARTITIONS, write_csv
+from .figure import draw_finding
+from .study import PLAIN, best_of, compared
+
+LATENCY = "high latency"
+
+
+def clusters(workers: int) -> dict[str, Sections]:
+    """Return how each cluster differs from equal workers on fast links, by dotted key."""
+    speeds = [{"workers": list(range(factor - 1, workers, 8)), "factor": factor} for factor in range(2, 9)]
+    return {
+        "equal workers": {},
+        "one slow worker": {"compute.stragglers": [{"workers": [-1], "factor": 5}]},
+        "many speeds": {"compute.stragglers": speeds},
+        "erratic step times": {"compute.time_s.s": 1.0},
+        "low bandwidth": {"network.bandwidth_bytes_per_s": 339000},
+        LATENCY: {"network.latency_s": 0.29},
+        "high latency, non-IID": {"network.latency_s": 0.29, PARTITION: PARTITIONS["two shards"]},
+    }
+
+
+class Study(NamedTuple):
+    """The `changes` of the task, the `rows` to run, their `baselines`, and whether it starts from `WINNERS`."""
+
+    changes: Sections
+    rows: tuple[str, ...]
+    baselines: tuple[str, ...] = (SYNC,)
+    is_check: bool = True
+
+
+FINDING = {"finding": Study({"repeats": 12}, tuple(clusters(8)), (PLAIN, SYNC), is_check=False)}
+
+NESTEROV = {"optimizer.nesterov": True}
+WINNERS: dict[str, tuple[str, Sections]] = {
+    GOSSIP: ("gosgd_push", {"algorithm.push_probability": 1.0, MOMENTUM: 0.97, LEARNING_RATE: 0.012, **NESTEROV}),
+    SYNC: ("sync_best", {"optimizer.accumulate": 4, MOMENTUM: 0.9, LEARNING_RATE: 0.06, **NESTEROV}),
+}
+"""The published choices for high latency, from which the searches of the checks start."""
+
+OTHER_SEEDS = {"seed": 100, "repeats": 8}
+CHECKS = {
+    "32 workers": Study(OTHER_SEEDS | {"workers": 32}, (LATENCY,)),
+    "mnist5k to 90%": Study(OTHER_SEEDS | CHANGES["mnist5k to 90%"], (LATENCY,)),
+    "83%": Study(OTHER_SEEDS | {"target.averaged_test_accuracy": 0.83}, (LATENCY,)),
+    "no messages": Study(OTHER_SEEDS, (LATENCY,), WITHOUT_COMMUNICATION),
+}
+
+
+def stored_score(folder: Path, study: Study, cluster: str, family: str) -> Score:
+    """Return the evaluation of a family's best entrant, and compute it only if it is not stored yet."""
+    path = folder / f"{cluster}; {family}.json"
+    if not path.exists():
+        began_s = time.process_time()
+        start = WINNERS.get(family) if study.is_check else None
+        fields = best_of(study.changes | clusters(study.changes.get("workers", 8))[cluster], family, start)
+        folder.mkdir(parents=True, exist_ok=True)
+        write_text(path, json.dumps(fields))
+        print(f"{folder.name}; {path.stem}: {time.process_time() - began_s:.0f} s of processor time", flush=True)
+    return Score(**json.loads(path.read_text(encoding="utf-8")))
+
+
+def table_of(studies: dict[str, Study], out: Path) -> pd.DataFrame:
+    rows = []
+    for name, study in studies.items():
+        for cluster in study.rows:
+            gossip = stored_score(out / name, study, cluster, GOSSIP)
+            for baseline in study.baselines:
+                numbers = compared(gossip, stored_score(out / name, study, cluster, baseline))
+                rows.append({"study": name, "cluster": cluster, "baseline": baseline} | numbers)
+    return pd.DataFrame(rows)
+
+
+def main(out: Path, checks: bool = False) -> None:
+    """Write the finding, or else `finding_checks.csv`, in the directory `out`."""
+    if checks:
+        write_csv(out / "finding_checks.csv", table_of(CHECKS, out))
+        return
+    table = table_of(FINDING, out)
+    write_csv(out / "finding.csv", table)
+    write_figures({"finding": draw_finding(table)}, out / "figures", home=out / "figures")
+
+
+if __name__ == "__main__":
+    typer.run(main)
