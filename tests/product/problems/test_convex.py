@@ -163,6 +163,6 @@ def test_ill_conditioned_least_squares_has_its_minimum():
 
 def test_an_arm_at_the_optimum_has_learned_even_if_the_training_loss_rose(tmp_path):
     (tmp_path / "other").write_text("1 1:1\n" * 20 + "-1 1:1\n" * 40)
-    results = run(problem__data__file="other", problem__start=[[0.0]] * 3, until__steps=200)
+    results = run(problem__data__file="other", problem__start=[[0.0]] * 3, until__steps=200, arms=["extra"])
     assert results.probes["train_loss"].iloc[-1] > results.probes["train_loss"].iloc[0]
     assert results.diagnosis().empty

@@ -37,12 +37,14 @@ DATA_KEYS: list[dict[str, Any]] = [
     {"name": "python_source", "context": 6},
     {"name": "hundred"},
     {"name": "silent"},
+    {"name": "libsvm", "file": "three.svm"},
 ]
 CLASSES = {
     "hundred": 100,
     "silent": 100,
     "npz": 3,
     "csv": 3,
+    "libsvm": 3,
     "diabetes": 1,
     "autompg": 1,
     "text": 256,
@@ -93,6 +95,7 @@ def _files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     random = np.random.default_rng(0)
     np.savez("three.npz", train_x=random.random((30, 4, 6)), train_y=np.arange(30) % 3)
     Path("a.txt").write_text("the quick brown fox " * 5)
+    Path("three.svm").write_text("".join(f"{n % 3} 1:{n} 4:{n * n}\n" for n in range(30)))
     Path("three.csv").write_text("a,b,kind\n" + "".join(f"{n},{n * n},{n % 3}\n" for n in range(30)))
 
 

@@ -224,6 +224,7 @@ class Departs(gossim.Algorithm):
 
 
 @pytest.mark.parametrize("how", ["w.index", "w.rng", "w.log", "MapFunction", "barrier", "diverges", "fails"])
+@pytest.mark.sample("w.index", "diverges", "fails")
 def test_a_late_difference_restarts_the_task(how):
     path = path_if_same_as_event_loop(scenario_of(Departs(how=how), until={"steps": 600}))
     assert path.startswith("not in lockstep")
@@ -271,6 +272,7 @@ def test_workers_that_share_a_cached_object_are_all_simulated(algorithm):
 
 
 @pytest.mark.parametrize(("after", "saves"), [(10**6, 3), (600, 3), (150, 5)])
+@pytest.mark.sample("600-3")
 def test_an_interrupted_run_resumes(tmp_path, after, saves):
     scenario = scenario_of(Departs(how="w.index", after=after), until={"steps": 900})
     with event_loop_only():
@@ -297,6 +299,7 @@ def test_an_interrupted_run_resumes(tmp_path, after, saves):
 
 
 @pytest.mark.parametrize("after", [5, 10**6])
+@pytest.mark.sample("1000000")
 def test_a_pruned_search_has_the_same_trials(after):
     scenario = gossim.load(
         scenario_of(Departs(how="w.index", after=after), until={"steps": 80}, target={"train_loss": 0.3})
