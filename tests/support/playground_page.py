@@ -174,8 +174,9 @@ class Page:
         results = gossim.Results.open(folder / "out")
         last = results.probes.iloc[-1]
         self.page.press("#cursor", "End")
-        measure = self.text("#measure h2").lower().replace(" ", "_")
-        column = next(name for name in ("mean_error", "test_loss") if measure.startswith(name))
+        measure = self.text("#measure h2")
+        columns = {"Mean squared error": "mean_error", "Test loss": "test_loss"}
+        column = next(name for title, name in columns.items() if measure.startswith(title))
         assert last["consensus_distance"] == shown_number(self.text("#distance .reading"))
         assert last[column] == shown_number(self.text("#measure .reading"))
         for worker, x in enumerate(results.values()[-1]):

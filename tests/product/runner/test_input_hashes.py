@@ -71,6 +71,12 @@ def test_a_pipe_is_rejected_at_once(files: dict[str, str], sections: Any, folder
         scenario(**sections)
 
 
+def test_both_libsvm_files_are_hashed(folder: Path) -> None:
+    digests = written(folder, {"train": "1 1:1\n-1 1:2\n" * 4, "test": "1 1:3\n"})
+    data = {"name": "libsvm", "file": "train", "test_file": "test"}
+    assert hashes_of(scenario(problem={"model": "logistic", "data": data, "batch_size": 1})) == digests
+
+
 def test_every_key_with_a_file_is_known() -> None:
     """If you add a key with a directory, list it here: only keys with files are found by themselves."""
     texts: set[str] = set()
@@ -93,7 +99,7 @@ def test_every_key_with_a_file_is_known() -> None:
     words |= {"measures", "function"}  # import paths, whose code is hashed
     words |= {"algorithm", "model", "data", "schedule", "then"}  # the same, as bare names
     words |= {"distribution", "period", "local_steps", "pattern", "clock", "where", "subtract", "drop_above"}
-    assert texts == {"file", "matrix", "replay", "directory", "start_from"} | columns | words
+    assert texts == {"file", "test_file", "matrix", "replay", "directory", "start_from"} | columns | words
 
 
 def test_the_hashes_include_the_packages_that_a_scenario_names(folder: Path) -> None:
