@@ -10,7 +10,6 @@ from typing import NamedTuple
 import pandas as pd
 import typer
 
-from gossim.analysis.controls.arms import WITHOUT_COMMUNICATION
 from gossim.decide.map.entrants import GOSSIP, SYNC
 from gossim.files.atomic import write_text
 from gossim.plots.figure_files import write_figures
@@ -64,7 +63,6 @@ CHECKS = {
     "32 workers": Study(OTHER_SEEDS | {"workers": 32}, (LATENCY,)),
     "mnist5k to 90%": Study(OTHER_SEEDS | CHANGES["mnist5k to 90%"], (LATENCY,)),
     "83%": Study(OTHER_SEEDS | {"target.averaged_test_accuracy": 0.83}, (LATENCY,)),
-    "no messages": Study(OTHER_SEEDS, (LATENCY,), WITHOUT_COMMUNICATION),
 }
 
 
