@@ -89,7 +89,7 @@ def checkpoint_times(folder, every_s, takes_s, until_s):
     with patch("time.monotonic", lambda: now), patch.object(Parts, "written", slow):
         plane = Mock(snapshot=lambda _: ({}, []))
         saved = Checkpoints(
-            Mock(), plane, Recording("push", 0, Parts(folder, "x")), every_s, dict, lambda own: own, Mock()
+            Mock(workers=[]), plane, Recording("push", 0, Parts(folder, "x")), every_s, dict, lambda own: own, Mock()
         )
         for now in range(until_s):
             if saved.is_due():
