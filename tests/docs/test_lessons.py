@@ -118,9 +118,8 @@ def test_the_stated_lane_wins_in_every_seed(number):
 def test_no_neighbouring_learning_rate_is_faster(lesson, arm, values):
     scenario = lane(lesson, arm, **values)
     rates = scenario.optimizer.learning_rate * np.array([1, 1 / 1.4, 1.4])
-    tuned_s, *others_s = (
-        raced(scenario, range(100, 105), optimizer={"learning_rate": rate})[0].mean() for rate in rates.tolist()
-    )
+    changes = [{"optimizer.learning_rate": rate} for rate in rates.tolist()]
+    tuned_s, *others_s = (raced(scenario, range(100, 105), **change)[0].mean() for change in changes)
     assert tuned_s < min(others_s)
 
 
