@@ -123,9 +123,8 @@ class _Curve:
     def __init__(self, probes: pd.DataFrame):
         self.probes = probes
         column = "train_loss" if probes["train_loss"].notna().all() else "test_loss"
-        if (
-            SUBOPTIMALITY in probes and probes[SUBOPTIMALITY].notna().all()
-        ):  # the objective may weight samples otherwise
+        # The training loss can rise on the way to the optimum, if the objective weights the samples differently.
+        if SUBOPTIMALITY in probes and probes[SUBOPTIMALITY].notna().all():
             column = SUBOPTIMALITY
         self.words = column.replace("_", " ")
         self.losses = probes[column].to_numpy(dtype=float)

@@ -23,7 +23,7 @@ NO_KEY = torch.zeros((), dtype=torch.int64)
 """The key of a minibatch for a model that draws no random numbers."""
 
 FULL_BATCH_BYTES = 2**27
-"""The total size of the full batches from which on they are discarded before another one is kept."""
+"""The cache of full batches is cleared before it grows further, once it exceeds this size."""
 
 
 class SampledProblem(NetworkProblem):

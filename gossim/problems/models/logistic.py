@@ -26,11 +26,9 @@ class Logistic(ModelSpec):
     bias: bool = True
 
     def unfit(self, shape: tuple[int, ...], task: Task) -> str | None:
-        return (
-            "binary: true needs two classes, but the task is regression"
-            if self.binary and task == "regression"
-            else None
-        )
+        if self.binary and task == "regression":
+            return "binary: true needs two classes, but the task is regression"
+        return None
 
     def parameters(self, shape: tuple[int, ...], classes: int) -> int:
         return (math.prod(shape) + self.bias) * (1 if self.binary else classes)
