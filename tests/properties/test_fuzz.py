@@ -41,7 +41,9 @@ REJECTS_HUGE = {
 """The parameters that are bounded by the workers, the period, the size of the model or the memory."""
 
 
-@pytest.mark.sample("decoupled_diloco", "diloco", "gossip_pga", "hierarchical", "hop", "rennala", "ringmaster")
+@pytest.mark.sample(
+    "decoupled_diloco", "diloco", "fedbuff", "gossip_pga", "hierarchical", "hop", "rennala", "ringmaster"
+)
 @pytest.mark.parametrize("name", sorted(SMALL))
 def test_huge_parameter_values_do_not_hang_any_algorithm(name: str) -> None:
     """Each integer is 2⁶² once. The bounded ones are rejected, and all other runs take their steps, in seconds."""

@@ -174,6 +174,7 @@ class Server(Mailbox):
             timeout_s: At every multiple of this time, the server replaces the clients that have failed.
         """
         clients = self._clients("keep_inviting", count, False, timeout_s)
+        count = min(count, self.workers)  # a preview has not rejected a larger count yet
         clock = self.context.clock
         yield clock.all_of([clock.process(clients.keep_one_training(count, handler)) for _ in range(count)])
 
