@@ -59,7 +59,8 @@ class Traffic:
         flight.counters.merged = 1
         flight.counters.aged = 1
         flight.counters.age_ticks = self._tick - flight.sent
-        self._before_step.append(flight)
+        if flight.sent < self._tick:
+            self._before_step.append(flight)
         return flight.mixing
 
     def step(self) -> None:

@@ -29,7 +29,8 @@ class StalenessTracker:
     def __init__(self) -> None:
         self.kept = self.early = 0
         self._tick = -1
-        self._merged_now: dict[int, list[Exchange]] = {}  # merges at the current tick, by worker
+        # By worker, the merges at the current tick whose staleness includes the steps of this tick.
+        self._merged_now: dict[int, list[Exchange]] = {}
         self._before = 0  # the number of regular steps before the buffered ones
         self._single: list[int] = []
         self._planned = np.empty(1024, dtype=np.int64)  # end ticks of planned steps; the first `_count` are valid
@@ -74,7 +75,8 @@ class StalenessTracker:
         if self._tick != by_then[0]:
             self._tick = by_then[0]
             self._merged_now.clear()
-        self._merged_now.setdefault(message.receiver, []).append(message.exchange)
+        if message.after[0] < self._tick:
+            self._merged_now.setdefault(message.receiver, []).append(message.exchange)
         self._merged.append((message.exchange, message.sent_steps, message.after, by_then))
 
     def unmerged(self, message: Message) -> None:
@@ -89,7 +91,7 @@ class StalenessTracker:
                 break
         merges = self._merged_now.get(message.receiver, [])
         others = [place for place, counters in enumerate(merges) if counters is exchange]
-        if others:
+        if others and message.after[0] < self._tick:
             del merges[others[-1]]
 
     def update_staleness(self, in_flight: Iterable[Message]) -> None:

@@ -270,3 +270,18 @@ def test_staleness_counts_the_steps_between_sending_and_merging(
 def test_links_that_carry_nothing_have_a_utilisation_of_0():
     activities = gossim.run(scenario(algorithm={"name": "sgd"}), gradients=False).activities
     assert (activities[["up_utilisation", "down_utilisation"]] == 0).all(axis=None)
+
+
+@pytest.mark.parametrize("executor", ["batched", "reference"])
+def test_a_message_that_is_merged_as_it_is_sent_is_not_stale(executor):
+    data = {
+        "workers": 4,
+        "topology": "ring",
+        "until": {"steps": 20},
+        "problem": {"model": "quadratic"},
+        "optimizer": {"learning_rate": 0.1},
+        "arms": ["gradient_tracking"],
+    }
+    exchanges = gossim.run(data, executor=executor).exchanges
+    assert exchanges["merged"].tolist() == [20] * 8
+    assert exchanges["staleness_s"].tolist() == exchanges["staleness_steps"].tolist() == [0] * 8
