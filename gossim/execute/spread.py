@@ -80,6 +80,9 @@ class Spread(NamedTuple):
 
 def spread(rows: Rows, stats: ProbeStats, extras: Extras) -> Spread:
     """Measure the parameters of the workers, `(workers, dim)`."""
+    has_extras = extras.layers or extras.true_mean is not None or extras.pairwise or extras.modes is not None
+    if not has_extras and _are_equal(rows):
+        return Spread(rows[0] + 0.0, [0.0] * len(rows), {}, None, None, None)  # like any mean, it has no −0.0
     present = stats.participants
     xp = library_of(rows[0])
     mean = xp.empty_like(rows[0])
@@ -136,6 +139,15 @@ def spread(rows: Rows, stats: ProbeStats, extras: Extras) -> Spread:
         _pairs(present, apart) if len(apart) else None,
         None if extras.modes is None else extras.modes.columns(to_numpy(along) / len(present)),
     )
+
+
+def _are_equal(rows: Rows) -> bool:
+    """Return whether the rows of one array on a CPU are finite and all equal, as under synchronous SGD."""
+    if isinstance(rows, Sequence) or is_on_gpu(rows):
+        return False
+    values = to_numpy(rows)
+    first = values[0]
+    return bool((values[-1] == first).all() and (values == first).all() and np.isfinite(first).all())
 
 
 def _fill(tile: Array, rows: Rows, columns: slice) -> Array:
