@@ -169,8 +169,8 @@ class _Objective:
             point += step
             if np.abs(self._outputs(scale * step)).max() <= SETTLED * size:
                 return np.asarray(scale * point)
-        cause = "it is ill-conditioned" if self.is_regression else "it is ill-conditioned, or the classes are separable"
+        cases = "it is ill-conditioned" if self.is_regression else "it is ill-conditioned, or the classes are separable"
         raise InputError(
-            f"probe.suboptimality: the minimum of the objective was not found, probably because {cause}; raise "
+            f"probe.suboptimality: the minimum of the objective was not found, which can happen if {cases}; raise "
             f"problem.l2, which is {self.l2:g}"
         )

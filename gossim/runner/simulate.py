@@ -61,22 +61,22 @@ def simulate(
     resources: Resources,
     progress: Progress,
     planes: Callable[..., None] | None = None,
-    left: str | None = None,
+    restart_reason: str | None = None,
 ) -> Outcome:
     """Run a task from its last checkpoint. Even if it fails, the outcome holds everything recorded so far.
 
-    A real run passes `planes`, a function that replaces the simulation. `left` says why an earlier attempt has left
-    lockstep.
+    A real run passes `planes`, a function that replaces the simulation. `restart_reason` says why an earlier attempt
+    could not continue in lockstep.
     """
     entry: dict[str, Any] = {"arm": task.name, "seed": task.seed, "status": "failed"}
     record = Recording(task.name, task.seed, resources.parts, task.place, task.with_values)
     raised: BaseException | None = None
-    path = left
+    path = restart_reason
     try:
-        path = (planes or partial(_run_planes, left=left))(task, resources, progress, record, entry)
+        path = (planes or partial(_run_planes, restart_reason=restart_reason))(task, resources, progress, record, entry)
         entry |= {"status": "complete", **_predicted(task)}
     except OutOfStep as error:
-        return simulate(task, resources, progress, left=str(error))
+        return simulate(task, resources, progress, restart_reason=str(error))
     except NotRepeated:
         if resources.parts:
             delete(resources.parts.checkpoint(task.place, task.seed))
@@ -100,7 +100,12 @@ def simulate(
 
 
 def _run_planes(
-    task: Task, resources: Resources, progress: Progress, record: Recording, entry: dict[str, Any], left: str | None
+    task: Task,
+    resources: Resources,
+    progress: Progress,
+    record: Recording,
+    entry: dict[str, Any],
+    restart_reason: str | None,
 ) -> str:
     """Simulate a task, and return its `Outcome.path`."""
     arm = task.arm
@@ -115,7 +120,7 @@ def _run_planes(
             plane = TimingOnlyFactory().plane(arm, task.seed, record.observed)
     with plane.run_context(), task_threads(task, resources.threads):
         with watch.share("events"):
-            world, path = lockstep.begin(task, plane, partial(new_world, task, arm), left)
+            world, path = lockstep.begin(task, plane, partial(new_world, task, arm), restart_reason)
         try:
             _run_windows(task, resources, progress, world, plane, record)
         except (OutOfStep, RunError) as error:

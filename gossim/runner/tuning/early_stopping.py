@@ -338,14 +338,15 @@ class _Race:
                 for trial in trials:
                     trial.stop("out")
 
-    def _alone(self, trial: _Trial, left: str | None = None) -> Iterator[World]:
+    def _alone(self, trial: _Trial, restart_reason: str | None = None) -> Iterator[World]:
         task = trial.task
         planes = TrainingFactory({task.name: task.arm}, task.identity.executor, auto=task.identity.device)
         problem = planes.problem(task.arm, task.seed)
         executor = planes.executor(problem, trial.begin(problem), task.arm.algorithm.reads_values())
         plane = TrainingPlane(problem, executor, task.arm.dtype)
         try:
-            world, _ = lockstep.begin(task, plane, partial(new_world, task, task.arm, with_timeline=False), left)
+            build_world = partial(new_world, task, task.arm, with_timeline=False)
+            world, _ = lockstep.begin(task, plane, build_world, restart_reason)
             trial.progress.observed = world.context.observed
             for window in _windows(world, task, plane.read):
                 plane.run(window, rows_to_keep(world))
