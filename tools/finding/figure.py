@@ -46,15 +46,21 @@ def _draw_panel(axes: Axes, table: pd.DataFrame, column: str, clusters: list[str
         places = rows["cluster"].map(clusters.index) + shift
         axes.hlines(places, rows[f"{column}_low"], rows[f"{column}_high"], color=look["color"])
         axes.plot(rows[column], places, linestyle="", markersize=7, **look)
-        ends = rows[f"{column}_high"].fillna(rows[column]).clip(lower=1)
-        for value, end, place in zip(rows[column], ends, places, strict=True):
+        lows = rows[f"{column}_low"].fillna(rows[column])
+        highs = rows[f"{column}_high"].fillna(rows[column])
+        for value, low, high, place in zip(rows[column], lows, highs, places, strict=True):
             text = f"{value:.0f}" if value >= 10 else f"{value:.1f}"
-            axes.annotate(text, (end, place), (7, 0), textcoords="offset points", va="center", color=look["color"])
+            common = {"textcoords": "offset points", "va": "center", "color": look["color"]}
+            if float(text) < 1:  # a label stays on its value's side of the line at 1
+                axes.annotate(text, (low, place), (-7, 0), ha="right", **common)
+            else:
+                axes.annotate(text, (high, place), (7, 0), **common)
     for place in range(0, len(clusters), 2):
         axes.axhspan(place - 0.5, place + 0.5, color="0.95", zorder=0)
     axes.axvline(1, color="0.45", linewidth=1.2, zorder=1)
     axes.set_xscale("log")
     axes.set_xticks(TICKS, [f"{tick:g}×" for tick in TICKS])
     axes.xaxis.set_minor_locator(NullLocator())
-    axes.set_xlim(min(1, table[column].min()) / 1.5, 2.6 * table[column].max())
+    lowest = round(table[column].min(), 1)
+    axes.set_xlim(lowest / 2.6 if lowest < 1 else 1 / 1.5, 2.6 * table[column].max())
     axes.grid(False)
