@@ -23,6 +23,9 @@ SHORT_S = 2.0
 SHORT_ON_GPU_S = 20.0
 """The same threshold on a GPU, which computes faster and which each new process must initialize. It is not measured."""
 
+LOCKSTEP_SPEEDUP = 4.0
+"""A low estimate of how many times faster a run is in lockstep, from `benchmarks.rounds`."""
+
 LONG_S = 3600.0
 """Above this estimated work, in seconds of one core, the estimate is shown to the user."""
 
@@ -170,14 +173,15 @@ def arms_s(scenario: Scenario, gradients: bool = True) -> dict[str, float]:
     return {name: cost(arm, 1, gradients).work_s for name, arm in scenario.arms.items()}
 
 
-def default_jobs(scenario: Scenario, gradients: bool, device: str) -> int:
+def default_jobs(scenario: Scenario, gradients: bool, device: str, in_lockstep: bool = False) -> int:
     """Return the default number of processes for a run: one per core, or one per visible GPU if `device` is `cuda`.
 
     There are never more processes than tasks. There is only one under torchrun, which starts its processes itself, and
     if the run is probably shorter than the time it takes to start more.
     """
     on_gpu = gradients and device == "cuda"
-    if under_torchrun() or work_s(scenario, gradients) < (SHORT_ON_GPU_S if on_gpu else SHORT_S):
+    speedup = LOCKSTEP_SPEEDUP if in_lockstep else 1.0
+    if under_torchrun() or work_s(scenario, gradients) / speedup < (SHORT_ON_GPU_S if on_gpu else SHORT_S):
         return 1
     return min(processors(["cuda" if on_gpu else "cpu"]), len(scenario.arms) * scenario.repeats)
 

@@ -19,10 +19,11 @@ from ..scenario.typed_code import reject_redefined_classes
 from ..tables.run_directory import RunDirectory
 from .backends.base import Backend
 from .backends.processes import preload_packages, select_gpu
+from .lockstep import exchanges_in_lockstep
 from .manifest import stored_device, stored_state, task_errors
 from .progress import NoProgress, Progress
 from .scheduler import AnyCluster, check_backend, collect, open_backend
-from .task import CHECKPOINT_EVERY_S, REAL, Identity, Resources, parse_executor
+from .task import CHECKPOINT_EVERY_S, REAL, Identity, Resources, Task, parse_executor
 from .task_store import TaskStore, check_arms, reject_reads
 
 
@@ -151,9 +152,17 @@ class RunPlan:
         """Return the number of local processes wanted for this device type, and how many of them fit into memory."""
         scenario = self.scenario
         gradients = self.identity.with_gradients
-        wanted = 1 if self.cluster else self.jobs or default_jobs(scenario, gradients, device)
+        wanted = 1 if self.cluster else self.jobs or self._default_jobs(device)
         wanted = min(wanted, len(scenario.arms) * scenario.repeats)
         return wanted, affordable_jobs(scenario, gradients, wanted) if self.limits and wanted > 1 else wanted
+
+    def _default_jobs(self, device: str) -> int:
+        scenario = self.scenario
+        identity = self.identity._replace(device=device)
+        jobs = default_jobs(scenario, identity.with_gradients, device)
+        fewer = default_jobs(scenario, identity.with_gradients, device, in_lockstep=True)
+        tasks = (Task(scenario, identity, name, scenario.seed) for name in scenario.arms)
+        return fewer if fewer < jobs and all(map(exchanges_in_lockstep, tasks)) else jobs
 
 
 def check_run(scenario: Scenario, **options: Any) -> None:

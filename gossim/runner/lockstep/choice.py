@@ -12,6 +12,7 @@ from pydantic import BaseModel
 from ...cluster.network.section import NetworkSettings
 from ...execute.planes import NUMPY
 from ...process.call_cache import call_cache
+from ...scenario.arm import Arm
 from ...scenario.defaults import NO_CLUSTER
 from ...scenario.derived import message_bytes, window_size
 from ...sim.state.inspection import CONSTANTS, is_self_contained, may_share_a_cache
@@ -91,10 +92,18 @@ def exchanges_in_lockstep(task: Task) -> bool:
     key = "exchanges in lockstep", id(arm)
     if key not in call_cache():
         messages = 0
-        if not obstacle(task) and arm.problem and (arm.problem.model.name == "quadratic" or arm.problem.dense_widths()):
+        if not obstacle(task) and _expects_formulas(arm):
             with suppress(Exception):  # the task itself reports errors
                 world = LockstepWorld(arm, arm.algorithm, task.seed, message_bytes(arm), 2 * arm.workers)
                 deque(world.windows(*window_size(arm.workers, 1)), maxlen=0)
                 messages = world.network.messages_sent
         call_cache()[key] = arm, messages  # holds the arm, so its id is not reused
     return bool(call_cache()[key][1])
+
+
+def _expects_formulas(arm: Arm) -> bool:
+    """Predict `Problem.has_formulas` without building the problem. A wrong prediction costs only time."""
+    if arm.problem is None:
+        return False
+    name = arm.problem.model.name
+    return name == "quadratic" or (name == "linear" and arm.has_full_batches) or bool(arm.problem.dense_widths())

@@ -21,6 +21,7 @@ from gossim.profiling import Stopwatch
 from gossim.runner.checkpoint import Checkpoints
 from gossim.runner.lockstep import LOCKSTEP
 from gossim.runner.lockstep.executor import Matrices
+from gossim.runner.plan import plan_run
 from support.interrupted import table_bytes
 from support.runs import tune
 
@@ -333,3 +334,10 @@ def test_a_large_ring_needs_no_dense_matrix():
     scenario = scenario_of("dpsgd", workers=10_000, until={"steps": 3})
     assert path_if_same_as_event_loop(scenario) == LOCKSTEP
     assert peak_bytes(scenario) < 10_000**2
+
+
+@pytest.mark.parametrize(("changes", "jobs"), [({}, 1), ({"until.steps": 10**5}, 3), ({"problem.batch_size": 4}, 3)])
+def test_a_run_that_is_short_in_lockstep_starts_no_processes(changes, jobs, pretend, tmp_path):
+    pretend.cores(4, tmp_path)
+    plan = plan_run(gossim.load("convex").override(changes), None, force=False, limits=False, jobs=None)
+    assert plan._default_jobs("cpu") == jobs
