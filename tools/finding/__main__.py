@@ -10,20 +10,22 @@ from typing import NamedTuple
 import pandas as pd
 import typer
 
+from gossim.analysis.controls.arms import WITHOUT_COMMUNICATION
 from gossim.decide.map.entrants import GOSSIP, SYNC
 from gossim.files.atomic import write_text
 from gossim.plots.figure_files import write_figures
 from gossim.scenario.key_labels import PARTITION
-from gossim.scenario.overrides import LEARNING_RATE, Sections
-from gossim.study.axes import MOMENTUM
+from gossim.scenario.overrides import Sections
 from gossim.study.score import Score
 
 from ..map_checks import CHANGES
 from ..maps import PARTITIONS, write_csv
 from .figure import draw_finding
-from .study import PLAIN, best_of, compared
+from .study import PLAIN, Start, best_of, compared
 
+BANDWIDTH = "low bandwidth"
 LATENCY = "high latency"
+NON_IID = "high latency, non-IID"
 
 
 def clusters(workers: int) -> dict[str, Sections]:
@@ -34,9 +36,9 @@ def clusters(workers: int) -> dict[str, Sections]:
         "one slow worker": {"compute.stragglers": [{"workers": [-1], "factor": 5}]},
         "many speeds": {"compute.stragglers": speeds},
         "erratic step times": {"compute.time_s.s": 1.0},
-        "low bandwidth": {"network.bandwidth_bytes_per_s": 339000},
+        BANDWIDTH: {"network.bandwidth_bytes_per_s": 339000},
         LATENCY: {"network.latency_s": 0.29},
-        "high latency, non-IID": {"network.latency_s": 0.29, PARTITION: PARTITIONS["two shards"]},
+        NON_IID: {"network.latency_s": 0.29, PARTITION: PARTITIONS["two shards"]},
     }
 
 
@@ -51,18 +53,28 @@ class Study(NamedTuple):
 
 FINDING = {"finding": Study({"repeats": 12}, tuple(clusters(8)), (PLAIN, SYNC), is_check=False)}
 
-NESTEROV = {"optimizer.nesterov": True}
-WINNERS: dict[str, tuple[str, Sections]] = {
-    GOSSIP: ("gosgd_push", {"algorithm.push_probability": 1.0, MOMENTUM: 0.97, LEARNING_RATE: 0.012, **NESTEROV}),
-    SYNC: ("sync_best", {"optimizer.accumulate": 4, MOMENTUM: 0.9, LEARNING_RATE: 0.06, **NESTEROV}),
+PUSHING = {"algorithm.push_probability": 1.0}
+ACCUMULATING = {"optimizer.accumulate": 4}
+WINNERS: dict[str, dict[str, Start]] = {
+    "equal workers": {GOSSIP: Start("adpsgd", 0.97, 0.00857), SYNC: Start("sync_best", 0.9, 0.03)},
+    "one slow worker": {GOSSIP: Start("adpsgd", 0.97, 0.0084), SYNC: Start("sync_backup", 0.9, 0.0214)},
+    "many speeds": {GOSSIP: Start("adpsgd", 0.97, 0.00857), SYNC: Start("sync_balanced", 0.9, 0.06)},
+    "erratic step times": {GOSSIP: Start("adpsgd", 0.97, 0.0084), SYNC: Start("sync_backup", 0.9, 0.015)},
+    BANDWIDTH: {GOSSIP: Start("osgp", 0.97, 0.00429), SYNC: Start("sync_best", 0.9, 0.084, ACCUMULATING)},
+    LATENCY: {GOSSIP: Start("gosgd_push", 0.97, 0.012, PUSHING), SYNC: Start("sync_best", 0.9, 0.06, ACCUMULATING)},
+    NON_IID: {GOSSIP: Start("gosgd_push", 0.9, 0.0196, PUSHING), SYNC: Start("sync_backup", 0.9, 0.06, ACCUMULATING)},
 }
-"""The published choices for high latency, from which the searches of the checks start."""
+"""The published choices, from which the searches of the checks start."""
+
+CONTROLS = {name: Start(name, 0.6, 0.01) for name in WITHOUT_COMMUNICATION}
 
 OTHER_SEEDS = {"seed": 100, "repeats": 8}
+SLOW_LINKS = (BANDWIDTH, LATENCY)
 CHECKS = {
-    "32 workers": Study(OTHER_SEEDS | {"workers": 32}, (LATENCY,)),
-    "mnist5k to 90%": Study(OTHER_SEEDS | CHANGES["mnist5k to 90%"], (LATENCY,)),
-    "83%": Study(OTHER_SEEDS | {"target.averaged_test_accuracy": 0.83}, (LATENCY,)),
+    "controls": Study(OTHER_SEEDS, SLOW_LINKS, tuple(CONTROLS)),
+    "mnist5k to 90%": Study(OTHER_SEEDS | CHANGES["mnist5k to 90%"], tuple(WINNERS)),
+    "32 workers": Study(OTHER_SEEDS | {"workers": 32}, tuple(WINNERS)),
+    "83%": Study(OTHER_SEEDS | {"target.averaged_test_accuracy": 0.83}, SLOW_LINKS),
 }
 
 
@@ -71,7 +83,8 @@ def stored_score(folder: Path, study: Study, cluster: str, family: str) -> Score
     path = folder / f"{cluster}; {family}.json"
     if not path.exists():
         began_s = time.process_time()
-        start = WINNERS.get(family) if study.is_check else None
+        starts = WINNERS[cluster] | CONTROLS
+        start = starts[family] if study.is_check else None
         fields = best_of(study.changes | clusters(study.changes.get("workers", 8))[cluster], family, start)
         folder.mkdir(parents=True, exist_ok=True)
         write_text(path, json.dumps(fields))

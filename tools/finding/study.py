@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -15,7 +15,7 @@ from gossim.decide.map.entrants import GOSSIP, Entrant, entrants_of
 from gossim.decide.map.grid import ALONE
 from gossim.formatting import round_significant
 from gossim.process.call_cache import one_call
-from gossim.scenario.overrides import Sections
+from gossim.scenario.overrides import LEARNING_RATE, Sections
 from gossim.scenario.scenario import Scenario
 from gossim.study.axes import MOMENTUM, Axis, Grid
 from gossim.study.score import Score, search_order
@@ -27,9 +27,33 @@ PLAIN = "plain all-reduce"
 MOMENTA = (0.0, 0.6, 0.9, 0.97)
 """Every search starts at the second of these, and so tries at least the first three."""
 
+CHECKED_MOMENTA = (*MOMENTA, 0.99)
+"""The momenta of the checks, which have one more because gossip mostly chose the largest."""
+
 HALF_LIFE_SAMPLES = 640
 MAX_SAMPLES = 80_000
 TIMED_STEPS = 100
+
+
+class Start(NamedTuple):
+    """An entrant and the hyperparameters from which its search starts. `others` has further values by dotted key."""
+
+    entrant: str
+    momentum: float
+    learning_rate: float
+    others: Sections | None = None
+
+    def values(self, grid: Grid) -> Sections:
+        """Return all values of the first trial. An axis without a given value starts where a screening would."""
+        values: Sections = {}
+        for axis in grid.screened:
+            values |= axis.points[axis.start]
+        values |= self.others or {}
+        return values | _nesterov(self.momentum) | {LEARNING_RATE: self.learning_rate}
+
+
+def _nesterov(momentum: float) -> Sections:
+    return {MOMENTUM: momentum, "optimizer.nesterov": momentum > 0}
 
 
 def cluster_of(changes: Sections) -> Scenario:
@@ -39,16 +63,21 @@ def cluster_of(changes: Sections) -> Scenario:
 
 
 @one_call()
-def best_of(changes: Sections, family: str, start: tuple[str, Sections] | None = None) -> dict[str, Any]:
+def best_of(changes: Sections, family: str, start: Start | None = None) -> dict[str, Any]:
     """Screen a family's entrants, tune the best two, and return the fields of the winner's `Score`.
 
-    `start` replaces the screening by the name of one entrant, and the values from which its search starts.
+    A check gives `start`, and then only that entrant is tuned.
     """
     cluster = cluster_of(changes)
-    entrants = {name: entrant for name, entrant in _entrants(cluster).items() if entrant.family == family}
+    momenta = CHECKED_MOMENTA if start else MOMENTA
+    entrants = {name: entrant for name, entrant in _entrants(cluster, momenta).items() if entrant.family == family}
     first = cluster.seed + TRIAL_OFFSET
+    if start:
+        candidates = [(start.entrant, start.values(entrants[start.entrant].grid))]
+    else:
+        candidates = _screened(cluster, entrants, first)
     tunings = {}
-    for name, values in [start] if start else _screened(cluster, entrants, first):
+    for name, values in candidates:
         data = _scaled(cluster, with_values(entrants[name].arm, values))
         trials = Trials(data, range(first + 1, first + 1 + TRIAL_SEEDS), limits=False)
         tunings[name] = tune(trials, entrants[name].grid, values)
@@ -66,7 +95,7 @@ def _screened(cluster: Scenario, entrants: dict[str, Entrant], seed: int) -> lis
     return [(name, screenings[name].chosen or {}) for name in search_order(screenings)[:TUNED]]
 
 
-def _entrants(cluster: Scenario) -> dict[str, Entrant]:
+def _entrants(cluster: Scenario, momenta: tuple[float, ...]) -> dict[str, Entrant]:
     """Return the entrants of a map, plain all-reduce and overlapping gossip, each with its momentum to tune."""
     entrants = entrants_of(cluster).by_name
     entrants[PLAIN] = Entrant(
@@ -74,11 +103,11 @@ def _entrants(cluster: Scenario) -> dict[str, Entrant]:
     )
     overlapping = {"algorithm": {"name": "osgp"}, "topology": {"name": "one_peer_exponential"}}
     entrants.setdefault("osgp", Entrant(GOSSIP, overlapping, Grid(entrants["adpsgd"].grid.rate, [], [])))
-    nesterov = Axis([{MOMENTUM: value, "optimizer.nesterov": value > 0} for value in MOMENTA], 1)
+    nesterov = Axis([_nesterov(value) for value in momenta], 1)
     momentum = cluster.written()["optimizer"]["momentum"]
     for name, (family, arm, grid) in entrants.items():
         if name == "qg_dsgdm":  # its own momentum replaces that of the optimizer
-            wider = Grid(grid.rate, [*grid.screened, Axis([{"algorithm.beta": value} for value in MOMENTA], 1)], [])
+            wider = Grid(grid.rate, [*grid.screened, Axis([{"algorithm.beta": value} for value in momenta], 1)], [])
         else:
             wider = Grid(grid.rate / (1 - momentum), [*grid.screened, nesterov], [])
         entrants[name] = Entrant(family, arm, wider)
