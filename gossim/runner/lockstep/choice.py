@@ -11,10 +11,11 @@ from pydantic import BaseModel
 
 from ...cluster.network.section import NetworkSettings
 from ...execute.planes import NUMPY
+from ...problems.models._base import LARGE_ROW_BYTES
 from ...process.call_cache import call_cache
 from ...scenario.arm import Arm
 from ...scenario.defaults import NO_CLUSTER
-from ...scenario.derived import message_bytes, window_size
+from ...scenario.derived import message_bytes, parameter_bytes, window_size
 from ...sim.state.inspection import CONSTANTS, is_self_contained, may_share_a_cache
 from ...sim.world import World
 from ..task import Task
@@ -92,7 +93,7 @@ def exchanges_in_lockstep(task: Task) -> bool:
     key = "exchanges in lockstep", id(arm)
     if key not in call_cache():
         messages = 0
-        if not obstacle(task) and _expects_formulas(arm):
+        if not obstacle(task) and _has_suitable_model(arm):
             with suppress(Exception):  # the task itself reports errors
                 world = LockstepWorld(arm, arm.algorithm, task.seed, message_bytes(arm), 2 * arm.workers)
                 deque(world.windows(*window_size(arm.workers, 1)), maxlen=0)
@@ -101,9 +102,10 @@ def exchanges_in_lockstep(task: Task) -> bool:
     return bool(call_cache()[key][1])
 
 
-def _expects_formulas(arm: Arm) -> bool:
-    """Predict `Problem.has_formulas` without building the problem. A wrong prediction costs only time."""
+def _has_suitable_model(arm: Arm) -> bool:
+    """Predict whether `begin` accepts the problem, without building it. A wrong prediction costs only time."""
     if arm.problem is None:
         return False
     name = arm.problem.model.name
-    return name == "quadratic" or (name == "linear" and arm.has_full_batches) or bool(arm.problem.dense_widths())
+    has_formulas = name == "quadratic" or (name == "linear" and arm.has_full_batches) or arm.problem.dense_widths()
+    return bool(has_formulas) and parameter_bytes(arm) < LARGE_ROW_BYTES["cpu"]
