@@ -16,7 +16,7 @@ def test_the_page_has_the_speedup_of_every_check():
     for check in checks.itertuples():
         expected = f"{check.speedup:.2f} ({check.speedup_low:.2f}–{check.speedup_high:.2f})"
         if check.speedup == 0:
-            expected = f"missed in {check.gossip_missed} seeds"
+            expected = f"gossip missed the target in {check.gossip_missed} seeds"
         assert shown.loc[check.cluster, check.study] == expected
 
 
