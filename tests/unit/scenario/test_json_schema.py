@@ -53,6 +53,9 @@ def test_every_scenario_of_the_project_is_valid(path: Path) -> None:
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
 def test_an_unknown_key_or_a_wrong_bound_in_any_of_them_is_invalid(path: Path) -> None:
     data = read_yaml(path.read_text(encoding="utf-8"))
+    if isinstance(data["arms"], list):
+        data["arms"] = {name: {"algorithm": name} for name in data["arms"]}
+    assert VALIDATOR.is_valid(data)
     arm = next(iter(data["arms"]))
     for place, value in (("steps", 4), ("probe.evry_s", 1), (f"arms.{arm}.algoritm", {}), ("workers", 0)):
         mutated = copy.deepcopy(data)
