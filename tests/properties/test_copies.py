@@ -70,7 +70,7 @@ def outcome(data, name):
         return [str(error)], None
 
 
-@pytest.mark.sample(*map(str, range(6)))
+@pytest.mark.sample(*map(str, range(2)))
 @pytest.mark.parametrize("seed", range(60))
 def test_a_copy_agrees_with_the_original_on_drawn_scenarios(seed, copies):
     random = np.random.default_rng(seed)

@@ -71,7 +71,7 @@ def outcome(algorithm, condition):
         return None
 
 
-@pytest.mark.sample("allreduce", "dpsgd", "gosgd_pull", "scaffold")
+@pytest.mark.sample("dpsgd")
 @pytest.mark.parametrize("name", ALGORITHMS)
 def test_tables_and_verdicts_are_the_same_with_every_shortcut_and_with_none(name, tmp_path, monkeypatch):
     paths = {edit: edited(name, edit, tmp_path) for edit in FIRST_LINES}

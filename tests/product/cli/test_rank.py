@@ -104,6 +104,7 @@ def test_an_invalid_entrant_is_rejected_before_anything_runs(name, text, rule, t
     assert rule in done.stderr
 
 
+@pytest.mark.slow
 def test_an_entrant_is_not_reused_after_a_file_that_it_reads_has_changed(tmp_path):
     reading = CUSTOM_MODULE.replace("assert not w.context.settings.compute.stragglers", "open('rules.txt').close()")
     reading = reading.replace("w.count_step()", "yield from w.local_steps(1)")

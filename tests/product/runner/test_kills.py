@@ -37,6 +37,7 @@ def test_a_killed_command_resumes_and_ends_in_the_same_bytes(number: int, field:
     field.check(KILLS[number], number)
 
 
+@pytest.mark.slow
 @pytest.mark.system
 def test_some_random_kills_of_forked_processes():
     """What `make kill` does. Its processes need no imports and draw nothing."""

@@ -78,6 +78,7 @@ def assert_reused_until_edited():
         gossim.run(MINE, "out")
 
 
+@pytest.mark.sample("import-late", "spec-head", "read-late")
 @pytest.mark.parametrize("when", ["head", "late"])
 @pytest.mark.parametrize("how", LOADS)
 def test_a_file_counts_however_it_is_loaded(how, when):
@@ -155,6 +156,7 @@ def test_work_without_custom_code_records_nothing():
     assert '"loaded"' not in json.dumps(gossim.run(scenario(), "out").manifest)
 
 
+@pytest.mark.sample(0, 3)
 @pytest.mark.parametrize(
     ("command", "sections"),
     [

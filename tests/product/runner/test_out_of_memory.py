@@ -77,6 +77,7 @@ def test_the_command_prints_advice_without_a_traceback_and_then_resumes(tmp_path
     assert gossim_command(*command, cwd=tmp_path).returncode == 0
 
 
+@pytest.mark.sample("grouped-1", "alone-2")
 @pytest.mark.parametrize("jobs", [1, pytest.param(2, marks=pytest.mark.system)])
 @pytest.mark.parametrize("grouped", [False, True], ids=["alone", "grouped"])
 def test_groups_and_pool_processes_resume(jobs, grouped, tmp_path, monkeypatch, pretend):

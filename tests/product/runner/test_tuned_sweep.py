@@ -242,6 +242,7 @@ def test_plot_writes_the_same_tables_afterwards(study, tmp_path):
     assert r"gossip & learning rate & 0.3" in (tmp_path / "command" / "hyperparameters.tex").read_text()
 
 
+@pytest.mark.sample("time", "bytes")
 @pytest.mark.parametrize("x", ["time", "steps", "samples", "bytes"])
 def test_the_latex_table_has_the_numbers_of_the_frame_in_the_unit_of_its_caption(study, x, tmp_path):
     tuned, _ = study

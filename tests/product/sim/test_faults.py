@@ -60,10 +60,7 @@ def test_the_ledger_balances_at_every_event(name: str, cluster: dict[str, Any], 
         assert "every worker is down" in str(error)
 
 
-@pytest.mark.sample(
-    "acid", "adpsgd", "decentlam", "easgd", "el_oracle", "gossip_pga", "gossipgrad", "hierarchical", "hop", "noloco",
-    "osgp", "prague", "relay_sgd", "rennala", "sgp", "shatter", "slowmo"
-)  # fmt: skip
+@pytest.mark.sample("adpsgd", "hierarchical", "osgp", "rennala")
 @pytest.mark.parametrize("name", sorted(UNRELIABLE))
 def test_rows_do_not_leak_when_workers_crash(name: str) -> None:
     """Rows in use at the end are those of workers, optimizers and messages, after more than a hundred crashes."""
