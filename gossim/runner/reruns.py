@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
 from ..errors import InputError
-from ..files.atomic import delete, write_text
+from ..files.atomic import delete, delete_drafts, write_text
 from ..files.json_files import read_mapping
 from ..files.trust import Trust, trusting
 from ..formatting import shell_line
@@ -112,7 +112,9 @@ class Rerun:
                 if (folder / SEARCH).read_text(encoding="utf-8") == text:
                     return
             if os.access(folder, os.W_OK):  # a finished search may be repeated in a read-only directory
-                write_text(folder / SEARCH, text, lasting=True)
+                with RunDirectory(self.out).reserved():
+                    delete_drafts(folder)
+                    write_text(folder / SEARCH, text, lasting=True)
 
     def _existing(self) -> list[Path]:
         """Return the directory and its numbered successors, as far as they exist, in order."""

@@ -100,6 +100,11 @@ def test_a_failure_at_the_last_write_of_a_file(home, file, how):
     command.fail_at(max(n for n, (_, path) in enumerate(command.changes) if path.name == file), how)
 
 
+def test_a_kill_while_a_search_is_recorded_leaves_no_temporary_file(home):
+    command = undisturbed(home, "tune")
+    command.fail_at(max(n for n, (_, path) in enumerate(command.changes) if path.name == "search.json"), "killed")
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("name", COMMANDS)
 def test_files_that_are_cut_off(home, name):
