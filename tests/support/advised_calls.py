@@ -52,4 +52,4 @@ if __name__ == "__main__":
     dist.init_process_group("gloo", (folder / "store").as_uri(), rank=rank, world_size=2)
     lines = (folder / "advice.txt").read_text(encoding="utf-8").splitlines()
     torch.save([follow(line) for line in lines], folder / f"{rank}.pt")
-    dist.destroy_process_group()
+    os._exit(0)  # gloo's threads abort the process if they release a hook's callback during interpreter shutdown

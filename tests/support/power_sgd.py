@@ -55,4 +55,4 @@ if __name__ == "__main__":
     batches = given["batches"][worker]
     results = {rank: train_with_hook(given["start"], batches, rank, q) for rank, q in given["first_q"].items()}
     torch.save(results, folder / f"{worker}.pt")
-    dist.destroy_process_group()
+    os._exit(0)  # gloo's threads abort the process if they release a hook's callback during interpreter shutdown
