@@ -83,8 +83,7 @@ def stored_score(folder: Path, study: Study, cluster: str, family: str) -> Score
     path = folder / f"{cluster}; {family}.json"
     if not path.exists():
         began_s = time.process_time()
-        starts = WINNERS[cluster] | CONTROLS
-        start = starts[family] if study.is_check else None
+        start = (WINNERS[cluster] | CONTROLS)[family] if study.is_check else None
         fields = best_of(study.changes | clusters(study.changes.get("workers", 8))[cluster], family, start)
         folder.mkdir(parents=True, exist_ok=True)
         write_text(path, json.dumps(fields))

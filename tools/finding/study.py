@@ -146,6 +146,8 @@ def compared(gossip: Score, baseline: Score) -> dict[str, Any]:
     row: dict[str, Any] = {}
     for name, found in verdicts.items():
         row |= {name: found.estimate, f"{name}_low": found.low, f"{name}_high": found.high}
+    if np.isnan([*gossip.times_s, *baseline.times_s]).any():  # throughput is measured up to the target
+        row |= dict.fromkeys(["throughput", "throughput_low", "throughput_high"], np.nan)
     row["significant"] = verdicts["speedup"].outcome != "unresolved"
     for name, score in scores.items():
         row[f"{name}_s"] = median(score.times_s)
