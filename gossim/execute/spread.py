@@ -142,10 +142,12 @@ def spread(rows: Rows, stats: ProbeStats, extras: Extras) -> Spread:
 
 
 def _are_equal(rows: Rows) -> bool:
-    """Return whether the rows of one array on a CPU are finite and all equal, as under synchronous SGD."""
+    """Return whether the rows of one small array on a CPU are finite and all equal, as under synchronous SGD."""
     if isinstance(rows, Sequence) or is_on_gpu(rows):
         return False
     values = to_numpy(rows)
+    if values.size > MAX_UNTILED_ELEMENTS:  # the comparison allocates a byte per element
+        return False
     first = values[0]
     return bool((values[-1] == first).all() and (values == first).all() and np.isfinite(first).all())
 
