@@ -1,0 +1,29 @@
+"""The rows of the finding have only numbers that were measured."""
+
+from math import isnan, nan
+
+import pytest
+
+from gossim.study.score import Score
+from support.commands import ROOT
+
+
+def test_a_missed_target_leaves_the_throughput_empty(monkeypatch):
+    monkeypatch.syspath_prepend(ROOT)
+    from tools.finding.study import compared
+
+    def score(times_s, steps):
+        scenario = {
+            "workers": 2,
+            "probe": {"every_s": 1},
+            "until": {"time_s": 100},
+            "target": {"test_loss": 1.0},
+            "problem": {"model": "logistic", "data": "digits", "batch_size": 8},
+            "optimizer": {"learning_rate": 0.1},
+            "arms": {"arm": {"algorithm": "allreduce"}},
+        }
+        return Score(scenario, {"time_s": times_s, "gradient_steps": steps}, [[[0.0, 100.0], [2.0, 2.0]]] * 3, [])
+
+    baseline = score([4.0, 4.0, 4.0], [40, 40, 40])
+    assert compared(score([2.0, 2.0, 2.0], [60, 60, 60]), baseline)["throughput"] == pytest.approx(3)
+    assert isnan(compared(score([2.0, nan, nan], [60, nan, nan]), baseline)["throughput"])
