@@ -49,14 +49,16 @@ def obstacle(task: Task) -> str | None:
     if not is_self_contained(kind):
         return "the algorithm may have effects outside its run"
     if may_share_a_cache(kind) or not all(_is_constant(value) for _, value in arm.algorithm):
-        return "the workers may share a cached or mutable object"
+        return "the workers may share a cached or mutable object, or a hyperparameter of a custom class"
     return None
 
 
 def _is_constant(value: object) -> bool:
     """Return whether a hyperparameter has neither a state that workers could share, nor code of the user."""
+    if type(value).__module__.partition(".")[0] not in ("builtins", "gossim", "numpy"):
+        return False
     if isinstance(value, BaseModel):
-        return type(value).__module__.startswith("gossim.")
+        return True
     return all(map(_is_constant, value)) if isinstance(value, tuple) else isinstance(value, CONSTANTS)
 
 

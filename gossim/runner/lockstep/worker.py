@@ -46,6 +46,12 @@ def _restricted(worker: Representative) -> Any:
                 added.add(name)
             setattr(worker, name, value)
 
+        def __repr__(self) -> str:
+            leave("__repr__")
+
+        def __hash__(self) -> int:
+            leave("__hash__")
+
     return Restricted()
 
 
