@@ -11,11 +11,13 @@ from functools import cache
 from typing import Any, NamedTuple
 
 from ..errors import RunError
+from ..process.call_cache import cache_for_class
 from ..schema.periods import periods_in_epochs
 from ..settings import Settings
 from ..sim.core.summary import Observed
 from ..sim.state.context import Call
-from ..sim.state.inspection import is_self_contained, methods_used
+from ..sim.state.effects import SharedStateError, SharedStateWatch, is_self_contained
+from ..sim.state.inspection import methods_used
 from ..sim.world import World
 
 REDUCED_WORKERS = 256
@@ -46,9 +48,6 @@ class Preview(NamedTuple):
         return {call.method for call in self.calls}
 
 
-_previews: dict[tuple[type, str, int, str], Preview] = {}
-
-
 def is_built_in(cls: type) -> bool:
     """Return whether a class is one of the built-in algorithms."""
     package, _, module = cls.__module__.rpartition(".")
@@ -65,7 +64,7 @@ def preview(algorithm: Any, settings: Settings | None = None) -> Preview:
     kind: type = type(algorithm)
     if is_built_in(kind):
         return _cached(algorithm, _plain_cluster(min(settings.workers, REDUCED_WORKERS) if settings else 4))
-    if settings is None or settings.workers > MAX_WORKERS or not is_self_contained(kind):
+    if settings is None or settings.workers > MAX_WORKERS or not is_self_contained(algorithm):
         return Preview((), Observed())
     cluster = _plain_cluster(settings.workers).model_copy(update={"problem": None, "topology": settings.topology})
     return _start(algorithm, cluster, settings) if "settings" in methods_used(kind) else _cached(algorithm, cluster)
@@ -87,12 +86,13 @@ def _plain_cluster(workers: int) -> Settings:
 
 
 def _cached(algorithm: Any, cluster: Settings) -> Preview:
+    previews: dict[object, Preview] = cache_for_class(type(algorithm)).setdefault("previews", {})
     key = type(algorithm), repr(algorithm), cluster.workers, repr(cluster.topology)
-    if key not in _previews:
-        if len(_previews) >= MAX_CACHED:
-            _previews.clear()
-        _previews[key] = _start(algorithm, cluster, cluster)
-    return _previews[key]
+    if key not in previews:
+        if len(previews) >= MAX_CACHED:
+            previews.clear()
+        previews[key] = _start(algorithm, cluster, cluster)
+    return previews[key]
 
 
 def _world(algorithm: Any, cluster: Settings, seed: int = 0) -> World:
@@ -108,6 +108,7 @@ def _world(algorithm: Any, cluster: Settings, seed: int = 0) -> World:
 def _start(algorithm: Any, cluster: Settings, shown: Settings) -> Preview:
     """Run an algorithm on a cluster for a moment. It gets the settings that are `shown` if it asks for them."""
     algorithm = algorithm.model_copy(update={name: EPOCH_STEPS for name, _, _ in periods_in_epochs(algorithm)})
+    watch = SharedStateWatch(algorithm)
     world = None
     with suppress(Exception):  # the run reports an error with its place, if it has the same
         world = _world(algorithm, cluster)
@@ -121,4 +122,8 @@ def _start(algorithm: Any, cluster: Settings, shown: Settings) -> Preview:
             is_long = world.gradient_steps > MAX_STEPS * cluster.workers or len(world.network.in_flight) > MAX_EVENTS
             if is_long or world.finished or not remaining:
                 break
+    try:
+        watch.check()
+    except SharedStateError:
+        world = None
     return Preview(tuple(world.context.calls), world.context.observed) if world else Preview((), Observed())

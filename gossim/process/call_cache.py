@@ -6,23 +6,49 @@ Results are not reused in the next call, because the function's code or a file t
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import Any
+from functools import wraps
+from typing import Any, TypeVar
 
 Cache = dict[Any, Any]
+Result = TypeVar("Result")
 
 _current: ContextVar[Cache | None] = ContextVar("call_cache", default=None)
 
 _last: Cache = {}
 """The cache of the most recent call. It is used between calls, for example to draw the figures of a run."""
 
+_of_own_classes: Cache = {}
+
 
 def call_cache() -> Cache:
     """Return the cache of the current call, as a dictionary that the caller may add to."""
     cache = _current.get()
     return _last if cache is None else cache
+
+
+def cache_for_class(kind: type) -> Cache:
+    """Return the cache for facts about a class. It outlasts the call only for the classes of gossim.
+
+    In a notebook, a user's class can stay the same object while a function or a global that it uses is redefined.
+    """
+    return _of_own_classes if kind.__module__.startswith("gossim.") else call_cache()
+
+
+def cached_for_class(function: Callable[[type], Result]) -> Callable[[type], Result]:
+    """Decorate a function of a class, so that its result is kept in `cache_for_class`."""
+
+    @wraps(function)
+    def cached(kind: type) -> Result:
+        cache = cache_for_class(kind)
+        if (function, kind) not in cache:
+            cache[function, kind] = function(kind)
+        result: Result = cache[function, kind]
+        return result
+
+    return cached
 
 
 @contextmanager

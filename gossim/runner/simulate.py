@@ -24,6 +24,8 @@ from ..scenario.loaded_files import LOADED
 from ..sim.core.summary import Summary
 from ..sim.core.timeline import TIMELINE_INTERVALS
 from ..sim.network.transport import Machines
+from ..sim.state.capabilities import Capability
+from ..sim.state.effects import SharedStateError
 from ..sim.world import World
 from ..tables.manifest import WarningKind, add_warnings
 from ..tables.parts import Part
@@ -66,7 +68,7 @@ def simulate(
     """Run a task from its last checkpoint. Even if it fails, the outcome holds everything recorded so far.
 
     A real run passes `planes`, a function that replaces the simulation. `restart_reason` says why an earlier attempt
-    could not continue in lockstep.
+    could not continue in lockstep, or with planned steps.
     """
     entry: dict[str, Any] = {"arm": task.name, "seed": task.seed, "status": "failed"}
     record = Recording(task.name, task.seed, resources.parts, task.place, task.with_values)
@@ -75,11 +77,10 @@ def simulate(
     try:
         path = (planes or partial(_run_planes, restart_reason=restart_reason))(task, resources, progress, record, entry)
         entry |= {"status": "complete", **_predicted(task)}
-    except OutOfStep as error:
+    except (OutOfStep, SharedStateError) as error:
         return simulate(task, resources, progress, restart_reason=str(error))
     except NotRepeated:
-        if resources.parts:
-            delete(resources.parts.checkpoint(task.place, task.seed))
+        _delete_checkpoint(task, resources)
         again = simulate(task, resources, progress)
         add_warnings(again.entry, WarningKind.RESTART, [RESTARTED], first=True)
         return again
@@ -97,6 +98,11 @@ def simulate(
         release_memory()
     with (resources.stopwatch or NullStopwatch()).share("writing"):
         return Outcome(entry | {LOADED: task.loaded()}, record.recorded(), raised, path)
+
+
+def _delete_checkpoint(task: Task, resources: Resources) -> None:
+    if resources.parts:
+        delete(resources.parts.checkpoint(task.place, task.seed))
 
 
 def _run_planes(
@@ -123,11 +129,13 @@ def _run_planes(
             world, path = lockstep.begin(task, plane, partial(new_world, task, arm), restart_reason)
         try:
             _run_windows(task, resources, progress, world, plane, record)
+        except SharedStateError:
+            _delete_checkpoint(task, resources)
+            raise
         except (OutOfStep, RunError) as error:
             if path != lockstep.LOCKSTEP:
                 raise
-            if resources.parts:
-                delete(resources.parts.checkpoint(task.place, task.seed))
+            _delete_checkpoint(task, resources)
             raise OutOfStep(str(error)) from None  # after an error, the totals depend on the event loop's windows
         except OtherWorld:
             if path != lockstep.LOCKSTEP:
@@ -160,7 +168,7 @@ def _run_windows(
         saved = Checkpoints(world, plane, record, resources.checkpoint_every_s, task.loaded, agreed, resumed)
     size = window_size(task.arm.workers, parameter_bytes(task.arm) if task.with_gradients else 1)
     evaluate = plane.read if saved is None else saved.read
-    for window in watch.each("events", world.windows(*size, evaluate)):
+    for window in watch.each("events", world.checked_windows(*size, evaluate)):
         with watch.share("combining" if task.with_gradients else "probes"):
             if saved is None:
                 plane.run(window, rows_to_keep(world))
@@ -266,11 +274,11 @@ def _run_together(clocks: list[list[_Member]]) -> None:
             (members[0].task.arm, members[0].task.seed, [member.recorder for member in members]) for members in clocks
         ]
         buffer = SharedBuffer(specifications, task.identity.device, resources.stopwatch)
-        worlds = [new_world(members[0].task, with_rates([member.task.arm for member in members])) for members in clocks]
+        worlds = [world_in_group([member.task for member in members]) for members in clocks]
         for members, world, lanes in zip(clocks, worlds, buffer.lanes, strict=True):
             for member, lane in zip(members, lanes, strict=True):
                 member.begin(world, lane)
-    ahead = [world.windows(*window_size(len(world.workers), row_bytes), needs_own_buffer) for world in worlds]
+    ahead = [world.checked_windows(*window_size(len(world.workers), row_bytes), needs_own_buffer) for world in worlds]
     while active := [clock for clock, members in enumerate(clocks) if not all(member.outcome for member in members)]:
         with buffer.run_context(), task_threads(task, resources.threads):
             with watch.share("events"):
@@ -292,7 +300,15 @@ def needs_own_buffer(requests: object) -> NoReturn:
     raise NotImplementedError("runs that share a parameter buffer cannot read or log values")
 
 
-def with_rates(arms: list[Arm]) -> Arm:
+def world_in_group(lanes: list[Task], with_timeline: bool = True) -> World:
+    """Return the world of tasks that differ only in their learning rate. Raises SharedStateError."""
+    world = new_world(lanes[0], _with_rates([task.arm for task in lanes]), with_timeline=with_timeline)
+    if Capability.STATELESS not in world.context.capabilities:
+        raise SharedStateError("an earlier task has shown that the workers share state")
+    return world
+
+
+def _with_rates(arms: list[Arm]) -> Arm:
     """Return a copy of the first arm with the learning rates of all arms, so that one simulation serves them all."""
     first = arms[0]
     rates = tuple([arm.optimizer.learning_rate for arm in arms if arm.optimizer])

@@ -179,6 +179,10 @@ class World:
         yield program.take()
         readings.resolve()
 
+    def checked_windows(self, gradients: int, freed_rows: int, evaluate: Evaluate | None = None) -> Iterator[list[Op]]:
+        """Yield the `windows` for a caller that restarts the task after a SharedStateError."""
+        return self.context.shared_state.checked(self.windows(gradients, freed_rows, evaluate))
+
     def events(self, execute: Callable[[list[Op]], None], evaluate: Evaluate | None = None) -> Iterator[None]:
         """Run the simulation, and yield before its first event and after every event.
 

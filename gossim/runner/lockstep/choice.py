@@ -7,8 +7,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
-from pydantic import BaseModel
-
 from ...cluster.network.section import NetworkSettings
 from ...execute.planes import NUMPY
 from ...problems.models._base import LARGE_ROW_BYTES
@@ -16,7 +14,7 @@ from ...process.call_cache import call_cache
 from ...scenario.arm import Arm
 from ...scenario.defaults import NO_CLUSTER
 from ...scenario.derived import message_bytes, parameter_bytes, window_size
-from ...sim.state.inspection import CONSTANTS, is_self_contained, may_share_a_cache
+from ...sim.state.effects import is_self_contained, may_share_a_cache
 from ...sim.world import World
 from ..task import Task
 from .executor import NumpyMatrices, TorchMatrices
@@ -45,21 +43,9 @@ def obstacle(task: Task) -> str | None:
         return "the workers have different learning rates"
     if arm.algorithm.weighted or arm.algorithm.servers_among(arm.workers) or arm.algorithm.reads_values():
         return "the algorithm has weights α or a server, or reads values"
-    kind: type = type(arm.algorithm)
-    if not is_self_contained(kind):
-        return "the algorithm may have effects outside its run"
-    if may_share_a_cache(kind) or not all(_is_constant(value) for _, value in arm.algorithm):
-        return "the workers may share a cached or mutable object, or a hyperparameter of a custom class"
+    if not is_self_contained(arm.algorithm) or may_share_a_cache(arm.algorithm):
+        return "the algorithm may have effects outside its run, or its workers may share a cached or mutable object"
     return None
-
-
-def _is_constant(value: object) -> bool:
-    """Return whether a hyperparameter has neither a state that workers could share, nor code of the user."""
-    if type(value).__module__.partition(".")[0] not in ("builtins", "gossim", "numpy"):
-        return False
-    if isinstance(value, BaseModel):
-        return True
-    return all(map(_is_constant, value)) if isinstance(value, tuple) else isinstance(value, CONSTANTS)
 
 
 def begin(task: Task, plane: Any, new_world: Callable[..., World], reason: str | None) -> tuple[World, str]:
@@ -98,7 +84,7 @@ def exchanges_in_lockstep(task: Task) -> bool:
         if not obstacle(task) and _has_suitable_model(arm):
             with suppress(Exception):  # the task itself reports errors
                 world = LockstepWorld(arm, arm.algorithm, task.seed, message_bytes(arm), 2 * arm.workers)
-                deque(world.windows(*window_size(arm.workers, 1)), maxlen=0)
+                deque(world.checked_windows(*window_size(arm.workers, 1)), maxlen=0)
                 messages = world.network.messages_sent
         call_cache()[key] = arm, messages  # holds the arm, so its id is not reused
     return bool(call_cache()[key][1])

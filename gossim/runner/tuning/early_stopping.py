@@ -33,6 +33,7 @@ from ...scenario.loaded_files import Loaded
 from ...scenario.scenario import Scenario
 from ...settings import Target
 from ...sim.core.summary import Observed
+from ...sim.state.effects import SharedStateError
 from ...sim.state.probe_stats import ProbeStats
 from ...sim.vectors.readings import Evaluate
 from ...sim.world import World
@@ -41,7 +42,7 @@ from .. import lockstep
 from ..checkpoint import rows_in_use, rows_to_keep
 from ..plan import plan_run
 from ..progress import NoProgress
-from ..simulate import Job, needs_own_buffer, new_world, task_threads, with_rates
+from ..simulate import Job, needs_own_buffer, new_world, task_threads, world_in_group
 from ..task import OutOfMemory, Resources, Task
 from .search import SortKey, sort_key
 
@@ -353,7 +354,7 @@ class _Race:
                 yield world
                 if trial.state != "running":
                     return
-        except lockstep.OutOfStep as error:
+        except (lockstep.OutOfStep, SharedStateError) as error:
             if trial.state == "running":
                 yield from self._alone(trial, str(error))
         except RunError as error:  # the full trial fails with the same error, unless memory was short
@@ -374,10 +375,7 @@ class _Race:
             ],
             tasks[0].identity.device,
         )
-        worlds = [
-            new_world(task, with_rates([trial.task.arm for trial in lanes]), with_timeline=False)
-            for task, lanes in zip(tasks, clocks, strict=True)
-        ]
+        worlds = [world_in_group([trial.task for trial in lanes], with_timeline=False) for lanes in clocks]
         for world, lanes in zip(worlds, clocks, strict=True):
             for trial in lanes:
                 trial.progress.observed = world.context.observed
@@ -398,7 +396,7 @@ class _Race:
 def _windows(world: World, task: Task, evaluate: Evaluate = needs_own_buffer) -> Iterator[list[Op]]:
     """Return short windows. Their length does not affect any number."""
     gradients, freed_rows = window_size(task.arm.workers, parameter_bytes(task.arm))
-    return world.windows(min(gradients, WINDOW_GRADIENTS * task.arm.workers), freed_rows, evaluate)
+    return world.checked_windows(min(gradients, WINDOW_GRADIENTS * task.arm.workers), freed_rows, evaluate)
 
 
 def _key(trials: Sequence[_Trial]) -> SortKey:

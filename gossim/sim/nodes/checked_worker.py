@@ -21,6 +21,7 @@ from types import CodeType, FrameType
 from typing import Any
 
 from ...errors import AlgorithmError, RunError, place_of
+from ...process.call_cache import cached_for_class
 from ..state.capabilities import Capability, capabilities_of
 from ..state.protocols import DistributedAlgorithm
 from ..vectors.values import Vector
@@ -221,7 +222,7 @@ for _name, _keyword in KEYWORDS.items():
     setattr(CheckedWorker, _name, _checked_method(_name, _keyword))
 
 
-@lru_cache(maxsize=256)
+@cached_for_class
 def find_missing_yield_from(algorithm: Any) -> str | None:
     """Return an error message for the first generator call that lacks `yield from`, or None.
 

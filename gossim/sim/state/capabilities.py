@@ -9,10 +9,11 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable
 from enum import Flag, auto
-from functools import lru_cache
 from typing import Any, Literal, NamedTuple, TypeVar, get_origin
 
-from .inspection import accesses, has_waiting_handlers, is_self_contained, methods_used
+from ...process.call_cache import cached_for_class
+from .effects import is_self_contained
+from .inspection import accesses, has_waiting_handlers, methods_used
 
 AlgorithmClass = TypeVar("AlgorithmClass", bound=type)
 
@@ -133,15 +134,13 @@ def _fixes_name(cls: Any) -> bool:
     return "name" in inspect.get_annotations(cls) and get_origin(fields["name"].annotation) is Literal
 
 
-@lru_cache(maxsize=256)
+@cached_for_class
 def _inferred(cls: type) -> Capability:
-    """Return the capabilities that the code of a class shows."""
+    """Return the capabilities that the code of a class shows, provided that the algorithm is self-contained."""
     capabilities = Capability(0)
     used = methods_used(cls)
     if not used & {"ask", "pull"}:
         capabilities |= Capability.ONLY_SENDS_AFTER_STEPS
-    if not is_self_contained(cls):
-        return capabilities
     replaces_methods = any(each.is_store and each.name in ("gradient", "compute", "step") for each in accesses(cls))
     if not (used & OBSERVING_STEPS or replaces_methods or has_waiting_handlers(cls)):
         capabilities |= Capability.PLANNED_STEPS
@@ -151,7 +150,10 @@ def _inferred(cls: type) -> Capability:
 def capabilities_of(algorithm: object) -> Capability:
     """Return the capabilities that an algorithm, or an algorithm class, declares, inherits or shows by its code."""
     cls: Any = algorithm if isinstance(algorithm, type) else type(algorithm)
-    return declared_capabilities(cls) | _inferred(cls)
+    inferred = _inferred(cls)
+    if not is_self_contained(algorithm):
+        inferred &= ~(Capability.PLANNED_STEPS | Capability.STATELESS)
+    return declared_capabilities(cls) | inferred
 
 
 def declared_capabilities(cls: Any) -> Capability:

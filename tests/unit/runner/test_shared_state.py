@@ -1,19 +1,22 @@
-"""Code runs once for all workers only if they share no state, by whichever route the code could reach it."""
+"""If workers share state, the code of each runs exactly once, in the order of the event loop."""
 
 import enum
 import functools
 from typing import ClassVar, NamedTuple
+from unittest.mock import patch
 
 import numpy as np
+import pandas as pd
 import pydantic
 import pytest
 import torch
 from torch import poisson as draw
 
 import gossim
+from gossim.algorithms import Capability, capabilities_of
 from gossim.profiling import Stopwatch
 from gossim.runner.lockstep import LOCKSTEP
-from gossim.sim.state.inspection import is_self_contained, may_share_a_cache
+from gossim.sim.state.effects import is_self_contained
 
 WORKERS = 4
 CALLS = []
@@ -118,6 +121,20 @@ def routes_to(function):
         def scale(self, w):
             return self.rule.factor()
 
+    class ClassPattern(Route):
+        rule: ClassVar = staticmethod(function)
+
+        def scale(self, w):
+            match self:
+                case Scaled(rule=found):
+                    return found()
+
+    class SpecialName(Route):
+        __rules__ = (function,)
+
+        def scale(self, w):
+            return self.__rules__[0]()
+
     class PrivateAttribute(Route):
         def model_post_init(self, context):
             self._rule = function
@@ -140,10 +157,10 @@ def routes_to(function):
     return {route.__name__: route for route in Route.__subclasses__()}
 
 
-def path_of(algorithm):
+def scenario_of(algorithm):
     algorithm.__qualname__ = algorithm.__name__  # a scenario needs a class at the top level of its module
     globals()[algorithm.__name__] = algorithm
-    scenario = {
+    return {
         "workers": WORKERS,
         "topology": "ring",
         "until": {"steps": 3},
@@ -152,17 +169,19 @@ def path_of(algorithm):
         "device": "cpu",
         "arms": [algorithm],
     }
-    loaded = gossim.load(scenario)
+
+
+def path_of(algorithm):
     CALLS.clear()
     stopwatch = Stopwatch()
-    gossim.run(loaded, quiet=True, jobs=1, stopwatch=stopwatch)
+    gossim.run(scenario_of(algorithm), quiet=True, jobs=1, stopwatch=stopwatch)
     (path,) = stopwatch.paths
     return path
 
 
 WITH_STATE = routes_to(counted)
 WITHOUT_STATE = routes_to(constant)
-NOT_FOLLOWED = {"Descriptor", "FrozenModel", "Hyperparameter", "LibraryCallback", "PrivateAttribute", "Wrapper"}
+NOT_FOLLOWED = {"Descriptor", "FrozenModel", "LibraryCallback", "Wrapper"}
 
 
 @pytest.mark.parametrize("route", WITH_STATE)
@@ -185,6 +204,119 @@ def test_a_class_attribute_that_the_run_creates_is_shared():
 
     path_of(Counts)
     assert Counts.started == WORKERS
+
+
+def test_an_algorithm_that_is_not_frozen_is_shared():
+    class Unfrozen(Scaled, frozen=False):
+        started: int = 0
+
+        def scale(self, w):
+            self.started += 1
+            return 1 / self.started
+
+    assert path_of(Unfrozen) != LOCKSTEP
+
+
+def test_only_the_run_changes_a_mutable_hyperparameter():
+    class Appends(Scaled):
+        started: list = pydantic.Field(default_factory=list)
+
+        def scale(self, w):
+            self.started.append(0)
+            return 1
+
+    scenario = gossim.load(scenario_of(Appends))
+    (arm,) = scenario.arms.values()
+    assert arm.algorithm.started == []
+    assert Capability.STATELESS not in capabilities_of(arm.algorithm)
+
+
+def counting_on(shared, first_step):
+    """Return an algorithm that keeps a counter on an object, through a name that does not show what it refers to."""
+
+    def count(state, w):
+        state.count = 1 if w.steps == first_step else state.count + 1
+        state.calls = state.calls + 1 if hasattr(state, "calls") else 1
+        return state.count
+
+    class Aliased(gossim.Algorithm):
+        def worker(self, w):
+            while True:
+                yield from w.local_steps(1)
+                own = 1 / count(shared, w) if w.steps >= first_step else 0
+                w.x = own * w.x + (1 - own) * (yield from w.gossip(w.x))
+
+    return Aliased
+
+
+SHARED_OBJECTS = {
+    "class": lambda: type("Stats", (), {}),
+    "function": lambda: lambda: None,
+    "enum": lambda: enum.Enum("Mode", "ONE").ONE,
+}
+CLUSTERS = {
+    "lockstep": {},
+    "planned steps": {"compute": {"time_s": 1}, "network": {"latency_s": 0.1, "bandwidth_bytes_per_s": None}},
+}
+CLUSTERS["shared buffer"] = CLUSTERS["planned steps"] | {"repeats": 3}
+
+
+def without_faster_paths():
+    return patch("gossim.sim.state.effects._is_pure", return_value=False)
+
+
+@pytest.mark.parametrize("first_step", [1, 200])  # the preview sees the first
+@pytest.mark.parametrize("cluster", CLUSTERS)
+@pytest.mark.parametrize("kind", SHARED_OBJECTS)
+def test_an_assignment_that_only_the_run_shows_restarts_it(kind, cluster, first_step):
+    def run(is_overlooked):
+        shared = SHARED_OBJECTS[kind]()
+        algorithm = counting_on(shared, first_step)
+        assert is_self_contained(algorithm) == is_overlooked
+        scenario = scenario_of(algorithm) | CLUSTERS[cluster] | {"until": {"steps": first_step + 100}}
+        return gossim.run(scenario, quiet=True, jobs=1).probes, shared.calls
+
+    probes, calls = run(is_overlooked=True)
+    with without_faster_paths():
+        expected_probes, expected_calls = run(is_overlooked=False)
+    pd.testing.assert_frame_equal(probes, expected_probes, check_exact=True)
+    assert calls == expected_calls
+
+
+def test_the_profile_names_the_shared_attribute():
+    stopwatch = Stopwatch()
+    scenario = scenario_of(counting_on(SHARED_OBJECTS["class"](), 200)) | {"until": {"steps": 210}}
+    gossim.run(scenario, quiet=True, jobs=1, stopwatch=stopwatch)
+    assert list(stopwatch.paths) == ["not in lockstep: the workers share `Stats.calls`, `Stats.count`"]
+
+
+def test_a_function_that_is_redefined_between_runs_is_inspected_again(monkeypatch):
+    algorithm = scaled_by(lambda w: constant())
+    assert path_of(algorithm) == LOCKSTEP
+    monkeypatch.setitem(globals(), "constant", counted)
+    assert path_of(algorithm) != LOCKSTEP
+    assert len(CALLS) == WORKERS
+
+
+def train(w):
+    yield from w.local_steps(1)
+
+
+def train_without_yield_from(w):
+    train(w)
+    yield from train(w)
+
+
+def test_an_error_goes_away_when_its_function_is_redefined(monkeypatch):
+    class Delegates(gossim.Algorithm):
+        def worker(self, w):
+            while True:
+                yield from train_without_yield_from(w)
+
+    with pytest.raises(gossim.RunError, match="write `yield from train"):
+        path_of(Delegates)
+    monkeypatch.setitem(globals(), "train_without_yield_from", train)
+    assert path_of(Delegates) == LOCKSTEP
 
 
 def scaled_by(function):
@@ -221,4 +353,3 @@ def test_everything_in_the_random_module_of_numpy_counts_as_state():
     for name in np.random.__all__:
         algorithm = scaled_by(getattr(np.random, name))
         assert not is_self_contained(algorithm), name
-        assert not may_share_a_cache(algorithm), name
