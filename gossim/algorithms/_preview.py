@@ -11,13 +11,13 @@ from functools import cache
 from typing import Any, NamedTuple
 
 from ..errors import RunError
-from ..process.call_cache import cache_for_class
 from ..schema.periods import periods_in_epochs
 from ..settings import Settings
 from ..sim.core.summary import Observed
 from ..sim.state.context import Call
-from ..sim.state.effects import SharedStateError, SharedStateWatch, is_self_contained
+from ..sim.state.effects import effects_of
 from ..sim.state.inspection import methods_used
+from ..sim.state.watch import SharedStateError, SharedStateWatch
 from ..sim.world import World
 
 REDUCED_WORKERS = 256
@@ -48,6 +48,10 @@ class Preview(NamedTuple):
         return {call.method for call in self.calls}
 
 
+_previews: dict[object, tuple[Preview, list[object]]] = {}
+"""Each preview, with the objects whose ids are in its key."""
+
+
 def is_built_in(cls: type) -> bool:
     """Return whether a class is one of the built-in algorithms."""
     package, _, module = cls.__module__.rpartition(".")
@@ -64,7 +68,8 @@ def preview(algorithm: Any, settings: Settings | None = None) -> Preview:
     kind: type = type(algorithm)
     if is_built_in(kind):
         return _cached(algorithm, _plain_cluster(min(settings.workers, REDUCED_WORKERS) if settings else 4))
-    if settings is None or settings.workers > MAX_WORKERS or not is_self_contained(algorithm):
+    effects = effects_of(algorithm)
+    if settings is None or settings.workers > MAX_WORKERS or not effects.allows_preview or effects.assigned():
         return Preview((), Observed())
     cluster = _plain_cluster(settings.workers).model_copy(update={"problem": None, "topology": settings.topology})
     return _start(algorithm, cluster, settings) if "settings" in methods_used(kind) else _cached(algorithm, cluster)
@@ -86,13 +91,13 @@ def _plain_cluster(workers: int) -> Settings:
 
 
 def _cached(algorithm: Any, cluster: Settings) -> Preview:
-    previews: dict[object, Preview] = cache_for_class(type(algorithm)).setdefault("previews", {})
-    key = type(algorithm), repr(algorithm), cluster.workers, repr(cluster.topology)
-    if key not in previews:
-        if len(previews) >= MAX_CACHED:
-            previews.clear()
-        previews[key] = _start(algorithm, cluster, cluster)
-    return previews[key]
+    references = effects_of(type(algorithm)).references  # a notebook may have redefined a function that it calls
+    key = tuple(map(id, references)), repr(algorithm), cluster.workers, repr(cluster.topology)
+    if key not in _previews:
+        if len(_previews) >= MAX_CACHED:
+            _previews.clear()
+        _previews[key] = _start(algorithm, cluster, cluster), references
+    return _previews[key][0]
 
 
 def _world(algorithm: Any, cluster: Settings, seed: int = 0) -> World:
@@ -107,11 +112,11 @@ def _world(algorithm: Any, cluster: Settings, seed: int = 0) -> World:
 
 def _start(algorithm: Any, cluster: Settings, shown: Settings) -> Preview:
     """Run an algorithm on a cluster for a moment. It gets the settings that are `shown` if it asks for them."""
-    algorithm = algorithm.model_copy(update={name: EPOCH_STEPS for name, _, _ in periods_in_epochs(algorithm)})
-    watch = SharedStateWatch(algorithm)
+    periods = {name: EPOCH_STEPS for name, _, _ in periods_in_epochs(algorithm)}
+    watch = SharedStateWatch(effects_of(algorithm))
     world = None
     with suppress(Exception):  # the run reports an error with its place, if it has the same
-        world = _world(algorithm, cluster)
+        world = _world(algorithm.model_copy(update=periods, deep=True), cluster)
         for node in (*world.workers, *world.servers):
             node.settings = shown
         remaining = EVENTS_PER_WORKER * cluster.workers

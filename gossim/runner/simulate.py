@@ -25,7 +25,7 @@ from ..sim.core.summary import Summary
 from ..sim.core.timeline import TIMELINE_INTERVALS
 from ..sim.network.transport import Machines
 from ..sim.state.capabilities import Capability
-from ..sim.state.effects import SharedStateError
+from ..sim.state.watch import SharedStateError
 from ..sim.world import World
 from ..tables.manifest import WarningKind, add_warnings
 from ..tables.parts import Part

@@ -116,7 +116,11 @@ class Scenario(Compared):
 
         All defaults are included. Each arm lists its algorithm and the values that differ from the shared sections.
         """
-        dumped = self.model_dump(mode="json")
+        try:
+            dumped = self.model_dump(mode="json")
+        except ValueError:
+            _require_storable_hyperparameters(self.arms)
+            raise
         arms = dumped.pop("arms")
         data = {key: dumped.pop(key) for key in Shared.__annotations__} | dumped
         data["arms"] = {
@@ -300,6 +304,19 @@ def _require_scenario_data(data: Any, source: str) -> None:
         raise ScenarioError(source, [Violation(("schema_version",), version, RULE)])
     if "sweep" in data:
         raise ScenarioError(source, ["sweep: describes many runs; use `gossim sweep`, or gossim.sweep in Python"])
+
+
+def _require_storable_hyperparameters(arms: Mapping[str, Arm]) -> None:
+    """Raise InputError for the first hyperparameter that a scenario file cannot hold."""
+    for name, arm in arms.items():
+        for key, value in arm.algorithm:
+            try:
+                arm.algorithm.model_dump(mode="json", include={key})
+            except ValueError:
+                raise InputError(
+                    f"arms.{shown_name(name)}.algorithm.{key}: this {type(value).__name__} cannot be stored with the "
+                    "results; use numbers, text or tuples of them, and make a function a method of the class"
+                ) from None
 
 
 def _shared_and_arms(

@@ -29,9 +29,11 @@ from .nodes.worker import Worker
 from .state.accounting import Stalls, accounting_totals, traffic_cost
 from .state.capabilities import Capability
 from .state.context import Context
+from .state.effects import effects_of, is_self_contained
 from .state.global_draws import GlobalDraws
 from .state.probe_stats import ByWorker, ProbeStats, by_worker
 from .state.protocols import DistributedAlgorithm, Peers
+from .state.watch import SharedStateWatch
 from .vectors.leases import MAX_UNCOLLECTED
 from .vectors.readings import Evaluate
 
@@ -91,6 +93,7 @@ class World:
             machines=machines,
             is_preview=is_preview,
         )
+        self._watch = SharedStateWatch(effects_of(algorithm)) if is_self_contained(algorithm) else None
         self.clock = self.context.clock
         self.program = self.context.program
         self.readings = self.context.readings
@@ -181,7 +184,8 @@ class World:
 
     def checked_windows(self, gradients: int, freed_rows: int, evaluate: Evaluate | None = None) -> Iterator[list[Op]]:
         """Yield the `windows` for a caller that restarts the task after a SharedStateError."""
-        return self.context.shared_state.checked(self.windows(gradients, freed_rows, evaluate))
+        windows = self.windows(gradients, freed_rows, evaluate)
+        return self._watch.checked(windows) if self._watch else windows
 
     def events(self, execute: Callable[[list[Op]], None], evaluate: Evaluate | None = None) -> Iterator[None]:
         """Run the simulation, and yield before its first event and after every event.

@@ -14,7 +14,7 @@ from ...process.call_cache import call_cache
 from ...scenario.arm import Arm
 from ...scenario.defaults import NO_CLUSTER
 from ...scenario.derived import message_bytes, parameter_bytes, window_size
-from ...sim.state.effects import is_self_contained, may_share_a_cache
+from ...sim.state.effects import effects_of, is_self_contained
 from ...sim.world import World
 from ..task import Task
 from .executor import NumpyMatrices, TorchMatrices
@@ -43,8 +43,10 @@ def obstacle(task: Task) -> str | None:
         return "the workers have different learning rates"
     if arm.algorithm.weighted or arm.algorithm.servers_among(arm.workers) or arm.algorithm.reads_values():
         return "the algorithm has weights α or a server, or reads values"
-    if not is_self_contained(arm.algorithm) or may_share_a_cache(arm.algorithm):
+    if not is_self_contained(arm.algorithm):
         return "the algorithm may have effects outside its run, or its workers may share a cached or mutable object"
+    if effects_of(arm.algorithm).shares_objects:
+        return "the workers may share a cached or mutable object, such as a list that could be a tuple"
     return None
 
 

@@ -33,8 +33,8 @@ from ...scenario.loaded_files import Loaded
 from ...scenario.scenario import Scenario
 from ...settings import Target
 from ...sim.core.summary import Observed
-from ...sim.state.effects import SharedStateError
 from ...sim.state.probe_stats import ProbeStats
+from ...sim.state.watch import SharedStateError
 from ...sim.vectors.readings import Evaluate
 from ...sim.world import World
 from ...tables.probe_rows import Observations

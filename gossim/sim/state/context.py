@@ -24,7 +24,6 @@ from ..vectors.readings import Logs, Readings
 from .accounting import Stalls
 from .call_sites import CallSites
 from .capabilities import Capability, capabilities_of, is_strict
-from .effects import SharedStateWatch
 from .inspection import methods_used
 from .protocols import DistributedAlgorithm
 from .recipe import Recipe
@@ -111,7 +110,6 @@ class Context:
         # Whether a message that a worker waits for may never arrive. If not, rounds need no bookkeeping for it.
         self.may_miss_messages = bool(settings.faults or links.can_lose_messages or machines)
         self.capabilities = capabilities_of(algorithm)
-        self.shared_state = SharedStateWatch(algorithm)
         # A step may use several gradients. `until.epochs` then allows fewer steps, which is found out during the run.
         by_steps = Capability.EPOCHS_BY_STEPS in self.capabilities
         self.steps_in_epochs = None if by_steps else settings.gradients_in_epochs()

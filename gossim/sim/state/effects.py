@@ -1,21 +1,23 @@
 """Decide whether an algorithm is self-contained: its workers share no state, and it has no effect outside its run.
 
 Lockstep, planned steps, shared buffers and the preview change how often, or in which order, the code of the workers
-runs, so they require this. A search first checks that everything the code can reach is constant. It cannot tell which
-object an assignment such as `state.count = 0` refers to, so the run then watches the objects that the search has found.
+runs, so they require this. This search checks that everything the code can reach is constant. What only a run can show
+is left to `gossim.sim.state.watch`.
 """
 
 from __future__ import annotations
 
 import builtins
+import dataclasses
 import enum
 import inspect
 import itertools
 import sys
+from collections import deque
 from collections.abc import Iterator
-from dataclasses import dataclass
-from types import BuiltinFunctionType, FunctionType, ModuleType
-from typing import Any, TypeVar
+from functools import cached_property
+from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
+from typing import Any
 
 from pydantic import BaseModel
 
@@ -32,9 +34,8 @@ from .inspection import (
     own_packages,
 )
 
-Window = TypeVar("Window")
-
-CONSTANTS = (bool, int, float, complex, str, bytes, range, type(None), enum.Enum)
+CONSTANTS = (bool, int, float, complex, str, bytes, range, type(None), enum.Enum, CodeType)
+WATCHED_CONTAINERS = (list, dict, set, deque)
 CONTAINERS = (tuple, frozenset, property, classmethod, staticmethod)
 PURE_PACKAGES = {"abc", "builtins", "collections", "enum", "functools", "itertools", "math", "operator"}
 PURE_PACKAGES |= {"statistics", "typing"}
@@ -49,23 +50,25 @@ CLASS_HOOKS = {"__init_subclass__", "__annotate__", "__annotate_func__"}  # call
 PYDANTIC_MEMBERS = {"model_config", "model_fields", "model_computed_fields", "_abc_impl"}
 
 
-class SharedStateError(Exception):
-    """The workers share state, so the task must restart without the paths for self-contained algorithms."""
-
-
-@dataclass
-class _Finding:
-    """The result of the search.
+@dataclasses.dataclass
+class Effects:
+    """What an algorithm can reach.
 
     Attributes:
-        is_constant: False if the search, or a run since then, has found state or an effect.
+        allows_preview: Whether running a deep copy of the algorithm changes nothing else.
+        is_constant: Whether running the algorithm itself changes nothing. A watch clears it if a run refutes it.
+        shares_objects: Whether the workers share `containers`, or the results of the user's `functools.cache`.
         assignable: Each object that the workers share, with the attribute names that the code might assign to it.
-        memoizes: Whether the user's code has a `functools.cache`.
+        containers: The mutable containers among the hyperparameters.
+        references: The target of every reference that was followed. They differ after a definition has changed.
     """
 
+    allows_preview: bool
     is_constant: bool
+    shares_objects: bool
     assignable: list[tuple[Any, set[str]]]
-    memoizes: bool = False
+    containers: list[Any]
+    references: list[object]
 
     def assigned(self) -> list[tuple[Any, str]]:
         """Return the assignable attributes that exist now."""
@@ -75,71 +78,31 @@ class _Finding:
 def is_self_contained(algorithm: object) -> bool:
     """Return whether an algorithm has no effect outside its run, and depends on nothing that can change.
 
-    It is False if the algorithm has a mutable hyperparameter, or uses a mutable global or class attribute, a global
-    random generator, `print` or a file. The results of a `functools.cache` are assumed not to be modified. For a class,
-    only the code is checked.
+    It is False if the algorithm uses a mutable global or attribute, a global random generator, `print` or a file. The
+    results of a `functools.cache` are assumed not to be modified. For a class, only the code is checked.
     """
-    finding = _finding(algorithm)
-    return finding.is_constant and not finding.assigned()
+    effects = effects_of(algorithm)
+    return effects.is_constant and not effects.assigned()
 
 
-def may_share_a_cache(algorithm: object) -> bool:
-    """Return whether the workers of a self-contained algorithm may get the same object from a user's cache."""
-    return _finding(algorithm).memoizes
-
-
-class SharedStateWatch:
-    """Notices if an algorithm that was self-contained at the start of a run assigns to an object that workers share.
-
-    Such code cannot delete attributes, so one check finds all assignments since the start.
-    """
-
-    def __init__(self, algorithm: object):
-        self._finding = _finding(algorithm) if is_self_contained(algorithm) else None
-
-    def check(self) -> None:
-        """Undo any assignments, and then raise SharedStateError. The algorithm no longer counts as self-contained."""
-        if self._finding is None:
-            return
-        assigned = self._finding.assigned()
-        if not assigned:
-            return
-        for owner, name in assigned:
-            delattr(owner, name)
-        self._finding.is_constant = False
-        places = sorted(f"`{getattr(owner, '__name__', owner)}.{name}`" for owner, name in assigned)
-        raise SharedStateError(f"the workers share {', '.join(places)}")
-
-    def checked(self, windows: Iterator[Window]) -> Iterator[Window]:
-        """Yield the windows of a run, each after a `check`."""
-        while True:
-            try:
-                window = next(windows, None)
-            except Exception:  # the shared state may be its cause
-                self.check()
-                raise
-            self.check()
-            if window is None:
-                return
-            yield window
-
-
-def _finding(algorithm: object) -> _Finding:
+def effects_of(algorithm: object) -> Effects:
     """Return the cached search. Instances that differ only in plain values, such as numbers, share one."""
     kind = algorithm if isinstance(algorithm, type) else type(algorithm)
     held = [] if algorithm is kind else [value for value in _held_by(algorithm) if not _is_plain(value)]
     cache = call_cache() if held else cache_for_class(kind)
-    key = "effects", kind, *map(id, held)
+    key = "effects", kind, *map(id, held)  # the result refers to these values, so their ids are not reused
     if key not in cache:
-        cache[key] = _search(kind, held), held  # holds the values, so their ids are not reused
-    finding: _Finding = cache[key][0]
-    return finding
+        cache[key] = _search(kind, held)
+    effects: Effects = cache[key]
+    return effects
 
 
-def _held_by(instance: object) -> Iterator[object]:
+def _held_by(instance: Any) -> Iterator[object]:
     """Yield the values of an object's own attributes, including the private ones of a pydantic model."""
     for namespace in ("__dict__", "__pydantic_private__", "__pydantic_extra__"):
         yield from (getattr(instance, namespace, None) or {}).values()
+    if dataclasses.is_dataclass(instance):  # it may have slots
+        yield from (getattr(instance, field.name, None) for field in dataclasses.fields(instance))
 
 
 def _is_plain(value: object) -> bool:
@@ -148,53 +111,87 @@ def _is_plain(value: object) -> bool:
         return False
     if isinstance(value, tuple):
         return all(map(_is_plain, value))
-    return isinstance(value, CONSTANTS) or _is_frozen_model(value)
+    return isinstance(value, CONSTANTS) or _is_frozen(value)
 
 
-def _search(algorithm: type, held: list[object]) -> _Finding:
+def _search(algorithm: type, held: list[object]) -> Effects:
     """Check everything that the code can reach from its class and from the values that its instance holds."""
-    functions, values, names = _reach(algorithm, held)
     packages = own_packages(algorithm)
+    own = _contents(held, packages)
+    containers = {key: value for key, value in own.items() if isinstance(value, WATCHED_CONTAINERS)}
+    functions, references, names = _reach(algorithm, list(own.values()))
+    values = list({id(value): value for value in references}.values())
+    impure = [value for value in values if id(value) not in containers and not _is_pure(value, packages)]
     uses_torch = any(_module_of(value).partition(".")[0] == "torch" for value in values)
-    if (
-        not getattr(algorithm, "model_config", {}).get("frozen")
-        or not all(_is_pure(value, packages) for value in values)
-        or names & NAMESPACES
-        or (uses_torch and any(map(_is_random_in_torch, names)))  # a method of a tensor
-        or any(map(_stores_state, functions))
-    ):
-        return _Finding(False, [])
+    draws = uses_torch and any(map(_is_random_in_torch, names))  # by a method of a tensor
+    has_effects = draws or any(map(_stores_state, functions))
+    is_writable = bool(names & NAMESPACES) or not getattr(algorithm, "model_config", {}).get("frozen")
+    memoizes = any(_is_memoized(value) and not _module_of(value).startswith("gossim.") for value in values)
+    return Effects(
+        allows_preview=not has_effects and all(_stays_in_copy(value, own) for value in impure),
+        is_constant=not (has_effects or impure or is_writable),
+        shares_objects=memoizes or bool(containers),
+        assignable=list(_assignable(functions, values)),
+        containers=list(containers.values()),
+        references=references,
+    )
+
+
+def _contents(held: list[object], packages: set[str]) -> dict[int, object]:
+    """Return values and all the data inside them, by id."""
+    contents: dict[int, object] = {}
+    waiting: list[Any] = list(held)
+    while waiting:
+        value = waiting.pop()
+        if id(value) in contents or _is_plain(value):
+            continue
+        contents[id(value)] = value
+        if isinstance(value, (tuple, frozenset, *WATCHED_CONTAINERS)):
+            waiting.extend(value)
+        if isinstance(value, dict):
+            waiting.extend(value.values())
+        if is_users(type(value), packages) and not isinstance(value, type | enum.Enum):
+            waiting.extend(_held_by(value))
+    return contents
+
+
+def _stays_in_copy(value: object, own: dict[int, object]) -> bool:
+    """Return whether a deep copy of an algorithm, whose data are `own`, has a separate state of this value."""
+    if value is BaseModel:  # as the base class of a hyperparameter
+        return any(isinstance(each, BaseModel) for each in own.values())
+    is_code = callable(value) or isinstance(value, ModuleType)
+    return isinstance(value, cached_property) or (id(value) in own and not is_code)
+
+
+def _assignable(functions: list[FunctionType], values: list[object]) -> Iterator[tuple[object, set[str]]]:
     codes = [code for function in functions for code in code_objects(function.__code__)]
     stored = {each.argval for code in codes for each in instructions_of(code) if each.opname == "STORE_ATTR"}
-    assignable = []
     for owner in values:
-        if hasattr(owner, "__dict__") and not _is_frozen_model(owner):
+        if hasattr(owner, "__dict__") and not _is_frozen(owner):
             of_instances = {name for name in stored if inspect.isdatadescriptor(vars(owner).get(name))}
-            assignable.append((owner, stored - of_instances))
-    memoizes = any(_is_memoized(value) and not _module_of(value).startswith("gossim.") for value in values)
-    return _Finding(True, assignable, memoizes)
+            yield owner, stored - of_instances
 
 
-def _reach(algorithm: type, held: list[object]) -> tuple[list[FunctionType], list[object], set[str]]:
-    """Return the functions that an algorithm may run, the objects that they can reach, and the names that they use.
+def _reach(algorithm: type, own: list[object]) -> tuple[list[FunctionType], list[object], set[str]]:
+    """Return the functions that an algorithm may run, the targets of their references, and the names that they use.
 
     The search follows every reference among the user's objects until it finds no new one.
     """
     functions = list(functions_used(algorithm))
     packages = own_packages(algorithm)
+    direct = [algorithm, *own]
     values: dict[int, object] = {}
     names: set[str] = set()
     searched = 0  # each function is searched once, because a module may return a new object at every access
     while True:
-        found = [algorithm, *held]
         for function in functions[searched:]:
             names.update(_names(function))
-            found += _values(function)
+            direct += [function.__code__, *_values(function)]
         searched = len(functions)
-        found += [part for value in values.values() for part in _parts(value, names, packages)]
-        new = {id(value): value for value in found if id(value) not in values}
+        references = direct + [part for value in values.values() for part in _parts(value, names, packages)]
+        new = {id(value): value for value in references if id(value) not in values}
         if not new:
-            return functions, list(values.values()), names
+            return functions, references, names
         values |= new
         for value in new.values():
             if isinstance(value, FunctionType) and is_users(value, packages):
@@ -218,14 +215,18 @@ def _parts(value: Any, names: set[str], packages: set[str]) -> Iterator[object]:
     if isinstance(value, type) and is_users(value, packages):
         yield from value.__bases__  # a library's class may call methods that the code does not name
         yield from _members(value, names, packages)
+        for field in dataclasses.fields(value) if dataclasses.is_dataclass(value) else ():
+            yield from (each for each in (field.default, field.default_factory) if each is not dataclasses.MISSING)
         if "__subclasses__" in names:
             yield from type.__subclasses__(value)
     elif isinstance(value, FunctionType) and is_users(value, packages):
         yield from vars(value).values()
     elif isinstance(value, tuple | frozenset):
         yield from value
-    elif _is_frozen_model(value):
+    elif _is_frozen(value):
         yield from _held_by(value)
+    elif isinstance(value, cached_property):
+        yield value.func
     elif isinstance(value, property):
         yield from (value.fget, value.fset, value.fdel)
     elif isinstance(value, classmethod | staticmethod) or _is_memoized(value):
@@ -287,7 +288,7 @@ def _values(function: FunctionType) -> Iterator[object]:
 
 def _is_pure(value: object, packages: set[str]) -> bool:
     """Return whether a value cannot change, and using it has no effect. Its code and `_parts` are not checked."""
-    if isinstance(value, CONSTANTS + CONTAINERS) or _is_frozen_model(value):
+    if isinstance(value, CONSTANTS + CONTAINERS) or _is_frozen(value):
         return True
     if inspect.ismemberdescriptor(value) or type(value).__name__ == "_tuplegetter":  # a field of each instance
         return True
@@ -317,8 +318,12 @@ def _is_memoized(value: object) -> bool:
     return hasattr(type(value), "cache_info")
 
 
-def _is_frozen_model(value: object) -> bool:
-    return isinstance(value, BaseModel) and bool(value.model_config.get("frozen"))
+def _is_frozen(value: object) -> bool:
+    """Return whether a value is an instance of a frozen pydantic model or dataclass."""
+    if isinstance(value, BaseModel):
+        return bool(value.model_config.get("frozen"))
+    options = getattr(type(value), "__dataclass_params__", None)
+    return bool(options and options.frozen)
 
 
 def _module_of(value: object) -> str:

@@ -3,14 +3,17 @@
 import dataclasses
 import enum
 from collections import deque
+from collections.abc import Callable
+from functools import cached_property
 from pathlib import Path
 from typing import Annotated
 
 import pytest
-from pydantic import Field
+from pydantic import BaseModel, Field
 
 import gossim
 from gossim import ScenarioError
+from gossim.algorithms import ALGORITHMS
 from gossim.schema import Count
 from support.scenarios import BASE
 
@@ -95,3 +98,44 @@ def test_the_items_are_still_checked_strictly(fields, problems):
     lines = str(raised.value).splitlines()[1:]
     assert len(lines) == len(problems), lines
     assert all(problem in line for problem, line in zip(problems, lines, strict=True)), lines
+
+
+class Decay(BaseModel):
+    rate: float = 0.5
+
+
+class Gossips(WithContainers):
+    stages: tuple[Stage, ...] = (Stage(2),)
+    decay: Decay = Decay()
+
+    @cached_property
+    def period(self):
+        return round(self.stages[0].steps * self.decay.rate) + len(self.edges)
+
+    def worker(self, w):
+        while True:
+            yield from w.local_steps(self.period)
+            w.x = yield from w.gossip(w.x)
+
+
+def test_no_type_keeps_the_rules_from_being_checked_before_the_run():
+    scenario = gossim.load({**BASE, "arms": [Gossips]}).override({"network.loss": 0.2})
+    assert "timeout_s" in " ".join(scenario.warnings)
+
+
+class Listed(ALGORITHMS["dpsgd"]):
+    milestones: list[int] = Field(default_factory=list)
+
+
+def test_a_subclass_with_a_list_gets_the_timeout_that_averaging_needs():
+    results = [gossim.average([1, 2, 9], "ring", 6, kind, network={"loss": 0.2}) for kind in (Listed, "dpsgd")]
+    assert results[0].probes["consensus_distance"].tolist() == results[1].probes["consensus_distance"].tolist()
+
+
+class WithFunction(WithContainers):
+    rule: Callable = load
+
+
+def test_a_field_that_cannot_be_stored_is_named():
+    with pytest.raises(gossim.InputError, match=r"algorithm\.rule: this function cannot be stored"):
+        gossim.run({**BASE, "arms": [WithFunction]}, quiet=True)

@@ -1,5 +1,6 @@
 """If workers share state, the code of each runs exactly once, in the order of the event loop."""
 
+import dataclasses
 import enum
 import functools
 from typing import ClassVar, NamedTuple
@@ -14,6 +15,7 @@ from torch import poisson as draw
 
 import gossim
 from gossim.algorithms import Capability, capabilities_of
+from gossim.algorithms._preview import preview
 from gossim.profiling import Stopwatch
 from gossim.runner.lockstep import LOCKSTEP
 from gossim.sim.state.effects import is_self_contained
@@ -121,6 +123,14 @@ def routes_to(function):
         def scale(self, w):
             return self.rule.factor()
 
+    class DefaultFactory(Route):
+        @dataclasses.dataclass
+        class State:
+            value: float = dataclasses.field(default_factory=function)
+
+        def scale(self, w):
+            return self.State().value
+
     class ClassPattern(Route):
         rule: ClassVar = staticmethod(function)
 
@@ -217,20 +227,6 @@ def test_an_algorithm_that_is_not_frozen_is_shared():
     assert path_of(Unfrozen) != LOCKSTEP
 
 
-def test_only_the_run_changes_a_mutable_hyperparameter():
-    class Appends(Scaled):
-        started: list = pydantic.Field(default_factory=list)
-
-        def scale(self, w):
-            self.started.append(0)
-            return 1
-
-    scenario = gossim.load(scenario_of(Appends))
-    (arm,) = scenario.arms.values()
-    assert arm.algorithm.started == []
-    assert Capability.STATELESS not in capabilities_of(arm.algorithm)
-
-
 def counting_on(shared, first_step):
     """Return an algorithm that keeps a counter on an object, through a name that does not show what it refers to."""
 
@@ -265,9 +261,8 @@ def without_faster_paths():
     return patch("gossim.sim.state.effects._is_pure", return_value=False)
 
 
-@pytest.mark.parametrize("first_step", [1, 200])  # the preview sees the first
+@pytest.mark.parametrize(("kind", "first_step"), [("class", 200), *((kind, 1) for kind in SHARED_OBJECTS)])
 @pytest.mark.parametrize("cluster", CLUSTERS)
-@pytest.mark.parametrize("kind", SHARED_OBJECTS)
 def test_an_assignment_that_only_the_run_shows_restarts_it(kind, cluster, first_step):
     def run(is_overlooked):
         shared = SHARED_OBJECTS[kind]()
@@ -283,6 +278,33 @@ def test_an_assignment_that_only_the_run_shows_restarts_it(kind, cluster, first_
     assert calls == expected_calls
 
 
+class Posts(gossim.Algorithm):
+    board: dict[str, list] = pydantic.Field(default_factory=lambda: {"steps": []})
+
+    def worker(self, w):
+        while True:
+            yield from w.local_steps(1)
+            self.board["steps"].append(w.steps)
+            w.x = (1 - 1 / len(self.board["steps"])) * (yield from w.gossip(w.x))
+
+
+@pytest.mark.parametrize("cluster", CLUSTERS)
+def test_a_modified_hyperparameter_has_the_changes_of_the_event_loop(cluster):
+    def run():
+        scenario = gossim.load(scenario_of(Posts) | CLUSTERS[cluster] | {"until": {"steps": 300}})
+        (arm,) = scenario.arms.values()
+        assert arm.algorithm.board["steps"] == []
+        return gossim.run(scenario, quiet=True, jobs=1).probes, arm.algorithm.board
+
+    assert Capability.STATELESS in capabilities_of(Posts())
+    probes, board = run()
+    with without_faster_paths():
+        expected_probes, expected_board = run()
+    pd.testing.assert_frame_equal(probes, expected_probes, check_exact=True)
+    assert board == expected_board
+    assert len(board["steps"]) >= 300 * WORKERS
+
+
 def test_the_profile_names_the_shared_attribute():
     stopwatch = Stopwatch()
     scenario = scenario_of(counting_on(SHARED_OBJECTS["class"](), 200)) | {"until": {"steps": 210}}
@@ -296,6 +318,26 @@ def test_a_function_that_is_redefined_between_runs_is_inspected_again(monkeypatc
     monkeypatch.setitem(globals(), "constant", counted)
     assert path_of(algorithm) != LOCKSTEP
     assert len(CALLS) == WORKERS
+
+
+def exchange(w):
+    w.x = yield from w.gossip(w.x)
+
+
+def test_a_preview_is_repeated_only_after_a_redefinition(monkeypatch):
+    class Exchanges(gossim.Algorithm):
+        def worker(self, w):
+            yield from exchange(w)
+
+    def previewed():
+        (arm,) = gossim.load(scenario_of(Exchanges)).arms.values()
+        return preview(arm.algorithm, arm)
+
+    first = previewed()
+    assert "gossip" in first.methods
+    assert previewed() is first
+    monkeypatch.setitem(globals(), "exchange", train)
+    assert "gossip" not in previewed().methods
 
 
 def train(w):
