@@ -1,7 +1,7 @@
 """Decide whether an algorithm is self-contained: its workers share no state, and it has no effect outside its run.
 
 Lockstep, planned steps, shared buffers and the preview change how often, or in which order, the code of the workers
-runs, so they require this. This search checks that everything the code can reach is constant. What only a run can show
+runs, so they require this. The search checks that everything the code can reach is constant. What only a run can show
 is left to `gossim.sim.state.watch`.
 """
 
@@ -101,8 +101,9 @@ def _held_by(instance: Any) -> Iterator[object]:
     """Yield the values of an object's own attributes, including the private ones of a pydantic model."""
     for namespace in ("__dict__", "__pydantic_private__", "__pydantic_extra__"):
         yield from (getattr(instance, namespace, None) or {}).values()
-    if dataclasses.is_dataclass(instance):  # it may have slots
-        yield from (getattr(instance, field.name, None) for field in dataclasses.fields(instance))
+    for field in dataclasses.fields(instance) if dataclasses.is_dataclass(instance) else ():
+        if inspect.ismemberdescriptor(inspect.getattr_static(instance, field.name, None)):  # a slot
+            yield getattr(instance, field.name, None)
 
 
 def _is_plain(value: object) -> bool:
@@ -224,6 +225,7 @@ def _parts(value: Any, names: set[str], packages: set[str]) -> Iterator[object]:
     elif isinstance(value, tuple | frozenset):
         yield from value
     elif _is_frozen(value):
+        yield type(value)
         yield from _held_by(value)
     elif isinstance(value, cached_property):
         yield value.func

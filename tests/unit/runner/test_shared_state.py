@@ -63,6 +63,11 @@ def routes_to(function):
         def factor(self):
             return self.first * function()
 
+    @dataclasses.dataclass(frozen=True, slots=True)
+    class Rules:
+        rule: object
+
+    rules = Rules(function)
     wrapper = functools.wraps(float)(lambda: function())
     config = Config()
     choice = Choice.ONE
@@ -130,6 +135,10 @@ def routes_to(function):
 
         def scale(self, w):
             return self.State().value
+
+    class Slot(Route):
+        def scale(self, w):
+            return rules.rule()
 
     class ClassPattern(Route):
         rule: ClassVar = staticmethod(function)
@@ -389,6 +398,17 @@ def test_a_deterministic_function_of_torch_keeps_lockstep():
 @pytest.mark.parametrize("identify", [id, hash, str])
 def test_the_identity_of_a_worker_is_its_own(identify):
     assert path_of(scaled_by(lambda w: bool(identify(w)))) != LOCKSTEP
+
+
+def test_the_search_calls_no_property():
+    @dataclasses.dataclass(frozen=True, init=False)
+    class Computed:
+        value: float = property(lambda self: counted())
+
+    computed = Computed()
+    CALLS.clear()
+    assert not is_self_contained(scaled_by(lambda w: computed.value))
+    assert not CALLS
 
 
 def test_everything_in_the_random_module_of_numpy_counts_as_state():
