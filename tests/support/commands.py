@@ -52,6 +52,7 @@ def gossim_command(*arguments: object, cwd: Path = ROOT) -> subprocess.Completed
         patch.setattr(sys, "stdout", streams[0])
         patch.setattr(sys, "stderr", streams[1])
         patch.setattr(sys, "unraisablehook", sys.unraisablehook)
+        patch.delitem(sys.modules, "my_algorithm", raising=False)  # tests of the playground's editor leave it
         importlib.invalidate_caches()
         try:
             main()
