@@ -127,10 +127,12 @@ def _run_planes(
     with plane.run_context(), task_threads(task, resources.threads):
         with watch.share("events"):
             world, path = lockstep.begin(task, plane, partial(new_world, task, arm), restart_reason)
+        is_resuming = resources.parts is not None and resources.parts.checkpoint(task.place, task.seed).exists()
         try:
             _run_windows(task, resources, progress, world, plane, record)
         except SharedStateError:
-            _delete_checkpoint(task, resources)
+            if not is_resuming:  # an earlier command may have saved its checkpoint after the same restart
+                _delete_checkpoint(task, resources)
             raise
         except (OutOfStep, RunError) as error:
             if path != lockstep.LOCKSTEP:

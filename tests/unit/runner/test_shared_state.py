@@ -19,6 +19,7 @@ from gossim.algorithms._preview import preview
 from gossim.profiling import Stopwatch
 from gossim.runner.lockstep import LOCKSTEP
 from gossim.sim.state.effects import is_self_contained
+from support.interrupted import NEVER, Stopped, table_bytes
 
 WORKERS = 4
 CALLS = []
@@ -312,6 +313,20 @@ def test_a_modified_hyperparameter_has_the_changes_of_the_event_loop(cluster):
     pd.testing.assert_frame_equal(probes, expected_probes, check_exact=True)
     assert board == expected_board
     assert len(board["steps"]) >= 300 * WORKERS
+
+
+def test_a_run_that_has_restarted_resumes_from_its_checkpoint(tmp_path):
+    def run(folder, **options):
+        scenario = scenario_of(Posts) | {"until": {"time_s": 600}}
+        gossim.run(scenario, tmp_path / folder, quiet=True, jobs=1, **options)
+
+    run("whole")
+    with pytest.raises(KeyboardInterrupt):
+        run("resumed", checkpoint_every_s=0, progress=Stopped(0, 300))
+    progress = Stopped(NEVER)
+    run("resumed", progress=progress)
+    assert progress.resumed_after
+    assert table_bytes(tmp_path / "resumed") == table_bytes(tmp_path / "whole")
 
 
 def test_the_profile_names_the_shared_attribute():
