@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import importlib
 import io
+import itertools
 import json
 import re
 import shutil
@@ -21,7 +22,14 @@ from support.commands import ENVIRONMENT, ROOT
 from support.datasets import needs_the_text_of_the_pages
 from support.processes import ran
 
-COMMITS = {"0.1": "d949594", "0.2": "1284bce4", "0.3": "fb5b3488", "0.4": "ab76b735", "0.5": "86cb90ae"}
+COMMITS = {
+    "0.1": "d949594",
+    "0.2": "1284bce4",
+    "0.3": "fb5b3488",
+    "0.4": "ab76b735",
+    "0.5": "86cb90ae",
+    "0.6": "1103f748",
+}
 RELEASES = tuple(COMMITS)
 EXAMPLES = ("README.md", "docs/*.md", "analysis/*.ipynb", "analysis/*.py", "scenarios/**/*.py")
 EXAMPLES += tuple(f"docs/{folder}/*.md" for folder in ("tutorials", "guides", "reference", "findings", "internals"))
@@ -169,8 +177,7 @@ def test_the_stored_imports_are_those_of_the_release(release: str, tmp_path: Pat
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", range(1, 8))
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize(("release", "number"), [*itertools.product(RELEASES, range(1, 8)), ("0.6", 0)])
 def test_a_released_notebook_runs(release: str, number: int, tmp_path: Path) -> None:
     """The notebooks check their own results with assertions."""
     if number == 7:
