@@ -320,7 +320,9 @@ class Results(_AsTable):
         Raises:
             InputError: If the directory is not a run directory, or is damaged.
         """
-        return cls.of(RunDirectory(Path(directory)).read(imports))
+        stored = RunDirectory(Path(directory))
+        stored.warn_of_successor()
+        return cls.of(stored.read(imports))
 
 
 class ResultsSideBySide(SideBySide, _AsTable):

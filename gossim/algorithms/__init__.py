@@ -49,6 +49,7 @@ from ._compression import (
     random_part,
 )
 from ._compression import FragmentFunction as Fragment
+from ._once import computed_once
 from ._overload import overload_cautions, stored_copy_cautions
 from ._pairs import PairAverage
 from ._rules import unfit_to_send_changes
@@ -158,6 +159,7 @@ __all__ = [
     "acceleration",
     "capabilities_of",
     "check_fragments",
+    "computed_once",
     "declare",
     "gathering",
     "overload_cautions",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import inspect
 from operator import attrgetter
 from typing import Any
@@ -10,6 +11,7 @@ from pydantic import ConfigDict, create_model
 
 from ..errors import InputError, error_line, nearest
 from ..files import trust
+from ..process.copies import COPIES, SUFFIX
 from ..process.global_rng import import_seeded
 from ..schema.violations import broken_at
 from ..sim.nodes.worker import Worker
@@ -27,6 +29,8 @@ def is_path(name: str) -> bool:
 
 def algorithm_class(path: str) -> type[Algorithm]:
     """Return the class at `package.module:Class`. Raises a ValidationError that says what is wrong with it."""
+    if path in COPIES:
+        return _named_by_path(COPIES[path]()[0], path)
     module_name, _, attribute = path.partition(":")
     try:
         module = import_seeded(module_name)
@@ -75,6 +79,8 @@ class Unimported(Algorithm):
 
     def refused(self) -> InputError:
         """Return the error for a command that needs its code."""
+        if SUFFIX.search(self.name) or "<locals>" in self.name:
+            return InputError(f"algorithm.name = {self.name}: is an object of a script; run that script again")
         return InputError(f"algorithm.name = {self.name}: was not imported; {trust.IMPORT_HINT}")
 
     def worker(self, w: Worker) -> Process:
@@ -88,4 +94,13 @@ def parse_algorithm(value: Any) -> Algorithm:
     """
     if not isinstance(value, dict):
         return Algorithm.model_validate(value)
-    return (algorithm_class(value["name"]) if trust.current_trust().imports else Unimported).model_validate(value)
+    name = value["name"]
+    is_stored = not trust.current_trust().files
+    is_gone = (SUFFIX.search(name) and name not in COPIES) or (is_stored and "<locals>" in name)
+    if is_gone or not trust.current_trust().imports:
+        return Unimported.model_validate(value)
+    algorithm = algorithm_class(name).model_validate(value)
+    if name in COPIES and algorithm.__pydantic_private__ is not None:
+        _, state = COPIES[name]()
+        algorithm.__pydantic_private__.update(copy.deepcopy(state))
+    return algorithm

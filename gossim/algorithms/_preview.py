@@ -113,7 +113,7 @@ def _world(algorithm: Any, cluster: Settings, seed: int = 0) -> World:
 def _start(algorithm: Any, cluster: Settings, shown: Settings) -> Preview:
     """Run an algorithm on a cluster for a moment. It gets the settings that are `shown` if it asks for them."""
     periods = {name: EPOCH_STEPS for name, _, _ in periods_in_epochs(algorithm)}
-    watch = SharedStateWatch(effects_of(algorithm))
+    watch = SharedStateWatch(effects_of(algorithm), {})
     world = None
     with suppress(Exception):  # the run reports an error with its place, if it has the same
         world = _world(algorithm.model_copy(update=periods, deep=True), cluster)

@@ -1,11 +1,10 @@
 from __future__ import annotations
 
-from functools import lru_cache
 from typing import Literal
 
 import numpy as np
 
-from gossim.algorithms import Algorithm, NoCompression, Process, Quantization, Worker, shared_rng
+from gossim.algorithms import Algorithm, NoCompression, Process, Quantization, Worker, computed_once, shared_rng
 from gossim.schema import Period, Timeout
 
 
@@ -52,18 +51,17 @@ class GossipGraD(Algorithm):
         hops = (w.workers - 1).bit_length()
         while True:
             yield from w.local_steps(self.local_steps)
-            ring, places = ring_order(w.seed, w.workers, w.round // hops)
-            place = int(places[w.index])
+            ring, places = computed_once(ring_order, w.seed, w.workers, w.round // hops)
+            place = places[w.index]
             hop = 2 ** (w.round % hops)
-            receiver = int(ring[(place + hop) % w.workers])
-            sender = int(ring[(place - hop) % w.workers])
+            receiver = ring[(place + hop) % w.workers]
+            sender = ring[(place - hop) % w.workers]
             w.x = yield from w.gossip(
                 w.x, weights={sender: 0.5}, peers=[receiver], compression=self.compression, skip_after_s=self.timeout_s
             )
 
 
-@lru_cache(maxsize=8)
-def ring_order(seed: int, workers: int, rotation: int) -> tuple[np.ndarray, np.ndarray]:
+def ring_order(seed: int, workers: int, rotation: int) -> tuple[tuple[int, ...], tuple[int, ...]]:
     """Return the workers in ring order, and the position of each worker in the ring."""
     ring = shared_rng(seed, "rotation", rotation).permutation(workers)
-    return ring, np.argsort(ring)
+    return tuple(ring.tolist()), tuple(np.argsort(ring).tolist())

@@ -1,9 +1,6 @@
 from __future__ import annotations
 
-from functools import lru_cache
 from typing import Literal
-
-import numpy as np
 
 from gossim.algorithms import (
     Algorithm,
@@ -14,6 +11,7 @@ from gossim.algorithms import (
     RingCollective,
     Settings,
     Worker,
+    computed_once,
     shared_rng,
 )
 from gossim.schema import GroupSize, Period, Probability, Timeout
@@ -78,14 +76,15 @@ class Moshpit(Algorithm):
             digits += 1
         place = self.group_size ** (w.round % digits)
         if self.cells == "random":
-            line = _random_lines(w.seed, w.workers, self.group_size, digits)[w.round % digits][w.index]
+            lines = computed_once(_random_lines, w.seed, w.workers, self.group_size, digits)
+            line = list(lines[w.round % digits][w.index])
         else:
             first = w.index - w.index // place % self.group_size * place
             line = list(range(first, min(w.workers, first + self.group_size * place), place))
         if not self.sit_out_probability:
             return line
-        sits_out = _draws(w.seed, w.workers, w.round)[line] < self.sit_out_probability
-        present = [member for member, absent in zip(line, sits_out, strict=True) if not absent]
+        draws = computed_once(_draws, w.seed, w.workers, w.round)
+        present = [member for member in line if draws[member] >= self.sit_out_probability]
         return present if w.index in present else [w.index]
 
     def unfit(self, settings: Settings) -> str | None:
@@ -94,8 +93,7 @@ class Moshpit(Algorithm):
         return None
 
 
-@lru_cache(maxsize=32)
-def _random_lines(seed: int, workers: int, side: int, digits: int) -> list[list[list[int]]]:
+def _random_lines(seed: int, workers: int, side: int, digits: int) -> tuple[tuple[tuple[int, ...], ...], ...]:
     """Return, for each axis of the grid and each worker, the workers on its line along that axis."""
     cells = shared_rng(seed, "cells").choice(side**digits, workers, replace=False).tolist()
     by_axis = []
@@ -104,11 +102,10 @@ def _random_lines(seed: int, workers: int, side: int, digits: int) -> list[list[
         lines: dict[int, list[int]] = {}
         for worker, first in enumerate(firsts):
             lines.setdefault(first, []).append(worker)
-        by_axis.append([lines[first] for first in firsts])
-    return by_axis
+        by_axis.append(tuple(tuple(lines[first]) for first in firsts))
+    return tuple(by_axis)
 
 
-@lru_cache(maxsize=32)
-def _draws(seed: int, workers: int, round: int) -> np.ndarray:
+def _draws(seed: int, workers: int, round: int) -> tuple[float, ...]:
     """Return the uniform number that decides, for each worker, whether it sits out this round."""
-    return shared_rng(seed, "sitting_out", round).random(workers)
+    return tuple(shared_rng(seed, "sitting_out", round).random(workers).tolist())

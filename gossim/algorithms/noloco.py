@@ -1,10 +1,9 @@
 from __future__ import annotations
 
 from collections.abc import Generator
-from functools import lru_cache
 from typing import Any, Literal
 
-from gossim.algorithms import Algorithm, NoCompression, Process, Quantization, Vector, Worker, shared_rng
+from gossim.algorithms import Algorithm, NoCompression, Process, Quantization, Vector, Worker, computed_once, shared_rng
 from gossim.schema import Fraction01, GroupSize, NonNegative, Period, Timeout
 
 
@@ -60,7 +59,7 @@ class NoLoCo(Algorithm):
 
     def outer_step(self, w: Worker, anchor: Vector) -> Generator[Any, Any, Vector]:
         """Exchange Δ and φ with the partners, and return β mean(Δ) + γ (mean(φ) − φ). Use `yield from`."""
-        partners = partners_of(w.seed, w.workers, self.group_size, w.round)[w.index]
+        partners = computed_once(partners_of, w.seed, w.workers, self.group_size, w.round)[w.index]
         sent = [w.x - anchor, anchor]
         if not w.alone:
             sent = [w.compress(vector, self.compression) for vector in sent]
@@ -74,8 +73,7 @@ class NoLoCo(Algorithm):
         return step
 
 
-@lru_cache(maxsize=8)
-def partners_of(seed: int, workers: int, group_size: int, round: int) -> list[list[int]]:
+def partners_of(seed: int, workers: int, group_size: int, round: int) -> tuple[tuple[int, ...], ...]:
     """Return the partners of each worker in a round."""
     order = shared_rng(seed, "matching", round).permutation(workers).tolist()
     partners: list[list[int]] = [[] for _ in order]
@@ -83,4 +81,4 @@ def partners_of(seed: int, workers: int, group_size: int, round: int) -> list[li
         group = order[start : start + group_size]
         for member in group:
             partners[member] = sorted(other for other in group if other != member)
-    return partners
+    return tuple(map(tuple, partners))

@@ -1,6 +1,5 @@
 from __future__ import annotations
 
-from functools import lru_cache
 from typing import Literal
 
 from gossim.algorithms import (
@@ -15,6 +14,7 @@ from gossim.algorithms import (
     Topology,
     Vector,
     Worker,
+    computed_once,
 )
 from gossim.schema import Period, Timeout
 
@@ -125,7 +125,7 @@ def _joined(w: Worker, by_tree: dict[int, Vector], trees: int) -> Vector:
 def neighbours_in_trees(topology: Topology, worker: int) -> list[list[int]]:
     """Return the neighbours of a worker in each tree."""
     if not isinstance(topology.settings, Complete):
-        return [_spanning_tree(topology)[worker]]
+        return [list(computed_once(_spanning_tree, topology)[worker])]
     last = topology.workers - 1
     return [_in_binary_tree(worker, last), [last - other for other in _in_binary_tree(last - worker, last)]]
 
@@ -134,8 +134,7 @@ def _in_binary_tree(node: int, last: int) -> list[int]:
     return [other for other in (node // 2, 2 * node, 2 * node + 1) if other != node and other <= last]
 
 
-@lru_cache(maxsize=1)
-def _spanning_tree(topology: Topology) -> dict[int, list[int]]:
+def _spanning_tree(topology: Topology) -> tuple[tuple[int, ...], ...]:
     tree: dict[int, list[int]] = {0: []}
     reached = [0]
     for worker in reached:
@@ -144,4 +143,4 @@ def _spanning_tree(topology: Topology) -> dict[int, list[int]]:
                 tree[worker].append(other)
                 tree[other] = [worker]
                 reached.append(other)
-    return tree
+    return tuple(tuple(tree[worker]) for worker in range(topology.workers))

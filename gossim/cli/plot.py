@@ -162,6 +162,7 @@ def plot_command(
         return
     store = RunDirectory(directory)
     store.manifest()  # raises InputError unless this is a run directory
+    store.warn_of_successor()
     if out is not None:
         RunDirectory.reject_figure_folder(out)
     with store.reserved(create=False) if out is None else nullcontext():

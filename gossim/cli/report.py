@@ -33,6 +33,7 @@ def report_command(
     if imports:
         permit_imports()
     store = RunDirectory(directory)
+    store.warn_of_successor()
     store.manifest()  # raises InputError unless this is a run directory
     if out is not None:
         RunDirectory.reject_run_file(out)

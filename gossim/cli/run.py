@@ -119,17 +119,16 @@ def run_command(
         show_warnings(loaded.warnings, quiet)
         if not no_limits:
             require_memory_for_ranks(loaded, not no_gradients, split or real)
-        from ..runner.plan import check_run, checked_directory, plan_run
+        from ..runner.plan import check_run, checked_directory, plan_run, with_times_of
         from ..runner.reruns import CONTROLS, Rerun
 
         options: dict[str, Any] = {"force": force, "limits": not no_limits, "jobs": jobs, "gradients": not no_gradients}
         rerun = Rerun(loaded, out, repeated["--out"] is None, CONTROLS if controls else None, not no_gradients)
-        if not (real or times_of):
-            checked_directory(out, log, checkpoint_every)
-            rerun.settle(force, partial(check_run, loaded, cluster=backend, verify=verify, **options))
+        rerun.tell = new_console(quiet=quiet, highlight=False, markup=False, soft_wrap=True).print
+        if not real:
+            rerun.scenario = with_times_of(loaded, times_of, checked_directory(out, log, checkpoint_every))
+            rerun.settle(force, partial(check_run, rerun.scenario, cluster=backend, verify=verify, **options))
             out = rerun.out
-        if rerun.note:
-            new_console(quiet=quiet).print(rerun.note, highlight=False, markup=False, soft_wrap=True)
         if controls:
             plan_run(loaded, None, **options, checkpoint_every_s=checkpoint_every)  # bad input, before any trial
             loaded = _with_tuned_controls(loaded, out, log, options | {"rerun": rerun}, quiet)

@@ -34,6 +34,7 @@ def trace_command(
     if imports:
         permit_imports()
     store = RunDirectory(directory)
+    store.warn_of_successor()
     store.manifest()  # raises InputError unless this is a run directory
     if out is not None:
         RunDirectory.reject_run_file(out)

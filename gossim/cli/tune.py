@@ -124,9 +124,8 @@ def tune_command(
     show_warnings(too_few_seeds(loaded.repeats, len(loaded.arms) + least_controls - 1), quiet)
     request = Request(grid, seeds, metric, widen, prune, controls, not no_limits)
     options: dict[str, Any] = {"force": force, "jobs": jobs, "cluster": backend}
-    rerun = request.settled(loaded, store, out is None, **options)
-    if rerun.note:
-        new_console(quiet=quiet).print(rerun.note, highlight=False, markup=False, soft_wrap=True)
+    console = new_console(quiet=quiet, highlight=False, markup=False, soft_wrap=True)
+    rerun = request.settled(loaded, store, out is None, console.print, **options)
     _show(partial(run_search, loaded, request, rerun, **options), rerun.out, quiet)
 
 

@@ -44,6 +44,7 @@ def weights_command(
     if imports:
         permit_imports()
     store = RunDirectory(directory)
+    store.warn_of_successor()
     store.manifest()  # raises InputError unless this is a run directory
     for path in () if out is None else (out, out.with_stem(f"{out.stem}_sums")):
         RunDirectory.reject_run_file(path)

@@ -5,6 +5,7 @@ Programs:
 - `families`, `compressing` and `exchange`: the base classes and helpers of algorithms on rows.
 - `row_methods`: the methods of a worker that no built-in algorithm uses.
 - `subclasses`: keeps the subclasses of built-in algorithms working.
+- `recorded_state`: shows what a task has recorded on the algorithm object that a program gave.
 - `deprecated`: the table of old names. Each alias stays in the module from which programs import it.
 
 Stored work:

@@ -172,6 +172,17 @@ def rename(path: Path, target: Path) -> None:
         path.rename(target)
 
 
+def link(path: Path, target: Path) -> None:
+    """Give a file a second name, or copy it if the file system cannot. Files are only replaced, never modified."""
+    make_folder(target.parent)
+    delete(target)
+    try:
+        os.link(path.resolve(), target)
+    except OSError:
+        with atomic_path(target) as temporary:
+            shutil.copyfile(path, temporary)
+
+
 def make_folder(path: Path) -> None:
     """Create a folder and its parents, unless they exist."""
     with _changing(path, "created"):

@@ -15,6 +15,9 @@ DIGITS = 16
 SUFFIX = re.compile(rf"__[0-9a-f]{{{DIGITS}}}\b")
 """The end of the name of a copy: a digest of its code and of the values that it uses."""
 
+UNKNOWN = "unknown "
+"""Prefix of the digest of a value that cannot be pickled. It matches no other digest."""
+
 WITHOUT_CODE = "gossim.objects"
 """The module in the name of a copy that uses none of the user's code."""
 
@@ -37,6 +40,15 @@ def named_copy(value: Any, label: str) -> str:
     module = "__main__" if "__main__" in modules else min(modules, default=WITHOUT_CODE)
     name = f"{module}:{label.strip('<>')}__{digest[:DIGITS]}"
     COPIES[name] = Snapshot(value).load
+    return name
+
+
+def named_state(cls: type, state: dict[str, Any]) -> str:
+    """Name the pair of a class and some attributes of its instance."""
+    from .pickles import describe_content  # imports cloudpickle
+
+    name = f"{cls.__module__}:{cls.__name__}__{describe_content(state)[0][:DIGITS]}"
+    COPIES[name] = lambda: (cls, state)
     return name
 
 

@@ -24,7 +24,9 @@ SCRIPTS = ("__main__", "__mp_main__")
 
 _GOSSIM = os.path.join(Path(__file__).parents[1], "")
 _DATA_READERS = os.path.join(_GOSSIM, "problems", "data", "")
-_SYSTEM = (_GOSSIM, os.path.join(sysconfig.get_path("stdlib"), ""), "/proc/", "/sys/", "/dev/", "<")
+_LIBRARIES = (_GOSSIM, os.path.join(sysconfig.get_path("stdlib"), ""))
+_REAL_LIBRARIES = tuple(os.path.join(os.path.realpath(folder), "") for folder in _LIBRARIES)
+_SYSTEM = (*_LIBRARIES, "/proc/", "/sys/", "/dev/", "<")
 _INSTALLED_OR_GENERATED = re.compile(r"[/\\]((site|dist)-packages|__pycache__|torchinductor_|_remote_module_)")
 
 
@@ -133,7 +135,9 @@ def _spec_of(module: str) -> object:
 
 @lru_cache(maxsize=2**14)
 def is_users(file: str) -> bool:
-    return not (file.startswith(_SYSTEM) or _INSTALLED_OR_GENERATED.search(file))
+    if file.startswith(_SYSTEM) or _INSTALLED_OR_GENERATED.search(file):
+        return False
+    return not (os.path.isabs(file) and os.path.realpath(file).startswith(_REAL_LIBRARIES))
 
 
 sys.addaudithook(_audit)

@@ -49,21 +49,21 @@ class Snapshot:
 def describe_content(value: Any) -> tuple[str, set[str]]:
     """Return a digest of an object that is the same in every process, and the user's modules that the object needs."""
     digest = hashlib.sha256()
-    pickler = _ByContent(SimpleNamespace(write=digest.update))
+    pickler = ByContent(SimpleNamespace(write=digest.update))
     pickler.dump(value)
     for cls in pickler.classes:  # the list grows meanwhile
         members = {key: member for key, member in vars(cls).items() if key not in _CLASS_INTERNALS}
         is_local = cls.__module__ == "__main__" or "<locals>" in cls.__qualname__
         pickler.dump((cls.__bases__, members) if is_local else None)
-    return digest.hexdigest(), set(filter(_is_users_module, pickler.modules))
+    return digest.hexdigest(), set(filter(is_users_module, pickler.modules))
 
 
-def _is_users_module(name: str) -> bool:
+def is_users_module(name: str) -> bool:
     file = getattr(sys.modules.get(name), "__file__", None)
     return name == "__main__" or bool(file and is_users(file) and name.partition(".")[0] != "gossim")
 
 
-class _ByContent(cloudpickle.Pickler):
+class ByContent(cloudpickle.Pickler):
     """Leaves out what differs between processes: addresses of tensors, identifiers of classes, the order of sets."""
 
     def __init__(self, file: Any):

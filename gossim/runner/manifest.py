@@ -6,7 +6,7 @@ import os
 import platform
 import shlex
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Literal
@@ -14,7 +14,7 @@ from typing import Any, Literal
 from ..errors import InputError, RunError
 from ..files.atomic import WriteFailed
 from ..files.schema_version import SCHEMA_VERSION
-from ..process.call_cache import call_cache, warn_once
+from ..process.call_cache import call_cache
 from ..process.copies import SUFFIX
 from ..results import Results
 from ..scenario.input_hashes import changed_weights, initial_weights
@@ -24,6 +24,14 @@ from ..scenario.warnings import log_warnings
 from ..tables.run_directory import SCENARIO, TRIALS, RunDirectory
 from .recovery import has_lost_models
 from .task import Identity, list_changes, loaded_changes, versions, warn_of_another_gossim
+
+
+class OtherWork(InputError):
+    """A folder holds the results of another request, from which this one differs by its `changes`."""
+
+    def __init__(self, message: str, changes: Sequence[str] = ()):
+        super().__init__(message)
+        self.changes = list(changes)
 
 
 def timestamp() -> str:
@@ -80,7 +88,7 @@ def stored_state(
         is_complete = manifest["status"] == "complete"
         has_other_file = stored.scenario != requested.scenario and not SUFFIX.search(str(stored.scenario))
         way = _way_to_continue(directory, stored, is_complete) if has_other_file else ""
-        reject_overwrite(directory, f"; the requested run differs: {list_changes(changes)}{way}")
+        reject_overwrite(directory, f"; the requested run differs: {list_changes(changes)}{way}", changes)
         return "none"
     warn_of_another_gossim(directory.path, manifest)
     can_be_repeated = identity.device in (None, stored.device) and not stored.real
@@ -99,7 +107,7 @@ def stored_device(directory: RunDirectory | None) -> str | None:
 
 
 def has_results(directory: RunDirectory, manifest: Mapping[str, Any]) -> bool:
-    has_entries = any(entry["status"] in ("complete", "interrupted") for entry in manifest["runs"])
+    has_entries = any(entry["status"] in ("complete", "diverged", "interrupted") for entry in manifest["runs"])
     return has_entries or directory.parts("").any()
 
 
@@ -138,22 +146,15 @@ def stale_dependencies(path: Path, manifest: Mapping[str, Any], scenario: Scenar
     return changed_weights(stored, current)
 
 
-def is_reusable(path: Path, manifest: Mapping[str, Any], scenario: Scenario) -> bool:
-    """Return whether stored work has no `stale_dependencies`. If it has, a warning names them."""
-    changes = stale_dependencies(path, manifest, scenario)
-    if changes:
-        warn_once(f"stored work is computed again: {list_changes(changes)}")
-    return not changes
-
-
-def reject_overwrite(directory: RunDirectory, why: str = "") -> None:
-    """Raise InputError if the directory holds a run with a finished or resumable task."""
+def reject_overwrite(directory: RunDirectory, why: str = "", changes: Sequence[str] = ()) -> None:
+    """Raise OtherWork if the directory holds a run with a finished or resumable task."""
     manifest = directory.begun
     if manifest is None:
         return
     if has_results(directory, manifest):
         what = "a complete run" if manifest["status"] == "complete" else "an unfinished run"
-        raise InputError(f"{directory.path}: holds {what}; replace it with --force or choose another with --out{why}")
+        remedy = "replace it with --force or choose another with --out"
+        raise OtherWork(f"{directory.path}: holds {what}; {remedy}{why}", changes)
 
 
 def is_finished(manifest: Mapping[str, Any], scenario: Scenario) -> bool:

@@ -53,7 +53,14 @@ def merge(directories: Sequence[str | Path], out: str | Path, imports: bool = Fa
             )
         located = _locate_points(definition, stores)
     require_same_inputs(located)
-    with target.begin(definition, definition.points):
+
+    def make_room() -> None:
+        stored = [(point, target.run_directory(point).begun) for point in definition.points]
+        other = [point for (point, old), (_, new) in zip(stored, located, strict=True) if old not in (None, new)]
+        if other or target.changes(definition):
+            target.set_aside(other, target.changes(definition) or ["the parts have other runs of its points"])
+
+    with target.begin(definition, definition.points, make_room):
         for point, (store, _) in zip(definition.points, located, strict=True):
             _copy(store.run_directory(point).path, target.run_directory(point).path)
             target.add(point, target.run_directory(point).read(imports))

@@ -53,9 +53,9 @@ def plan_run(
     if not real:
         check_backend(cluster, jobs)
     directory = checked_directory(out, log, checkpoint_every_s)
-    for start in (arm.problem.start_from for arm in scenario.arms.values() if arm.problem):
-        if directory and start and directory.model_files.holds(Path(start)):
-            raise InputError(f"problem.start_from = {start!r}: a run in {out} would delete it; choose another --out")
+    if directory and (start := model_read_from(directory, scenario)):
+        remedy = "copy that file elsewhere, or choose another --out"
+        raise InputError(f"problem.start_from = {start!r}: a run in {out} would replace it; {remedy}")
     scenario = with_times_of(scenario, times_of, directory)
     identity = Identity.of(scenario, gradients, executor, real)
     if real or (isinstance(cluster, Backend) and cluster.splits):
@@ -170,6 +170,12 @@ def check_run(scenario: Scenario, **options: Any) -> None:
     if options["limits"]:
         require_feasible(scenario, options.get("gradients", True), stored=True)
     plan_run(scenario, None, **options | {"limits": False}).prepare(NoProgress())
+
+
+def model_read_from(directory: RunDirectory, scenario: Scenario) -> str | None:
+    """Return the path of a model of the stored run from which an arm starts, if there is one."""
+    starts = (arm.problem.start_from for arm in scenario.arms.values() if arm.problem)
+    return next((start for start in starts if start and directory.model_files.holds(Path(start))), None)
 
 
 def with_times_of(scenario: Scenario, times_of: str | Path | None, out: RunDirectory | None = None) -> Scenario:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -17,34 +17,34 @@ from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
 from ..errors import InputError
-from ..files.atomic import delete, delete_drafts, write_text
+from ..files.atomic import delete, delete_drafts, make_folder, write_text
 from ..files.json_files import read_mapping
 from ..files.trust import Trust, trusting
 from ..formatting import shell_line
-from ..process.copies import SUFFIX
-from ..scenario.code_hashes import locate
-from ..scenario.input_hashes import changed_inputs, changed_weights, initial_weights
-from ..scenario.loaded_files import current_digests, files_of, own_packages
 from ..scenario.scenario import Scenario
+from ..scenario.value_hashes import IGNORED, ValueChange
 from ..tables.earlier_runs import earlier_runs, finish_moving, move_to_earlier
-from ..tables.run_directory import SUPERSEDED, TRIALS, RunDirectory
-from .manifest import has_results, stale_dependencies, stored_record
-from .task import Identity, differences, list_changes, versions
+from ..tables.run_directory import SUCCESSOR, SUPERSEDED, TRIALS, TRIALS_TABLE, RunDirectory
+from .manifest import has_results, stale_dependencies
+from .plan import model_read_from
+from .reuse import may_supply, supersede
+from .task import Identity, differences, list_changes
 
 SEARCH = "search.json"
 """The file among the trials with what was requested, because the scenario of the run has the chosen values."""
-
-COPY = re.compile(rf'(?<=")[\w.]+:\w+{SUFFIX.pattern}')
-"""The name of a copied object in JSON."""
 
 CONTROLS = {"tuned": "the controls"}
 """The search of `run --controls`."""
 
 
 class Edit(NamedTuple):
-    """How a request differs from a stored run. An `addition` may take its directory, and a `change` may not."""
+    """How a request differs from a stored run.
 
-    kind: Literal["none", "unknown", "addition", "change"]
+    An `addition` takes its directory, and a `change` does so only if the user has named that directory. A stored run
+    that is `fixed` stays in place: it is another kind of work, or the request reads its model.
+    """
+
+    kind: Literal["none", "unknown", "addition", "change", "fixed"]
     changes: list[str]
 
 
@@ -57,8 +57,8 @@ class Rerun:
         out: The directory. `settle` may replace it with a numbered one.
         is_default: Whether gossim has chosen that directory, so that it may choose another.
         search: The options of the search that precedes the run, if there is one.
+        tell: Receives a line for the user that says what has changed, and where the earlier run is.
         sources: The runs whose tasks may be reused, which `settle` finds.
-        note: What `settle` has done, for the user.
     """
 
     scenario: Scenario
@@ -67,8 +67,9 @@ class Rerun:
     search: Mapping[str, Any] | None = None
     gradients: bool = True
     executor: str = "batched"
+    tell: Callable[[str], None] = lambda note: None
     sources: list[RunDirectory] = field(default_factory=list, init=False)
-    note: str = field(default="", init=False)
+    _check: Callable[[], object] | None = field(default=None, init=False)  # None if nothing may move
 
     @cached_property
     def identity(self) -> Identity:
@@ -79,40 +80,58 @@ class Rerun:
         existing = self._existing()
         for path in existing:
             finish_moving(RunDirectory(path))
-        edits = {path: self._edit(RunDirectory(path)) for path in existing}
+        edits = {path: self.edit(RunDirectory(path)) for path in existing}
         latest = {edit.kind: path for path, edit in edits.items()}
+        edited = [path for path, edit in edits.items() if edit.kind in ("change", "fixed")]
+        self._check = check
         if force or "none" in latest:
             self.out = latest.get("none", self.out)
         elif "addition" in latest:
-            path = latest["addition"]
+            self.out = latest["addition"]
+            self.set_aside(edits[self.out].changes)
+        elif edited and self.is_default:
             check()
-            kept = move_to_earlier(RunDirectory(path))
-            self.out = path
-            self.note = f"{path}: {list_changes(edits[path].changes)}. The earlier results are kept in {kept}."
-        elif "change" in latest and self.is_default:
-            path = latest["change"]
             self.out = latest.get("unknown") or self._next_number()
-            command = shell_line(["gossim", "plot", str(self.out), "--compare", str(path)])
-            changes = list_changes(edits[path].changes)
-            self.note = f"Changed since {path}: {changes}. This run is {self.out}. To compare them:\n  {command}"
+            command = shell_line(["gossim", "plot", str(self.out), "--compare", str(edited[-1])])
+            changes = list_changes(edits[edited[-1]].changes)
+            self.tell(f"Changed since {edited[-1]}: {changes}. This run is {self.out}. To compare them:\n  {command}")
+        elif "change" in latest:
+            self.set_aside(edits[self.out].changes)
+        elif "fixed" in latest:
+            self._check = None
         others = [path for path in reversed(existing) if path != self.out]
+        self._mark_as_latest(others)
         others += [run for path in reversed(existing) for run in earlier_runs(path)]
         if force:
-            self._supersede(others)
+            supersede(others)
+            delete(*filter(os.path.isfile, [self.out / SUPERSEDED]))
         else:
-            self.sources = [RunDirectory(path) for path in others if _may_supply(path)]
+            self.sources = [RunDirectory(path) for path in others if may_supply(path)]
+
+    def set_aside(self, changes: list[str]) -> bool:
+        """Check the request, and move the stored run into `earlier/`. Returns False if it has to stay in place."""
+        if self._check is None:
+            return False
+        self._check()
+        self._check = None
+        kept = move_to_earlier(RunDirectory(self.out))
+        if may_supply(kept):
+            self.sources.insert(0, RunDirectory(kept))
+        self.tell(replacement_note(self.out, changes, kept))
+        return True
 
     def record_search(self) -> None:
         """Store the request beside its finished trials."""
         folder = self.out / TRIALS
-        if self.search is not None and folder.is_dir():
+        if self.search is not None and (folder.is_dir() or not self.identity.with_gradients):
             request = {"scenario": self.identity.scenario, "inputs": self.identity.inputs, "options": self.search}
             text = json.dumps(request, indent=2) + "\n"
             with suppress(OSError):
                 if (folder / SEARCH).read_text(encoding="utf-8") == text:
                     return
-            if os.access(folder, os.W_OK):  # a finished search may be repeated in a read-only directory
+            if os.access(self.out, os.W_OK) or not self.out.exists():  # finished work may be read-only
                 with RunDirectory(self.out).reserved():
+                    make_folder(folder)
                     delete_drafts(folder)
                     write_text(folder / SEARCH, text, lasting=True)
 
@@ -132,75 +151,68 @@ class Rerun:
             number += 1
         return Path(f"{self.out}-{number}")
 
-    def _supersede(self, others: list[Path]) -> None:
+    def _mark_as_latest(self, others: list[Path]) -> None:
         for path in others:
-            if _may_supply(path) and os.access(path, os.W_OK):
-                write_text(path / SUPERSEDED, "")
-        if os.path.isfile(self.out / SUPERSEDED):
-            delete(self.out / SUPERSEDED)
+            if os.path.isfile(path / "manifest.json") and os.access(path, os.W_OK):
+                write_text(path / SUCCESSOR, self.out.name)
+        if os.path.isfile(self.out / SUCCESSOR) and os.access(self.out, os.W_OK):
+            delete(self.out / SUCCESSOR)
 
-    def _edit(self, directory: RunDirectory) -> Edit:
+    def edit(self, directory: RunDirectory) -> Edit:
+        """Compare the request with a stored run. An unfinished search is `unknown`, and its stages compare trials."""
         try:
             manifest = directory.begun
-            if manifest is None or not (has_results(directory, manifest) or _has_diverged(manifest)):
+            if manifest is None or not has_results(directory, manifest):
                 return Edit("unknown", [])
             stored = Identity.stored(directory, manifest)
             options = None
-            if self.search is not None:
+            if self.search is not None and (directory.path / TRIALS).is_dir():
                 request = read_mapping(directory.checked_path(f"{TRIALS}/{SEARCH}"))
                 with trusting(Trust(imports=False, files=False)):  # this adds the keys of later versions
                     requested = Scenario.parse(request["scenario"])
                 stored = stored._replace(scenario=requested.to_data(), inputs=request["inputs"])
                 options = request["options"]
-        except (InputError, KeyError):  # the command itself reports a damaged run, and resumes an unfinished search
+            elif self.search is not None and "one_worker" in stored.scenario["arms"].keys() - self.scenario.arms.keys():
+                return Edit("unknown", [])  # up to 0.6, controls without gradients left no request
+        except (InputError, KeyError):  # the command itself reports a damaged run
             return Edit("unknown", [])
-        changed_options = list(differences(options, self.search))
-        changes = self.identity.changes(stored) or stale_dependencies(directory.path, manifest, self.scenario)
+        stale = stale_dependencies(directory.path, manifest, self.scenario)
+        changed_options = list(differences(options, self.search)) if options else []
+        if self.search and not options:
+            changed_options = ["the controls are new" if self.search == CONTROLS else "the tuning is new"]
+        changes = self.identity.changes(stored) or stale
         if not changes and list(stored.scenario["arms"]) != list(self.scenario.arms):
             changes = ["the order of the arms has changed"]
         if not (changes or changed_options):
             return Edit("none", [])
-        is_addition = not changed_options and self._only_adds(stored) and not self._reads_from(directory)
-        is_addition = is_addition and all(map(_belongs_to_caller, self._changed_code(directory, manifest, stored)))
-        return Edit("addition" if is_addition else "change", [*changes, *changed_options])
+        changes = [*changes, *changed_options]
+        if stored.real or model_read_from(directory, self.scenario):
+            return Edit("fixed", changes)
+        if not (changed_options or stale) and self._only_adds(stored):
+            return Edit("addition", changes)
+        is_same_kind = (directory.path / TRIALS_TABLE).exists() == (self.search not in (None, CONTROLS))
+        return Edit("change" if is_same_kind else "fixed", changes)
 
     def _only_adds(self, stored: Identity) -> bool:
-        """Return whether the scenario differs at most by its title, its objects, and further seeds and arms."""
-        before, now = (json.loads(COPY.sub("object", json.dumps(each.scenario))) for each in (stored, self.identity))
+        """Return whether the request differs at most by its title, and by further seeds and arms."""
+        before = stored.scenario
+        now = dict(self.identity.scenario)
         now["title"] = before["title"]
         now["repeats"] = min(now["repeats"], before["repeats"])
         now["arms"] = {name: arm for name, arm in now["arms"].items() if name in before["arms"]}
-        return not self.identity._replace(scenario=now, inputs={}).changes(stored._replace(scenario=before, inputs={}))
-
-    def _reads_from(self, directory: RunDirectory) -> bool:
-        """Return whether the scenario needs a model of the stored run, which must then stay where it is."""
-        starts = (arm.problem.start_from for arm in self.scenario.arms.values() if arm.problem)
-        return any(directory.model_files.holds(Path(start)) for start in starts if start)
-
-    def _changed_code(self, directory: RunDirectory, manifest: Mapping[str, Any], stored: Identity) -> Iterator[str]:
-        """Yield the inputs, the loaded files and the models of a stored run that have changed."""
-        is_extended = self.identity.scenario["arms"].keys() != stored.scenario["arms"].keys()
-        for name in changed_inputs(stored.inputs, self.identity.inputs):
-            if name in stored.inputs or not is_extended:
-                yield name
-        if own_packages(self.scenario):
-            files = files_of(stored_record(directory.path, manifest))
-            yield from changed_inputs(files, current_digests(files))
-        weights = initial_weights(self.scenario, self.scenario.seeds) if self.identity.with_gradients else {}
-        for name, fingerprint in weights.items():
-            if changed_weights(manifest.get("initial_weights") or {}, {name: fingerprint}):
-                yield name
+        inputs = self.identity.inputs
+        if len(now["arms"]) < len(self.scenario.arms):
+            inputs = {name: digest for name, digest in inputs.items() if name in stored.inputs}
+        return not self.identity._replace(scenario=now, inputs=inputs).changes(stored)
 
 
-def _has_diverged(manifest: Mapping[str, Any]) -> bool:
-    return any(entry["status"] == "diverged" for entry in manifest["runs"])
-
-
-def _belongs_to_caller(name: str) -> bool:
-    """Return whether an input is the calling script or notebook, something that it defines, or an object."""
-    script = locate("__main__")
-    is_script = script is not None and name in (script.name, str(script))
-    return is_script or name == "__main__" or "__main__:" in name or bool(SUFFIX.search(name))
+def replacement_note(out: Path, changes: list[str], kept: Path) -> str:
+    """Return the line that says what has changed in a directory, and where its earlier work is."""
+    note = f"{out}: {list_changes(changes) or 'the request has changed'}. The earlier results are kept in {kept}."
+    labels = [change.label for change in changes if isinstance(change, ValueChange)]
+    if labels and len(labels) == len(changes):
+        note += f" If this cannot affect the results, set {IGNORED}={','.join(labels)} to reuse them."
+    return note
 
 
 def _is_usable(path: Path) -> bool:
@@ -209,12 +221,3 @@ def _is_usable(path: Path) -> bool:
     except InputError:
         return False
     return True
-
-
-def _may_supply(path: Path) -> bool:
-    """Return whether a run may supply tasks. Another version of gossim may have computed other results."""
-    try:
-        written_by = RunDirectory(path).manifest().get("versions") or {}
-    except InputError:
-        return False
-    return written_by.get("gossim") == versions()["gossim"] and not os.path.lexists(path / SUPERSEDED)

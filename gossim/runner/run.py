@@ -10,6 +10,7 @@ from typing import Any
 from ..analysis.controls.arms import reject_with_controls
 from ..analysis.diagnosis import log_diagnosis
 from ..analysis.export.trackers import write_logs
+from ..compat.recorded_state import hands_state_back
 from ..compat.stored_form import form_of_run
 from ..errors import RunError
 from ..process.call_cache import one_call
@@ -29,6 +30,7 @@ from .tuning.stages import tune_controls
 
 
 @one_call()
+@hands_state_back
 def run(
     scenario: Source,
     out: str | Path | None = None,
@@ -55,8 +57,9 @@ def run(
     """Run a scenario.
 
     Every arm runs with every seed. If `out` already holds the same run, a complete run is returned without computing
-    anything, and an unfinished one is resumed. Further seeds or arms extend it, and only these are computed. A run that
-    began with an earlier form of a built-in scenario keeps that form, with a warning.
+    anything, and an unfinished one is resumed. After an edit, the stored run moves into `out/earlier`, and only the
+    affected tasks are computed. A run that began with an earlier form of a built-in scenario keeps that form, with a
+    warning.
 
     Args:
         scenario: A `Scenario`, the path of a scenario file, the name of a built-in scenario, or a dictionary. In a
@@ -104,15 +107,14 @@ def run(
         is_real = real or executor == REAL
         if controls:
             reject_with_controls(vary=vary, real=is_real, times_of=times_of, cluster=cluster)
-        checked_directory(out, log, checkpoint_every_s)
+        directory = checked_directory(out, log, checkpoint_every_s)
         options: dict[str, Any] = {"force": force, "limits": limits, "jobs": jobs, "gradients": gradients}
         rerun = None
-        if out is not None and not (is_real or times_of):
-            rerun = Rerun(loaded, Path(out), False, CONTROLS if controls else None, gradients, executor)
-            rerun.settle(
-                force, partial(check_run, loaded, executor=executor, cluster=cluster, verify=verify, **options)
-            )
-            log_warnings([rerun.note] if rerun.note and not quiet else [])
+        if out is not None and not is_real:
+            timed = with_times_of(loaded, times_of, directory)
+            rerun = Rerun(timed, Path(out), False, CONTROLS if controls else None, gradients, executor)
+            rerun.tell = lambda note: log_warnings([] if quiet else [note])
+            rerun.settle(force, partial(check_run, timed, executor=executor, cluster=cluster, verify=verify, **options))
         if controls:
             loaded, warnings = tune_controls(loaded, out, rerun=rerun, **options)
             log_warnings([] if quiet else warnings)

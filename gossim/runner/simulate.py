@@ -9,6 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
 from ..analysis.contraction import spectral_factor
+from ..compat.recorded_state import note_task
 from ..errors import Diverged, NeedsTorch, ProcessLost, RunError
 from ..execute.plane_protocol import Plane
 from ..execute.planes import NUMPY, TimingOnlyFactory, training_factory
@@ -323,7 +324,7 @@ def new_world(
     task: Task, arm: Arm, machines: Machines | None = None, with_timeline: bool = True, kind: type[World] = World
 ) -> World:
     intervals = TIMELINE_INTERVALS if task.has_timeline and with_timeline else 0
-    return kind(
+    world = kind(
         arm,
         arm.algorithm,
         task.seed,
@@ -333,6 +334,8 @@ def new_world(
         with_gradients=task.with_gradients,
         machines=machines,
     )
+    note_task(task.name, arm.algorithm, world.context.algorithm)
+    return world
 
 
 def _predicted(task: Task) -> dict[str, float]:

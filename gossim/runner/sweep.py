@@ -5,36 +5,41 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import nullcontext
+from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
 from ..analysis.diagnosis import log_diagnosis
+from ..compat.recorded_state import hands_state_back
 from ..compat.stored_form import form_of_sweep
 from ..errors import InputError, RunError, error_line
 from ..estimates.limits import default_sweep_jobs, likely_device, require_feasible_points
 from ..estimates.recorded_values import DEFAULT_BYTES, values_budget_of
 from ..files.atomic import make_folder
 from ..process.call_cache import one_call
-from ..process.memory import is_out_of_memory
 from ..process.signals import signals_deferred
 from ..results import SweepResults
 from ..scenario.scenario import Scenario
 from ..scenario.sources import Source, content_of
 from ..scenario.sweep import Point, Sweep
+from ..scenario.vary import folder_name
 from ..scenario.warnings import log_warnings
 from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
 from .backends.processes import preload_packages
-from .manifest import stored_device, stored_state
+from .manifest import OtherWork, has_results, stored_device, stored_state
 from .progress import NoProgress, NoSweepProgress, SweepProgress
+from .reuse import may_supply, supersede
 from .scheduler import AnyCluster, check_backend, collect, open_backend
-from .sweep_directory import SweepDirectory
+from .sweep_directory import POINT, SweepDirectory
 from .task import Identity, Resources
-from .task_store import WRITE_PAUSE_FACTOR, TaskStore, check_arms
+from .task_store import WRITE_PAUSE_FACTOR, TaskStore, check_arms, require_any_to_start
 
 
 @one_call()
+@hands_state_back
 def sweep(
     scenario: Sweep | Scenario | Mapping[str, Any] | str | Path,
     over: Mapping[str, list[Any]] | None = None,
@@ -49,8 +54,8 @@ def sweep(
 ) -> SweepResults:
     """Run a scenario at every point of a sweep.
 
-    Points that have already finished in `out` are not run again, unless a file that the scenario names, a custom module
-    or a package version has changed. After Ctrl-C, finished points are kept.
+    Points that have already finished in `out` are not run again, unless their files, code or package versions have
+    changed. Work that is replaced moves into `out/earlier`. After Ctrl-C, finished points are kept.
 
     Args:
         scenario: A `Sweep`, or anything that `gossim.run` accepts as a scenario.
@@ -86,11 +91,14 @@ def sweep(
     on_gpu = any(likely_device(point.scenario) == "cuda" for point in points)
     with nullcontext(out) if out is not None else TemporaryDirectory(prefix="gossim-") as folder:
         directory = SweepDirectory(Path(folder))
-        with open_backend(cluster, count, on_gpu) as backend, directory.begin(definition, points if force else ()):
-            table = _Table(definition, directory, progress or NoSweepProgress())
-            todo = table.begin(points, force)
+        table = _Table(definition, directory, progress or NoSweepProgress(), force, limits, cluster is not None)
+        with (
+            open_backend(cluster, count, on_gpu) as backend,
+            directory.begin(definition, points if force else (), partial(table.make_room, points)),
+        ):
+            table.begin(points)
             try:
-                collect(table.stores(todo, force, limits, cluster is not None), backend, NoProgress(), table.add)
+                collect(table.stores(), backend, NoProgress(), table.add)
             finally:
                 with signals_deferred():
                     results = directory.write(definition)
@@ -113,12 +121,15 @@ def _points(definition: Sweep, part: tuple[int, int] | None, limits: bool) -> Se
     return points
 
 
-def _is_unfinished(folder: RunDirectory, scenario: Scenario, identity: Identity) -> bool:
-    """Return whether a point's folder holds an unfinished run with this identity."""
+def _obstacles(folder: RunDirectory, scenario: Scenario, identity: Identity) -> list[str]:
+    """Return why the work in the folder of a point that is not done cannot be continued, if it has any."""
     try:
-        return stored_state(folder, scenario, identity) == "unfinished"
-    except InputError:  # a different run, or a damaged one
-        return False
+        is_finished = stored_state(folder, scenario, identity) == "finished"
+        return ["failed tasks are repeated"] if is_finished and has_results(folder, folder.manifest()) else []
+    except OtherWork as other:
+        return other.changes
+    except InputError:
+        return ["a stored point is damaged"]
 
 
 def _start_jobs(points: Sequence[Point], jobs: int | None) -> int:
@@ -132,51 +143,71 @@ def _start_jobs(points: Sequence[Point], jobs: int | None) -> int:
     return min(jobs or default_sweep_jobs(points), tasks)
 
 
+@dataclass
 class _Table:
     """The growing table of a sweep. It is rewritten as points finish, using at most a tenth of the wall time."""
 
-    def __init__(self, sweep: Sweep, directory: SweepDirectory, progress: SweepProgress):
-        self.sweep = sweep
-        self.directory = directory
-        self.progress = progress
-        self.running: dict[TaskStore, Point] = {}
-        self.due_s = 0.0
+    sweep: Sweep
+    directory: SweepDirectory
+    progress: SweepProgress
+    force: bool
+    limits: bool
+    is_remote: bool
+    todo: dict[str, Point] = field(default_factory=dict)
+    running: dict[TaskStore, Point] = field(default_factory=dict)
+    due_s: float = 0.0
 
-    def begin(self, points: Sequence[Point], force: bool) -> list[Point]:
-        """Write the rows of the points that are done, and return the others."""
-        todo = []
+    def make_room(self, points: Sequence[Point]) -> None:
+        """Find the points that are not done, and set aside what they replace. Raises InputError if none can start."""
+        directory = self.directory
+        self.todo = {point.name: point for point in points if self.force or not directory.is_done(point)}
+        if self.force:
+            supersede(path for point in points for path in directory.earlier_forms(point))
+            return
+        changes = directory.changes(self.sweep)
+        outdated = []
+        for point in self.todo.values():
+            folder = directory.run_directory(point)
+            scenario = point.scenario.trusted()
+            if folder.path.exists() and (obstacles := _obstacles(folder, scenario, Identity.of(scenario))):
+                outdated.append(point)
+                changes += obstacles
+        if changes:
+            require_any_to_start([point.scenario for point in points], self.limits, self.is_remote)
+            directory.set_aside(outdated, list(dict.fromkeys(changes)))
+
+    def begin(self, points: Sequence[Point]) -> None:
+        """Write the rows of the points that are done."""
         for point in points:
-            if force or not self.directory.is_done(point):
-                todo.append(point)
-            else:
+            if point.name not in self.todo:
                 self.directory.run_directory(point).delete_leftovers()
                 # Unlike the stored scenario, the point's may use its code and files to compute a missing final average.
                 stored = vars(self.directory.run_directory(point).read())
                 self.directory.add(point, RunData(**stored | {"scenario": point.scenario}))
-        self.progress.begin(len(points), len(points) - len(todo))
+        self.progress.begin(len(points), len(points) - len(self.todo))
         self.directory.write(self.sweep)
-        return todo
 
-    def stores(self, points: Sequence[Point], force: bool, limits: bool, remote: bool) -> Iterator[TaskStore]:
-        """Yield the store of each point that can start. Its folder is cleared unless the run in it can resume."""
-        for point in points:
+    def stores(self) -> Iterator[TaskStore]:
+        """Yield the store of each point that can start."""
+        for point in self.todo.values():
             folder = self.directory.run_directory(point)
             scenario = point.scenario.trusted()
-            resumes = False
+            if self.force:
+                folder.delete()
             try:
                 identity = Identity.of(scenario)
-                resumes = not force and _is_unfinished(folder, scenario, identity)
-                begun_on = stored_device(folder) if resumes else None
-                device = check_arms(scenario, identity, limits, True, remote, begun_on)
+                device = check_arms(scenario, identity, self.limits, True, self.is_remote, stored_device(folder))
             except Exception as error:  # a user's model, or lack of memory: the other points continue
-                if not resumes and (force or not is_out_of_memory(error)):  # checkpoints survive a temporary failure
-                    folder.delete()
                 self._ended(point, None, error)
                 continue
             with values_budget_of(DEFAULT_BYTES / len(self.sweep.points)):
                 store = TaskStore(scenario, identity, device, folder, Resources(threads=1))
-            store.resumes = resumes and _is_unfinished(folder, scenario, store.identity)  # now including the device
-            if not store.resumes:
+            store.manifest[POINT] = folder_name(point.values)
+            if obstacles := _obstacles(folder, scenario, store.identity):  # now including the device
+                self.directory.set_aside([point], obstacles)
+            store.resumes = stored_state(folder, scenario, store.identity) == "unfinished"
+            store.sources = [RunDirectory(path) for path in self.directory.earlier_forms(point) if may_supply(path)]
+            if not store.resumes:  # it has no finished task
                 folder.delete()
                 make_folder(folder.path)
             self.running[store] = point

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -16,25 +17,36 @@ from ..analysis.logged import logged_name
 from ..analysis.summary import final_columns, per_seed, spent_columns
 from ..errors import InputError, RunError
 from ..files import yaml12
-from ..files.atomic import atomic_path, delete, delete_drafts, drafts, make_folder, write_text
+from ..files.atomic import atomic_path, delete, delete_drafts, drafts, make_folder, rename, write_text
 from ..files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
 from ..files.lock import LOCK, locked
 from ..files.trust import Trust, current_trust, trusting
 from ..problems.data._targets import Tasks, inferred_tasks
 from ..process.call_cache import one_call
+from ..process.copies import UNKNOWN
 from ..results import SweepResults
 from ..scenario.input_hashes import changed_inputs, changed_weights, inputs
 from ..scenario.loaded_files import LOADED, portable_digests
+from ..scenario.overrides import with_named_sections
 from ..scenario.scenario import Scenario, load
 from ..scenario.sweep import Point, Sweep
+from ..scenario.value_hashes import ATTRIBUTE, is_ignored
+from ..scenario.vary import folder_name
+from ..scenario.warnings import log_warnings
+from ..scenario.yaml_file import read_scenario
+from ..tables.earlier_runs import earlier_runs, keep_files
 from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
-from .manifest import is_finished, is_reusable
+from .manifest import is_finished, stale_dependencies
 from .recovery import has_lost_models
-from .task import package_versions, versions, warn_of_another_gossim
+from .reruns import replacement_note
+from .task import differences, package_versions, versions, warn_of_another_gossim
 
 ENDED = ("complete", "failed")
 """The values of `status` in the manifest of a finished run."""
+
+POINT = "point"
+"""The key in the manifest of a point that identifies its swept values, whatever the rest of the scenario."""
 
 RUNNING = "a sweep is running here; wait until it finishes or choose another directory with --out"
 
@@ -47,16 +59,16 @@ class SweepDirectory:
         self._folders: dict[str, str] = {}  # for points stored under an earlier name
         self._rows: dict[str, list[dict[str, Any]]] = {}
         self._errors: dict[str, str] = {}
+        self._kept: Path | None = None
 
     @contextmanager
-    def begin(self, sweep: Sweep, replaced: Iterable[Point] = ()) -> Iterator[None]:
+    def begin(self, sweep: Sweep, replaced: Iterable[Point], make_room: Callable[[], None]) -> Iterator[None]:
         """Prepare the directory, and reserve it for this process until the `with` block ends.
-
-        If it holds an earlier sweep, its figures are deleted.
 
         Args:
             sweep: The sweep to store.
             replaced: The points whose folders will be deleted even if they have finished.
+            make_room: Called before the stored definition and figures are replaced. It may call `set_aside`.
 
         Raises:
             InputError: If the directory cannot be used, or if a sweep is running in it.
@@ -73,6 +85,7 @@ class SweepDirectory:
                 require_replaceable(points, self.run_directory(point).path)
             make_folder(self.path)
         with locked(self.path, RUNNING):
+            make_room()
             with path_errors(self.path):
                 delete_drafts(self.path, self.figures)
                 delete(
@@ -83,6 +96,42 @@ class SweepDirectory:
                     write_text(self.path / "tasks.json", json.dumps(sweep.tasks), lasting=True)
                 make_folder(points)  # after sweep.yaml, which marks the directory as a sweep
             yield
+
+    def changes(self, sweep: Sweep) -> list[str]:
+        """Describe how a sweep differs from the one whose table the directory holds, if there is one."""
+        if not os.path.isfile(self.path / "sweep.parquet"):
+            return []
+        try:
+            stored = read_scenario(RunDirectory(self.path).checked_path("sweep.yaml"))
+        except InputError:
+            return ["sweep.yaml cannot be read"]
+        requested = yaml12.read(yaml12.write(dict(sweep.data)))
+        return list(differences(with_named_sections(stored), with_named_sections(requested)))
+
+    def set_aside(self, points: Iterable[Point], changes: list[str]) -> None:
+        """Keep the stored definition, table and figures in `earlier/`, and move these points there."""
+        if self._kept is None:
+            self._kept = keep_files(self.path, "sweep.yaml", "tasks.json", "sweep.parquet", "figures/*")
+            log_warnings([replacement_note(self.path, changes, self._kept)])
+        for point in points:
+            folder = self.run_directory(point).path
+            make_folder(self._kept / "points")
+            rename(folder, self._kept / "points" / folder.name)
+
+    def earlier_forms(self, point: Point) -> list[Path]:
+        """Return the other runs with the swept values of this point."""
+        paths = self._by_values.get(folder_name(point.values), [])
+        return [path for path in paths if path != self.run_directory(point).path]
+
+    @cached_property
+    def _by_values(self) -> dict[str, list[Path]]:
+        found: dict[str, list[Path]] = {}
+        for folder in (self.path, *earlier_runs(self.path)):
+            for path in sorted(folder.glob("points/[!.]*")):
+                with suppress(InputError):
+                    reject_symlinks(path.parent, path)
+                    found.setdefault(str(RunDirectory(path).manifest().get(POINT)), []).append(path)
+        return found
 
     def _has_other_files(self) -> bool:
         """Return whether the directory holds no sweep, but something besides the lock and temporary files."""
@@ -169,7 +218,7 @@ class SweepDirectory:
             return False
         if "inputs" not in manifest or changed_inputs(manifest["inputs"] or {}, inputs(point.scenario)):
             return False
-        if not is_reusable(self.path, manifest, point.scenario):
+        if stale_dependencies(self.path, manifest, point.scenario):
             return False
         warn_of_another_gossim(self.path, manifest)
         return True
@@ -252,7 +301,7 @@ def require_same_inputs(located: Iterable[tuple[SweepDirectory, dict[str, Any]]]
         warn_of_another_gossim(store.path, manifest)
         recorded = {
             "versions": package_versions(manifest.get("versions") or {}),
-            "inputs": manifest.get("inputs") or {},
+            "inputs": _shared_inputs(manifest),
             LOADED: portable_digests(manifest.get(LOADED) or {}),
         }
         for what, values in recorded.items():
@@ -267,3 +316,10 @@ def require_same_inputs(located: Iterable[tuple[SweepDirectory, dict[str, Any]]]
         if changes := changed_weights(weights, stored := manifest.get("initial_weights") or {}):
             raise InputError(f"{store.path}: {changes[0]} between points of the sweep: run the outdated part again")
         weights |= stored
+
+
+def _shared_inputs(manifest: dict[str, Any]) -> dict[str, str]:
+    """Return the inputs that all points must agree on. The attributes of an algorithm may follow from swept values."""
+    recorded = manifest.get("inputs") or {}
+    compared = (name for name in recorded if not is_ignored(name) and ATTRIBUTE not in name)
+    return {name: recorded[name] for name in compared if not recorded[name].startswith(UNKNOWN)}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import itertools
 import json
 import platform
 from collections.abc import Iterator, Mapping
@@ -24,6 +25,7 @@ from ..scenario.code_hashes import NO_SOURCE_FILE
 from ..scenario.input_hashes import KEPT_LABELS, changed_inputs, changed_weights, initial_weights, inputs
 from ..scenario.loaded_files import Loaded, combined, current_digests, files_of, loaded_now, own_packages
 from ..scenario.scenario import Scenario, load
+from ..scenario.value_hashes import is_value, value_changes
 from ..scenario.warnings import log_warnings
 from ..scenario.yaml_file import read_scenario
 from ..schema.violations import short
@@ -281,7 +283,8 @@ def stored_digest(store: RunDirectory, manifest: Mapping[str, Any]) -> str:
 def input_changes(before: Mapping[str, str], now: Mapping[str, str]) -> list[str]:
     """Describe the differences between two results of `inputs`."""
     changes = []
-    for name in changed_inputs(before, now):
+    names = changed_inputs(before, now)
+    for name in itertools.filterfalse(is_value, names):
         if SUFFIX.search(name) and (name in before) != (name in now):
             continue  # the scenario names another object
         both = f"{before.get(name)} {now.get(name)}"
@@ -289,11 +292,13 @@ def input_changes(before: Mapping[str, str], now: Mapping[str, str]) -> list[str
             changes.append(f"{name} have changed" if name in before else f"{name} were renumbered, and are now kept")
         elif EDITED in both:
             changes.append(f"the file {name} was edited after its import, so restart Python or use importlib.reload")
+        elif NO_SOURCE_FILE in both and (name in before) != (name in now):
+            continue  # an arm was added or removed
         elif NO_SOURCE_FILE in both:
             changes.append(f"the code in {name} may have changed, which cannot be checked because it is not in a file")
         else:
             changes.append(f"what {name} returns has changed" if name.endswith(")") else f"the file {name} has changed")
-    return changes
+    return changes or value_changes(list(filter(is_value, names)), before, now)
 
 
 def loaded_changes(record: Loaded | None) -> list[str]:

@@ -115,7 +115,7 @@ class TaskStore:
             else:
                 self._resume(directory, parts, before)
             for source in self.sources:
-                for task, part in reusable_parts(list(self.todo()), source, directory):
+                for task, part in reusable_parts(list(self.todo()), source, directory, parts):
                     self._keep(task, part, is_saved=False)
                     self.reused += 1
 
@@ -322,6 +322,20 @@ def check_arms(
                 recipe.check()
             recipe.algorithm.check_size(arm, message_bytes(arm))
     return ("cuda", "a GPU of the cluster") if on_gpus else (planes.device, planes.device_name)
+
+
+def require_any_to_start(points: Sequence[Scenario], limits: bool, remote: bool) -> None:
+    """Raise the InputError of the first point of a sweep if no point can start, as after a typo in its model."""
+    errors = []
+    for scenario in map(Scenario.trusted, points):
+        try:
+            check_arms(scenario, Identity.of(scenario), limits, True, remote)
+        except InputError as error:
+            errors.append(error)
+        else:
+            return
+    if errors:
+        raise errors[0]
 
 
 @contextmanager

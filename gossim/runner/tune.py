@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from ..analysis.diagnosis import log_diagnosis
+from ..compat.recorded_state import hands_state_back
 from ..compat.stored_form import form_of_search
 from ..errors import InputError, RunError
 from ..estimates.limits import likely_device
@@ -34,6 +35,7 @@ from .tuning.sweep import tune_sweep
 
 
 @one_call()
+@hands_state_back
 def tune(
     scenario: Source | Sweep,
     over: Values | None = None,
@@ -111,8 +113,9 @@ def tune(
     base = scenario_of(scenario)
     log_warnings([] if quiet else base.warnings)
     options = {"force": force, "jobs": jobs, "cluster": cluster}
-    rerun = None if out is None else request.settled(base, Path(out), False, **options)
-    log_warnings([rerun.note] if rerun and rerun.note and not quiet else [])
+    rerun = None
+    if out is not None:
+        rerun = request.settled(base, Path(out), False, lambda note: log_warnings([] if quiet else [note]), **options)
     return run_search(base, request, rerun, progress=progress, quiet=quiet, figures=figures, strict=strict, **options)
 
 

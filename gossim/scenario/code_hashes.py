@@ -5,12 +5,11 @@ from __future__ import annotations
 import importlib.util
 import sys
 from pathlib import Path
-from uuid import uuid4
 
 from ..process.file_audit import file_digest, imported_digest
 
 NO_SOURCE_FILE = "in no file: "
-"""Prefix of the digest of code without a source file, such as notebook cells. Such a digest matches no other."""
+"""The digest of notebook cells, which `value_hashes` covers. Up to 0.6, a random number followed it."""
 
 
 def code_digests(module: str) -> dict[str, str | None]:
@@ -22,7 +21,7 @@ def code_digests(module: str) -> dict[str, str | None]:
     if module.startswith("gossim."):
         return {}
     if is_interactive(module):
-        return {module: f"{NO_SOURCE_FILE}{uuid4()}"}
+        return {module: NO_SOURCE_FILE}
     module = getattr(getattr(sys.modules.get(module), "__spec__", None), "name", module)  # for `python -m package`
     location = locate(module.partition(".")[0])
     if location is None:

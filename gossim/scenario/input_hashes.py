@@ -19,6 +19,7 @@ from ..process.file_audit import file_digest
 from .arm import Arm
 from .code_hashes import code_digests, source_file
 from .scenario import Scenario
+from .value_hashes import is_ignored, is_value, value_inputs, without_values
 
 PARTIAL = "partial "
 """Prefix of the digest of a `Dataset` of which only some samples were read."""
@@ -39,6 +40,7 @@ def inputs(scenario: Scenario) -> dict[str, str]:
     * The `*.bin` and idx files in a `directory`, and the `files` of a data set.
     * Every file in a directory that is passed to a custom algorithm or model.
     * For `package.module:Name`, the whole package. `loaded_files` covers what it loads.
+    * The values that this code reads; see `value_hashes`.
     * The samples of a custom data set and the layers and shapes of a custom model, whose factories may read anything.
 
     A file is named by its path as written in the scenario, a source file by its path from the directory that contains
@@ -46,7 +48,7 @@ def inputs(scenario: Scenario) -> dict[str, str]:
     omitted, because the run itself reports the error.
     """
     files: dict[str, Path] = {}
-    digests: dict[str, str | None] = {}
+    digests: dict[str, str | None] = {**value_inputs(scenario)}
     for arm in scenario.arms.values():
         data = arm.problem and arm.problem.data
         for measure in arm.probe.measures:
@@ -79,8 +81,10 @@ def changed_inputs(before: Mapping[str, str], now: Mapping[str, str]) -> list[st
     """Return the names of the inputs that differ between a stored result of `inputs` and the current one.
 
     Version 0.2.0 stored the digest of all samples of any `Dataset`, so a comparison with such a digest reads them all.
-    Versions up to 0.5 also listed imported helpers, which are hashed again.
+    Versions up to 0.5 also listed imported helpers, which are hashed again. Those up to 0.6 listed no values.
     """
+    if not any(map(is_value, before)):
+        now = without_values(now)
     helpers = {name: file_digest(str(path)) for name in before if name not in now and (path := source_file(name))}
     digests = {**helpers, **now}
 
@@ -90,7 +94,8 @@ def changed_inputs(before: Mapping[str, str], now: Mapping[str, str]) -> list[st
             current = samples.whole_digest
         return stored == current
 
-    return sorted(name for name in {*before, *now} if not is_same(before.get(name), digests.get(name)))
+    compared = (name for name in {*before, *now} if not is_ignored(name))
+    return sorted(name for name in compared if not is_same(before.get(name), digests.get(name)))
 
 
 def initial_weights(scenario: Scenario, seeds: Sequence[int]) -> dict[str, str]:

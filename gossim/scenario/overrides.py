@@ -10,6 +10,7 @@ from typing import Any
 from ..algorithms import Algorithm
 from ..errors import InputError, ScenarioError, nearest
 from ..optimizers import sgd_unless_named
+from ..process.copies import SUFFIX
 from ..schema.violations import Violation, short
 
 Sections = dict[str, Any]
@@ -72,7 +73,7 @@ def _named_after_algorithms(arms: Sequence[Any]) -> dict[str, Any]:
         if not algorithm:
             rule = "must be an algorithm, as in `arms: [dpsgd, {name: local_sgd, period: 10}]`"
             raise ScenarioError("scenario", [Violation(path, arm, rule)])
-        name = re.split("[:.]", algorithm)[-1]
+        name = re.split("[:.]", SUFFIX.sub("", algorithm))[-1]
         if name in named:
             rule = f"would be a second arm {name!r}; name the arms, as in `arms: {{first: ..., second: ...}}`"
             raise ScenarioError("scenario", [Violation(path, None, rule)])

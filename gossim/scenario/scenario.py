@@ -9,6 +9,7 @@ from typing import Any
 
 from pydantic import PrivateAttr
 
+from ..compat.recorded_state import as_given, objects_in
 from ..errors import InputError, ScenarioError
 from ..files import yaml12
 from ..files.schema_version import RULE, unsupported_version
@@ -50,6 +51,7 @@ class Scenario(Compared):
     """
 
     _given: dict[str, Any] = PrivateAttr(default_factory=dict)  # `written`, without the sections that it adds
+    _objects: dict[str, Any] = PrivateAttr(default_factory=dict)  # see `gossim.compat.recorded_state`
     _derivation: tuple[dict[str, Any], tuple[Mapping[str, Any], ...]] | None = PrivateAttr(default=None)
 
     def __eq__(self, other: object) -> bool:
@@ -93,6 +95,7 @@ class Scenario(Compared):
         """
         _require_scenario_data(data, source)
         given, shared, merged = _shared_and_arms(with_named_sections(with_names(data)), source)
+        objects = objects_in(data)
         data = with_defaults(given)
         if lacks_interval(given):
             data = with_defaults(given, default_interval_s(Shared.model_validate(shared)))
@@ -107,6 +110,7 @@ class Scenario(Compared):
         scenario._written = plain_copy(data)
         scenario._given = scenario._written if data == given else plain_copy(given)
         scenario._trust = current_trust()
+        scenario._objects = objects
         if alone and current_trust().files and scenario.unused == "refuse" and (unused := unused_settings([scenario])):
             raise ScenarioError(source, unused)
         return scenario
@@ -164,6 +168,10 @@ class Scenario(Compared):
             rule = "has no effect: every arm overrides it"
             raise ScenarioError(source, [Violation((path,), changes[path], rule) for path in ineffective])
         loaded, overrides = self._derivation or (self._given, ())
+        for name, algorithm in self._objects.items():
+            if name in changed.arms and isinstance(changed.arms[name].algorithm, type(algorithm)):
+                changed._objects[name] = algorithm
+        changed._objects |= objects_in(changes)
         changed._derivation = loaded, (*overrides, plain_copy(named))
         return changed
 
@@ -257,7 +265,8 @@ class Scenario(Compared):
             ScenarioError: If a file or an algorithm is incompatible with the scenario.
         """
         wanted = Trust(imports=imports)
-        if self._trust in (wanted, OWN):
+        shows_state = any(as_given(arm.algorithm) is not arm.algorithm for arm in self.arms.values())
+        if self._trust in (wanted, OWN) and not shows_state:
             return self
         with trusting(wanted):
             return Scenario.parse(self._given, "scenario")

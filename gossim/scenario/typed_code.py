@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..errors import InputError, error_line
-from ..process.copies import COPIES, define_copies
+from ..process.copies import COPIES, SUFFIX, define_copies
 from .code_hashes import is_interactive
 from .scenario import Scenario
 from .warnings import log_warnings
@@ -69,7 +69,7 @@ def define_code(packed: bytes) -> None:
 def reject_redefined_classes(scenario: Scenario) -> None:
     """Raise InputError if an algorithm's name now refers to a different class, which other processes would use."""
     for arm in scenario.arms.values():
-        module, _, name = arm.algorithm.name.partition(":")
+        module, _, name = SUFFIX.sub("", arm.algorithm.name).partition(":")
         classes = type(arm.algorithm).__mro__  # a copy of a built-in algorithm runs as a subclass with another `name`
         if module == "__main__" and getattr(sys.modules[module], name, None) not in classes:
             raise InputError(f"{name}: was redefined after the scenario was created; create the scenario again")

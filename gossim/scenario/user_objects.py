@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import inspect
 from collections.abc import Mapping
 from typing import Any
@@ -10,7 +11,9 @@ from ..algorithms import ALGORITHMS, Algorithm
 from ..algorithms._by_path import algorithm_class
 from ..cluster.scipy_distributions import is_frozen, section_of_frozen
 from ..cluster.topology.from_python import with_plain_topologies
+from ..compat.recorded_state import as_given
 from ..errors import InputError
+from ..process.copies import named_state
 from .torch_objects import CONVERSIONS, copied, is_importable
 
 MEASURES = "probe.measures"
@@ -37,7 +40,7 @@ def with_names(data: Any, key: str = "", depth: int = 0, is_grid: bool = False) 
     if key == "arms" and depth == 1 and isinstance(data, list | tuple):
         return with_names(data, "algorithm", depth)
     if key == "algorithm" and isinstance(data, Algorithm):
-        return _algorithm_section(data)
+        return _algorithm_section(as_given(data))
     if key not in SECTIONS + NAMES:
         if inspect.isclass(data) or inspect.isroutine(data):
             raise InputError(f"{key} = {data.__name__}: is stored with the run, so it must be a number, string or list")
@@ -85,12 +88,27 @@ def _algorithm_section(algorithm: Algorithm) -> dict[str, Any] | Algorithm:
     try:
         algorithm_class(path)  # an object may have a `worker` that a path may not
         section = algorithm.model_dump(mode="json", include=algorithm.model_fields_set)
-        is_recreated = cls.model_validate(section) == algorithm
-    except ValueError:
+        recreated = cls.model_validate(section)
+        if vars(recreated) != vars(algorithm):
+            return algorithm
+        state = _assigned_state(algorithm, recreated)
+    except Exception:  # a user's object may raise anything
         return algorithm
-    if not is_recreated:
-        return algorithm
+    if state:  # no section can hold it, but tuning and other processes need it
+        path = named_state(cls, state)
     return section | {"name": algorithm.name if cls is built_in else path}
+
+
+def _assigned_state(algorithm: Algorithm, recreated: Algorithm) -> dict[str, Any]:
+    """Return copies of the private attributes that the program has changed since it created the algorithm."""
+    from ..process.pickles import describe_content  # imports cloudpickle
+
+    defaults = recreated.__pydantic_private__ or {}
+    state = {}
+    for name, value in (algorithm.__pydantic_private__ or {}).items():
+        if name not in defaults or describe_content(value) != describe_content(defaults[name]):
+            state[name] = copy.deepcopy(value)
+    return state
 
 
 def _inner_key(outer: str, inner: object) -> str:

@@ -108,6 +108,8 @@ def with_arms(scenario: Scenario, arms: Iterable[Variant], source: str = "scenar
     Raises:
         ScenarioError: If an arm is invalid.
     """
+    arms = list(arms)
+    is_whole = {variant.arm for variant in arms} == set(scenario.arms)  # a rule may be for one of the other arms
     base = scenario.to_data()
     original = base.pop("arms")
     expanded = {
@@ -115,7 +117,7 @@ def with_arms(scenario: Scenario, arms: Iterable[Variant], source: str = "scenar
         for variant in arms
     }
     with trusting(scenario.trust):
-        return Scenario.parse({**base, **shared, "arms": expanded}, source)
+        return Scenario.parse({**base, **shared, "arms": expanded}, source, alone=is_whole)
 
 
 def _keys_for(scenario: Scenario, arm: str, grid: Values) -> list[str]:

@@ -26,7 +26,8 @@ from .custom_measures import CustomMeasures
 class Until(Frozen):
     """When a run stops: at the first limit that is reached.
 
-    `gradient_steps` and `epochs` count all workers together. `steps: N` means N × `workers` gradient steps.
+    `gradient_steps` and `epochs` count all workers together. `steps: N` means N × `workers` gradient steps,
+    and then finishes the communication of the last round.
     """
 
     time_s: PositiveQuantity | None = None

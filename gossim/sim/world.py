@@ -19,8 +19,9 @@ from .core.timeline import ActivityKind
 from .network.link_load import node_links, other_links, pair_traffic
 from .network.traffic import total
 from .network.transport import Machines
-from .nodes.checked_worker import worker_class
+from .nodes.checked_worker import CheckedWorker, check_yields
 from .nodes.failures import start_job
+from .nodes.last_round import LastRound
 from .nodes.mistakes import observed_mistakes
 from .nodes.server import Server
 from .nodes.waits import long_waits, waiting_place
@@ -93,7 +94,9 @@ class World:
             machines=machines,
             is_preview=is_preview,
         )
-        self._watch = SharedStateWatch(effects_of(algorithm)) if is_self_contained(algorithm) else None
+        self._watch = (
+            SharedStateWatch(effects_of(algorithm), self.context.copies) if is_self_contained(algorithm) else None
+        )
         self.clock = self.context.clock
         self.program = self.context.program
         self.readings = self.context.readings
@@ -104,7 +107,12 @@ class World:
         self.workers: list[Worker] = []
         self.servers: list[Server] = []
         self.allreduces = AllReduces(self.context, self.workers)
+        check_yields(algorithm)
         self._build(one)
+        self._last_round = None
+        if settings.until.steps and gradient_steps == settings.until.steps * settings.workers and machines is None:
+            self._last_round = LastRound(self.context, self.workers, self._finish)
+            self.steps.at_limit = self._last_round.begin
         self._has_drained = False  # whether all workers have ended, and their last messages have arrived
         self._waits: list[Wait] | None = None  # at the end of the run
         # The first probe shows the workers' own starts, even if they exchange parameters at time 0.
@@ -129,9 +137,8 @@ class World:
         algorithm = self.context.algorithm
         peers = Peers(self.workers, self.servers)
         alpha = one / settings.workers if algorithm.weighted else None
-        worker_type = worker_class(algorithm, context.is_preview)
         self.workers += [
-            worker_type(context, index, alpha, peers, self.allreduces) for index in range(settings.workers)
+            CheckedWorker(context, index, alpha, peers, self.allreduces) for index in range(settings.workers)
         ]
         self.steps.workers = self.workers
         servers = algorithm.servers_among(settings.workers)
@@ -370,7 +377,8 @@ class World:
         """Return whether the run has finished, or has reached a limit that finishes it before any time passes."""
         budget_s = self._budget_s()
         is_spent = budget_s < math.inf and ticks(budget_s) <= self.clock.now
-        return self.finished or is_spent or self.steps.are_over or self._is_over()
+        has_all_steps = self.steps.are_over and (self._last_round is None or self._last_round.is_over())
+        return self.finished or is_spent or has_all_steps or self._is_over()
 
     def _budget_s(self) -> float:
         settings = self.context.settings

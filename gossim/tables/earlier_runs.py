@@ -1,13 +1,13 @@
-"""The folder `earlier/` of a run directory, with the runs that it held before, numbered from 1."""
+"""The folder `earlier/` of a directory, with the work that it held before, numbered from 1."""
 
 from __future__ import annotations
 
 import os
 from pathlib import Path
 
-from ..files.atomic import make_folder, rename
+from ..files.atomic import link, make_folder, rename
 from ..files.guards import path_errors, reject_symlinks
-from .run_directory import EARLIER, RunDirectory
+from .run_directory import EARLIER, TRIALS, RunDirectory
 
 MOVING = "moving"
 """The folder that gets a number once it has all files. After a kill, the next command finishes the move."""
@@ -23,6 +23,23 @@ def earlier_runs(path: Path) -> list[Path]:
     return sorted(runs, key=lambda run: int(run.name), reverse=True)
 
 
+def next_earlier(path: Path) -> Path:
+    """Return the folder in which a directory keeps the next work that is replaced. It does not exist yet."""
+    reject_symlinks(path / EARLIER)
+    number = 1 + max((int(run.name) for run in earlier_runs(path)), default=0)
+    return path / EARLIER / str(number)
+
+
+def keep_files(path: Path, *patterns: str) -> Path:
+    """Keep the matching files of a directory in a new folder of `earlier/`, and return it. They also stay in place."""
+    kept = next_earlier(path)
+    for pattern in patterns:
+        for file in path.glob(pattern):
+            if file.is_file() and not file.is_symlink():
+                link(file, kept / file.relative_to(path))
+    return kept
+
+
 def move_to_earlier(directory: RunDirectory) -> Path:
     """Move the run into `earlier/`, and return its new path. Other files stay. Raises InputError."""
     moving = directory.path / EARLIER / MOVING
@@ -33,13 +50,13 @@ def move_to_earlier(directory: RunDirectory) -> Path:
         for path in directory.own_paths():
             if os.path.lexists(path):
                 rename(path, moving / path.name)
-        number = 1 + max((int(run.name) for run in earlier_runs(directory.path)), default=0)
-        kept = moving.with_name(str(number))
+        kept = next_earlier(directory.path)
         rename(moving, kept)
     return kept
 
 
 def finish_moving(directory: RunDirectory) -> None:
     """Finish a move that a kill has interrupted."""
-    if os.path.isfile(directory.path / EARLIER / MOVING / "manifest.json"):
+    moving = directory.path / EARLIER / MOVING
+    if os.path.isfile(moving / "manifest.json") or os.path.isdir(moving / TRIALS):
         move_to_earlier(directory)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import io
 import json
+import shutil
 import zipfile
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -137,7 +138,7 @@ class Parts:
 
     def save_piece(self, place: int, seed: int, number: int, frames: Frames) -> TablePiece:
         """Store rows of the `PROBED` tables of a running task as the piece `number`. Raises OSError."""
-        piece = self._piece(place, seed, number)
+        piece = self.piece(place, seed, number)
         with self.written(piece.path) as archive:
             archive.writestr(ABOUT, json.dumps({"identity": self.identity}))
             put_frames(archive, frames)
@@ -145,14 +146,14 @@ class Parts:
 
     def pieces(self, place: int, arm: str, seed: int, count: int) -> tuple[TablePiece, ...] | None:
         """Return the first `count` pieces of a task, or None if any is unusable. Each is read to validate it."""
-        pieces = tuple(self._piece(place, seed, number) for number in range(count))
+        pieces = tuple(self.piece(place, seed, number) for number in range(count))
         try:
             usable = all(_belong_to({name: piece.frame(name) for name in PROBED}, arm, seed) for piece in pieces)
         except (InputError, RunError):
             return None
         return pieces if usable else None
 
-    def _piece(self, place: int, seed: int, number: int) -> TablePiece:
+    def piece(self, place: int, seed: int, number: int) -> TablePiece:
         return TablePiece(self, self.path(place, seed).with_stem(f"{place}-{seed}-rows-{number}"), PROBED)
 
     @contextmanager
@@ -182,6 +183,35 @@ class Parts:
                 return {name: archive.read(name) for name in names}
         except (OSError, ValueError, zipfile.BadZipFile, KeyError):
             return None
+
+    def take_checkpoint(self, place: int, seed: int, other: Parts, other_place: int) -> None:
+        """Copy the checkpoint of the same task in another run, with its pieces, if it is further. Raises OSError."""
+        theirs = other._about(other.checkpoint(other_place, seed))
+        ours = self._about(self.checkpoint(place, seed))
+        with suppress(KeyError, TypeError, zipfile.BadZipFile):  # it has none, or a damaged one
+            if ours and (ours["windows"], ours["seconds"]) >= (theirs["windows"], theirs["seconds"]):
+                return
+            numbers = range(theirs["pieces"])
+            delete(self.checkpoint(place, seed))
+            for number in numbers:
+                self._copy(other, other.piece(other_place, seed, number).path, self.piece(place, seed, number).path)
+            self._copy(other, other.checkpoint(other_place, seed), self.checkpoint(place, seed))
+
+    def _about(self, path: Path) -> dict[str, Any]:
+        members = self.read(path, ABOUT)
+        return dict(json.loads(members[ABOUT])) if members else {}
+
+    def _copy(self, other: Parts, path: Path, target: Path) -> None:
+        """Copy an archive of another run, and give it this run's identity."""
+        about = other._about(path)
+        if not about:
+            raise zipfile.BadZipFile(path)
+        with zipfile.ZipFile(path) as source, self.written(target) as archive:
+            archive.writestr(ABOUT, json.dumps(about | {"identity": self.identity}))
+            for name in source.namelist():
+                if name != ABOUT:
+                    with source.open(name) as member, archive.open(name, "w", force_zip64=True) as copy:
+                        shutil.copyfileobj(member, copy)
 
     def loaded(self) -> Iterator[Loaded]:
         """Yield the record of the user's files from each finished task and checkpoint, whatever its identity."""

@@ -47,10 +47,13 @@ TRIALS_TABLE = "trials.parquet"
 """The summary of these trials, which is also written before the final run."""
 
 EARLIER = "earlier"
-"""The folder for the runs that the directory held before it was extended."""
+"""The folder for the runs that the directory held before."""
 
 SUPERSEDED = ".superseded"
 """The file that marks a run from before a `--force`, whose tasks are not reused."""
+
+SUCCESSOR = ".successor"
+"""The file with the name of the numbered directory in which the same command has stored its latest run."""
 
 LOOKS = 20
 RETRY_PAUSE_S = 0.05
@@ -206,9 +209,12 @@ class RunDirectory:
     def _has_other_files(self) -> bool:
         """Return whether the directory contains anything besides the lock, tuning trials and temporary files."""
         with path_errors(self.path):
-            if any((self.path / EARLIER).glob("*/manifest.json")):  # it has been a run directory
+            earlier = self.path / EARLIER
+            if any(earlier.glob("*/manifest.json")) or any(earlier.glob(f"*/{TRIALS}")):  # it has been a run directory
                 return False
             leftovers = {self.path / LOCK, self.path / TRIALS, self.path / TRIALS_TABLE, *drafts(self.path)}
+            if (self.path / TRIALS).is_dir():
+                leftovers.add(earlier)
             return any(path not in leftovers for path in self.path.iterdir())
 
     def require_replaceable(self) -> None:
@@ -403,6 +409,13 @@ class RunDirectory:
         except InputError as error:
             raise InputError(f"{self.path}: {error}") from None
         return data
+
+    def warn_of_successor(self) -> None:
+        """Log a warning if the command that wrote this run has since stored an edited one in another directory."""
+        with suppress(InputError, OSError, ValueError):
+            latest = self.path.resolve().with_name(self.checked_path(SUCCESSOR).read_text(encoding="utf-8"))
+            if latest.is_dir():
+                log_warnings([f"{self.path}: is not the latest run of its scenario; that is {os.path.relpath(latest)}"])
 
     def read_recorded(self, imports: bool = False) -> RunData:
         """Read the run like `read`, but also raise InputError if it recorded nothing."""

@@ -12,6 +12,8 @@ from ...estimates.recorded_values import values_budget_of
 from ...files import yaml12
 from ...files.atomic import delete, write_text
 from ...results import Results
+from ...runner.manifest import stored_state
+from ...runner.reruns import Rerun
 from ...runner.run import run
 from ...runner.tuning.stages import Bars
 from ...scenario.overrides import Sections, plain_copy
@@ -79,6 +81,10 @@ class Workspace:
     def run(self, name: str, data: Sections, gradients: bool = True) -> Results:
         """Run a scenario in the folder `name`."""
         scenario = Scenario.parse(data, "advise")
+        directory = RunDirectory(self.out / name)
+        rerun = Rerun(scenario, directory.path, gradients=gradients)
+        if not self.force and rerun.edit(directory).kind == "change":  # the stored answer would be lost
+            stored_state(directory, scenario, rerun.identity)
         with self.bars(scenario) if self.bars else nullcontext() as bar:
             return run(
                 scenario,

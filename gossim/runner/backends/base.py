@@ -13,8 +13,10 @@ from ...errors import InputError, RunError, error_line
 from ...estimates.device_choice import device_of_run
 from ...estimates.limits import ScenarioRejected
 from ...execute.planes import TrainingFactory
-from ...process.call_cache import one_call
+from ...process.call_cache import one_call, warn_once
+from ...process.copies import UNKNOWN
 from ...scenario.scenario import Scenario
+from ...scenario.value_hashes import is_ignored, is_value, label_of, source_of, without_values
 from ...tables.recording import Recording
 from ..progress import NoProgress, Progress, announce
 from ..simulate import Job, simulate, simulate_group
@@ -160,10 +162,24 @@ class Order(NamedTuple):
         if os.path.isdir(self.directory):
             os.chdir(self.directory)
         sys.path += [folder for folder in self.path if folder not in sys.path and os.path.exists(folder)]
-        scenario = Scenario.parse(self.identity.scenario)
+        scenario = Scenario.parse(self.identity.scenario, alone=False)
         identity = Identity.of(scenario, self.identity.with_gradients, self.identity.executor, self.identity.real)
-        identity = identity._replace(device=self.identity.device)
+        self._warn_of_other_values(identity)
+        sent = {name: digest for name, digest in self.identity.inputs.items() if is_value(name)}
+        identity = identity._replace(device=self.identity.device, inputs=without_values(identity.inputs) | sent)
         return Task(scenario, identity, self.name, self.seed, self.values_budget)
+
+    def _warn_of_other_values(self, here: Identity) -> None:
+        """Name the values in imported modules that differ here. Unlike those of the script, they are not sent along."""
+        for name, digest in self.identity.inputs.items():
+            module = source_of(name).partition(":")[0] if is_value(name) else ""
+            is_imported = module != "__main__" or label_of(name).partition(".")[0] in {"environ", *sys.modules}
+            is_other = here.inputs.get(name, digest) != digest and not digest.startswith(UNKNOWN)
+            if module and is_imported and is_other and not is_ignored(name) and label_of(name) != "sys.argv":
+                warn_once(
+                    f"`{label_of(name)}` has another value in the processes that run the tasks, because they import "
+                    "your modules again; if it affects the results, repeat the run with jobs=1 and force"
+                )
 
     def same_task(self) -> Task:
         """Rebuild the task on a remote machine. Raises InputError if its results would differ there."""

@@ -28,6 +28,9 @@ _FREE = NetworkSettings.model_validate(NO_CLUSTER["network"]).model_dump(exclude
 def obstacle(task: Task) -> str | None:
     """Return why the scenario rules out lockstep, or None if it does not."""
     arm = task.arm
+    if not is_self_contained(arm.algorithm):  # first, because this also rules out planned steps and shared buffers
+        cause = effects_of(arm.algorithm).cause or "it assigns an attribute of a shared object"
+        return f"the algorithm may have effects outside its run: {cause}"
     if not task.with_gradients or task.identity.device == "cuda" or task.identity.executor == "reference":
         return "it does not use the default executor on a CPU"
     if arm.workers == 1 or arm.network is None:
@@ -43,10 +46,8 @@ def obstacle(task: Task) -> str | None:
         return "the workers have different learning rates"
     if arm.algorithm.weighted or arm.algorithm.servers_among(arm.workers) or arm.algorithm.reads_values():
         return "the algorithm has weights α or a server, or reads values"
-    if not is_self_contained(arm.algorithm):
-        return "the algorithm may have effects outside its run, or its workers may share a cached or mutable object"
-    if effects_of(arm.algorithm).shares_objects:
-        return "the workers may share a cached or mutable object, such as a list that could be a tuple"
+    if effects_of(arm.algorithm).containers:
+        return "the workers share a mutable attribute of the algorithm, such as a list that could be a tuple"
     return None
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from functools import cache
 from typing import Any, NoReturn
 
 from ...cluster.collectives.standard import Collective
@@ -11,10 +10,10 @@ from ...errors import user_place
 from ...sim.collectives.barrier import AllReduceMean
 from ...sim.collectives.registry import AllReduces
 from ...sim.collectives.values import MeanCall, MeanOfValues
-from ...sim.nodes.checked_worker import worker_class
+from ...sim.nodes.checked_worker import CheckedWorker
 from ...sim.nodes.gossip import GossipOptions
 from ...sim.nodes.worker import Worker
-from ...sim.state.protocols import DistributedAlgorithm, Member, Peers
+from ...sim.state.protocols import Member, Peers
 from ...sim.vectors.values import Scalar, Vector
 from .operations import Mean, Mix, PerWorker
 
@@ -97,15 +96,8 @@ class Representative(Worker):
         return [type(value).stored_in(self.context.leases.apply(mix, [value.lease()])) for value in values]
 
 
-def representative_class(algorithm: DistributedAlgorithm) -> type[Representative]:
-    """Return a class that checks the calls of an algorithm as the event loop does."""
-    checks: type = worker_class(algorithm, must_check=False)
-    return _with_checks(checks)
-
-
-@cache
-def _with_checks(checks: type) -> Any:
-    return type(Representative.__name__, (Representative, checks), {})
+class CheckedRepresentative(Representative, CheckedWorker):
+    """A representative that checks the calls of an algorithm as the event loop does."""
 
 
 class _CommonMean(AllReduceMean):

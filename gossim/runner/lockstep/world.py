@@ -19,7 +19,7 @@ from ...sim.state.protocols import Peers
 from ...sim.vectors.readings import Evaluate
 from ...sim.world import World
 from .operations import Mixing, OutOfStep
-from .worker import CommonAllReduces, representative_class
+from .worker import CheckedRepresentative, CommonAllReduces
 
 CACHED_PHASES = 32
 """The number of mixing matrices that are kept, and whose messages are counted together."""
@@ -115,7 +115,7 @@ class LockstepWorld(World):
         self.timeline.limit = -(-self._intervals // self.count)
         self._steps_in_epochs = context.steps_in_epochs
         self.allreduces = CommonAllReduces(self)
-        self.workers.append(representative_class(context.algorithm)(self, Peers(self.workers, self.servers)))
+        self.workers.append(CheckedRepresentative(self, Peers(self.workers, self.servers)))
         self.steps.stepwise = True
         self.steps.on_step = self._count_other_steps
 

@@ -23,7 +23,7 @@ from ...files.json_files import damaged, read_mapping
 from ...scenario.loaded_files import LOADED, Loaded, checked_record, combined, loaded_by
 from ...scenario.vary import Variant
 from ...tables.run_directory import SCENARIO, RunDirectory
-from ..manifest import stale_dependencies
+from ..manifest import OtherWork, stale_dependencies
 from ..plan import RunPlan
 from ..progress import Progress, announce
 from ..reuse import same_arms
@@ -170,9 +170,10 @@ class Screening:
         scenario = self.plan.scenario
         changes = identity.changes(Identity.stored(folder, stored)) or stale_dependencies(folder.path, stored, scenario)
         if changes:
-            raise InputError(
+            raise OtherWork(
                 f"{folder.path}: holds the trials of another search; replace it with --force or choose another with "
-                f"--out; the requested run differs: {list_changes(changes)}"
+                f"--out; the requested run differs: {list_changes(changes)}",
+                changes,
             )
         if bounds == self.bounds:
             warn_of_another_gossim(folder.path, stored)

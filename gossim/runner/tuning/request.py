@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -84,7 +84,9 @@ class Request(NamedTuple):
     controls: bool
     limits: bool
 
-    def settled(self, scenario: Scenario, out: Path, is_default: bool, **options: Any) -> Rerun:
+    def settled(
+        self, scenario: Scenario, out: Path, is_default: bool, tell: Callable[[str], None], **options: Any
+    ) -> Rerun:
         """Choose the directory of this search, and make room in it. `options` are those of a run. Raises InputError."""
 
         def check() -> None:
@@ -94,7 +96,7 @@ class Request(NamedTuple):
 
         search = self._asdict() | {"over": plain_copy(with_names(self.over, is_grid=True))}
         del search["limits"], search["prune"]  # neither changes the choice
-        rerun = Rerun(scenario, out, is_default, json.loads(json.dumps(search, default=repr)))
+        rerun = Rerun(scenario, out, is_default, json.loads(json.dumps(search, default=repr)), tell=tell)
         rerun.settle(options["force"], check)
         return rerun
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, cast
 
@@ -21,14 +21,14 @@ from ...process.call_cache import one_call
 from ...results import Results
 from ...scenario.scenario import Scenario
 from ...tables.run_directory import TRIALS, TRIALS_TABLE, RunDirectory
-from ..manifest import finished_results, has_all_tasks, reject_overwrite, stored_state
+from ..manifest import OtherWork, finished_results, has_all_tasks, reject_overwrite, stored_state
 from ..plan import plan_run, usable_directory
 from ..progress import NoProgress, Progress
 from ..reruns import Rerun
 from ..scheduler import AnyCluster, check_backend
 from ..task import Identity
 from .pruning import Screening
-from .rounds import LEADERS, SCREENING, Choice, Race, trial_rounds
+from .rounds import LEADERS, SCREENING, Choice, Race, Step, trial_rounds
 from .search import Search
 
 Bars = Callable[[Scenario], AbstractContextManager[Progress]]
@@ -50,6 +50,7 @@ class Stages:
     jobs: int | None
     cluster: AnyCluster
     rerun: Rerun | None = None
+    _done: list[Step] = field(default_factory=list)
 
     @values_budget_of(0)
     def trials(self, widened: Collection[str], prune: bool) -> Choice:
@@ -63,13 +64,32 @@ class Stages:
                 step = rounds.send(answer)
             except StopIteration as end:
                 return cast(Choice, end.value)
-            answer = self._leaders(step) if isinstance(step, Race) else self.run(step.scenario, step.folder)
+            try:
+                answer = self._do(step)
+            except OtherWork as other:
+                self._make_room(other)
+                answer = self._do(step)
+            self._done.append(step)
+
+    def _do(self, step: Step) -> object:
+        return self._leaders(step) if isinstance(step, Race) else self.run(step.scenario, step.folder)
+
+    @values_budget_of(0)
+    def _make_room(self, other: OtherWork) -> None:
+        """Set aside a stored search that turns out to differ, and take from it the stages that were the same."""
+        if not (self.rerun and self.rerun.set_aside(other.changes)):
+            raise other
+        for step in self._done:
+            self._do(step)
 
     def final(self, scenario: Scenario, trials: pd.DataFrame) -> Results:
         """Store the table of the `trials`, and then run the chosen values, whose manifest completes the directory."""
         if self.directory:
             if not self.force:
-                stored_state(self.directory, scenario, Identity.of(scenario))  # another run keeps its table
+                try:
+                    stored_state(self.directory, scenario, Identity.of(scenario))
+                except OtherWork as other:
+                    self._make_room(other)
             write_trials(self.directory, trials)
         if self.rerun:
             self.rerun.record_search()

@@ -7,7 +7,6 @@ Every new run takes over what it has in common with the others. `sweep.parquet` 
 
 from __future__ import annotations
 
-import itertools
 import math
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
@@ -36,24 +35,24 @@ from ...scenario.sweep import Point, Sweep
 from ...scenario.typed_code import reject_redefined_classes
 from ...scenario.vary import folder_name
 from ...scenario.warnings import log_warnings
-from ...tables.run_directory import TRIALS, RunDirectory
+from ...tables.earlier_runs import keep_files, next_earlier
+from ...tables.run_directory import EARLIER, TRIALS, RunDirectory, digest
 from ..backends.base import Backend
 from ..backends.processes import preload_packages
-from ..manifest import is_finished, stored_device, stored_state, task_errors
+from ..manifest import OtherWork, is_finished, stored_device, stored_state, task_errors
 from ..plan import plan_run
 from ..progress import NoProgress
+from ..reruns import replacement_note
 from ..scheduler import AnyCluster, Work, collect, open_backend, run_work
-from ..stored_cells import POINTS, RUN, SEEDS_TABLE, is_tuned_sweep, write_definition
+from ..stored_cells import DEFINITION, POINTS, RUN, SEEDS_TABLE, is_tuned_sweep, write_definition
 from ..sweep_directory import point_rows, write_table
 from ..task import Identity, Resources
-from ..task_store import TaskStore, check_arms
+from ..task_store import TaskStore, check_arms, require_any_to_start
 from .pruning import Screening
 from .request import Prepared, Request, Tuned, too_few_seeds
 from .rounds import FullRun, Race, Step, trial_rounds
 from .stages import write_trials
 from .tuned_sweep import TunedPoint, TunedSweep
-
-EARLIER = "earlier"
 
 
 def tune_sweep(
@@ -80,20 +79,24 @@ def tune_sweep(
     searches = [_prepared(request, point, None if force else out) for point in sweep.points]
     view = (view or View()).showing(request.metric, searches[0].search.scenario)
     check_view(view, [prepared.search.scenario for prepared in searches])
+    if out is not None and is_tuned_sweep(Path(out)):
+        require_any_to_start([each.search.scenario for each in searches], limits=False, remote=True)
     console = new_console(stderr=True, quiet=quiet, force_jupyter=False, highlight=False, markup=False, soft_wrap=True)
     console.print(_cost(searches))
     arms = max(len(prepared.search.scenario.arms) for prepared in searches)
     show_warnings(too_few_seeds(sweep.scenario.repeats, math.comb(arms, 2)), quiet)
     processes = 1 if cluster else _processes(sweep, searches, jobs, request.limits)
     on_gpu = any(likely_device(prepared.search.scenario) == "cuda" for prepared in searches)
+    changes: list[str] = []
     with (
         nullcontext(out) if out is not None else TemporaryDirectory(prefix="gossim-") as folder,
         open_backend(cluster, processes, on_gpu) as backend,
-        _begin(Path(folder), sweep, request.metric, force),
+        _begin(Path(folder), sweep, request.metric, force, changes),
         values_budget_of(0),
     ):
         tunings = [_Tuning(*pair, Path(folder, POINTS)) for pair in zip(sweep.points, searches, strict=True)]
         _Rounds(tunings, backend, request.limits, cluster is not None, console.print).run()
+        changes += [change for each in tunings for change in each.changes]
         tuned = TunedSweep(sweep, [each.outcome(is_kept=out is not None) for each in tunings], view)
         write_table(Path(folder, SEEDS_TABLE), sweep, {each.point.name: each.rows() for each in tunings})
         if out is not None and figures and any(point.tuned for point in tuned.points):
@@ -158,17 +161,23 @@ def _require_usable(out: Path, sweep: Sweep, force: bool) -> None:
 
 
 @contextmanager
-def _begin(out: Path, sweep: Sweep, metric: str | None, force: bool) -> Iterator[None]:
-    """Lock the directory, and discard the presentation of its earlier request."""
+def _begin(out: Path, sweep: Sweep, metric: str | None, force: bool, changes: list[str]) -> Iterator[None]:
+    """Lock the directory, and keep its table and figures in `earlier/` unless they turn out the same."""
     with path_errors(out):
         make_folder(out)
     with locked(out):
         delete_drafts(out, out / "figures")
+        is_complete = (out / SEEDS_TABLE).is_file() and not (out / SEEDS_TABLE).is_symlink()
+        kept = keep_files(out, DEFINITION, SEEDS_TABLE, "figures/*") if is_complete and not force else None
         delete(out / SEEDS_TABLE, *comparison_files(out / "figures"))
         write_definition(out, sweep.data, metric)
         if force:
             delete(*(out / POINTS / folder_name(point.values) for point in sweep.points))
         yield
+        if kept and digest(kept / SEEDS_TABLE) == digest(out / SEEDS_TABLE):
+            delete(kept.parent if list(kept.parent.iterdir()) == [kept] else kept)
+        elif kept:
+            log_warnings([replacement_note(out, list(dict.fromkeys(changes)), kept)])
 
 
 class _Tuning:
@@ -184,6 +193,7 @@ class _Tuning:
         self.path = points / folder_name(point.values)
         self.tuned: Tuned | None = None
         self.error = ""
+        self.changes: list[str] = []  # of its tuned run, since the stored one
         self.step: Step | None = None
         self._steps = self._all_steps()
         self.answer(None)
@@ -221,8 +231,7 @@ class _Tuning:
         """Keep what an earlier request has left in a folder."""
         if folder.path.exists():
             make_folder(self.path / EARLIER)
-            paths = (self.path / EARLIER / str(number) for number in itertools.count(1))
-            rename(folder.path, next(path for path in paths if not path.exists()))
+            rename(folder.path, next_earlier(self.path))
 
     def others(self, folder: RunDirectory) -> list[RunDirectory]:
         """Return the other folders of this point."""
@@ -348,6 +357,8 @@ def _state(tuning: _Tuning, folder: RunDirectory, scenario: Scenario, identity: 
     """Return the state of a run in its folder. Another run there, or a damaged one, is set aside."""
     try:
         return stored_state(folder, scenario, identity)
-    except InputError:
+    except InputError as error:
+        if isinstance(error, OtherWork) and folder.path.name == RUN:
+            tuning.changes = error.changes
         tuning.set_aside(folder)
         return "none"

@@ -13,7 +13,7 @@ import math
 import operator
 from collections.abc import Callable, Generator
 from functools import partial
-from heapq import heappush
+from heapq import heapify, heappush
 from typing import Any
 
 import simpy
@@ -123,6 +123,20 @@ class Clock(simpy.Environment):
     def after_all(self, time_s: float, callback: Callable[[], Any]) -> None:
         """Call `callback` at `time_s`, or now if that is in the past, after all other events at that tick."""
         _Last(self, max(0, ticks(time_s) - self.now), _Last.AFTER_ALL, callback)
+
+    def after_next_instant(self, callback: Callable[[], Any]) -> None:
+        """Call `callback` at the tick of the next event, after all other events at that tick."""
+        _Last(self, int(self.peek()) - self.now, _Last.AFTER_ALL, callback)
+
+    def last_deadline(self) -> int:
+        """Return the tick of the latest pending deadline, or 0 if there is none."""
+        return int(max((tick for tick, priority, *_ in self._queue if priority == _Last.DEADLINE), default=0))
+
+    def cancel_completions(self, nodes: set[int]) -> None:
+        """Remove the pending completions of these nodes, so that their work never finishes."""
+        priorities = {Completion.PRIORITY + node for node in nodes}
+        self._queue[:] = [entry for entry in self._queue if entry[1] not in priorities]
+        heapify(self._queue)
 
 
 class _Call(partial[Any]):

@@ -108,6 +108,12 @@ class Network:
         """Whether no message or request is on its way."""
         return not self._transfers
 
+    def can_deliver(self) -> bool:
+        """Return whether a message or request is on its way to a node that it can reach now."""
+        now = self.clock.now
+        reachable = (not self.is_partitioned(each.sender, each.receiver, now) for each in self._transfers)
+        return self.settings.share_lost < 1 and any(reachable)
+
     @property
     def changes(self) -> bool:
         """Whether latency or bandwidth changes with time."""

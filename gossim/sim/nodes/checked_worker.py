@@ -22,7 +22,6 @@ from typing import Any
 
 from ...errors import AlgorithmError, RunError, place_of
 from ...process.call_cache import cached_for_class
-from ..state.capabilities import Capability, capabilities_of
 from ..state.protocols import DistributedAlgorithm
 from ..vectors.values import Vector
 from .group import GroupOptions
@@ -73,9 +72,11 @@ MAX_CALLS_PER_INSTANT = 100_000
 """The limit on one worker's calls at one instant. Ten more calls are allowed per worker in the cluster."""
 
 
-class GradientCountingWorker(Worker):
-    """A worker that counts every gradient towards `until.epochs`, even if a step uses several."""
+class CheckedWorker(Worker):
+    """A worker whose methods raise RunError if their event is dropped, or if simulated time does not advance."""
 
+    _instant = -1
+    _calls = 0
     _extra_gradients = 0  # gradients beyond one for each step
 
     def count_step(self) -> None:
@@ -93,18 +94,8 @@ class GradientCountingWorker(Worker):
         context.steps.stepped(self.index)
 
 
-class CheckedWorker(GradientCountingWorker):
-    """A worker whose methods raise RunError if their event is dropped, or if simulated time does not advance."""
-
-    _instant = -1
-    _calls = 0
-
-
-def worker_class(algorithm: DistributedAlgorithm, must_check: bool) -> type[Worker]:
-    """Return the worker class for an algorithm. Raises RunError if its source lacks a required `yield`."""
-    capabilities = capabilities_of(algorithm)
-    if Capability.NO_YIELD_CHECKS in capabilities and not must_check:
-        return Worker if Capability.EPOCHS_BY_STEPS in capabilities else GradientCountingWorker
+def check_yields(algorithm: DistributedAlgorithm) -> None:
+    """Raise RunError if the source of an algorithm lacks a required `yield`."""
     code = getattr(algorithm.worker, "__code__", None)
     if code and not any(
         instruction.opname.startswith(("YIELD", "RETURN")) for instruction in dis.get_instructions(code)
@@ -113,7 +104,6 @@ def worker_class(algorithm: DistributedAlgorithm, must_check: bool) -> type[Work
         raise RunError(f"the algorithm '{algorithm.name}': {rule}")
     if mistake := find_missing_yield_from(type(algorithm)):
         raise RunError(f"the algorithm '{algorithm.name}': {mistake}")
-    return CheckedWorker
 
 
 def _checked_method(name: str, keyword: str | None) -> Callable[..., Any]:

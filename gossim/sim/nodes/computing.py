@@ -42,6 +42,8 @@ class Computing(Recovering):
     _spare_row: int | None = None
     computed_s = 0.0  # total compute time of the gradients started so far
     _computed_at = 0  # the tick at which the work that was started last ends
+    _step_ends = 0  # the same for the last gradient on a new batch
+    _taken_before = -1  # the counted steps when that gradient began
     _computation: Computation | None = None  # of a gradient with `wait=False`, until other work starts
     _is_stepped = False  # whether `step` has been called other than for local steps
     skipped_steps = 0  # the steps of the schedule for which the worker has sat out
@@ -85,6 +87,21 @@ class Computing(Recovering):
         if self.step_plan is not None:
             self.step_plan.settle()
         return self.taken
+
+    @property
+    def is_in_step(self) -> bool:
+        """Whether it is computing a gradient on a new batch."""
+        return self.step_plan is not None or self._step_ends > self.context.clock.now
+
+    @property
+    def has_other_work(self) -> bool:
+        """Whether it is computing a loss, or another gradient on its last batch."""
+        return self.up and not self.is_in_step and self._computed_at > self.context.clock.now
+
+    @property
+    def holds_gradient(self) -> bool:
+        """Whether it has finished a gradient on a new batch that has not counted as a step yet."""
+        return self.up and self.taken == self._taken_before and not self.is_in_step
 
     @property
     def mean_gradient_s(self) -> float:
@@ -273,13 +290,16 @@ class Computing(Recovering):
         if self.activity.kind == "computing" and self._is_idle():
             self.activity.enter("waiting")
 
-    def _end_of_gradient(self, share: float | None = None) -> int:
+    def _end_of_gradient(self, share: float | None = None, is_step: bool = True) -> int:
         """Return the tick at which the next gradient finishes, or other work that takes this `share` of its time.
 
         If the worker has no recorded compute times left, return NEVER and stop the run at the end of this instant.
         """
         self.activity.enter("computing")
         clock = self.context.clock
+        if is_step and self.context.steps.is_closed:
+            self._step_ends = NEVER
+            return NEVER
         try:
             seconds = self.pace(clock.now_s)
         except RecordingExhausted:
@@ -294,6 +314,9 @@ class Computing(Recovering):
         else:
             self.computed_s += seconds
         self._computed_at = begins + lasts
+        if is_step:
+            self._step_ends = self._computed_at
+            self._taken_before = self.taken
         return self._computed_at
 
     def _record_work(self, begins_iteration: bool = True) -> None:

@@ -143,7 +143,7 @@ class WithGradients(WithLocalSteps):
         share = self._share_of(selection)
         if not _is_same(batch):
             self._remember(selection, share)
-        return gradient, Completion(context.clock, self._end_of_gradient(share), self.index)
+        return gradient, Completion(context.clock, self._end_of_gradient(share, not _is_same(batch)), self.index)
 
     def _gradient_on(self, selection: Selection, at: int) -> Lease:
         program = self.context.program
@@ -180,7 +180,7 @@ class WithGradients(WithLocalSteps):
         leases = self.context.leases
         point = as_vector(self.x if at is None else at, "`w.loss`", leases).lease()
         selection = self._select(batch)
-        self.busy_until = self._end_of_gradient(FORWARD_SHARE * self._share_of(selection))
+        self.busy_until = self._end_of_gradient(FORWARD_SHARE * self._share_of(selection), is_step=False)
         loss = Loss.stored_in(leases.apply(LossFunction(self.index, selection), (point,)))
         loss.worker = self
         return loss

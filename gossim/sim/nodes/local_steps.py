@@ -10,6 +10,7 @@ import simpy
 
 from ...compat.row_methods import RowMethods
 from ...rng import PeerRandom
+from ..network.link_sharing import NEVER
 from .group import Group
 from .planned_steps import OneStep, PlannedSteps
 from .traits import Trait, traits
@@ -147,6 +148,11 @@ class WithLocalSteps(RowMethods):
             plan.cut()
             plan.draws = plan.planned - 1
             self.rng.skip(plan.draws)
+
+    def halt_step(self) -> None:
+        """Record that the current step never finishes."""
+        self.stop_stepping()
+        self._step_ends = NEVER
 
     def stop_stepping(self) -> None:
         plan = self.step_plan

@@ -17,6 +17,7 @@ from ...optimizers import Optimizer, OptimizerSettings, Shapes, optimizer_for
 from ...process.call_cache import warn_once
 from ...program import Row
 from ...settings import Settings
+from ...units import ticks
 from ..state.protocols import Compression, Part
 from ..vectors.values import Scalar, Value, Vector, as_number, as_value, as_vector
 from .compressor import VectorCompressor, compressed
@@ -214,7 +215,9 @@ class Valued(Node):
 
     def wait(self, seconds: float) -> simpy.Event:
         """Return an event that occurs after `seconds`. Use `yield`."""
-        return self.context.clock.wait(seconds)
+        context = self.context
+        context.asleep_until = max(context.asleep_until, context.clock.now + ticks(seconds))
+        return context.clock.wait(seconds)
 
     @traits(Trait.RESULT)
     def read(self, value: Any, *more: Any) -> Generator[simpy.Event, Any, Any]:

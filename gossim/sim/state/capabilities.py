@@ -1,7 +1,7 @@
 """Capabilities: what an algorithm class guarantees, so that gossim can run it faster or check its parameters.
 
-gossim infers them from the code, for built-in and custom algorithms alike. A class may also declare one that its code
-does not show. That takes a decorator, because an attribute would be inherited by subclasses with other code.
+gossim infers them from the code, for built-in and custom algorithms alike. Those that concern only speed are always
+inferred. A class may declare the others with a decorator, because an attribute would be inherited by subclasses.
 """
 
 from __future__ import annotations
@@ -21,7 +21,8 @@ AlgorithmClass = TypeVar("AlgorithmClass", bound=type)
 class Capability(Flag):
     """A guarantee that an algorithm class gives with `declare`. Combine several with `|`.
 
-    An algorithm runs correctly without any. gossim relies on a declaration, so a false one can give wrong results.
+    An algorithm runs correctly without any. Declarations of `PLANNED_STEPS`, `NO_YIELD_CHECKS` and `STATELESS` are
+    accepted and ignored. gossim relies on the others, so a false one can give wrong results.
     A subclass inherits a capability only where this is stated.
     """
 
@@ -33,7 +34,7 @@ class Capability(Flag):
     """
 
     NO_YIELD_CHECKS = auto()
-    """Skip the checks for a missing `yield` or `yield from`, which slow down every call on a worker."""
+    """Has no effect: every algorithm is checked for a missing `yield` or `yield from`."""
 
     STATELESS = auto()
     """The algorithm keeps no state outside its run, so several runs may be computed together in one process."""
@@ -77,6 +78,8 @@ class Capability(Flag):
     """The field `clients_per_round` means the same as in `local_sgd`. gossim adds a server that samples the clients."""
 
 
+NEVER_DECLARED = Capability.PLANNED_STEPS | Capability.NO_YIELD_CHECKS | Capability.STATELESS
+
 STANDARD_FIELDS = {
     "collective": Capability.STANDARD_COLLECTIVE,
     "buckets": Capability.STANDARD_BUCKETS,
@@ -98,7 +101,7 @@ class _Declaration(NamedTuple):
 
 
 def declare(capabilities: Capability) -> Callable[[AlgorithmClass], AlgorithmClass]:
-    """Return a class decorator that declares the capabilities of an algorithm, as in `@declare(Capability.FAST)`.
+    """Return a class decorator that declares the capabilities of an algorithm.
 
     Args:
         capabilities: One `Capability`, or several combined with `|`.
@@ -107,7 +110,7 @@ def declare(capabilities: Capability) -> Callable[[AlgorithmClass], AlgorithmCla
         TypeError: If the argument is not a `Capability`.
     """
     if not isinstance(capabilities, Capability):
-        raise TypeError(f"declare takes a Capability, as in @declare(Capability.FAST), but got {capabilities!r}")
+        raise TypeError(f"declare takes a Capability, such as Capability.EPOCHS_BY_STEPS, but got {capabilities!r}")
 
     def decorate(cls: Any) -> Any:
         earlier = vars(cls).get("__declaration__")
@@ -173,4 +176,4 @@ def declared_capabilities(cls: Any) -> Capability:
                 capabilities |= capability & ~redefined
             if name in vars(base) or name in inspect.get_annotations(base):
                 redefined |= capability
-    return capabilities
+    return capabilities & ~NEVER_DECLARED

@@ -25,6 +25,7 @@ from .accounting import Stalls
 from .call_sites import CallSites
 from .capabilities import Capability, capabilities_of, is_strict
 from .inspection import methods_used
+from .own_copy import own_copy
 from .protocols import DistributedAlgorithm
 from .recipe import Recipe
 from .restarts import Restarts
@@ -76,7 +77,9 @@ class Context:
         is_preview: bool = False,
     ):
         self.settings = settings
-        self.recipe = Recipe(settings, algorithm, seed)
+        self._given = algorithm
+        self.copies: dict[int, Any] = {}  # of the algorithm and what it holds, by the id of each original
+        self.recipe = Recipe(settings, own_copy(algorithm, self.copies), seed)
         self.algorithm: DistributedAlgorithm = self.recipe.algorithm
         self.seed = seed
         self.message_bytes = message_bytes
@@ -141,6 +144,7 @@ class Context:
         self.has_restored = False  # whether `Worker.group` has brought a worker back
         self.averages_ahead = False  # whether real processes all-reduce each gradient without waiting for a command
         self.finished_workers = 0
+        self.asleep_until = 0  # the tick at which the latest `wait` of any node ends
         self.on_worker_ended: Callable[[], None] = lambda: None  # called when one finishes or fails
         self.awaited_round = -1  # the latest round for whose messages a worker has waited
         self.watches = Watches(self.clock)
@@ -155,7 +159,13 @@ class Context:
         """Record a call, and apply the rules of its method. Raises RunError."""
         self.calls.append(Call(method, options))
         if not self.is_preview:
-            self.cautions += self.algorithm._check_calls(self.calls, self.settings)
+            self.cautions += self._as_given._check_calls(self.calls, self.settings)
+
+    @cached_property
+    def _as_given(self) -> DistributedAlgorithm:
+        """The algorithm with its periods in steps, without what the run has stored on it."""
+        algorithm: DistributedAlgorithm = Recipe(self.settings, self._given, self.seed).algorithm
+        return algorithm
 
     def graph(self, with_weights: bool = False) -> Topology:
         """Return the topology, and record that the algorithm uses it."""

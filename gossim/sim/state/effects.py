@@ -25,6 +25,7 @@ from ...process.call_cache import cache_for_class, call_cache
 from .inspection import (
     ACCESSES,
     code_objects,
+    first_use,
     functions_of,
     functions_used,
     has_filled_cells,
@@ -56,16 +57,14 @@ class Effects:
 
     Attributes:
         allows_preview: Whether running a deep copy of the algorithm changes nothing else.
-        is_constant: Whether running the algorithm itself changes nothing. A watch clears it if a run refutes it.
-        shares_objects: Whether the workers share `containers`, or the results of the user's `functools.cache`.
+        cause: Why running the algorithm may change something, or empty. A watch sets it if a run shows a change.
         assignable: Each object that the workers share, with the attribute names that the code might assign to it.
         containers: The mutable containers among the hyperparameters.
         references: The target of every reference that was followed. They differ after a definition has changed.
     """
 
     allows_preview: bool
-    is_constant: bool
-    shares_objects: bool
+    cause: str
     assignable: list[tuple[Any, set[str]]]
     containers: list[Any]
     references: list[object]
@@ -78,11 +77,11 @@ class Effects:
 def is_self_contained(algorithm: object) -> bool:
     """Return whether an algorithm has no effect outside its run, and depends on nothing that can change.
 
-    It is False if the algorithm uses a mutable global or attribute, a global random generator, `print` or a file. The
-    results of a `functools.cache` are assumed not to be modified. For a class, only the code is checked.
+    It is False if the algorithm uses a mutable global or attribute, a global random generator, `functools.cache`,
+    `print` or a file. For a class, only the code is checked.
     """
     effects = effects_of(algorithm)
-    return effects.is_constant and not effects.assigned()
+    return not (effects.cause or effects.assigned())
 
 
 def effects_of(algorithm: object) -> Effects:
@@ -92,7 +91,7 @@ def effects_of(algorithm: object) -> Effects:
     cache = call_cache() if held else cache_for_class(kind)
     key = "effects", kind, *map(id, held)  # the result refers to these values, so their ids are not reused
     if key not in cache:
-        cache[key] = _search(kind, held)
+        cache[key] = _search(kind, algorithm, held)
     effects: Effects = cache[key]
     return effects
 
@@ -115,7 +114,7 @@ def _is_plain(value: object) -> bool:
     return isinstance(value, CONSTANTS) or _is_frozen(value)
 
 
-def _search(algorithm: type, held: list[object]) -> Effects:
+def _search(algorithm: type, instance: object, held: list[object]) -> Effects:
     """Check everything that the code can reach from its class and from the values that its instance holds."""
     packages = own_packages(algorithm)
     own = _contents(held, packages)
@@ -124,14 +123,17 @@ def _search(algorithm: type, held: list[object]) -> Effects:
     values = list({id(value): value for value in references}.values())
     impure = [value for value in values if id(value) not in containers and not _is_pure(value, packages)]
     uses_torch = any(_module_of(value).partition(".")[0] == "torch" for value in values)
-    draws = uses_torch and any(map(_is_random_in_torch, names))  # by a method of a tensor
-    has_effects = draws or any(map(_stores_state, functions))
-    is_writable = bool(names & NAMESPACES) or not getattr(algorithm, "model_config", {}).get("frozen")
-    memoizes = any(_is_memoized(value) and not _module_of(value).startswith("gossim.") for value in values)
+    draws = set(filter(_is_random_in_torch, names)) if uses_torch else set()  # by a method of a tensor
+    stores = {name for function in functions for name in _stored_state(function)}
+    is_frozen = getattr(algorithm, "model_config", {}).get("frozen")
+    suspects = draws | stores | (names & NAMESPACES)
+    cause = "" if is_frozen else "its class is not frozen"
+    if suspects or impure:
+        owners = [*values, instance]
+        cause = first_use(functions, suspects, impure, owners)
     return Effects(
-        allows_preview=not has_effects and all(_stays_in_copy(value, own) for value in impure),
-        is_constant=not (has_effects or impure or is_writable),
-        shares_objects=memoizes or bool(containers),
+        allows_preview=not (draws or stores) and all(_stays_in_copy(value, own) for value in impure),
+        cause=cause,
         assignable=list(_assignable(functions, values)),
         containers=list(containers.values()),
         references=references,
@@ -231,7 +233,7 @@ def _parts(value: Any, names: set[str], packages: set[str]) -> Iterator[object]:
         yield value.func
     elif isinstance(value, property):
         yield from (value.fget, value.fset, value.fdel)
-    elif isinstance(value, classmethod | staticmethod) or _is_memoized(value):
+    elif isinstance(value, classmethod | staticmethod):
         yield value.__wrapped__
 
 
@@ -248,25 +250,24 @@ def _members(owner: type, names: set[str], packages: set[str]) -> Iterator[objec
             yield member
 
 
-def _stores_state(function: FunctionType) -> bool:
-    """Return whether a function changes an object that is certainly shared, or in a way that a watch would miss."""
+def _stored_state(function: FunctionType) -> Iterator[str]:
+    """Yield the names that a function assigns in a shared object, or in a way that a watch would miss."""
     captured = function.__code__.co_freevars
     for code in code_objects(function.__code__):
         for before, instruction in itertools.pairwise(instructions_of(code)):
             name = instruction.argval
             if instruction.opname in ("STORE_GLOBAL", "DELETE_GLOBAL", "DELETE_ATTR", "IMPORT_NAME"):
-                return True
+                yield name
             if instruction.opname in ("STORE_DEREF", "DELETE_DEREF") and name in captured:
-                return True
+                yield name
             if instruction.opname != "STORE_ATTR":
                 continue
             if name.startswith("_"):  # even a frozen model accepts it
-                return True
+                yield name
             if before.opname == "LOAD_GLOBAL" or loaded_name(before) in ("cls", *captured):
-                return True  # as in `Mine.count = 0`
+                yield name  # as in `Mine.count = 0`
             if {"type", "__class__"}.intersection(code.co_names) and name != "x":
-                return True  # it may be a class that the search has not found, such as `type(w)`
-    return False
+                yield name  # it may be a class that the search has not found, such as `type(w)`
 
 
 def _values(function: FunctionType) -> Iterator[object]:
@@ -296,7 +297,7 @@ def _is_pure(value: object, packages: set[str]) -> bool:
         return True
     if isinstance(value, FunctionType) and not isinstance(inspect.unwrap(value), FunctionType):
         return False  # a wrapper has the module of what it wraps
-    if _is_memoized(value) or type(value).__name__ == "_ArrayFunctionDispatcher":  # as `np.mean` is
+    if type(value).__name__ == "_ArrayFunctionDispatcher":  # as `np.mean` is
         value = getattr(value, "__wrapped__", value)
     if isinstance(value, type | FunctionType) and is_users(value, packages):
         return True
@@ -314,10 +315,6 @@ def _is_pure(value: object, packages: set[str]) -> bool:
     # A function such as `random.random` is a method of a hidden generator.
     owner = None if isinstance(value, type) else getattr(value, "__self__", None)
     return package in PURE_PACKAGES and (owner is None or isinstance(owner, ModuleType | type))
-
-
-def _is_memoized(value: object) -> bool:
-    return hasattr(type(value), "cache_info")
 
 
 def _is_frozen(value: object) -> bool:

@@ -11,7 +11,7 @@ import inspect
 import itertools
 import os
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from types import CodeType, FunctionType, ModuleType
 from typing import NamedTuple
 
@@ -80,6 +80,32 @@ def methods_used(algorithm: type) -> frozenset[str]:
     return frozenset(access.name for access in accesses(algorithm))
 
 
+def first_use(functions: list[FunctionType], names: set[str], values: list[object], owners: list[object]) -> str:
+    """Describe the first line that uses one of these names, or a variable or attribute that holds one of the values."""
+    namespaces = [getattr(owner, kind, None) or {} for owner in owners for kind in ("__dict__", "__pydantic_private__")]
+    for function in functions:
+        namespaces += [function.__globals__, _captured(function)]
+    ids = set(map(id, values))
+    names = names | {getattr(value, "__name__", "") for value in values if callable(value)}
+    for namespace in namespaces:
+        if isinstance(namespace, Mapping):
+            names |= {name for name, value in namespace.items() if id(value) in ids}
+    for code in (code for function in functions for code in code_objects(function.__code__)):
+        for each in instructions_of(code):
+            if each.opcode in dis.hasname + dis.hasfree and each.argval in names and each.positions:
+                return f"it uses `{each.argval}` ({_place(code, each.positions.lineno)})"
+    code = functions[0].__code__
+    return f"`{code.co_name}` ({_place(code, code.co_firstlineno)}) can reach a {type(values[0]).__name__}"
+
+
+def _place(code: CodeType, line: int | None) -> str:
+    return f"{os.path.basename(code.co_filename)}, line {line}"
+
+
+def _captured(function: FunctionType) -> Mapping[str, object]:
+    return inspect.getclosurevars(function).nonlocals if has_filled_cells(function) else {}
+
+
 def has_waiting_handlers(algorithm: type) -> bool:
     """Return whether the code names a request handler that is a generator."""
     codes = (code for function in functions_used(algorithm) for code in code_objects(function.__code__))
@@ -144,8 +170,7 @@ def _attributes_of_nodes(function: CodeType) -> Iterator[Access]:
             line = access.positions.lineno if access.positions else None
             is_of_file = access.argval == "read" and line not in delegating  # a node's `read` follows `yield from`
             if (is_named or is_access) and not is_of_file:
-                place = f"{os.path.basename(code.co_filename)}, line {line}"
-                yield Access(access.argval, access.opname == "STORE_ATTR", place)
+                yield Access(access.argval, access.opname == "STORE_ATTR", _place(code, line))
 
 
 def _referenced(function: FunctionType, algorithm: type, packages: set[str]) -> Iterator[FunctionType]:
@@ -153,8 +178,7 @@ def _referenced(function: FunctionType, algorithm: type, packages: set[str]) -> 
     names = {name for code in code_objects(function.__code__) for name in code.co_names}
     for name in names:
         yield from _methods(algorithm, name)
-    closure = inspect.getclosurevars(function).nonlocals if has_filled_cells(function) else {}
-    values = [*closure.values(), *(function.__globals__.get(name) for name in names)]
+    values = [*_captured(function).values(), *(function.__globals__.get(name) for name in names)]
     values += function.__defaults__ or ()
     values += [item for value in values if isinstance(value, tuple) for item in value]
     modules = [value for value in values if isinstance(value, ModuleType)]

@@ -47,6 +47,8 @@ class Steps:
         self.taken = self.ahead = 0
         self.workers: Sequence[Stepping] = ()
         self.is_collecting: Callable[[], bool] = lambda: False
+        self.at_limit: Callable[[], None] = lambda: finish(clock.now_s)
+        self.is_closed = False  # whether no further gradient may finish; see `gossim.sim.nodes.last_round`
         self.on_step: Callable[[], None] | None = None  # called after each step that was not planned
         self._update_scheduled = self._near_end = False
 
@@ -114,7 +116,7 @@ class Steps:
 
     def _finish_unless_collecting(self) -> None:
         if not self.is_collecting():
-            self.finish(self.clock.now_s)
+            self.at_limit()
 
     def _unplanned_steps(self) -> float:
         """Return the number of steps before the run ends that are neither taken nor planned."""

@@ -6,7 +6,7 @@ The code does not show which object `state.count = 0` refers to, or whether a li
 from __future__ import annotations
 
 import copy
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ...program import Op
@@ -21,15 +21,17 @@ class SharedStateWatch:
     """Watches the objects that all workers can reach for new attributes and modified containers.
 
     Code that has passed the search cannot delete attributes, so one check finds all assignments since the start.
+    `copies` has the task's own containers, by the ids of those in `effects`.
     """
 
-    def __init__(self, effects: Effects):
+    def __init__(self, effects: Effects, copies: Mapping[int, Any]):
         self._effects = effects
         self._existing = {(id(owner), name) for owner, name in effects.assigned()}
-        self._saved = [(container, copy.copy(container)) for container in effects.containers]
+        containers = (copies[id(each)] for each in effects.containers if id(each) in copies)
+        self._saved = [(container, copy.copy(container)) for container in containers]
 
     def check(self) -> None:
-        """Undo any changes, and then raise SharedStateError. The algorithm no longer counts as self-contained."""
+        """After any change, delete the new attributes, record the cause, and raise SharedStateError."""
         shared = set()
         for owner, name in self._effects.assigned():
             if (id(owner), name) in self._existing:
@@ -38,11 +40,10 @@ class SharedStateWatch:
             shared.add(f"`{getattr(owner, '__name__', owner)}.{name}`")
         for container, saved in self._saved:
             if _differ(container, saved):
-                _restore(container, saved)
-                shared.add(f"a {type(container).__name__} in a hyperparameter")
+                shared.add(f"a {type(container).__name__} on `self`")
         if shared:
-            self._effects.is_constant = False
-            raise SharedStateError(f"the workers share {', '.join(sorted(shared))}")
+            self._effects.cause = f"the workers share {', '.join(sorted(shared))}"
+            raise SharedStateError(self._effects.cause)
 
     def checked(self, windows: Iterator[list[Op]]) -> Iterator[list[Op]]:
         """Yield the windows of a run, each after a `check`."""
@@ -63,11 +64,3 @@ def _differ(container: object, saved: object) -> bool:
         return container != saved
     except Exception:  # only a new item is compared by value, and a vector has no truth value
         return True
-
-
-def _restore(container: Any, saved: Any) -> None:
-    container.clear()
-    if isinstance(container, dict | set):
-        container.update(saved)
-    else:
-        container.extend(saved)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import shutil
 from pathlib import Path
 
 import pytest
@@ -15,6 +16,7 @@ from gossim.runner.task_store import TaskStore
 from gossim.tables import earlier_runs
 from support.commands import gossim_command
 from support.scenarios import BASE
+from support.stored import delete_final_run
 
 ARMS = {"shared": "dpsgd", "own": {"algorithm": "allreduce", "optimizer": {"learning_rate": 0.2}}}
 FIRST = BASE | {"arms": ARMS, "repeats": 2, "save_models": "mean"}
@@ -46,7 +48,8 @@ def command(data, *words):
     assert done.returncode == 0, done.stderr
 
 
-def test_edits_in_a_row(computed):
+@pytest.mark.parametrize("out", [[], ["--out", "out"]])
+def test_edits_in_a_row(out, computed):
     edits = [
         ({}, "s", 4),
         ({"title": "mine"}, "s", 0),
@@ -66,10 +69,10 @@ def test_edits_in_a_row(computed):
     for edit, name, count in edits:
         data = data | edit
         computed.clear()
-        command(data, "run")
+        command(data, "run", *out)
         assert len(computed) == count, edit
-        assert_fresh(Path("runs", name), data)
-        stored = {path.read_bytes() for path in Path("runs").rglob("probes.parquet")}
+        assert_fresh("out" if out else Path("runs", name), data)
+        stored = {path.read_bytes() for path in Path("out" if out else "runs").rglob("probes.parquet")}
         assert kept <= stored
         kept = stored
 
@@ -109,8 +112,8 @@ def test_a_run_whose_model_a_new_arm_starts_from_stays_in_place(computed):
 
 def test_a_rejected_edit_leaves_the_run_in_place(computed):
     gossim.run(FIRST, "run", figures=False)
-    with pytest.raises(gossim.InputError, match="workers was 4 and is 5"):
-        gossim.run(FIRST | {"workers": 5, "repeats": 3}, "run")
+    with pytest.raises(gossim.InputError, match="holds a complete run"):  # another kind of work
+        gossim.tune(FIRST, {"optimizer.learning_rate": [0.1, 0.2]}, "run")
     with pytest.raises(gossim.InputError, match="jobs"):
         gossim.run(FIRST | {"repeats": 3}, "run", jobs=-1)
     assert_fresh("run", FIRST)
@@ -147,3 +150,42 @@ def test_a_search_is_extended_by_an_arm_and_repeated_with_another_grid(computed)
     assert len(computed) == 3 + 3 + 2
     fresh = gossim.tune(data, {"optimizer.learning_rate": [0.001, 0.1, 0.2]}, seeds=1, quiet=True)
     assert_frame_equal(gossim.Results.open("runs/s,tuned-2").probes, fresh.results.probes)
+
+
+def test_a_run_names_its_successor(computed, caplog):
+    for workers, older, latest in ((4, None, "s"), (5, "s", "s-2"), (4, "s-2", "s")):
+        command(FIRST | {"workers": workers}, "run")
+        caplog.clear()
+        gossim.Results.open(f"runs/{latest}")
+        assert not caplog.messages
+        if older:
+            gossim.Results.open(f"runs/{older}")
+            assert caplog.messages[0].endswith(str(Path("runs", latest)))
+
+
+def test_models_are_stored_once(computed):
+    for repeats in (1, 2, 3):
+        gossim.run(FIRST | {"repeats": repeats}, "run")
+    assert len({path.stat().st_ino for path in Path("run").rglob("*.safetensors")}) == 2 * 3
+
+
+def test_a_sweep_takes_tasks_from_its_earlier_forms(computed):
+    for repeats in (2, 3):
+        grown = gossim.sweep(FIRST | {"repeats": repeats}, {"workers": [2, 3]}, "sweep", jobs=1)
+    assert len(computed) == 2 * 2 * 3
+    assert_frame_equal(grown.table, gossim.sweep(FIRST | {"repeats": 3}, {"workers": [2, 3]}, jobs=1).table)
+
+
+def test_an_unfinished_search_accepts_an_edit_and_still_supplies_trials(computed):
+    gossim.tune(BASE, {"optimizer.learning_rate": [0.1, 0.2]}, "run", seeds=1)
+    delete_final_run("run")
+    shutil.rmtree("run/figures")
+    gossim.tune(BASE, {"optimizer.learning_rate": [0.1, 0.2, 0.3]}, "run", seeds=1)
+    assert len(computed) == 3 + 2
+
+
+def test_the_grid_of_an_arm_without_the_slow_worker_is_widened():
+    compute = {"time_s": 0.1, "stragglers": [{"workers": [3], "factor": 4}]}
+    data = BASE | {"compute": compute, "arms": {"all": "dpsgd", "few": {"algorithm": "dpsgd", "workers": 2}}}
+    key = "optimizer.learning_rate"
+    assert gossim.tune(data, {key: [0.001, 0.004]}, seeds=1, widen=True, quiet=True).chosen["few"][key] > 0.004

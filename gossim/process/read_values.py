@@ -1,0 +1,166 @@
+"""Digests of a user's code and of each value that it can read, such as a global or a command-line option."""
+
+from __future__ import annotations
+
+import dis
+import hashlib
+import io
+import os
+import sys
+import threading
+from argparse import Namespace
+from collections.abc import Mapping
+from contextlib import suppress
+from functools import cached_property
+from importlib.util import resolve_name
+from types import CodeType, FunctionType, ModuleType, SimpleNamespace
+from typing import Any
+from uuid import uuid4
+
+from .copies import UNKNOWN
+from .pickles import ByContent, is_users_module
+
+_COMPUTED_NAMES = {"getattr", "vars", "__dict__", "attrgetter"}
+_LOCKS = (type(threading.Lock()), type(threading.RLock()))
+_CLASS_DATA = {"__private_attributes__", "__declaration__"}  # the only special attributes that affect results
+_BOOKKEEPING = {"_abc_impl", "model_config", "model_fields", "model_computed_fields", "_value2member_map_"}
+
+
+def value_digests(label: str, value: object) -> dict[str, str]:
+    """Return a digest of an object and of everything that the user's code can reach from it, by a readable name.
+
+    Of a module, a `Namespace` and the environment, only the entries that the code names count.
+    """
+    search = _Search()
+    search.add(label, value)
+    while search.waiting:
+        search.hash_next()
+        if not search.waiting:
+            search.add_named_entries()
+    return search.digests
+
+
+class _Search:
+    """The values that are `waiting` to be hashed, and the `names` and `strings` in the code and values so far."""
+
+    def __init__(self) -> None:
+        self.digests: dict[str, str] = {}
+        self.waiting: list[tuple[str, object]] = []
+        self.names: set[str] = set()
+        self.strings: set[str] = set()
+        self._namespaces: dict[int, tuple[str, Mapping[str, object]]] = {}
+        self._seen: dict[tuple[str, object], object] = {}
+
+    def add(self, label: str, value: object) -> None:
+        key = label, value if isinstance(value, str) else id(value)
+        if key in self._seen:
+            return
+        self._seen[key] = value
+        if type(value) in (Namespace, SimpleNamespace):
+            self.add_namespace(label, value)
+        else:
+            self.waiting.append((label, value))
+
+    def add_namespace(self, label: str, owner: object) -> None:
+        self._namespaces.setdefault(id(owner), (label, vars(owner)))
+
+    def add_named_entries(self) -> None:
+        for label, entries in list(self._namespaces.values()):
+            for name in sorted(entries):
+                is_computed = self.names & _COMPUTED_NAMES and (name in self.strings or "__name__" not in entries)
+                if (name in self.names or is_computed) and not name.startswith("__"):
+                    self.add(f"{label}.{name}", entries[name])
+        if self.names & {"environ", "getenv"}:
+            for name in sorted(self.strings & os.environ.keys()):
+                self.add(f"environ.{name}", os.environ[name])
+        if self.names & {"argv", "parse_args", "parse_known_args"}:
+            self.add("sys.argv", repr(sys.argv[1:]))
+
+    def hash_next(self) -> None:
+        label, value = self.waiting.pop(0)
+        digest = hashlib.sha256(self.digests.get(label, "").encode())  # two modules may use the same name
+        try:
+            _ByValue(SimpleNamespace(write=digest.update), self).dump(value)
+        except Exception:  # a user's object may raise anything
+            self.digests[label] = f"{UNKNOWN}{uuid4()}"
+        else:
+            self.digests[label] = digest.hexdigest()
+
+
+class _ByValue(ByContent):
+    """Hashes one value, and passes the variables and members that its code refers to on to the search."""
+
+    def __init__(self, file: Any, search: _Search):
+        super().__init__(file)
+        self.search = search
+        self.functions: list[object] = []
+
+    def persistent_id(self, value: Any) -> Any:
+        # Pickle notes which equal strings and tuples are one object, so these are replaced by new objects.
+        if type(value) is str:
+            self.search.strings.add(value)
+            return bytearray(value, "utf-8", "surrogatepass")
+        if type(value) is tuple:
+            return list(value)
+        if isinstance(value, set | frozenset):
+            return ["set", *sorted(value, key=repr)]
+        if isinstance(value, CodeType):
+            return [
+                value.co_code.hex(),
+                value.co_exceptiontable.hex(),
+                value.co_consts,
+                value.co_names,
+                value.co_varnames,
+            ]
+        if isinstance(value, ModuleType):
+            if is_users_module(value.__name__):
+                self.search.add_namespace(value.__name__, value)
+            return [value.__name__]
+        if isinstance(value, type) and is_users_module(value.__module__):
+            self._add_members(value)
+            return [value.__qualname__, value.__bases__]
+        if isinstance(value, FunctionType) and is_users_module(value.__globals__.get("__name__", "__main__")):
+            return self._function(value)
+        if isinstance(value, cached_property):
+            return [value.func]
+        if callable(value) and "__wrapped__" in getattr(value, "__dict__", ()):  # by the decorator of a library
+            return [value.__wrapped__]
+        if value is os.environ or isinstance(value, _LOCKS) or _is_output(value):
+            return ["no value"]
+        return super().persistent_id(value)
+
+    def _function(self, function: FunctionType) -> list[object]:
+        if function in self.functions:
+            return [self.functions.index(function)]
+        self.functions.append(function)
+        self._add_globals(function.__code__, function.__globals__)
+        for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
+            with suppress(ValueError):  # the variable has no value yet
+                self.search.add(name, cell.cell_contents)
+        return [function.__code__, function.__defaults__, function.__kwdefaults__, vars(function)]
+
+    def _add_globals(self, code: CodeType, variables: Mapping[str, Any]) -> None:
+        self.search.names.update(code.co_names)
+        for instruction in dis.get_instructions(code):
+            name = instruction.argval
+            if isinstance(name, CodeType):
+                self._add_globals(name, variables)
+            elif instruction.opname in ("LOAD_GLOBAL", "LOAD_NAME") and name in variables:
+                if not name.startswith("__"):  # `__file__` changes when a project is moved
+                    self.search.add(name, variables[name])
+            elif instruction.opname == "IMPORT_NAME":
+                relative = resolve_name(f".{name}", variables.get("__package__") or "__main__")
+                for module in filter(is_users_module, (name, relative)):
+                    self.search.add_namespace(module, sys.modules[module])
+
+    def _add_members(self, cls: type) -> None:
+        for name, member in list(vars(cls).items()):
+            is_special = name.startswith("__") and not isinstance(member, FunctionType | classmethod | staticmethod)
+            if name in _CLASS_DATA or not (is_special or name in _BOOKKEEPING):
+                self.search.add(f"{cls.__name__}.{name}", member)
+        for name, field in vars(cls).get("__pydantic_fields__", {}).items():
+            self.search.add(f"{cls.__name__}.{name}", field.default_factory or field.default)
+
+
+def _is_output(value: object) -> bool:
+    return isinstance(value, io.IOBase) and (value.closed or not value.readable())

@@ -1,0 +1,104 @@
+"""The inputs that stand for the values that the user's code reads, such as globals and command-line options."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from collections.abc import Mapping
+from contextlib import suppress
+
+from ..errors import InputError
+from ..problems.imported import import_named
+from ..process.call_cache import call_cache
+from ..process.copies import COPIES, SUFFIX, UNKNOWN
+from .scenario import Scenario
+
+READS = " reads "
+"""Separates the code from the value in the name of such an input, as in `train:Mine reads args.decay`."""
+
+ATTRIBUTE = ":self."
+"""Separates an arm from a private attribute of its algorithm, in place of the code."""
+
+IGNORED = "GOSSIM_IGNORE_VALUES"
+"""The environment variable that lists values whose changes are harmless, separated by commas."""
+
+
+class ValueChange(str):
+    """The description of a changed value, which the user may declare harmless by its `label`."""
+
+    label: str
+
+
+def value_inputs(scenario: Scenario) -> dict[str, str]:
+    """Return the digests of the values at the start of the current call, because its tasks may change them."""
+    digests: dict[str, str] = {}
+    algorithms = {arm.algorithm.name for arm in scenario.arms.values()}
+    data = {arm.problem.data.name for arm in scenario.arms.values() if arm.problem and arm.problem.data}
+    for name in scenario.own_code():
+        if not name.startswith("gossim.") and (name in COPIES or name not in algorithms | data):
+            with suppress(InputError):  # the run reports it
+                digests |= call_cache().get((READS, name, None)) or _read_by(name, import_named("", name), None)
+    for name, arm in scenario.arms.items():
+        cls = type(arm.algorithm)
+        if cls.__module__.startswith("gossim."):
+            continue
+        digests |= _read_by(f"{cls.__module__}:{cls.__name__}", cls, cls)
+        for attribute, value in (arm.algorithm.__pydantic_private__ or {}).items():
+            digests |= _read_by(f"{name}{ATTRIBUTE}{attribute}", value, arm.algorithm.model_dump_json())
+    return digests
+
+
+def _read_by(code: str, value: object, variant: object) -> dict[str, str]:
+    from ..process.read_values import value_digests  # imports cloudpickle
+
+    key = READS, code, variant
+    if key not in call_cache():
+        found = value_digests(SUFFIX.sub("", code.rpartition(":")[2]), value)
+        call_cache()[key] = {f"{code}{READS}{label}": digest for label, digest in found.items()}
+    digests: dict[str, str] = call_cache()[key]
+    return digests
+
+
+def is_value(name: str) -> bool:
+    return READS in name and ":" in source_of(name)
+
+
+def source_of(name: str) -> str:
+    """Return the code that reads a value. The name of any other input is returned unchanged."""
+    return name.partition(READS)[0]
+
+
+def label_of(name: str) -> str:
+    return name.partition(READS)[2]
+
+
+def is_ignored(name: str) -> bool:
+    return is_value(name) and label_of(name) in os.environ.get(IGNORED, "").replace(",", " ").split()
+
+
+def without_values(inputs: Mapping[str, str]) -> dict[str, str]:
+    return {name: digest for name, digest in inputs.items() if not is_value(name)}
+
+
+def value_changes(names: list[str], before: Mapping[str, str], now: Mapping[str, str]) -> list[str]:
+    """Describe the values with these names, except those of code that only one of two requests has."""
+    common = set(map(source_of, before)) & set(map(source_of, now))
+    changes = {}
+    for name in names:
+        if source_of(name) in common:
+            how = "cannot be compared" if now.get(name, "").startswith(UNKNOWN) else "has changed"
+            change = ValueChange(f"`{label_of(name)}` {how}")
+            change.label = label_of(name)
+            changes[change.label] = change
+    if names and not changes:  # such as a subclass in place of a built-in algorithm
+        return ["the custom code has changed"]
+    return list(changes.values())
+
+
+def names_by_content(inputs: Mapping[str, str]) -> dict[str, str]:
+    """Return another name for each copied object, which does not depend on options that its code never reads."""
+    contents: dict[str, str] = {}
+    for name, digest in sorted(inputs.items()):
+        if is_value(name) and SUFFIX.search(source_of(name)) and not is_ignored(name):
+            contents[source_of(name)] = contents.get(source_of(name), "") + label_of(name) + digest
+    return {name: SUFFIX.sub(hashlib.sha256(text.encode()).hexdigest(), name) for name, text in contents.items()}

@@ -1,0 +1,96 @@
+"""Finish the round that contains the last step of `until.steps`.
+
+A step counts when its gradient is finished, which is before the workers average. After the last step, the run therefore
+continues, but no further gradient finishes. It ends when every worker has begun its next gradient, or when nothing is
+under way that could release the workers that still wait.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from ..state.context import Context
+from .worker import Worker
+
+MAX_INSTANTS = 1000
+MAX_INSTANTS_PER_LINK = 10
+"""These end the run of an algorithm that communicates or sleeps for ever without another gradient."""
+
+ENDLESS = "after the last of `until.steps`, the workers kept running without another gradient, so the run was cut off"
+
+
+class LastRound:
+    """Calls `finish` with the time at which the last round is over. `begin` must be called at the step limit."""
+
+    def __init__(self, context: Context, workers: Sequence[Worker], finish: Callable[[float], None]):
+        self.context = context
+        self.workers = workers
+        self.finish = finish
+        self._instants_left = MAX_INSTANTS + MAX_INSTANTS_PER_LINK * len(workers) ** 2
+        self._last_timeout: int | None = None
+        self._unfinished: list[Worker] | None = None
+
+    def begin(self) -> None:
+        """Stop the gradients that are being computed, unless the round is already over."""
+        clock = self.context.clock
+        if self.is_over():
+            self.finish(clock.now_s)
+            return
+        computing = [worker for worker in self.workers if worker.is_in_step]
+        for worker in computing:
+            worker.halt_step()
+        clock.cancel_completions({worker.index for worker in computing})
+        self.context.steps.stepwise = True
+        self.context.steps.is_closed = True
+        self._last_timeout = clock.last_deadline()
+        self._unfinished = list(self.workers)
+        clock.after_next_instant(self._check)
+
+    def is_over(self) -> bool:
+        """Return whether the run ends at this instant, given that it has reached its step limit."""
+        if not self._instants_left:
+            return True
+        if self._unfinished is None and any(worker.holds_gradient for worker in self.workers):
+            return True  # the algorithm counts a step after its communication, so waiting would add further steps
+        unfinished = list(self.workers) if self._unfinished is None else self._unfinished
+        while unfinished and _is_through(unfinished[-1]):
+            unfinished.pop()
+        return not (unfinished and self._can_progress(unfinished))
+
+    def _check(self) -> None:
+        steps = self.context.steps
+        if steps.taken < steps.limit:  # a restart has gone back to a checkpoint
+            steps.is_closed = False
+            self._unfinished = None
+        elif not self.is_over():
+            self._instants_left -= 1
+            self.context.clock.after_next_instant(self._check)
+        else:
+            if not self._instants_left:
+                self.context.mistakes[ENDLESS] = None
+            self.finish(self.context.clock.now_s)
+
+    def _can_progress(self, unfinished: list[Worker]) -> bool:
+        context = self.context
+        now = context.clock.now
+        if context.network.can_deliver():
+            return True
+        for worker in unfinished:
+            is_in_collective = worker.activity.kind == "sending" and context.network.is_idle
+            if is_in_collective or worker.has_other_work:
+                return True
+        if not self._are_level():  # the others wait for a step that will not finish, so a timeout would be artificial
+            return False
+        last_timeout = context.clock.last_deadline() if self._last_timeout is None else self._last_timeout
+        if context.may_miss_messages and now < last_timeout:
+            return True
+        return now < context.asleep_until and context.network.is_idle and all(worker.up for worker in self.workers)
+
+    def _are_level(self) -> bool:
+        return len({worker.steps for worker in self.workers if worker.up and worker.gradients}) == 1
+
+
+def _is_through(worker: Worker) -> bool:
+    if worker.finished or worker.sits_out or not worker.up:
+        return True
+    return worker.is_in_step and worker.activity.kind == "computing"

@@ -1,0 +1,92 @@
+"""`until.steps` finishes its last round, whatever the latency, and never waits for ever."""
+
+from __future__ import annotations
+
+import pytest
+
+import gossim
+from support.algorithms import ALGORITHMS
+from support.scenarios import BASE
+
+STEPS = 6
+IN_ROUNDS = ["allreduce", "local_sgd", "diloco", "slowmo", "dpsgd", "sgp", "gossip_pga", "gradient_tracking", "choco"]
+IN_ROUNDS += ["d2", "extra", "moshpit", "noloco", "relay_sgd", "scaffold", "demo", "qg_dsgdm"]
+LOST = {
+    "crash": {"faults": [{"name": "crash", "workers": [3], "at_s": 1.05}], "network.latency_s": 0.1},
+    "partition": {
+        "network.partitions": [{"groups": [[0, 1], [2, 3]], "from_s": 0.9, "until_s": 1e9}],
+        "network.resend": True,
+    },
+}
+
+
+class TwoGradients(gossim.Algorithm):
+    def worker(self, w):
+        while True:
+            yield from w.compute_gradient()
+            gradient = yield from w.compute_gradient(batch="same")
+            w.step((yield from w.all_mean(gradient)))
+
+
+class Pausing(gossim.Algorithm):
+    def worker(self, w):
+        while True:
+            gradient = yield from w.compute_gradient()
+            yield w.wait(0.01 + w.index)
+            w.step((yield from w.all_mean(gradient)))
+
+
+class Repeating(gossim.Algorithm):
+    def worker(self, w):
+        while True:
+            yield from w.local_steps(1)
+            for _ in range(3):
+                w.x = yield from w.gossip(w.x)
+
+
+class Endless(gossim.Algorithm):
+    def worker(self, w):
+        yield from w.local_steps(STEPS)
+        while True:
+            w.x = yield from w.gossip(w.x)
+
+
+def last_probe(algorithm, latency_s, **changes):
+    network = {"latency_s": latency_s, "bandwidth_bytes_per_s": None}
+    cluster = {"until": {"steps": STEPS}, "compute": {"time_s": 1}, "network": network}
+    scenario = gossim.load(BASE | cluster | {"arms": [algorithm]}).override(changes)
+    return gossim.run(scenario, quiet=True).probes.iloc[-1]
+
+
+@pytest.mark.parametrize("name", IN_ROUNDS)
+def test_the_result_does_not_depend_on_the_latency(name):
+    free, slow = (last_probe(ALGORITHMS[name], latency_s) for latency_s in (0, 2.5))
+    for column in ("gradient_steps", "train_loss", "consensus_distance"):
+        assert slow[column] == pytest.approx(free[column], abs=1e-12)
+
+
+@pytest.mark.parametrize("algorithm", [TwoGradients, Pausing, Repeating])
+@pytest.mark.parametrize("latency_s", [0, 3])
+def test_a_round_may_have_further_work(algorithm, latency_s):
+    last = last_probe(algorithm, latency_s)
+    assert last["gradient_steps"] == 4 * STEPS
+    assert last["train_loss"] == pytest.approx(last_probe("allreduce", 0)["train_loss"])
+    assert last["consensus_distance"] < 1e-12
+
+
+@pytest.mark.parametrize("name", ALGORITHMS)
+def test_every_algorithm_ends_soon_after_its_last_step(name):
+    changes = {"compute": BASE["compute"]}
+    cut = last_probe(ALGORITHMS[name], 0.05, **changes, until={"gradient_steps": 4 * STEPS})
+    last = last_probe(ALGORITHMS[name], 0.05, **changes)
+    assert last["gradient_steps"] == cut["gradient_steps"]
+    assert cut["time_s"] <= last["time_s"] <= cut["time_s"] + 12 * 0.05  # two ring all-reduces
+
+
+@pytest.mark.parametrize("cause", LOST)
+def test_a_peer_that_cannot_answer_is_not_awaited(cause):
+    assert last_probe(Repeating, 0.1, **LOST[cause], until={"steps": 1})["time_s"] < 1.4
+
+
+def test_endless_communication_is_cut_off():
+    assert last_probe(Endless, 0.001)["time_s"] < STEPS + 2
