@@ -7,13 +7,15 @@ a copy. Its state is handed back after the run, and `as_given` hides that state 
 from __future__ import annotations
 
 import copy
-import weakref
 from collections import deque
 from collections.abc import Callable, Mapping
-from functools import wraps
+from dataclasses import dataclass
+from functools import partial, wraps
+from types import FunctionType, MethodType
 from typing import Any, ParamSpec, TypeVar
 
 from ..algorithms import Algorithm
+from ..algorithms._base import HANDED_BACK
 from ..process.call_cache import call_cache
 from ..scenario.overrides import get_path, with_named_sections
 from ..sim.state.effects import is_self_contained
@@ -22,8 +24,13 @@ from ..sim.state.own_copy import namespaces_of, own_copy
 Arguments = ParamSpec("Arguments")
 Result = TypeVar("Result")
 
-_handed_back: dict[int, tuple[Algorithm, dict[str, object]]] = {}
-"""By the id of an object: a copy of it as it was given, and a fingerprint of each attribute that was handed back."""
+
+@dataclass
+class _Shown:
+    """The `given` value of an attribute, and the `fingerprint` of the one that was handed back in its place."""
+
+    given: tuple[object, ...]  # empty if it had none
+    fingerprint: object = None
 
 
 def objects_in(data: Any) -> dict[str, Algorithm]:
@@ -54,45 +61,69 @@ def hands_state_back(function: Callable[Arguments, Result]) -> Callable[Argument
         try:
             return function(*arguments, **options)
         finally:
+            pairs = []
             for name, last in call_cache().pop(note_task, {}).items():
                 objects = objects_in(source) if isinstance(source, Mapping) else getattr(source, "_objects", {})
                 if name in objects:
-                    _hand_back(objects[name], last)
+                    pairs.append((objects[name], last))
                 if name in getattr(source, "arms", ()):
-                    _hand_back(source.arms[name].algorithm, last)
+                    pairs.append((source.arms[name].algorithm, last))
+            _hand_back(pairs)
 
     return decorated
 
 
 def as_given(algorithm: Algorithm) -> Algorithm:
     """Return an algorithm without the state that was handed back. What the program has changed since then stays."""
-    if id(algorithm) not in _handed_back:
+    shown = _shown_on(algorithm)
+    if not shown:
         return algorithm
-    before, fingerprints = _handed_back[id(algorithm)]
     given = copy.copy(algorithm)
-    for namespace, original in zip(namespaces_of(given), namespaces_of(before), strict=True):
-        for name, value in list(namespace.items()):
-            if name not in fingerprints or fingerprints[name] != _fingerprint(value):
+    for namespace in namespaces_of(given):
+        namespace.pop(HANDED_BACK, None)
+        for name in namespace.keys() & shown.keys():
+            if shown[name].fingerprint != _fingerprint(namespace[name]):
                 continue
-            if name in original:
-                namespace[name] = original[name]
+            if shown[name].given:
+                (namespace[name],) = shown[name].given
             else:
                 del namespace[name]
     return given
 
 
-def _hand_back(algorithm: Algorithm, last: object) -> None:
-    before = own_copy(as_given(algorithm), {})
-    fields = type(algorithm).model_fields if algorithm.model_config.get("frozen") else {"name"}
-    fingerprints = {}
-    for namespace, recorded in zip(namespaces_of(algorithm), namespaces_of(last), strict=True):
-        for name, value in recorded.items():
-            if not _refill(namespace.get(name), value) and name not in fields:
-                namespace[name] = value
-            fingerprints[name] = _fingerprint(namespace.get(name))
-    if id(algorithm) not in _handed_back:
-        weakref.finalize(algorithm, _handed_back.pop, id(algorithm))
-    _handed_back[id(algorithm)] = before, fingerprints
+def _shown_on(algorithm: Algorithm) -> dict[str, _Shown]:
+    return dict((algorithm.__pydantic_private__ or {}).get(HANDED_BACK, {}))
+
+
+def _attributes(algorithm: object) -> dict[str, Any]:
+    return {name: value for namespace in namespaces_of(algorithm) for name, value in namespace.items()}
+
+
+def _hand_back(pairs: list[tuple[Algorithm, object]]) -> None:
+    """Give each algorithm the state of its copy. This has three passes, because algorithms may share a container."""
+    pairs = [(algorithm, last) for algorithm, last in pairs if _differ(algorithm, last)]
+    before = [_attributes(own_copy(as_given(algorithm), {})) for algorithm, _ in pairs]
+    for (algorithm, last), given in zip(pairs, before, strict=True):
+        fields = type(algorithm).model_fields if algorithm.model_config.get("frozen") else {"name"}
+        shown = _shown_on(algorithm)
+        for namespace, recorded in zip(namespaces_of(algorithm), namespaces_of(last), strict=True):
+            for name, value in recorded.items():
+                is_refilled = _refill(namespace.get(name), value)
+                if not is_refilled and name not in fields:
+                    namespace[name] = value
+                if not is_refilled or name not in shown:  # a shallow copy shares both a container and its record
+                    shown[name] = _Shown(())
+                shown[name].given = (given[name],) if name in given else ()
+        private = (algorithm.__pydantic_private__ or {}) | {HANDED_BACK: shown}
+        object.__setattr__(algorithm, "__pydantic_private__", private)
+    for algorithm, _ in pairs:
+        for name, record in _shown_on(algorithm).items():
+            record.fingerprint = _fingerprint(_attributes(algorithm).get(name))
+
+
+def _differ(algorithm: object, last: object) -> bool:
+    own = _attributes(algorithm)
+    return any(_fingerprint(own.get(name)) != _fingerprint(value) for name, value in _attributes(last).items())
 
 
 def _refill(target: Any, value: Any) -> bool:
@@ -105,7 +136,9 @@ def _refill(target: Any, value: Any) -> bool:
     elif isinstance(target, list | deque):
         target.clear()
         target.extend(value)
-    elif hasattr(target, "shape") or callable(target):
+    elif isinstance(target, MethodType):
+        return _refill(target.__self__, value.__self__)
+    elif hasattr(target, "shape") or isinstance(target, FunctionType | partial):
         return False
     elif type(target).__setattr__ is object.__setattr__ and hasattr(target, "__dict__"):
         vars(target).update(vars(value))
@@ -115,9 +148,6 @@ def _refill(target: Any, value: Any) -> bool:
 
 
 def _fingerprint(value: object) -> object:
-    from ..process.pickles import describe_content  # imports cloudpickle
+    from ..process.read_values import content_digest  # imports cloudpickle
 
-    try:
-        return describe_content(value)[0]
-    except Exception:  # such as a list of vectors
-        return id(value)
+    return content_digest(value) or id(value)  # a list of vectors has no digest

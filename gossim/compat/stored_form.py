@@ -6,14 +6,17 @@ that form replace the current one. No code that the directory names is imported.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
 from ..errors import InputError
+from ..files.json_files import read_mapping
 from ..files.trust import Trust, trusting
 from ..runner.sweep_directory import SweepDirectory
 from ..runner.tuning.search import Search
+from ..scenario.overrides import get_path
 from ..scenario.scenario import Scenario, load
 from ..scenario.sources import Source
 from ..scenario.sweep import Sweep
@@ -57,6 +60,16 @@ def first_stored_scenario(out: Path, *folders: str) -> Scenario | None:
         with suppress(InputError):  # the command reports what is wrong with the directory
             return _stored_scenario(path)
     return None
+
+
+def has_trials_of_0_6(out: str | Path | None) -> bool:
+    """Return whether gossim 0.6 or earlier ran the first trials in `out`."""
+    patterns = (f"{TRIALS}/1/manifest.json", f"{TRIALS}/screening_1*/screening.json")
+    for file in (file for pattern in patterns for file in Path(out).glob(pattern)) if out else ():
+        with suppress(InputError):
+            header = read_mapping(RunDirectory(file.parent).checked_path(file.name))
+            return bool(re.match(r"0\.[1-6]\.", str(get_path(header, "versions.gossim"))))
+    return False
 
 
 def _stored_scenario(path: Path) -> Scenario:

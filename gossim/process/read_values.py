@@ -11,17 +11,20 @@ import threading
 from argparse import Namespace
 from collections.abc import Mapping
 from contextlib import suppress
-from functools import cached_property
+from functools import cache, cached_property
 from importlib.util import resolve_name
 from types import CodeType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any
 from uuid import uuid4
 
 from .copies import UNKNOWN
+from .file_audit import is_users
 from .pickles import ByContent, is_users_module
 
 _COMPUTED_NAMES = {"getattr", "vars", "__dict__", "attrgetter"}
+_MAX_DEPTH = 8
 _LOCKS = (type(threading.Lock()), type(threading.RLock()))
+_CACHED = type(cache(len))
 _CLASS_DATA = {"__private_attributes__", "__declaration__"}  # the only special attributes that affect results
 _BOOKKEEPING = {"_abc_impl", "model_config", "model_fields", "model_computed_fields", "_value2member_map_"}
 
@@ -40,6 +43,14 @@ def value_digests(label: str, value: object) -> dict[str, str]:
     return search.digests
 
 
+def content_digest(value: object) -> str | None:
+    """Return a digest of an object without what its code refers to, or None if it cannot be pickled."""
+    search = _Search()
+    search.add("", [value])
+    search.hash_next()
+    return None if search.digests[""].startswith(UNKNOWN) else search.digests[""]
+
+
 class _Search:
     """The values that are `waiting` to be hashed, and the `names` and `strings` in the code and values so far."""
 
@@ -48,7 +59,7 @@ class _Search:
         self.waiting: list[tuple[str, object]] = []
         self.names: set[str] = set()
         self.strings: set[str] = set()
-        self._namespaces: dict[int, tuple[str, Mapping[str, object]]] = {}
+        self._namespaces: dict[tuple[str, int], Mapping[str, object]] = {}
         self._seen: dict[tuple[str, object], object] = {}
 
     def add(self, label: str, value: object) -> None:
@@ -62,13 +73,14 @@ class _Search:
             self.waiting.append((label, value))
 
     def add_namespace(self, label: str, owner: object) -> None:
-        self._namespaces.setdefault(id(owner), (label, vars(owner)))
+        if label.count(".") < _MAX_DEPTH:  # a Namespace may contain itself
+            self._namespaces[label, id(owner)] = vars(owner)
 
     def add_named_entries(self) -> None:
-        for label, entries in list(self._namespaces.values()):
+        for (label, _), entries in list(self._namespaces.items()):
+            is_whole = self.names & _COMPUTED_NAMES and "__name__" not in entries  # a module has too much else
             for name in sorted(entries):
-                is_computed = self.names & _COMPUTED_NAMES and (name in self.strings or "__name__" not in entries)
-                if (name in self.names or is_computed) and not name.startswith("__"):
+                if (is_whole or name in self.names or name in self.strings) and not name.startswith("__"):
                     self.add(f"{label}.{name}", entries[name])
         if self.names & {"environ", "getenv"}:
             for name in sorted(self.strings & os.environ.keys()):
@@ -113,7 +125,7 @@ class _ByValue(ByContent):
                 value.co_varnames,
             ]
         if isinstance(value, ModuleType):
-            if is_users_module(value.__name__):
+            if is_users_module(value.__name__) or any(map(is_users, vars(value).get("__path__", ()))):
                 self.search.add_namespace(value.__name__, value)
             return [value.__name__]
         if isinstance(value, type) and is_users_module(value.__module__):
@@ -123,9 +135,14 @@ class _ByValue(ByContent):
             return self._function(value)
         if isinstance(value, cached_property):
             return [value.func]
-        if callable(value) and "__wrapped__" in getattr(value, "__dict__", ()):  # by the decorator of a library
+        if isinstance(value, _CACHED) and is_users_module(value.__module__):
             return [value.__wrapped__]
-        if value is os.environ or isinstance(value, _LOCKS) or _is_output(value):
+        if isinstance(value, FunctionType) and is_users_module(value.__module__):  # by the decorator of a library
+            return [value.__qualname__, *(cell.cell_contents for cell in value.__closure__ or ())]
+        if value is os.environ or value is os.getenv:
+            self.search.names.add("environ")
+            return ["environ"]
+        if isinstance(value, _LOCKS) or _is_output(value):
             return ["no value"]
         return super().persistent_id(value)
 

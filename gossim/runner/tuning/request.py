@@ -12,6 +12,7 @@ import pandas as pd
 
 from ...analysis.controls.arms import rate_grids
 from ...analysis.significance import fewest_seeds
+from ...compat.stored_form import has_trials_of_0_6
 from ...errors import InputError
 from ...estimates.limits import require_feasible
 from ...formatting import counted
@@ -123,6 +124,7 @@ class Request(NamedTuple):
             scenario, notes = with_feasible_controls(scenario.trusted(), stored_in, self.limits, gradients=True)
             rates = rate_grids(scenario, [name for name in scenario.arms if name not in arms or not over], over)
         search = Search(scenario, over | rates, self.seeds, self.metric)
+        search.is_from_0_6 = has_trials_of_0_6(stored_in)
         if self.limits:
             require_feasible_trials(search)
         return Prepared(search, search.keys if self.widen else rates, self.prune, notes)

@@ -16,6 +16,7 @@ from ...files.trust import trusting
 from ...problems.scoring.metrics import SUBOPTIMALITY, on_part, part_of
 from ...scenario.scenario import Scenario
 from ...scenario.sweep import cells
+from ...scenario.unused import unused_settings
 from ...scenario.vary import Values, Variant, variant_of, variants, with_arms
 from ...tables.run_data import RunData
 from ..grid_edges import edge, has_room
@@ -64,7 +65,11 @@ class Search:
         values: The values in the grid so far, by arm and key.
         first: The variants of the initial grid.
         known: All variants so far, by name.
+        is_from_0_6: Whether gossim 0.6 or earlier began it. It then keeps the grids of that release, which did not
+            widen that of an arm for which a shared rule selects no worker.
     """
+
+    is_from_0_6 = False
 
     def __init__(self, scenario: Scenario, over: Values, seeds: int, metric: str | None):
         if type(seeds) is not int or seeds < 1:
@@ -193,10 +198,10 @@ class Search:
 
     def _is_allowed_value(self, arm: str, variant: Variant, key: str, value: Any) -> bool:
         try:
-            self.trial([variant_of(arm, {**variant.values, key: value}, self.keys)])
+            trial = self.trial([variant_of(arm, {**variant.values, key: value}, self.keys)])
         except InputError:
             return False
-        return True
+        return not (self.is_from_0_6 and trial.unused == "refuse" and unused_settings([trial]))
 
     def final(self, best: Mapping[str, Variant]) -> Scenario:
         """Return the scenario in which each arm has its best values and its original name."""

@@ -12,7 +12,7 @@ import pandas as pd
 
 from ...analysis.controls.arms import CONDITIONS, CONTROLS, rate_grids, with_controls
 from ...compat.controls import ControlRules03, ControlRules05
-from ...compat.stored_form import first_stored_scenario
+from ...compat.stored_form import first_stored_scenario, has_trials_of_0_6
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible, require_feasible_cluster
 from ...estimates.recorded_values import values_budget_of
@@ -164,6 +164,7 @@ def tune_rates(
         The scenario with the best rates, the trials of these rates, and warnings about the choice.
     """
     search = Search(scenario, rate_grids(scenario, names, {}), RATE_SEEDS, None)
+    search.is_from_0_6 = not force and has_trials_of_0_6(out)
     if limits:
         require_feasible_trials(search)
     stages = Stages(search, usable_directory(out), progress, force, limits, jobs, None, rerun)

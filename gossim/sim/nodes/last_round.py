@@ -50,12 +50,17 @@ class LastRound:
         """Return whether the run ends at this instant, given that it has reached its step limit."""
         if not self._instants_left:
             return True
-        if self._unfinished is None and any(worker.holds_gradient for worker in self.workers):
+        if self._unfinished is None and any(map(self._awaits_count, self.workers)):
             return True  # the algorithm counts a step after its communication, so waiting would add further steps
         unfinished = list(self.workers) if self._unfinished is None else self._unfinished
         while unfinished and _is_through(unfinished[-1]):
             unfinished.pop()
         return not (unfinished and self._can_progress(unfinished))
+
+    def _awaits_count(self, worker: Worker) -> bool:
+        """Return whether a finished gradient may still count, either on this worker or on a server."""
+        finished = worker.gradients - worker.is_in_step
+        return worker.holds_gradient or bool(worker.peers.servers and finished > worker.taken)
 
     def _check(self) -> None:
         steps = self.context.steps

@@ -297,7 +297,8 @@ def _is_pure(value: object, packages: set[str]) -> bool:
         return True
     if isinstance(value, FunctionType) and not isinstance(inspect.unwrap(value), FunctionType):
         return False  # a wrapper has the module of what it wraps
-    if type(value).__name__ == "_ArrayFunctionDispatcher":  # as `np.mean` is
+    is_our_cache = hasattr(type(value), "cache_info") and _module_of(value).startswith("gossim.")
+    if is_our_cache or type(value).__name__ == "_ArrayFunctionDispatcher":  # as `np.mean` is
         value = getattr(value, "__wrapped__", value)
     if isinstance(value, type | FunctionType) and is_users(value, packages):
         return True

@@ -68,3 +68,11 @@ def test_tuning_starts_from_the_assigned_state():
     mine._scale = 2.0
     tuned = gossim.tune(scenario(mine), {"optimizer.learning_rate": [0.01, 0.05]}, quiet=True)
     assert losses(tuned.results) == losses(gossim.run(scenario(mine)))
+
+
+@pytest.mark.parametrize("deep", [False, True])
+def test_a_copy_does_not_inherit_what_the_object_shows(deep):
+    mine = Recording()
+    first = losses(gossim.run(scenario(mine)))
+    for again in (mine.model_copy(deep=deep), mine):
+        assert losses(gossim.run(scenario(again))) == first

@@ -127,6 +127,7 @@ EDITS = {
     "closure = scaled_by(0.5)": "factor",
     "cached = functools.cache(lambda: 0.5)": "cached",
     "del os.environ['TEST_SCALE']": "environ.TEST_SCALE",
+    "cached = functools.wraps(cached)(functools.partial(float, 0.5))": "cached",
     "args.seeds = 3": None,
     "x = 2": None,
     CELL: None,
