@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import html
-from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass
 from os import PathLike, fspath
@@ -29,29 +28,8 @@ if TYPE_CHECKING:  # slow to import: scipy, matplotlib, torch
     from .analysis.weights.gradient_weights import GradientWeights
 
 
-class _AsTable(RunData, ABC):
-    """Displays a run in Python and in notebooks as its title and the table that `gossim run` prints."""
-
-    @abstractmethod
-    def summary(self) -> pd.DataFrame: ...
-
-    def __repr__(self) -> str:
-        return f"{self.scenario.title}\n{self._display_frame().to_string()}\n{self._note()}".strip()
-
-    def _repr_html_(self) -> str:
-        return f"<p>{html.escape(self.scenario.title)}</p>{self._display_frame().to_html()}{self._note()}"
-
-    def _note(self) -> str:
-        return NO_CLUSTER_NOTE if self.time_words == "steps" else ""
-
-    def _display_frame(self) -> pd.DataFrame:
-        from .analysis.shown_table import shown_table
-
-        return pd.DataFrame() if self.is_empty else shown_table(self.summary(), self.scenario).frame()
-
-
 @dataclass(frozen=True, eq=False, repr=False)
-class Results(_AsTable):
+class Results(RunData):
     """The results of a run: its `scenario`, its `manifest`, and its tables as pandas DataFrames.
 
     The tables are `probes`, `workers`, `timeline`, `exchanges`, `activities`, `gaps`, `layers`, `own_models`,
@@ -63,6 +41,16 @@ class Results(_AsTable):
         if fields and isinstance(fields[0], str | PathLike):
             raise InputError(f"to read a run directory, write `Results.open({fspath(fields[0])!r})`")
         return super().__new__(cls)
+
+    def __repr__(self) -> str:
+        from .analysis.answer.screen import answer_text
+
+        return answer_text(self)
+
+    def _repr_html_(self) -> str:
+        from .analysis.answer.screen import answer_html
+
+        return answer_html(self)
 
     @classmethod
     def of(cls, data: RunData) -> Self:
@@ -98,7 +86,7 @@ class Results(_AsTable):
         return worker_values(self, arm, seed)
 
     def to_latex(self) -> str:
-        r"""Return the table that `gossim run` prints as a LaTeX `tabular`, which needs `\usepackage{booktabs}`."""
+        r"""Return the table of `gossim run --details` as a LaTeX `tabular`, which needs `\usepackage{booktabs}`."""
         from .analysis.export.latex import latex
         from .analysis.shown_table import shown_table
 
@@ -325,8 +313,22 @@ class Results(_AsTable):
         return cls.of(stored.read(imports))
 
 
-class ResultsSideBySide(SideBySide, _AsTable):
+class ResultsSideBySide(SideBySide):
     """Two runs side by side, with `summary()` and `plot()`."""
+
+    def __repr__(self) -> str:
+        return f"{self.scenario.title}\n{self._display_frame().to_string()}\n{self._note()}".strip()
+
+    def _repr_html_(self) -> str:
+        return f"<p>{html.escape(self.scenario.title)}</p>{self._display_frame().to_html()}{self._note()}"
+
+    def _note(self) -> str:
+        return NO_CLUSTER_NOTE if self.time_words == "steps" else ""
+
+    def _display_frame(self) -> pd.DataFrame:
+        from .analysis.shown_table import shown_table
+
+        return pd.DataFrame() if self.is_empty else shown_table(self.summary(), self.scenario).frame()
 
     def plot(self) -> dict[str, Figure]:
         """Draw the figures in which the runs can be compared.

@@ -16,6 +16,7 @@ from ..problems.scoring.metrics import SUBOPTIMALITY, on_part, part_of
 from ..scenario.scenario import Scenario
 from ..scenario.vary import format_values, short_keys
 from ..tables.run_data import RunData
+from .controls.arms import controls_in
 from .samples import samples_at, why_uncounted
 from .significance import Times, by_median, compare_times, fewest_seeds, median
 from .summary import SPENT, TIME_TO_MODEL, final_columns, time_to_target
@@ -165,11 +166,13 @@ def outcomes(results: RunData, view: View) -> tuple[dict[str, Outcome], bool]:
         values = {arm: rows[arm][measure].to_numpy(dtype=float) for arm in rows}
         signed = {arm: comparison.signed(rows[arm], measure) for arm in rows}
 
+    own = scenario.arms.keys() - controls_in(scenario)
+
     def is_worse(arm: str, best: str) -> bool:
-        found = (
-            compare_times(spent[arm], spent[best], pairs) if spent else comparison.verdict(arm, best, measure, pairs)
-        )
-        return found.outcome == "higher"
+        count = math.comb(len(own), 2) if {arm, best} <= own else pairs  # controls change no verdict between own arms
+        if spent:
+            return compare_times(spent[arm], spent[best], count).outcome == "higher"
+        return comparison.verdict(arm, best, measure, count).outcome == "higher"
 
     has_order = view.is_to_target(scenario) or (metric in scenario.measured and scenario.measured[metric].better)
     is_complete = all(len(each) == scenario.repeats for each in values.values())

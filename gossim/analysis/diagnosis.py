@@ -29,6 +29,10 @@ DISCARDED_SHARE = 0.01
 STRANDED_SHARE = 0.9
 """The weight in the mailboxes of finished workers from which it is reported. Some is left whenever workers finish."""
 
+DRAINED_SHARE = 0.1
+NO_WEIGHT = 1e-6
+"""The weight has drained if the workers hold less than the first share of Σα and keep losing it, or hold none."""
+
 GROWTH_FACTOR = 20
 """The consensus distance diverges if it ends this many times above its peak in the first third of the run.
 
@@ -91,6 +95,7 @@ def diagnose(results: RunData) -> list[Finding]:
     """Return the findings, in the order of the arms. A healthy run has none."""
     weights = weight_totals(results).to_dict("index")
     growing = _growing_distances(results)
+    drained = _drained_weights(results)
     by_arm: dict[str, dict[Kind, dict[int, Symptom]]] = {arm: {} for arm in results.scenario.arms}
     ends_s = _ends_s(results)
     for entry in sorted(results.manifest["runs"], key=lambda entry: entry["seed"]):
@@ -100,6 +105,7 @@ def diagnose(results: RunData) -> list[Finding]:
             *_stalled(entry, ends_s.get(task, 0.0)),
             *([growing[task]] if task in growing else []),
             *_discarded(entry, results.scenario.arms[entry["arm"]]),
+            *([drained[task]] if task in drained else []),
             *_stranded(entry),
             *_apart_after_recovery(entry, results),
             *(_weight(weights[task]) if task in weights else []),
@@ -281,6 +287,22 @@ def _apart_after_recovery(entry: Mapping[str, Any], results: RunData) -> Iterato
         time = results.scenario.format_time(observed.recovered_alone_s)
         text = f"the workers were equal until one recovered at {time}, and stay {last[-1]:.3g} apart since"
         yield Symptom("stays_apart", "workers stay apart", text)
+
+
+def _drained_weights(results: RunData) -> dict[Any, Symptom]:
+    """Return the symptom of each task in which nearly all weight has left the workers, and does not come back."""
+    symptoms = {}
+    pieces = results.pieces("probes", ["arm", "seed", "alpha_sum", "alpha_in_flight"])
+    for task, probes in pd.concat(piece[piece["alpha_sum"] > 0] for piece in pieces).groupby(["arm", "seed"]):
+        held = (1 - probes["alpha_in_flight"] / probes["alpha_sum"]).to_numpy()
+        quarter = math.ceil(len(held) / 4)
+        late = held[-quarter:].max()
+        earlier = np.median(held[quarter : 2 * quarter]) if len(held) >= MIN_PROBES else 0
+        if late < max(NO_WEIGHT, min(DRAINED_SHARE, earlier / 2)):
+            share = format_share(1 - held[-1])
+            text = f"{share} of the mixing weight is in messages that no worker has merged, and it does not come back"
+            symptoms[task] = Symptom("lost_weight", f"{share} of the weight in flight", text)
+    return symptoms
 
 
 def _stranded(entry: Mapping[str, Any]) -> Iterator[Symptom]:

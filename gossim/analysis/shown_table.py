@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 import pandas as pd
@@ -15,6 +15,9 @@ from ..problems.scoring.metrics import of_mean_model, on_part, part_of
 from ..scenario.scenario import Scenario
 from .logged import MAX_SHOWN_LOGS, logged_name
 from .summary import SPENT, TIME_TO_MODEL, TIME_TO_TARGET, format_counts
+
+if TYPE_CHECKING:
+    from rich.table import Table
 
 _MEASURES = {
     "time_s": ("time\n[s]", "{:.4g}", 1),
@@ -35,6 +38,9 @@ _TIMING_MEASURES = {
 }
 """The columns for a timing-only run."""
 
+HUGE = 1e9
+"""A value from this size on is written with an exponent."""
+
 VISIBLE_CHARGE = 0.01
 """The final average is shown if it adds more than this fraction to the time, cost or energy of some arm."""
 
@@ -54,11 +60,34 @@ class ShownTable(NamedTuple):
     headings: list[str]
     rows: list[tuple[str, list[str]]]
 
+    def without_empty_columns(self) -> ShownTable:
+        kept = [place for place in range(len(self.headings)) if any(cells[place] != "–" for _, cells in self.rows)]
+        rows = [(label, [cells[place] for place in kept]) for label, cells in self.rows]
+        return ShownTable(self.caption, [self.headings[place] for place in kept], rows)
+
     def frame(self) -> pd.DataFrame:
         """Return the cells as a DataFrame, one row per arm, without line breaks."""
         names, cells = zip(*self.rows, strict=True)
         shown = pd.DataFrame(list(cells), index=pd.Index(names, name="arm"), columns=self.headings)
         return shown.map(_in_one_line).rename(index=_in_one_line, columns=_in_one_line)
+
+
+def terminal_table(table: ShownTable, name: str = "", has_rules: bool = True) -> Table:
+    """Convert a formatted table to a rich table with the title `name`."""
+    from rich import box
+    from rich.markup import escape
+    from rich.table import Table
+
+    caption, headings, rows = table
+    rendered = Table(title=escape(printable(name)) or None, caption=escape(caption) or None, pad_edge=False)
+    rendered.box = box.HORIZONTALS if has_rules else None
+    rendered.padding = (0, 1 if has_rules else 2, 0, 0)
+    rendered.add_column("arm")
+    for heading in headings:
+        rendered.add_column(escape(printable(heading)), justify="right")
+    for label, cells in rows:
+        rendered.add_row(escape(printable(label)), *map(escape, cells))
+    return rendered
 
 
 def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
@@ -180,6 +209,8 @@ def _format_cell(row: Any, name: str, form: str, scale: float) -> str:
     shown = form.format(mean)
     if len(shown.lstrip("-0.")) < 2 and float(shown) != mean:
         form = "{:.2g}"
+    if abs(mean) >= HUGE:
+        form = "{:.3g}"
     return form.format(mean) + (f"\n±{form.format(error)}" if error == error else "")
 
 

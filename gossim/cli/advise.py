@@ -8,7 +8,7 @@ from typing import Annotated, Any
 import typer
 
 from ..errors import printable
-from ..process.console import new_console, show_warnings
+from ..process.console import new_console, show_table, show_warnings
 from .log_options import (
     LOG,
     Clock,
@@ -22,7 +22,7 @@ from .log_options import (
     Where,
     WorkerColumn,
 )
-from .options import Changes, Jobs, Quiet, parse_set_option, permit_imports
+from .options import Changes, Details, Jobs, Quiet, parse_set_option, permit_imports
 
 STEPS = "Step times (required: a log or a trace as FILE, or both of these)"
 LINKS = "Links (required: --latency and --bandwidth, --network, or --places)"
@@ -119,6 +119,7 @@ def advise_command(
     jobs: Jobs = None,
     force: Annotated[bool, typer.Option("--force", help="Overwrite the advice in the output directory.")] = False,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Show how the input is understood, and stop.")] = False,
+    details: Details = False,
     quiet: Quiet = False,
 ) -> None:
     r"""Compare algorithms by training time and cost on your cluster.
@@ -142,22 +143,26 @@ def advise_command(
     options = Options(**given | {"files": files or []}, overrides=parse_set_option(changes), format_hint=OPTIONS)
     changed = parse_set_option(what_if, "--what-if")
     request = ask(options, out, changed, seeds)
-    if not quiet:
+    if (details or dry_run) and not quiet:
         print(request.understood.text(warnings=False), end="\n\n", flush=True)
     show_warnings([*map(printable, request.understood.warnings)], quiet)
     if dry_run:
         return
+    from ..analysis.shown_table import terminal_table
     from ..decide.advice.answer import as_lists
     from ..decide.advice.give import give_advice
-    from .tables import show, terminal_table
 
     request.save()
     answer = give_advice(
         request, out, what_if=changed, seeds=seeds, minutes=minutes, jobs=jobs, force=force, quiet=quiet
     )
     console = new_console(quiet=quiet, highlight=False)
+    if not details:
+        console.print(answer.brief(console.width), markup=False, soft_wrap=True)
+        console.print(f"Report: {out / 'report.html'}    All methods: --details", markup=False, soft_wrap=True)
+        return
     console.print("\n".join(["", *answer.lead(), ""]), markup=False, soft_wrap=True)
     for table in reversed(answer.tables()):  # the one that decides comes first
-        show(console, terminal_table(table))
+        show_table(console, terminal_table(table))
     files_written = f"report and method: {out / 'report.html'}; scenario to edit and run: {out / 'scenario.yaml'}"
     console.print(f"\n{as_lists(answer.remarks())}\n\n{files_written}", markup=False, soft_wrap=True)

@@ -42,6 +42,7 @@ NoLimits = Annotated[
     typer.Option("--no-limits", help="Run even if the estimated memory or run time exceeds the limits."),
 ]
 
+Details = Annotated[bool, typer.Option("--details", help="Also print all numbers and comparisons.")]
 Quiet = Annotated[bool, typer.Option("--quiet", is_eager=True, help="Print errors only.")]
 
 Cluster = Annotated[

@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from ..errors import InputError
+from ..errors import InputError, ScenarioError
 from .options import parse_set_option
 
 if TYPE_CHECKING:
@@ -45,16 +45,26 @@ def load_with_changes(
         grid: The values of `--vary`, by scenario key.
         form: What to load instead of `path`, such as the content of an earlier form of that scenario.
     """
-    from ..scenario.scenario import load
+    from ..scenario.scenario import Scenario, load
 
     overrides = parse_set_option(changes)
     if duplicates := [key for key in option_values if key in overrides]:
         raise InputError(f"--{duplicates[0]} {option_values[duplicates[0]]}: conflicts with --set {duplicates[0]}")
     overrides |= option_values
     reject_set_and_varied(grid, overrides)
-    scenario = load(form or path)
-    if overrides:
-        scenario = scenario.override(overrides, source=f"{path} with {', '.join(overrides)}")
+    source = f"{path} with {', '.join(overrides)}"
+    try:
+        scenario = load(form or path)
+    except ScenarioError:  # the overrides may supply what is missing or wrong
+        from ..scenario.sources import content_of
+        from ..scenario.sweep import override_sweep
+
+        data, _ = content_of(form or path)
+        if not (changes and isinstance(data, dict)):
+            raise
+        scenario = Scenario.parse(override_sweep(data, overrides, source), source)
+    else:
+        scenario = scenario.override(overrides, source) if overrides else scenario
     if grid:
         from ..scenario.vary import vary_arms
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, NamedTuple
 import typer
 
 from ..errors import InputError, nearest
-from ..process.console import new_console
+from ..process.console import new_console, show_table
 from .options import Columns, Imports, XOption, YOption, permit_imports, requested_view
 
 if TYPE_CHECKING:
@@ -277,7 +277,7 @@ def _plot_comparison(
     from ..plots.comparable import COMPARED, left_out
     from ..plots.figure_files import write_figures
     from ..plots.metrics import requested_metrics
-    from .tables import comparison, show
+    from .tables import comparison
 
     second = other.read_recorded()
     pair = results.beside(second, distinct_names(store.path, other.path))
@@ -292,7 +292,7 @@ def _plot_comparison(
             print(f"no figure {figure}: {reasons.get(figure, 'every seed diverged')}", file=sys.stderr)
     if not figures:
         raise InputError(f"{other.path}: has nothing that can be drawn beside {store.path}")
-    show(new_console(), comparison(pair))
+    show_table(new_console(), comparison(pair))
     for sentence in how_far_off(results, second):
         print(sentence)
     for path in write_figures(

@@ -10,7 +10,7 @@ import typer
 from ..errors import InputError, nearest, printable
 from ..files.shipped import named_scenarios
 from ..formatting import counted
-from ..process.console import new_console, show_warnings
+from ..process.console import new_console, show_table, show_warnings
 from .options import Changes, Jobs, Varied, parse_vary_option, permit_imports
 from .overrides import default_name, load_with_changes
 
@@ -136,7 +136,6 @@ def _show_result(console: Console, name: str, published: Published, rows: list[R
     from rich.text import Text
 
     from ..published.comparison import HEADINGS
-    from .tables import show
 
     table = Table(box=box.HORIZONTALS, pad_edge=False, padding=(0, 1, 0, 0))
     for heading in HEADINGS:
@@ -145,7 +144,7 @@ def _show_result(console: Console, name: str, published: Published, rows: list[R
         table.add_row(*(Text(printable(cell)) for cell in row.cells()))
     console.print(f"{name}: {published.title} ({counted(seeds, 'seed')})", style="bold")
     console.print(f"Source: {published.source}")
-    show(console, table)
+    show_table(console, table)
     for caveat in published.caveats:
         console.print(f"Caveat: {caveat}")
     console.print()

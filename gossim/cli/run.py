@@ -21,6 +21,7 @@ from .options import (
     INTERRUPTED,
     Changes,
     Cluster,
+    Details,
     Jobs,
     NoLimits,
     Quiet,
@@ -33,7 +34,7 @@ from .options import (
 )
 from .overrides import default_name, load_with_changes
 from .real import Patience, Real, TimesOf, Verify, preface, real_processes
-from .show_results import computed_on, show_arms, show_controls_command, show_overview, write_files
+from .show_results import computed_on, show_answer, show_next_step, show_overview, write_files
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -80,10 +81,11 @@ def run_command(
     report: Annotated[bool, typer.Option("--report", help=REPORT)] = False,
     log: Annotated[list[str], typer.Option("--log", metavar="TRACKER", help=LOG)] = [],  # noqa: B006
     profile: Annotated[bool, typer.Option("--profile", help="Show where the wall time went.")] = False,
+    details: Details = False,
     quiet: Quiet = False,
     no_limits: NoLimits = False,
 ) -> None:
-    """Run a scenario, print its table, and write tables and figures.
+    """Run a scenario, print which arm wins, and write tables and figures.
 
     Every arm runs with every seed. Then the arms are compared.
 
@@ -111,7 +113,7 @@ def run_command(
         flags = {"real": real, "times_of": times_of, "controls": controls}
         out = out or Path("runs") / default_name(scenario, [*changes, *vary, *filter(flags.get, flags)])
         load = partial(load_with_changes, scenario, changes, on_device, parse_vary_option(vary))
-        loaded = load() if force or controls else _in_stored_form(scenario, load, out, times_of)
+        loaded = load() if force else _in_stored_form(scenario, load, out, times_of, controls)
         if split is None:
             reads = any(arm.algorithm.reads_values() for arm in loaded.arms.values())
             split = not (no_gradients or real or reads) and len(loaded.arms) * loaded.repeats < world_size()
@@ -158,34 +160,50 @@ def run_command(
     with _errors_prefixed_with_path(scenario):
         results, failure = _run_with_bars(plan, store, rerun.sources, notes)
     console = new_console(quiet=quiet)
-    show_arms(console, results, store.path)
-    write = partial(write_files, results, store, jobs, report, log)
-    _write_and_exit(results, failure, write, store, stopwatch, console)
-    if not any(against_controls.values()):
-        show_controls_command(console, results, controls_command(scenario, repeated))
+    show_answer(console, results, details)
+    if controls and plan.identity.with_gradients:
+        console.print("Only the controls were tuned in this run, on separate seeds.")
+    if isinstance(failure, Terminated):  # exit promptly; `gossim plot` can draw the figures later
+        raise typer.Exit(INTERRUPTED)
+    written, failure = _write(partial(write_files, results, store, jobs, report, log), failure, stopwatch, console)
+    console.print()
+    is_unusual = report or log or failure or results.manifest.get("device") == "cuda"
+    if (details or is_unusual) and results.manifest.get("recorded", 1):
+        device = computed_on([results.manifest])
+        console.print(f"{device}{written}tables in {store.path}", highlight=False, markup=False, soft_wrap=True)
+    if written:
+        show_overview(console, store, details)
+    if isinstance(failure, KeyboardInterrupt):
+        raise typer.Exit(INTERRUPTED)
+    with_controls = None if any(against_controls.values()) else controls_command(scenario, repeated)
+    show_next_step(console, results, store.path, with_controls)
+    if failure:
+        raise failure
 
 
-def _in_stored_form(path: Path, load: Callable[..., Scenario], out: Path, times_of: Path | None) -> Scenario:
+def _in_stored_form(
+    path: Path, load: Callable[..., Scenario], out: Path, times_of: Path | None, controls: bool
+) -> Scenario:
     """Load the scenario, or the earlier form of it with which the run in `out` began."""
     if not os.path.isdir(out):  # bad input is then reported before the slow imports
         return load()
-    from ..compat.stored_form import form_of_run
+    from ..compat.stored_form import form_of_run, form_of_trials
     from ..runner.plan import with_times_of
 
+    if controls:
+        return load(form_of_trials(path, out, load))
     return load(form_of_run(path, out, lambda form: with_times_of(load(form), times_of)))
 
 
 def _with_tuned_controls(
     scenario: Scenario, out: Path, log: list[str], options: dict[str, Any], quiet: bool
 ) -> Scenario:
-    """Add and tune the controls with progress bars, and print what they are."""
-    from ..analysis.controls.arms import describe_control
+    """Add and tune the controls with progress bars."""
     from ..analysis.export.trackers import require_trackers
     from ..runner.progress_bars import LiveProgress
     from ..runner.tuning.stages import tune_controls
 
     require_trackers(log)
-    console = new_console(quiet=quiet)
     notes = new_console(stderr=True, quiet=quiet)
     try:
         controlled, warnings = tune_controls(scenario, out, progress=partial(LiveProgress, console=notes), **options)
@@ -193,15 +211,6 @@ def _with_tuned_controls(
         notes.print(f"interrupted; the same command continues from the trials in {out}", highlight=False, markup=False)
         raise typer.Exit(INTERRUPTED) from None
     show_warnings(warnings, quiet)
-    is_tuned = bool(options["gradients"] and scenario.problem)
-    lines = [
-        f"{name}: {describe_control(arm, is_tuned)}"
-        for name, arm in controlled.arms.items()
-        if name not in scenario.arms
-    ]
-    if is_tuned:
-        lines.append("Only the controls were tuned, on separate seeds; `gossim tune --controls` tunes all arms.")
-    console.print("\n".join(lines), highlight=False, markup=False)
     return controlled
 
 
@@ -240,20 +249,13 @@ def _run_with_bars(
     return results, failure
 
 
-def _write_and_exit(
-    results: Results,
-    failure: BaseException | None,
-    write: Callable[[], str],
-    store: RunDirectory,
-    stopwatch: Stopwatch | None,
-    console: Console,
-) -> None:
-    """Call `write`, which draws the figures, say where everything is, and exit with the run's status."""
-    from .tables import show, wall_time
+def _write(
+    write: Callable[[], str], failure: BaseException | None, stopwatch: Stopwatch | None, console: Console
+) -> tuple[str, BaseException | None]:
+    """Call `write`, which draws the figures, and print the profile. Returns its result, and the first failure."""
+    from .tables import wall_time
 
     written = ""
-    if isinstance(failure, Terminated):  # exit promptly; `gossim plot` can draw the figures later
-        raise typer.Exit(INTERRUPTED)
     try:
         with (stopwatch or NullStopwatch()).share("writing"), console.status("Drawing"):
             written = write()
@@ -262,13 +264,7 @@ def _write_and_exit(
             show_warnings([str(error)], quiet=False)
         failure = failure or error
     if stopwatch:
-        show(console, wall_time(stopwatch.read()))
+        console.print(wall_time(stopwatch.read()))
         for path, arms in sorted(stopwatch.paths.items()):
             console.print(f"{', '.join(sorted(arms))}: {path}", markup=False)
-    if results.manifest.get("recorded", 1):
-        device = computed_on([results.manifest])
-        console.print(f"{device}{written}tables in {store.path}", highlight=False, markup=False, soft_wrap=True)
-    if written:
-        show_overview(console, store)
-    if failure:
-        raise typer.Exit(INTERRUPTED) if isinstance(failure, KeyboardInterrupt) else failure
+    return written, failure

@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
 
 from rich import box
-from rich.console import Console
 from rich.markup import escape
-from rich.measure import Measurement
 from rich.table import Table
 
-from ..analysis.shown_table import ShownTable, shown_table
+from ..analysis.shown_table import shown_table, terminal_table
 from ..analysis.weights.gradient_weights import GradientWeights
 from ..errors import printable
 from ..profiling import SHARES
@@ -21,20 +18,6 @@ from ..results import Results, ResultsSideBySide
 def comparison(results: Results | ResultsSideBySide) -> Table:
     """Return the arms side by side, mean ± standard error over seeds."""
     return terminal_table(shown_table(results.summary(), results.scenario), results.scenario.title)
-
-
-def terminal_table(table: ShownTable, name: str = "") -> Table:
-    """Convert a formatted table to a rich table with the title `name`."""
-    title = escape(printable(name)) or None
-    caption, headings, rows = table
-    style: dict[str, Any] = {"box": box.HORIZONTALS, "padding": (0, 1, 0, 0), "pad_edge": False}
-    rendered = Table(title=title, caption=escape(caption), **style)
-    rendered.add_column("arm", no_wrap=True)
-    for heading in headings:
-        rendered.add_column(escape(heading), justify="right", no_wrap=True)
-    for label, cells in rows:
-        rendered.add_row(escape(printable(label)), *map(escape, cells))
-    return rendered
 
 
 def weights_table(weights_by_arm: Mapping[str, GradientWeights]) -> Table:
@@ -61,16 +44,7 @@ def wall_time(seconds: Mapping[str, float]) -> Table:
     table.add_column("category", "all", no_wrap=True)
     table.add_column(escape("[s]"), f"{total_s:,.2f}", justify="right", no_wrap=True)
     table.add_column(escape("[%]"), "100.0", justify="right", no_wrap=True)
-    table.add_column("description", no_wrap=True)
+    table.add_column("description")
     for name, share_s in seconds.items():
         table.add_row(name, f"{share_s:,.2f}", f"{100 * share_s / total_s:.1f}", SHARES[name])
     return table
-
-
-def show(console: Console, table: Table) -> None:
-    """Print a table at its full width. On a narrow terminal, lines may wrap, but no digit is cut off."""
-    options = console.options.update(width=500, max_width=500)
-    natural_width = Measurement.get(console, options, table).maximum
-    if natural_width > console.width:
-        console = Console(file=console.file, width=natural_width, quiet=console.quiet, emoji=False)
-    console.print(table)

@@ -18,6 +18,7 @@ from .options import (
     Changes,
     Cluster,
     Columns,
+    Details,
     Jobs,
     NoLimits,
     Quiet,
@@ -31,7 +32,7 @@ from .options import (
 )
 from .overrides import default_name, load_with_changes
 from .run import Controls
-from .show_results import computed_on, show_verdicts
+from .show_results import computed_on, show_answer, show_next_step, show_overview
 
 if TYPE_CHECKING:
     from ..analysis.cells import View
@@ -45,7 +46,7 @@ def tune_command(
     scenario: ScenarioFile,
     over: Annotated[
         list[str],
-        typer.Option(metavar="KEY=V1,V2", help="Values to try, e.g. optimizer.learning_rate=0.1,0.3,1"),
+        typer.Option(metavar="KEY=V1,V2", help="Values to try  [default: learning rates around each arm's own]"),
     ] = [],  # noqa: B006
     changes: Changes = [],  # noqa: B006 (typer reads it and never changes it)
     seeds: Annotated[
@@ -72,6 +73,7 @@ def tune_command(
     jobs: Jobs = None,
     cluster: Cluster = None,
     force: Annotated[bool, typer.Option("--force", help="Replace the run in the directory.")] = False,
+    details: Details = False,
     quiet: Quiet = False,
     no_limits: NoLimits = False,
 ) -> None:
@@ -81,12 +83,11 @@ def tune_command(
     With a `sweep:`, every point is tuned, and the result is one figure and its tables for a paper.
 
     Examples:
+        gossim tune straggler
         gossim tune lossy_network --over optimizer.learning_rate=0.1,0.3,1,3
         gossim tune straggler --controls
     """
     permit_imports()
-    if not (over or controls):
-        raise InputError("--over: is required without --controls, as in --over optimizer.learning_rate=0.1,0.3,1")
     backend = join_cluster(cluster, context)
     from ..scenario.vary import variants
 
@@ -106,11 +107,14 @@ def tune_command(
         raise InputError(f"--y, --x and --columns: need a `sweep:`; for one run, pass them to `gossim plot {store}`")
     load = partial(load_with_changes, scenario, changes, {}, {})
     form: Any = None
-    if os.path.isdir(store) and not (force or controls):
-        from ..compat.stored_form import form_of_search
+    if os.path.isdir(store) and not force:
+        from ..compat.stored_form import form_of_search, form_of_trials
         from ..runner.tuning.search import Search
 
-        form = form_of_search(scenario, store, lambda form: Search(load(form), grid, seeds, metric))
+        if controls or prune:
+            form = form_of_trials(scenario, store, load)
+        else:
+            form = form_of_search(scenario, store, lambda form: Search(load(form), grid, seeds, metric))
     loaded = load(form)
     from_file = {key: values for key, values in grid.items() if not (controls and key.startswith("arms."))}
     variants(loaded, from_file, str(scenario))  # raises the errors that name the file
@@ -118,15 +122,14 @@ def tune_command(
     if not no_limits:
         require_memory_for_ranks(loaded, True)
     from ..runner.tune import run_search
-    from ..runner.tuning.request import Request, too_few_seeds
+    from ..runner.tuning.request import Request, fewest_comparisons, too_few_seeds
 
-    least_controls = 3 if controls else 0  # no_communication, one_worker and sync_best
-    show_warnings(too_few_seeds(loaded.repeats, len(loaded.arms) + least_controls - 1), quiet)
+    show_warnings(too_few_seeds(loaded.repeats, fewest_comparisons(loaded, controls)), quiet)
     request = Request(grid, seeds, metric, widen, prune, controls, not no_limits)
     options: dict[str, Any] = {"force": force, "jobs": jobs, "cluster": backend}
     console = new_console(quiet=quiet, highlight=False, markup=False, soft_wrap=True)
     rerun = request.settled(loaded, store, out is None, console.print, **options)
-    _show(partial(run_search, loaded, request, rerun, **options), rerun.out, quiet)
+    _show(partial(run_search, loaded, request, rerun, **options), rerun.out, quiet, details)
 
 
 def _sweep_in(scenario: Path, changes: list[str]) -> Sweep | None:
@@ -184,23 +187,26 @@ def _interrupted(store: Path, quiet: bool) -> NoReturn:
     raise typer.Exit(INTERRUPTED) from None
 
 
-def _show(tuning: Callable[..., Any], store: Path, quiet: bool) -> None:
+def _show(tuning: Callable[..., Any], store: Path, quiet: bool, details: bool) -> None:
     """Tune with progress bars, and print the result."""
+    from ..runner.manifest import task_errors
     from ..runner.progress_bars import LiveProgress
-    from .tables import comparison, show
+    from ..tables.run_directory import RunDirectory
 
     console = new_console(quiet=quiet)
     notes = new_console(stderr=True, quiet=quiet)
     try:
-        tuned = tuning(quiet=True, progress=lambda scenario: LiveProgress(scenario, notes))
+        tuned = tuning(quiet=True, strict=False, progress=lambda scenario: LiveProgress(scenario, notes))
     except KeyboardInterrupt:
         _interrupted(store, quiet)
-    console.print(f"chosen by the {tuned.criterion}:", highlight=False, markup=False)
-    for arm, values in tuned.chosen.items():
-        chosen = ", ".join(f"{key} = {value}" for key, value in values.items())
-        console.print(f"{arm}: {chosen}", highlight=False, markup=False)
-    show(console, comparison(tuned.results))
-    show_verdicts(console, tuned.results, store)
+    show_answer(console, tuned.results, details)
+    console.print(tuned.choice(), highlight=False, markup=False)
     show_warnings(list(tuned.warnings), quiet)
-    locations = f"tables and figures in {store}, all trials in {store / 'trials.parquet'}"
-    console.print(computed_on([tuned.results.manifest]) + locations, highlight=False, markup=False, soft_wrap=True)
+    console.print()
+    if details:
+        locations = f"tables and figures in {store}, all trials in {store / 'trials.parquet'}"
+        console.print(computed_on([tuned.results.manifest]) + locations, highlight=False, markup=False, soft_wrap=True)
+    show_overview(console, RunDirectory(store), details)
+    show_next_step(console, tuned.results, store, None)
+    if errors := task_errors(tuned.results.manifest):
+        raise RunError(errors, tuned.results)

@@ -9,7 +9,7 @@ import typer
 
 from ..errors import InputError
 from ..files.guards import require_suffix
-from ..process.console import new_console
+from ..process.console import new_console, show_table
 from .options import Imports, permit_imports
 
 if TYPE_CHECKING:
@@ -69,9 +69,9 @@ def _report_weights(store: RunDirectory, results: Results, arm: str | None, seed
         raise InputError(f"{store.path}: no arm has gradient weights")
     from ..plots import draw_weights
     from ..plots.figure_files import write_figures
-    from .tables import show, weights_table
+    from .tables import weights_table
 
-    show(new_console(), weights_table(weights_by_arm))
+    show_table(new_console(), weights_table(weights_by_arm))
     if out is not None:
         for path, index in ((out, 0), (out.with_stem(f"{out.stem}_sums"), 1)):
             write_frames([weights[index] for weights in weights_by_arm.values()], path)

@@ -165,5 +165,5 @@ def row_of_0_3(results: Results) -> dict[str, Any]:
     decision = Decision(leader, rivals, verdicts, dict.fromkeys(families, results.scenario.repeats))
     medians_s = {name: median(times[name]) for name in arms}
     least_leads = [comparison.least_median_s(other, leader) / (medians_s[leader] or math.nan) for other in others]
-    row = row_of(decision, medians_s, least_leads, leader in comparison.against_controls().winners)
+    row = row_of(decision, medians_s, least_leads, leader in comparison.against_controls(as_one_family=True).winners)
     return row | {column_of(name): describe_control(arms[name]) for name in families}

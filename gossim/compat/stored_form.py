@@ -11,6 +11,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
+from ..analysis.controls.arms import CONDITIONS
 from ..errors import InputError
 from ..files.json_files import read_mapping
 from ..files.trust import Trust, trusting
@@ -39,6 +40,21 @@ def form_of_search(source: Source, out: str | Path | None, build: Callable[[Sour
         stored = _stored_scenario(path / TRIALS / "1")
         search = build(form)
         return stored == search.trial(search.first)
+
+    return _stored_form(source, out, is_stored)
+
+
+def form_of_trials(source: Source, out: str | Path | None, build: Callable[[Source], Scenario]) -> Source:
+    """Like `form_of_run`, for a search with controls or pruning, whose stored arms have other learning rates."""
+
+    def is_stored(form: Source, path: Path) -> bool:
+        stored = _stored_scenario(path) if (path / SCENARIO).exists() else first_stored_scenario(path, "screening_1")
+        scenario = build(form)
+        if stored is None or any(getattr(stored, name) != getattr(scenario, name) for name in CONDITIONS):
+            return False
+        algorithms = [(name.partition(" ")[0], arm.algorithm.model_dump()) for name, arm in stored.arms.items()]
+        tried = {name for name, _ in algorithms} & scenario.arms.keys()
+        return all((name, scenario.arms[name].algorithm.model_dump()) in algorithms for name in tried)
 
     return _stored_form(source, out, is_stored)
 

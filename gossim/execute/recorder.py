@@ -11,6 +11,7 @@ import numpy as np
 from ..cluster.byzantine import sound_workers
 from ..errors import Diverged
 from ..problems.scoring.metrics import SUBOPTIMALITY, Measure
+from ..rng import Purpose, stream
 from ..settings import ProbeSettings, Settings
 from ..sim.state.probe_stats import ProbeStats
 from ..tables.probe_rows import Measurements, Observations
@@ -23,6 +24,10 @@ if TYPE_CHECKING:  # these import torch
     from ..problems.problem import Problem
     from .custom_measures import MeasureFunction
     from .in_numpy import ArrayProblem
+
+MAX_FINAL_MODELS = 8
+CHEAP_PARAMETERS = 50_000
+"""The last probe scores that many local models. Of an expensive model, it scores at most one for every two probes."""
 
 
 def gap_of(arm: Settings, seed: int) -> Callable[[np.ndarray], float] | None:
@@ -47,6 +52,7 @@ class Recorder:
         modes: The eigenspaces among which to divide the consensus variance.
         functions: The custom measures.
         gap: Computes f(x) − f⋆. It is None for a quadratic, whose loss is that difference.
+        seed: Selects the workers whose models the last probe scores.
     """
 
     def __init__(
@@ -60,7 +66,9 @@ class Recorder:
         modes: Modes | None = None,
         functions: Sequence[MeasureFunction] = (),
         gap: Callable[[np.ndarray], float] | None = None,
+        seed: int = 0,
     ):
+        self.seed = seed
         self.gap = gap
         self.functions = functions
         self.problem: Any = problem
@@ -85,9 +93,8 @@ class Recorder:
             from .custom_measures import MeasureFunction
 
             functions = [MeasureFunction(measure, seed) for measure in arm.probe.measures]
-        return cls(
-            problem, observed, arm.probe, scored, arm.own_measures, arm.save_models, modes, functions, gap_of(arm, seed)
-        )
+        gap = gap_of(arm, seed)
+        return cls(problem, observed, arm.probe, scored, arm.own_measures, arm.save_models, modes, functions, gap, seed)
 
     def measure(self, rows: Rows, stats: ProbeStats) -> None:
         """Record a probe of `rows`. Raises Diverged, and records nothing, if the measurements are not finite."""
@@ -147,13 +154,32 @@ class Recorder:
             measured = measured._replace(losses={**measured.losses, **custom})
         if self.observed.with_values:
             measured = measured._replace(parameters=to_numpy(stacked(rows)))
+        if stats.is_last and self.observed.with_final_scores and server is None and any(distances[m] for m in present):
+            measured = measured._replace(final_scores=self._final_scores(rows, stats, measured))
         if stats.is_last and self.save_models != "none":
             from ..problems.trained import model_files
 
             workers = present if self.save_models == "all" else []
-            files = model_files(self.problem, [model, *(rows[m] for m in workers)])
+            files = model_files(self.problem, {None: model, **{m: rows[m] for m in workers}})
             measured = measured._replace(models=dict(zip([None, *workers], files, strict=True)))
         return measured
+
+    def _final_scores(self, rows: Rows, stats: ProbeStats, measured: Measurements) -> dict[str, float] | None:
+        """Return the mean scores of some local models on the test data, or else on the training data."""
+        part = next((part for part in ("test", "train") if measured.losses.get(f"{part}_loss") is not None), None)
+        if part is None:
+            return None
+        local = [scores for _, scores in measured.own_models]
+        if not local:
+            count = MAX_FINAL_MODELS
+            if self.problem.dim > CHEAP_PARAMETERS or getattr(self.problem, "large_operations", False):
+                probes = 1 + math.ceil(stats.time_s / self.probe.every_s)
+                count = min(count, max(1, probes // 2))
+            workers = stream(self.seed, Purpose.SCORED).permutation(sorted(set(stats.participants)))[:count]
+            local = [self.problem.local_losses(stacked(rows[m]), m, part).columns() for m in sorted(workers.tolist())]
+        columns = [name for name, value in local[0].items() if name.startswith(f"{part}_") and value is not None]
+        means = {name: sum(scores[name] for scores in local) / len(local) for name in columns}
+        return {"workers": len(local)} | {name: mean for name, mean in means.items() if math.isfinite(mean)}
 
     def _over_workers(self, local: dict[int, dict[str, float | None]]) -> dict[str, float]:
         """Return the mean of each score over all workers, and over the worst tenth (rounded up) of them."""

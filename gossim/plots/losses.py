@@ -9,6 +9,7 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from ..analysis.scored_model import scored_model
 from ..problems.scoring.metrics import SUBOPTIMALITY
 from ..scenario.scenario import Scenario
 from ..tables.run_data import RunData
@@ -132,7 +133,8 @@ def _two_panels(results: RunData, curves: pd.DataFrame, measure: str) -> Figure:
 
 def _format_loss_axis(results: RunData, axes: Axes, measure: str) -> None:
     """Label the loss axis, make it logarithmic if all values are positive, and draw the target."""
-    axes.set(ylabel=f"{measure.replace('_', ' ')} of the mean model{as_text(unit_of(results.scenario, measure))}")
+    unit = as_text(unit_of(results.scenario, measure))
+    axes.set(ylabel=f"{measure.replace('_', ' ')} of the {scored_model(results)}{unit}")
     if measure == SUBOPTIMALITY or not any(
         (np.asarray(line.get_ydata(), dtype=float) <= 0).any() for line in axes.get_lines()
     ):

@@ -11,8 +11,10 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from ..analysis.scored_model import scored_model
 from ..analysis.verdicts.baselines import synchronous_baseline
 from ..formatting import listed
+from ..problems.scoring.metrics import of_mean_model, part_of
 from ..tables.run_data import RunData
 from .alpha import draw_weights_of_arm, weight_entries, weighted_arms
 from .consensus import Disagreement, disagreement, draw_disagreement, hidden_sawteeth
@@ -31,6 +33,9 @@ MAX_ARM_PANELS = 2
 
 MAX_CURVES = 16
 """The maximum number of arms whose curves are shown."""
+
+MAX_LINEAR_RANGE = 100
+"""Consensus distances that differ by more than this factor get a logarithmic axis."""
 
 MIN_TWO_COLUMNS_INCHES = 7.0
 """In a narrower figure, the panels of a section are stacked."""
@@ -146,6 +151,10 @@ def _curves(results: RunData, arms: list[str]) -> _Section | None:
     panels: list[Callable[[Axes], None]] = []
     subjects = []
     apart = disagreement(results, probes, "consensus_distance")
+    if apart and not _spans_magnitudes(apart):
+        apart = apart._replace(
+            curves=by_time(results, probes, apart.measure), logarithmic=None, agreeing=[], agreed_s={}
+        )
     if measure != "gradient_steps" or not apart:
         panels.append(partial(_draw_progress, results, curves, measure))
         subjects.append(_name_of(measure))
@@ -159,6 +168,11 @@ def _curves(results: RunData, arms: list[str]) -> _Section | None:
     subject = " and ".join(subjects)
     heading = _heading(subject[0].upper() + subject[1:], band(curves), _some_of(shown, arms))
     return _Section(heading, 3.9, panels, partial(_arm_entries, results, shown, drawn), note)
+
+
+def _spans_magnitudes(apart: Disagreement) -> bool:
+    means = apart.curves.groupby(["arm", "time_s"])[apart.measure].mean()
+    return bool(means.max() > MAX_LINEAR_RANGE * means[means > 0].min())
 
 
 def _name_of(measure: str) -> str:
@@ -181,6 +195,8 @@ def _draw_progress(results: RunData, curves: pd.DataFrame, measure: str, axes: A
         draw_disagreement(results, errors, axes)
         axes.set_ylabel(words)
         return
+    if measure in results.scenario.measured and part_of(measure) and of_mean_model(measure) == measure:
+        words += f", {scored_model(results)}"
     lines(results, curves, axes, "time_s", measure)
     label_measure(results, axes, measure, "gradient steps of all workers" if measure == "gradient_steps" else words)
 

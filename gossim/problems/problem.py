@@ -137,6 +137,6 @@ class Problem(ABC):
         """Return the problem by which these workers are measured if the others are faulty. Data sets stay whole."""
         return self
 
-    def local_losses(self, x: torch.Tensor, worker: int) -> Losses:
-        """Return `losses(x)`, plus the losses and metrics on the worker's local data if the problem has data."""
+    def local_losses(self, x: torch.Tensor, worker: int, part: str | None = None) -> Losses:
+        """Score a worker's model on one `part` of the data, or else on all parts and on the worker's local data."""
         return self.losses(x)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping
 
 import torch
 from torch import nn
@@ -53,27 +53,27 @@ def check_saving(problem: Problem) -> list[str]:
     return warnings
 
 
-def model_files(problem: Problem, vectors: Sequence[torch.Tensor]) -> Iterator[bytes]:
-    """Yield the content of a model file for each parameter vector, with the BatchNorm statistics that probes use."""
+def model_files(problem: Problem, vectors: Mapping[int | None, torch.Tensor]) -> Iterator[bytes]:
+    """Yield the content of a model file for each vector, by worker, with the BatchNorm statistics that probes use."""
     if not isinstance(problem, NetworkProblem):
-        yield from (serialized({VECTOR: x.clone()}, None) for x in vectors)
+        yield from (serialized({VECTOR: x.clone()}, None) for x in vectors.values())
         return
     samples = problem.samples
     signature = Signature(shape=samples.shape, outputs=samples.classes, tokens=samples.integer_inputs)
     network, _ = problem.fresh()
-    for x in vectors:
-        _move_to(network, problem, x)
+    for worker, x in vectors.items():
+        _move_to(network, problem, x, worker)
         yield serialized(tensors_of(network, SAVING), signature)
 
 
 @torch.no_grad()
-def _move_to(network: nn.Module, problem: NetworkProblem, x: torch.Tensor) -> None:
+def _move_to(network: nn.Module, problem: NetworkProblem, x: torch.Tensor, worker: int | None) -> None:
     """Write parameters and their BatchNorm statistics into a module, whose `state_dict` may compute from them."""
     for name, part in problem.unflatten(x).items():
         network.get_parameter(name).copy_(part)
     norms = problem.norms.layers if problem.norms else []
     names = {layer: name for name, layer in problem.network.named_modules()}
-    for layer, (mean, variance) in zip(norms, problem.statistics(x), strict=True):
+    for layer, (mean, variance) in zip(norms, problem.statistics(x, worker), strict=True):
         original = network.get_submodule(names[layer])
         if original.running_mean is not None:
             original.get_buffer("running_mean").copy_(mean)

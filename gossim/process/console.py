@@ -2,13 +2,50 @@
 
 from __future__ import annotations
 
+import copy
 import io
 import os
 import sys
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from rich.console import Console
+    from rich.table import Column, Table
+
+UNLIMITED_WIDTH = 10_000
+
+
+def show_table(console: Console, table: Table) -> None:
+    """Print a table within the width of the console. Columns that do not fit continue below, beside the first one."""
+    from rich.measure import Measurement
+
+    first, *others = table.columns
+    for column in table.columns:
+        column.no_wrap = False
+        column.overflow = "fold"
+
+    def part(columns: list[Column]) -> Table:
+        shown = copy.copy(table)
+        shown.columns = [replace(column, _index=index) for index, column in enumerate([first, *columns])]
+        return shown
+
+    def fits(columns: list[Column]) -> bool:
+        options = console.options.update(width=UNLIMITED_WIDTH)
+        return Measurement.get(console, options, part(columns)).maximum <= console.width
+
+    if not fits(others):
+        first.max_width = console.width // 2
+    groups: list[list[Column]] = [[]]
+    for column in others:
+        if groups[-1] and not fits([*groups[-1], column]):
+            groups.append([])
+        groups[-1].append(column)
+    for group in groups:
+        shown = part(group)
+        shown.title = table.title if group is groups[0] else None
+        shown.caption = table.caption if group is groups[-1] else None
+        console.print(shown)
 
 
 def show_warnings(warnings: list[str], quiet: bool = False) -> None:

@@ -225,8 +225,9 @@ class Checkpoints:
         begun_s = time.monotonic()
         copies, blocks = self.plane.snapshot(rows)
         parts = self.record.parts
-        # A checkpoint does not contain the final models.
-        if parts is not None and self._can_save and not self.record.observed.models:
+        # A checkpoint does not contain the final models or their scores.
+        observed = self.record.observed
+        if parts is not None and self._can_save and not (observed.models or observed.final_scores):
             seconds = begun_s - self.begun_s
             position = Position(
                 self.windows, self.digest, rows, seconds, waves, [*copies.items()], len(self.world.workers)

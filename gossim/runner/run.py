@@ -11,7 +11,7 @@ from ..analysis.controls.arms import reject_with_controls
 from ..analysis.diagnosis import log_diagnosis
 from ..analysis.export.trackers import write_logs
 from ..compat.recorded_state import hands_state_back
-from ..compat.stored_form import form_of_run
+from ..compat.stored_form import form_of_run, form_of_trials
 from ..errors import RunError
 from ..process.call_cache import one_call
 from ..profiling import NullStopwatch, Stopwatch
@@ -101,7 +101,9 @@ def run(
     """
     watch = stopwatch or NullStopwatch()
     with watch.share("preparing"):
-        if not (force or controls):
+        if controls and not force:
+            scenario = form_of_trials(scenario, out, lambda form: _load(form, vary, device, True))
+        elif not force:
             scenario = form_of_run(scenario, out, lambda form: with_times_of(_load(form, vary, device, True), times_of))
         loaded = _load(scenario, vary, device, quiet)
         is_real = real or executor == REAL

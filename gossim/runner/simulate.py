@@ -72,12 +72,12 @@ def simulate(
     could not continue in lockstep, or with planned steps.
     """
     entry: dict[str, Any] = {"arm": task.name, "seed": task.seed, "status": "failed"}
-    record = Recording(task.name, task.seed, resources.parts, task.place, task.with_values)
+    record = _recording(task, resources)
     raised: BaseException | None = None
     path = restart_reason
     try:
         path = (planes or partial(_run_planes, restart_reason=restart_reason))(task, resources, progress, record, entry)
-        entry |= {"status": "complete", **_predicted(task)}
+        entry |= {"status": "complete", **_further_results(task, record)}
     except (OutOfStep, SharedStateError) as error:
         return simulate(task, resources, progress, restart_reason=str(error))
     except NotRepeated:
@@ -222,7 +222,7 @@ class _Member:
     def __init__(self, job: Job):
         self.job = job
         self.task = job.task
-        self.record = Recording(job.task.name, job.task.seed, job.resources.parts, job.task.place, job.task.with_values)
+        self.record = _recording(job.task, job.resources)
 
     def recorder(self, problem: Problem) -> OnProbe:
         """Return the function that records a probe in the task's tables."""
@@ -294,7 +294,7 @@ def _run_together(clocks: list[list[_Member]]) -> None:
                     if clock in windows:
                         member.after(windows[clock], worlds[clock])
                     elif not member.outcome:
-                        member.end({"status": "complete", **_predicted(member.task)})
+                        member.end({"status": "complete", **_further_results(member.task, member.record)})
                     member.save_if_due()
 
 
@@ -338,10 +338,18 @@ def new_world(
     return world
 
 
-def _predicted(task: Task) -> dict[str, float]:
-    """Return the spectral prediction. It is stored, because figures are drawn without opening a topology's file."""
+def _recording(task: Task, resources: Resources) -> Recording:
+    record = Recording(task.name, task.seed, resources.parts, task.place, task.with_values)
+    is_trial = not task.values_budget  # it only leads to a choice
+    record.observed.with_final_scores = task.arm.probe.final_own_models and not is_trial
+    return record
+
+
+def _further_results(task: Task, record: Recording) -> dict[str, Any]:
+    """Return the final scores of local models, and the spectral prediction, so that figures need no topology file."""
     factor = spectral_factor(task.arm, task.seed) if task.with_gradients else None
-    return {} if factor is None else {"spectral_factor": factor}
+    results = {"spectral_factor": factor, "final_own_models": record.observed.final_scores}
+    return {key: value for key, value in results.items() if value is not None}
 
 
 def _diverged(task: Task, error: Diverged) -> dict[str, Any]:

@@ -11,7 +11,7 @@ from typing import Any
 
 from ..analysis.diagnosis import log_diagnosis
 from ..compat.recorded_state import hands_state_back
-from ..compat.stored_form import form_of_search
+from ..compat.stored_form import form_of_search, form_of_trials
 from ..errors import InputError, RunError
 from ..estimates.limits import likely_device
 from ..process.call_cache import one_call
@@ -27,7 +27,7 @@ from .plan import usable_directory
 from .progress_bars import LiveProgress
 from .reruns import Rerun
 from .scheduler import AnyCluster, open_backend
-from .tuning.request import Request, too_few_seeds
+from .tuning.request import Request, fewest_comparisons, too_few_seeds
 from .tuning.request import Tuned as Tuned
 from .tuning.search import Search
 from .tuning.stages import Bars, Stages
@@ -68,8 +68,8 @@ def tune(
 
     Args:
         scenario: Anything that `gossim.run` or `gossim.sweep` accepts as a scenario.
-        over: The values to try for each dotted key, such as `{"optimizer.learning_rate": [0.1, 0.3, 1.0]}`. It may
-            be omitted with `controls`; the learning rate of every arm is then tuned as that of the controls is.
+        over: The values to try for each dotted key, such as `{"optimizer.learning_rate": [0.1, 0.3, 1.0]}`. By
+            default, the learning rate of every arm is tuned on a grid around its own, which widens as needed.
         out: The run directory, which receives the final run, `trials.parquet` and the trial runs. If None, nothing is
             written.
         seeds: The number of trial seeds.
@@ -108,7 +108,9 @@ def tune(
         options: dict[str, Any] = {"force": force, "jobs": jobs, "cluster": cluster, "quiet": quiet}
         return tune_sweep(sweep, request, out, figures=figures, strict=strict, **options)
     assert not isinstance(scenario, Sweep)
-    if not (force or controls):
+    if (controls or prune) and not force:
+        scenario = form_of_trials(scenario, out, scenario_of)
+    elif not force:
         scenario = form_of_search(scenario, out, lambda form: Search(scenario_of(form), over or {}, seeds, metric))
     base = scenario_of(scenario)
     log_warnings([] if quiet else base.warnings)
@@ -138,7 +140,7 @@ def run_search(
     prepared = request.prepare(base, None if force else out, is_stored=out is not None)
     search = prepared.search
     directory = usable_directory(out)
-    show_warnings(too_few_seeds(base.repeats, len(search.scenario.arms) - 1), quiet)
+    show_warnings(too_few_seeds(base.repeats, fewest_comparisons(base, request.controls)), quiet)
     progress = progress or (None if quiet else _default_bars())
     with open_backend(cluster, 1, likely_device(search.scenario) == "cuda") if cluster else nullcontext() as backend:
         stages = Stages(search, directory, progress, force, request.limits, jobs, backend, rerun)

@@ -71,6 +71,7 @@ class ProbeSettings(Frozen):
         own_models: Whether to also evaluate each worker's local model. Each costs as much as evaluating the mean model.
         own_models_sample: The number of workers whose local models are evaluated, sampled once per seed; by default
             all.
+        final_own_models: Whether the last probe scores the local models of up to eight workers, if they differ.
         pairwise: Whether to measure the distance between each pair of workers.
         modes: Whether to divide the consensus variance among the eigenspaces of a fixed, symmetric mixing matrix.
         running_average: Whether to also score a running average of the mean model: true, or `{half_life_s: ...}`.
@@ -85,6 +86,7 @@ class ProbeSettings(Frozen):
     layers: bool = False
     own_models: bool = False
     own_models_sample: Count | None = None
+    final_own_models: bool = True
     pairwise: bool = False
     modes: bool = False
     running_average: Annotated[

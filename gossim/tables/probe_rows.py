@@ -35,6 +35,7 @@ class Measurements(NamedTuple):
         parameters: The parameters of all workers, `(workers, dim)`, if they are recorded.
         scored_model: The model that `losses` refers to, until it has been added to the running average.
         models: The trained models, at the last probe of a scenario with `save_models`.
+        final_scores: At the last probe, the mean scores of some local models, and the number of these `workers`.
     """
 
     distances: Sequence[float]
@@ -48,6 +49,7 @@ class Measurements(NamedTuple):
     modes: Columns | None = None
     scored_model: np.ndarray | None = None
     parameters: np.ndarray | None = None
+    final_scores: Mapping[str, float] | None = None
 
 
 class ProbeRows(NamedTuple):
@@ -74,8 +76,12 @@ class Observations:
     """The rows that the probes of one task add to the tables, in order.
 
     All rows of a probe are appended to `seen` as a single item. A KeyboardInterrupt therefore leaves a probe either in
-    all tables or in none. `with_values` says whether the task records the workers' parameters.
+    all tables or in none. `with_values` says whether the task records the workers' parameters, and
+    `with_final_scores` whether it may score their models at the end.
     """
+
+    with_final_scores = False
+    final_scores: Mapping[str, float] | None = None
 
     def __init__(self, arm: str, seed: int, with_values: bool = False):
         self.label = {"arm": arm, "seed": seed}
@@ -95,6 +101,7 @@ class Observations:
         layers = measured.layers.items() if measured else ()
         worker_scores = measured.own_models if measured else ()
         self.models = measured.models if measured else None
+        self.final_scores = measured.final_scores if measured else None
         self.rows_seen += (
             1 + len(stats.by_worker.steps) + len(worker_scores) + (len(measured.gaps) + len(layers) if measured else 0)
         )

@@ -49,6 +49,18 @@ WITHOUT_COMMUNICATION = (NO_COMMUNICATION, ONE_WORKER)
 SYNCHRONOUS = (SYNC_BEST, SYNC_BACKUP, SYNC_WITHOUT_SLOW, SYNC_BALANCED, SYNC_ACCUMULATE, SYNC_NESTEROV)
 CONTROLS = (*WITHOUT_COMMUNICATION, *SYNCHRONOUS)
 
+MEANINGS = {
+    NO_COMMUNICATION: "averages only at the end",
+    ONE_WORKER: "is the fastest worker alone",
+    SYNC_BEST: "waits for all workers, with the fastest collective",
+    SYNC_BACKUP: "drops the slowest gradients",
+    SYNC_WITHOUT_SLOW: "leaves out the slow workers",
+    SYNC_BALANCED: "gives faster workers larger batches",
+    SYNC_ACCUMULATE: "accumulates gradients",
+    SYNC_NESTEROV: "adds Nesterov momentum",
+}
+"""What each control does, as a phrase that follows its name."""
+
 REPLACEABLE = (SYNC_BALANCED, SYNC_ACCUMULATE, SYNC_NESTEROV)
 """The controls that give way to a user's arm of the same name, because earlier releases allowed these names."""
 
@@ -318,6 +330,13 @@ def with_controls(scenario: Scenario, rules: type[ControlRules] = ControlRules) 
     data = scenario.written()
     with trusting(scenario.trust):
         return Scenario.parse(data | {"arms": data["arms"] | arms}, "the scenario with its controls"), notes
+
+
+def controls_in(scenario: Scenario) -> list[str]:
+    """Return the arms that were added as controls. They follow the user's arms."""
+    names = list(scenario.arms)
+    first = names.index(NO_COMMUNICATION) if NO_COMMUNICATION in names else len(names)
+    return [name for name in names[first:] if name in CONTROLS]
 
 
 def reject_with_controls(**options: object) -> None:

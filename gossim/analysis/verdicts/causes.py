@@ -117,13 +117,15 @@ def _format_factor(factor: float) -> str:
     return f"{round_significant(factor, 2):,g}"
 
 
-def differing_settings(first: Arm, second: Arm) -> str | None:
+def differing_settings(first: Arm, second: Arm, with_rate: bool = True) -> str | None:
     """Name the settings in which two arms differ. Parameters of algorithms count only if both have the same one."""
     ignored = IGNORED_SECTIONS if first.algorithm.name == second.algorithm.name else {*IGNORED_SECTIONS, "algorithm"}
     common = {"workers": min(first.workers, second.workers)}
     sections = []
     for arm in (first, second):  # rules for workers that one arm lacks are no further difference
         dumped = merged_arm(arm.model_dump(mode="json", exclude=ignored), common)
+        if dumped.get("optimizer") and not with_rate:
+            del dumped["optimizer"]["learning_rate"]
         sections.append(dumped | {"workers": arm.workers})
     found = list(_differences("", *sections))
     if len(found) > MAX_SETTINGS:

@@ -21,6 +21,7 @@ RATE_FACTORS = {
     "target_not_held": (0.25, 0.5, 1.0),
     "collapsed": (0.01, 0.03, 0.1, 0.3),
     "learned_nothing": (0.001, 0.01, 0.1),
+    "diverged": (0.001, 0.01, 0.1),
 }
 """The learning rates to try after each kind of finding, relative to the arm's own."""
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from functools import cached_property
 
 import pandas as pd
 
@@ -27,14 +28,14 @@ COARSE_RESOLUTION = 0.05
 class Pair:
     """Builds the sentence about two arms. Its verdict is that of the second arm, with the first as the reference."""
 
-    def __init__(self, comparison: RunComparison, first: str, second: str, measure: str, comparisons: int):
+    def __init__(self, comparison: RunComparison, first: str, second: str, measure: str):
         self.comparison = comparison
         self.names = (first, second)
         self.measure = measure
         self.runs = dict(zip(self.names, comparison.paired(first, second), strict=True))
         self.seeds = len(self.runs[first])
         self.medians = {name: median(comparison.signed(runs, measure)) for name, runs in self.runs.items()}
-        self.verdict = comparison.verdict(second, first, measure, comparisons)
+        self.verdict = comparison.verdict(second, first, measure, comparison.comparisons(second, first))
         self.speedup = speedup_of(comparison, first, second)
 
     @property
@@ -48,13 +49,28 @@ class Pair:
             return None
         return max(reversed(self.names), key=self.medians.__getitem__)
 
+    @cached_property
+    def fallback(self) -> Pair | None:
+        """The comparison of the final losses, if too few seeds have reached the target for a verdict on the times."""
+        if self.measure != self.comparison.time or self.verdict.outcome != "unresolved":
+            return None
+        is_incomplete = any(not (runs[self.measure] > 0).all() for runs in self.runs.values())
+        has_estimate = 0 < self.verdict.estimate < math.inf
+        lacks_interval = math.isnan(self.verdict.low) and not self.verdict.seeds_needed
+        final = self.comparison.final_measure(*self.names)
+        if final and is_incomplete and (lacks_interval or not has_estimate):
+            return Pair(self.comparison, *self.names, final)
+        return None
+
     def paragraph(self, with_time: bool) -> str:
         """Return the verdict and what may explain it. `with_time` adds where the time of the `slower` arm went."""
         comparison = self.comparison
         first, second = self.names
         parts: list[str | None] = [self._sentence()]
+        if self.fallback and not math.isnan(self.fallback.verdict.estimate):
+            parts.append(self.fallback._sentence())
         if self.slower:
-            parts.append(self._factors())
+            parts.append(self.factors(first if self.verdict.outcome == "unresolved" else "It"))
         if self.slower and with_time:
             parts.append(where_time_went(comparison, self.slower))
         parts.append(slow_single_worker(comparison, first, second) or slow_single_worker(comparison, second, first))
@@ -62,9 +78,9 @@ class Pair:
         parts.append(self._caution())
         return " ".join(filter(None, parts))
 
-    def _factors(self) -> str:
+    def factors(self, subject: str) -> str:
+        """Return the sentence on the samples per second and the samples needed of the first arm, its `subject`."""
         found = self.speedup
-        subject = self.names[0] if self.verdict.outcome == "unresolved" else "It"
         period = "per second" if self.comparison.scenario.time_unit == "s" else "per round of steps"
         text = f"{subject} processes {_format_factor(found.throughput_ratio)}× as many {found.unit} {period}"
         if any(map(self._visible_charge_s, self.names)):
@@ -146,12 +162,12 @@ class Pair:
             return f"Neither {first} nor {second} reached {goal} by {ends} {seeds}."
         sooner, later = sorted(self.names, key=self.medians.__getitem__)
         longer = longer_runs(later) if self.comparison.ended_early(first, second, self.measure) else ""
-        factor = self._factor(sooner, later)
+        factor = self.factor(sooner, later)
         if not factor:
             reached = "; ".join(self._reached(name, goal) for name in self.names)
             return f"{reached}: their times cannot be compared{f', and {longer}' if longer else ''}."
         low, high = (end if sooner == first else 1 / end if end else math.inf for end in (found.low, found.high))
-        details = [self._interval(low, high, _format_ratio), *self._time_notes()]
+        details = [self._interval(low, high, format_ratio), *self._time_notes()]
         if found.outcome == "unresolved":
             ratio = [f"a ratio of {factor}"] if factor != "inf" else []
             if found.seeds_needed and not longer:
@@ -175,10 +191,10 @@ class Pair:
         start = f"{' vs '.join(self.names)}, {subject}: {outcome} ({details})"
         return f"{start}; {remedy}." if remedy else f"{start}."
 
-    def _factor(self, sooner: str, later: str) -> str | None:
+    def factor(self, sooner: str, later: str) -> str | None:
         """Format the ratio of the medians, or a lower bound if `later` has none. Returns None if neither is known."""
         if self.medians[later] < math.inf:
-            return _format_ratio(self.medians[later] / self.medians[sooner])
+            return format_ratio(self.medians[later] / self.medians[sooner])
         bound = speedup_of(self.comparison, sooner, later).at_least
         if math.isnan(bound):
             return None
@@ -266,10 +282,10 @@ def _format_decimal(number: float, decimals: int) -> str:
 
 
 def _format_factor(factor: float) -> str:
-    return f"{factor:.2f}" if 0.9 < factor < 1.1 else _format_ratio(factor)
+    return f"{factor:.2f}" if 0.9 < factor < 1.1 else format_ratio(factor)
 
 
-def _format_ratio(ratio: float) -> str:
+def format_ratio(ratio: float) -> str:
     """Format a ratio with two significant digits, or with more if needed to show its difference from 1."""
     if 0.9 < ratio < 1.1:
         return f"{ratio:.2f}" if f"{ratio:.2f}" != "1.00" else _format_decimal(ratio, _ratio_decimals(ratio))

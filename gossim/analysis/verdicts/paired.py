@@ -13,7 +13,7 @@ from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...scenario.scenario import Scenario
 from ...tables.run_data import RunData
 from ..comparison import finished_tasks
-from ..controls.arms import WITHOUT_COMMUNICATION
+from ..controls.arms import WITHOUT_COMMUNICATION, controls_in
 from ..diagnosis import unraised, untrained_arms
 from ..significance import Times, Verdict, compare_times, ended_early, median, verdict
 from ..summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed_with_notes
@@ -37,6 +37,7 @@ class PairedTasks:
         self.runs = runs
         self.time = time
         self.untrained: dict[str, str] = {}
+        self._comparable: dict[str, list[str]] = {}
         self._by_arm = {arm: runs[runs["arm"] == arm].set_index("seed") for arm in scenario.arms}
 
     def paired(self, first: str, second: str) -> tuple[pd.DataFrame, pd.DataFrame]:
@@ -54,6 +55,12 @@ class PairedTasks:
             return None
         if scenario.target and not scenario.unlike(scenario.target.measure, pair):
             return self.time
+        return self.final_measure(first, second)
+
+    def final_measure(self, first: str, second: str) -> str | None:
+        """Return the column by which two arms are compared at the end of their runs, or None if there is none."""
+        scenario = self.scenario
+        pair = (first, second)
         finals = ["test_loss", "train_loss", "test_accuracy", *scenario.metric_columns]
         if scenario.has_suboptimality:
             finals.insert(0, SUBOPTIMALITY)
@@ -62,7 +69,7 @@ class PairedTasks:
 
     def sign(self, measure: str) -> int:
         """Return 1 if lower values of a measure are better, and −1 otherwise."""
-        return -1 if is_higher_better(self.scenario, measure) or measure == "goodput" else 1
+        return -1 if is_higher_better(self.scenario, measure) or measure in ("goodput", "steps_per_s") else 1
 
     def signed(self, rows: pd.DataFrame, measure: str) -> np.ndarray:
         """Return the values of a measure, with the sign that makes lower ones better."""
@@ -114,8 +121,22 @@ class PairedTasks:
         comparable = {arm: measure for arm, measure in measures.items() if measure}
         return dict(sorted(comparable.items(), key=lambda pair: self.place(*pair)))
 
-    def against_controls(self) -> AgainstControls:
-        """Compare the arms with the controls that do not communicate. Arms with another measure are left out."""
+    def comparisons(self, arm: str, reference: str) -> int:
+        """Return the number of comparisons with `reference` that are corrected together with that of an arm.
+
+        Those with controls are counted separately, so that controls never change a verdict between the user's arms.
+        """
+        if reference not in self._comparable:
+            self._comparable[reference] = list(self.comparable_arms(reference))
+        others = self._comparable[reference] or [name for name in self.scenario.arms if name != reference]
+        controls = controls_in(self.scenario)
+        return max(1, sum(reference in controls or (other in controls) == (arm in controls) for other in others))
+
+    def against_controls(self, as_one_family: bool = False) -> AgainstControls:
+        """Compare the arms with the controls that do not communicate. Arms with another measure are left out.
+
+        `as_one_family` corrects for all arms together, as maps do.
+        """
         controls = [name for name in WITHOUT_COMMUNICATION if name in self.scenario.arms]
         reference = controls[0] if controls else next(iter(self.scenario.arms))
         measure = self.measure(reference, reference)
@@ -124,7 +145,7 @@ class PairedTasks:
         arms = [reference, *(arm for arm, shared in self.comparable_arms(reference).items() if shared == measure)]
 
         def compare(arm: str, control: str, comparisons: int) -> Verdict:
-            return self.verdict(arm, control, measure, comparisons)
+            return self.verdict(arm, control, measure, comparisons if as_one_family else self.comparisons(control, arm))
 
         return against_controls(arms, controls, compare)
 
@@ -155,7 +176,7 @@ class PairedTasks:
             row: dict[str, Any] = {"arm": arm, "measure": measure, "median": sign * middle}
             row |= {"seeds": seeds, "reached": seeds - missed, "outcome": "reference"}
             if arm != reference:
-                found = self.verdict(arm, reference, measure, len(comparable_arms))
+                found = self.verdict(arm, reference, measure, self.comparisons(arm, reference))
                 low, high = sorted((sign * found.low, sign * found.high))
                 outcome = {"lower": "better", "higher": "worse"}.get(found.outcome, found.outcome)
                 row |= {"estimate": sign * found.estimate, "low": low, "high": high, "outcome": outcome}

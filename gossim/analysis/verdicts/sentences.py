@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
-from ...formatting import counted
-from ...settings import Settings
+import pandas as pd
+
+from ...formatting import counted, listed
+from ...problems.scoring.metrics import SUBOPTIMALITY
+from ...sim.core.summary import Observed
 from ...tables.run_data import RunData
 from ..controls.arms import CONTROLS, NO_COMMUNICATION, SYNC_NESTEROV, SYNCHRONOUS, unequal_sections
 from ..significance import Verdict
@@ -12,6 +15,9 @@ from .factors import speedup_of
 from .pair import Pair, longer_runs, too_few_seeds
 from .paired import RunComparison
 
+FLOAT32_FLOOR = 1e-6
+"""The share of the initial error, about ten times the machine epsilon, below which rounding errors may dominate."""
+
 SAME_SAMPLES = 0.01
 """Two arms need the same samples if these differ by less than this share."""
 
@@ -19,38 +25,44 @@ SAME_SAMPLES = 0.01
 def sentences(results: RunData) -> list[str]:
     """Return a paragraph that compares the first arm with each other arm, in the order of their medians.
 
-    It compares the time to the model if the scenario has a target, and the final loss otherwise. If the losses of two
-    arms are not comparable, it uses the first comparable metric. If there is no such metric, the arm is omitted.
+    It compares the time to the model if the scenario has a target, and the final loss otherwise, or if too few seeds
+    reach it. If the losses of two arms are not comparable, it uses the first comparable metric, or omits the arm.
     Further sentences say why a final average is not charged, what the controls show, and what the diagnosis has found.
     """
     comparison = RunComparison(results)
     verdicts = _verdicts(comparison)
     by_median = comparison.comparable_arms(next(iter(results.scenario.arms)))
     diagnosis = [finding.sentence for finding in comparison.findings]
-    return [*(verdicts[arm] for arm in by_median), *_further_sentences(comparison), *diagnosis]
+    return [*(verdicts[arm] for arm in by_median), *further_sentences(comparison), *diagnosis]
 
 
 def paragraphs(comparison: RunComparison) -> list[str]:
     """Return the `sentences` without the diagnosis, in the order of a command or a report."""
-    return [*_verdicts(comparison).values(), *_further_sentences(comparison)]
+    return [*_verdicts(comparison).values(), *further_sentences(comparison)]
 
 
 def _verdicts(comparison: RunComparison) -> dict[str, str]:
     """Compare the first arm with each other arm: the synchronous baseline, and then the others by their medians."""
     first = next(iter(comparison.scenario.arms))
     comparable_arms = comparison.comparable_arms(first)
-    controls = (arm for arm in comparable_arms if arm in SYNCHRONOUS and arm not in comparison.untrained)
-    baseline = next(controls, None) or synchronous_baseline(comparison.results)
+    baseline = best_synchronous(comparison)
     verdicts: dict[str, str] = {}
     explained = set()
     for arm in sorted(comparable_arms, key=lambda name: name != baseline):
         if repeated := next(filter(None, (_same_as(comparison, arm, other) for other in verdicts)), None):
             verdicts[arm] = repeated
             continue
-        pair = Pair(comparison, first, arm, comparable_arms[arm], len(comparable_arms))
+        pair = Pair(comparison, first, arm, comparable_arms[arm])
         verdicts[arm] = pair.paragraph(with_time=pair.slower not in explained)
         explained.add(pair.slower)
     return verdicts
+
+
+def best_synchronous(comparison: RunComparison) -> str | None:
+    """Return the fastest synchronous control, or else the user's synchronous arm, if there is one."""
+    by_median = comparison.comparable_arms(next(iter(comparison.scenario.arms)))
+    controls = (arm for arm in by_median if arm in SYNCHRONOUS and arm not in comparison.untrained)
+    return next(controls, None) or synchronous_baseline(comparison.results)
 
 
 def _same_as(comparison: RunComparison, arm: str, other: str) -> str | None:
@@ -65,14 +77,26 @@ def _same_as(comparison: RunComparison, arm: str, other: str) -> str | None:
     return None
 
 
-def _further_sentences(comparison: RunComparison) -> list[str]:
-    """Say why a final average is not charged, and what the controls show."""
+def further_sentences(comparison: RunComparison) -> list[str]:
+    """Say where rounding may decide, why a final average is not charged, and what the controls show."""
     lines = []
+    if rounded := _near_rounding_error(comparison):
+        lines.append(f"Rounding in float32 may limit the result of {listed(rounded)}; compare with `dtype: float64`.")
     for reason in dict.fromkeys(comparison.unknown.values()):
         arms = ", ".join(arm for arm, why in comparison.unknown.items() if why == reason)
         lines.append(f"These times omit the final average, which is unknown for {arms}: {reason}.")
     about_controls = _controls_sentence(comparison)
     return [*lines, about_controls] if about_controls else lines
+
+
+def _near_rounding_error(comparison: RunComparison) -> list[str]:
+    """Return the arms in float32 whose distance from the exact solution has fallen to the size of rounding errors."""
+    measure = next((name for name in (SUBOPTIMALITY, "mean_error") if name in comparison.runs), None)
+    if measure is None:
+        return []
+    by_arm = pd.concat(comparison.results.pieces("probes", ["arm", measure])).groupby("arm")[measure]
+    is_small = by_arm.min() < FLOAT32_FLOOR * by_arm.first()
+    return [name for name, arm in comparison.scenario.arms.items() if arm.number_bits == 32 and is_small.get(name)]
 
 
 def _controls_sentence(comparison: RunComparison) -> str | None:
@@ -88,7 +112,7 @@ def _controls_sentence(comparison: RunComparison) -> str | None:
     controls = " and ".join(found.controls)
     if len(found.controls) > 1:
         controls = f"both {controls}"
-    unequal = {arm: _other_causes(arms[arm], arms[NO_COMMUNICATION]) for arm in found.winners if arm in own}
+    unequal = {arm: _other_causes(comparison.results, arm) for arm in found.winners if arm in own}
     # The momentum of sync_nesterov, which the two controls lack, may be the cause of its lead.
     fair = [arm for arm in found.winners if not unequal.get(arm) and arm != SYNC_NESTEROV]
     beat = f"{', '.join(fair)} {'beat' if len(fair) > 1 else 'beats'}"
@@ -104,9 +128,14 @@ def _controls_sentence(comparison: RunComparison) -> str | None:
     return _why_no_winner(comparison, own[0], found.verdicts[own[0]], controls)
 
 
-def _other_causes(arm: Settings, control: Settings) -> list[str]:
-    """Return the quoted sections in which an arm differs from a control. Its links matter only for communication."""
-    return [f"`{name}`" for name in unequal_sections(arm, control) if name != "network"]
+def _other_causes(results: RunData, name: str) -> list[str]:
+    """Return the ways in which an arm differs from the controls. Its links matter only for communication."""
+    arms = results.scenario.arms
+    causes = [f"`{each}`" for each in unequal_sections(arms[name], arms[NO_COMMUNICATION]) if each != "network"]
+    records = [Observed.of_entry(entry) for entry in results.manifest["runs"] if entry["arm"] == name]
+    if any(record and (record.stepped_with_other or not record.stepped) for record in records):
+        causes.append("its update rule")
+    return causes
 
 
 def _why_no_winner(comparison: RunComparison, best: str, verdicts: dict[str, Verdict], controls: str) -> str:

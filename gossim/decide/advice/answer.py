@@ -8,6 +8,7 @@ from typing import Any
 
 import pandas as pd
 
+from ...analysis.answer.screen import table_text, wrapped
 from ...analysis.shown_table import ShownTable
 from ...analysis.significance import median
 from ...compat.deprecated import warn_deprecated
@@ -26,7 +27,7 @@ from .tables import step_table, training_table
 
 @dataclass(repr=False)
 class Answer:
-    """The advice for a cluster. `print` shows it as the command does.
+    """The advice for a cluster. `print` shows it as the command does with `--details`.
 
     Attributes:
         outcome: What decides: times to a model if the user's own model was trained, and otherwise step times.
@@ -143,7 +144,9 @@ class Answer:
 
     def lead(self) -> list[str]:
         """Return the answer: where the time goes, the cheapest remedy if there is one, and three sentences."""
-        first, *others = *opening(self.outcome, self.with_16_bits), *self._findings()[:LEAD]
+        return self._with_premise(*opening(self.outcome, self.with_16_bits), *self._findings()[:LEAD])
+
+    def _with_premise(self, first: str, *others: str) -> list[str]:
         if self.premise:
             first = f"Assuming {self.premise}, {first[0].lower()}{first[1:]}"
         return [first, *others]
@@ -180,6 +183,26 @@ class Answer:
     def text(self) -> str:
         """Return the answer, the remarks and the method, without the tables."""
         return "\n\n".join(["\n".join(self.lead()), self._after_tables()]) + "\n"
+
+    def brief(self, width: int) -> str:
+        """Return one screen: what to do and its PyTorch call, the methods that this names, the inputs and caveats."""
+        outcome = self.outcome
+        time_shares, *remedy = opening(outcome, self.with_16_bits)
+        recommendation, *others = self._findings()[:LEAD]
+        calls = [] if remedy else pytorch_calls(outcome, has_16_bits=False)
+        effect = [change(outcome, self.what_if)] if self.what_if else []
+        lead = self._with_premise(*remedy, f"{recommendation} {time_shares}", " ".join(others), *calls, *effect)
+        table = self.tables()[-1]
+        labels = {f"{arm}\n{outcome.label(arm)}": outcome.label(arm) for arm in (outcome.baseline, *outcome.named)}
+        rows = [(labels[label], cells) for label, cells in table.rows if label in labels]
+        inputs = self.understood.text(warnings=False) if self.understood.files else self.understood.line()
+        notes = [*inputs.splitlines(), f"Caveats: {' '.join(self.caveats)}" if self.caveats else ""]
+        blocks = [
+            "\n".join(wrapped(text, width) for text in lead if text),
+            table_text(table._replace(rows=rows).without_empty_columns(), width),
+            "\n".join(wrapped(text, width) for text in notes if text),
+        ]
+        return "\n\n".join(blocks) + "\n"
 
     def _after_tables(self) -> str:
         return as_lists(self.remarks() | {"Method": self.method})

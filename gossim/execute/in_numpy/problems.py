@@ -56,7 +56,7 @@ class ArrayProblem:
     def losses(self, x: np.ndarray) -> Losses:
         return Losses(None, None, None)
 
-    def local_losses(self, x: np.ndarray, worker: int) -> Losses:
+    def local_losses(self, x: np.ndarray, worker: int, part: str | None = None) -> Losses:
         return self.losses(x)
 
     def among(self, workers: Sequence[int]) -> Self:

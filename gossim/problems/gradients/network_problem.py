@@ -6,6 +6,7 @@ import math
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 
+import numpy as np
 import torch
 from torch import nn
 from torch.func import functional_call
@@ -129,8 +130,8 @@ class NetworkProblem(Problem):
         with one_thread():
             return self.l2 / 2 * float(x.double().square().sum())
 
-    def _losses(self, x: torch.Tensor, parts: Mapping[str, Part]) -> Losses:
-        statistics = self.statistics(x)
+    def _losses(self, x: torch.Tensor, parts: Mapping[str, Part], worker: int | None = None) -> Losses:
+        statistics = self.statistics(x, worker)
         values = {}
         self.samples.require_unchanged()
         for name, part in parts.items():
@@ -180,25 +181,29 @@ class NetworkProblem(Problem):
                 yield self.objective.predict(model, map_inputs(self.protected, inputs), targets)
 
     @torch.no_grad()
-    def statistics(self, x: torch.Tensor) -> Statistics:
+    def statistics(self, x: torch.Tensor, worker: int | None = None) -> Statistics:
         """Return the BatchNorm statistics at `x`, from a pass in train mode over `statistics_batches`.
 
-        See `problems.gradients.norms`.
+        The model of a `worker` gets those of its own samples. See `problems.gradients.norms`.
         """
         if self.norms is None:
             return ()
         model = self.at(self.unflatten(self.protected(x)))
         with one_thread(), self.norms.collecting():
-            for batch in self.statistics_batches():
+            for batch in self.statistics_batches(worker):
                 with keyed_draws(self.draws, batch.key):
                     self.objective.predict(model, batch.inputs, batch.labels)
             return self.norms.means(x)
 
-    def statistics_batches(self) -> Iterator[Batch]:
+    def statistics_samples(self, worker: int | None) -> list[np.ndarray]:
+        """Return the indices of each of the `statistics_batches`."""
+        return statistics_batches(self.samples.train.size)
+
+    def statistics_batches(self, worker: int | None = None) -> Iterator[Batch]:
         """Yield the batches that determine the BatchNorm statistics."""
         first = key(self.seed, Purpose.STATISTICS)
         train = self.samples.train
-        for number, indices in enumerate(statistics_batches(train.size)):
+        for number, indices in enumerate(self.statistics_samples(worker)):
             yield Batch(*self.samples.read(train, indices), mix(torch.tensor(first ^ number, device=self.device)))
 
     def at(self, parameters: dict[str, torch.Tensor]) -> Model:

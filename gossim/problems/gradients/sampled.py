@@ -17,6 +17,7 @@ from ..problem import Losses, Numbers
 from ..sampling.minibatches import Sampling, sampler_of
 from ..sampling.samples import Inputs, main_input
 from .network_problem import NetworkProblem
+from .norms import statistics_batches
 from .unbatched import Batch
 
 NO_KEY = torch.zeros((), dtype=torch.int64)
@@ -48,12 +49,22 @@ class SampledProblem(NetworkProblem):
         joined.batch_sizes = np.concatenate([problem.batch_sizes for problem in problems])
         return joined
 
-    def local_losses(self, x: torch.Tensor, worker: int) -> Losses:
-        return self._losses(x, self.samples.measured | {"share": self.samples.share(self.assigned[worker])})
+    def local_losses(self, x: torch.Tensor, worker: int, part: str | None = None) -> Losses:
+        if part is not None:
+            return self._losses(x, {part: self.samples.measured[part]}, worker)
+        return self._losses(x, self.samples.measured | {"share": self.samples.share(self.assigned[worker])}, worker)
+
+    def statistics_samples(self, worker: int | None) -> list[np.ndarray]:
+        share = () if worker is None else self.assigned[worker]
+        is_redrawn = isinstance(share, RedrawnShare) and share.seed is not None
+        if worker is None or is_redrawn or len(share) in (1, self.samples.train.size):  # one sample has no variance
+            return super().statistics_samples(None)
+        selections = (Selection(indices=tuple(places.tolist())) for places in statistics_batches(len(share)))
+        return [self._selected_samples(worker, selection) for selection in selections]
 
     def selected_loss(self, x: torch.Tensor, worker: int, selection: Selection) -> float:
         chunks = ((batch.inputs, batch.labels) for batch in self._selected_batches(worker, selection))
-        loss = self.mean_loss(self.predictions(x, self.statistics(x), chunks))
+        loss = self.mean_loss(self.predictions(x, self.statistics(x, worker), chunks))
         return math.nan if loss is None else loss + self.penalty(x)
 
     def _selected_batches(self, worker: int, selection: Selection) -> Iterator[Batch]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import textwrap
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -47,6 +48,18 @@ class Tuned:
     chosen: Mapping[str, Mapping[str, Any]]
     warnings: Sequence[str]
     criterion: str = ""
+
+    def choice(self) -> str:
+        """Describe the chosen values, grouped by hyperparameter."""
+        by_key: dict[str, list[str]] = {}
+        for arm, values in self.chosen.items():
+            for key, value in values.items():
+                by_key.setdefault(key.removeprefix(f"arms.{arm}."), []).append(f"{value} for {arm}")
+        chosen = "; ".join(f"{key} = {', '.join(values)}" for key, values in by_key.items())
+        return f"Chosen on separate seeds, by the {self.criterion}: {chosen}."
+
+    def __repr__(self) -> str:
+        return f"{self.results!r}\n{textwrap.fill(self.choice(), 80)}"
 
 
 class Prepared(NamedTuple):
@@ -123,11 +136,18 @@ class Request(NamedTuple):
             arms = scenario.arms
             scenario, notes = with_feasible_controls(scenario.trusted(), stored_in, self.limits, gradients=True)
             rates = rate_grids(scenario, [name for name in scenario.arms if name not in arms or not over], over)
+        elif not over:
+            rates = rate_grids(scenario, scenario.arms, over)
         search = Search(scenario, over | rates, self.seeds, self.metric)
         search.is_from_0_6 = has_trials_of_0_6(stored_in)
         if self.limits:
             require_feasible_trials(search)
         return Prepared(search, search.keys if self.widen else rates, self.prune, notes)
+
+
+def fewest_comparisons(scenario: Scenario, controls: bool) -> int:
+    """Return the comparisons between the arms or, for one arm, those with the three controls that always apply."""
+    return len(scenario.arms) - 1 or (3 if controls else 0)
 
 
 def too_few_seeds(seeds: int, comparisons: int) -> list[str]:

@@ -55,8 +55,10 @@ def trial_rounds(search: Search, widened: Collection[str], prune: bool) -> Gener
         elif todo:
             results = yield FullRun(search.trial(todo), str(number + 1))
             trials = pd.concat([trials, search.rows([results])], ignore_index=True)
-        best = search.best(trials)
-        todo = search.widened_grid(best, widened)
+        todo = search.lower_rates(trials, widened) if number < MAX_ROUNDS else []
+        if not todo:
+            best = search.best(trials)
+            todo = search.widened_grid(best, widened)
         if not todo:
             break
     return trials, best

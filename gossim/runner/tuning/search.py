@@ -13,7 +13,9 @@ import pandas as pd
 from ...analysis.summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed
 from ...errors import InputError, nearest
 from ...files.trust import trusting
+from ...formatting import round_significant
 from ...problems.scoring.metrics import SUBOPTIMALITY, on_part, part_of
+from ...scenario.overrides import LEARNING_RATE
 from ...scenario.scenario import Scenario
 from ...scenario.sweep import cells
 from ...scenario.unused import unused_settings
@@ -187,13 +189,29 @@ class Search:
             next_value = beyond(numbers, value)
             if key not in keys or next_value is None or not self._is_allowed_value(arm, best[arm], key, next_value):
                 continue
-            others = [
-                variant for variant in self.known.values() if variant.arm == arm and variant.values[key] == numbers[0]
-            ]
-            new_variants = [variant_of(arm, {**variant.values, key: next_value}, self.keys) for variant in others]
-            self.known |= {variant.name: variant for variant in new_variants}
-            added += new_variants
-            self.values[arm][key].append(next_value)
+            added += self._add_value(arm, key, next_value)
+        return added
+
+    def lower_rates(self, trials: pd.DataFrame, keys: Collection[str]) -> list[Variant]:
+        """Extend the learning rates among `keys` downwards for each arm that has no completed variant so far."""
+        added = []
+        working = self.best_keys(trials)
+        for arm, grids in self.values.items():
+            if arm in working or (trials.loc[trials["arm"] == arm, "status"] == "failed").any():
+                continue
+            for key, rates in grids.items():
+                is_numeric = all(isinstance(rate, int | float) and rate > 0 for rate in rates)
+                if key in keys and key.endswith(LEARNING_RATE) and is_numeric:
+                    for _ in range(3):
+                        added += self._add_value(arm, key, round_significant(min(rates) / 3, 2))
+        return added
+
+    def _add_value(self, arm: str, key: str, value: Any) -> list[Variant]:
+        lowest = min(self.values[arm][key])
+        others = [variant for variant in self.known.values() if variant.arm == arm and variant.values[key] == lowest]
+        added = [variant_of(arm, {**variant.values, key: value}, self.keys) for variant in others]
+        self.known |= {variant.name: variant for variant in added}
+        self.values[arm][key].append(value)
         return added
 
     def _is_allowed_value(self, arm: str, variant: Variant, key: str, value: Any) -> bool:

@@ -111,6 +111,7 @@ class Observed:
         had_backups: Whether a group was meant to drop its slowest members.
         averaged_other_vectors: Whether a group averaged anything but the gradients that were computed for it.
         stepped_with_mean: Whether a worker took a step with a mean that all workers had received.
+        stepped_with_other: Whether a worker took a step with neither such a mean nor its last gradient.
         own_update_s: The first time at which a worker's parameters changed in another way, or it skipped such a step.
         recovered_alone_s: The first time at which a worker recovered without being restored by a group.
         output_changes_s: The times of the probes from which on an output was set, or was no longer set, in turn.
@@ -125,6 +126,7 @@ class Observed:
     had_backups: bool = False
     averaged_other_vectors: bool = False
     stepped_with_mean: bool = False
+    stepped_with_other: bool = False
     own_update_s: float | None = None
     recovered_alone_s: float | None = None
     output_changes_s: list[float] = field(default_factory=list)

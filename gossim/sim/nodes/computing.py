@@ -51,6 +51,7 @@ class Computing(Recovering):
     _has_read_rate = False
     shared_mean: ref[Vector] | None = None  # the last mean over all workers, until `step` has applied it
     has_altered_mean = False  # whether it has stepped with something else in place of such a mean
+    _last_gradient_row = -1
     _accumulate = 1
     _l2 = 0.0
     _clip: ClipNorm | None = None
@@ -360,6 +361,7 @@ class Computing(Recovering):
                 self.context.observed.stepped_with_mean = True
             else:
                 self.context.record_own_update()
+                self.context.observed.stepped_with_other |= lease.row != self._last_gradient_row
                 self.has_altered_mean |= self.shared_mean is not None
             self.shared_mean = None
             return

@@ -100,6 +100,7 @@ class WithGradients(WithLocalSteps):
         if group is not None:
             raise AlgorithmError("`w.compute_gradient` takes either a `group` or `wait=False`")
         gradient, computed = self._start_gradient(at, batch)
+        self._last_gradient_row = gradient.row
         self._computation = Computation(self._computed_at)
         return PendingGradient(self, gradient, computed, self._computation, counts and not _is_same(batch))
 
@@ -110,6 +111,7 @@ class WithGradients(WithLocalSteps):
         if group is not None:
             group.enter_unless_in_round()
         gradient, computed = self._start_gradient(at, batch)
+        self._last_gradient_row = gradient.row
         vector = Vector(gradient.leases, ((1.0, gradient),))
         if group is not None:
             yield group.await_gradient(vector, computed, counts)

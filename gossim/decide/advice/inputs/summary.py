@@ -47,6 +47,11 @@ class InputSummary:
             lines += [f"warning: {warning}" for warning in self.warnings]
         return printable("\n".join(lines))
 
+    def line(self) -> str:
+        """Return the record as one sentence, without its warnings."""
+        entries = (f"{topic}: {', '.join([summary, *details])}" for topic, summary, details in self._entries())
+        return f"{TITLE}: {'; '.join(entries)}."
+
     def html(self) -> str:
         """Return the record and its warnings as an HTML fragment, with all text escaped."""
         items = []

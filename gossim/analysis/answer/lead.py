@@ -1,0 +1,137 @@
+"""The first lines of the answer: who wins, what undermines that, and the measured reason."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+
+from ...formatting import counted, listed
+from ..diagnosis import Finding, diagnose
+from ..verdicts.causes import NOTABLE_SHARE, differing_settings, slow_single_worker, where_time_went
+from ..verdicts.pair import Pair
+from ..verdicts.sentences import best_synchronous, further_sentences
+from .scores import THROUGHPUT, Scores, number, words
+
+WORSE_OWN_MODELS = 1.25
+"""The winner's own models undermine its lead if their loss is this many times that of its rival's."""
+
+
+def lead(scores: Scores) -> list[str]:
+    """Return the paragraphs above the table."""
+    findings = diagnose(scores.results)
+    lines = list(_premises(scores))
+    if not scores.order or not math.isfinite(scores.median(scores.order[0], scores.measure)):
+        return [*lines, "No arm has a usable result.", *_diagnosis(findings)]
+    pairs = _pairs(scores)
+    lines += [_verdict(scores, pair) for pair in pairs] or [f"{_result(scores, scores.order[0])}."]
+    if pairs:
+        lines += _doubts(scores, pairs[-1])
+    named = {arm for pair in pairs for arm in pair.names}
+    if pairs and not any(finding.arm in named for finding in findings):
+        lines += _reasons(scores, pairs[-1])
+    return [*lines, *_diagnosis(findings), *further_sentences(scores.comparison)]
+
+
+def _premises(scores: Scores) -> Iterator[str]:
+    scenario = scores.scenario
+    tasks = len(scenario.arms) * scenario.repeats
+    if len(scores.runs) < tasks:
+        yield f"Only {len(scores.runs):,} of {counted(tasks, 'task')} finished."
+    if scenario.target and scores.starts_at_target:
+        yield f"The target, {scenario.target.goal_words}, is met before the first step."
+    elif scenario.target and scores.order and not scores.is_timed and scores.final != THROUGHPUT:
+        seeds = " in most seeds" if scores.runs[scores.comparison.time].count() else ""
+        yield f"No arm reaches {scenario.target.words}{seeds}."
+
+
+def _pairs(scores: Scores) -> list[Pair]:
+    """Compare the first arm with the best one, and with synchronous SGD unless the best one clearly beats it."""
+    others = [arm for arm in scores.order if arm != scores.first]
+    if not others or scores.first not in scores.order:
+        return []
+    best = scores.pair(others[0])
+    assert best is not None
+    synchronous = best_synchronous(scores.comparison)
+    baseline = scores.pair(synchronous) if synchronous in others else None
+    if baseline is None or baseline is best or best.verdict.outcome == "lower":
+        return [best]
+    return [baseline] if scores.order[0] == scores.first else [best, baseline]
+
+
+def _ordered(pair: Pair) -> list[str]:
+    return sorted(pair.names, key=pair.medians.__getitem__)
+
+
+def _result(scores: Scores, arm: str) -> str:
+    value = scores.median(arm, scores.measure)
+    if scores.scenario.target and scores.is_timed:
+        return f"{arm} reaches {scores.scenario.target.goal_words} in {scores.scenario.format_time(value)}"
+    if scores.final == THROUGHPUT:
+        return f"{arm} takes {number(value)} {words(THROUGHPUT)}"
+    return f"{arm} ends at {words(scores.final)} {number(value)}"
+
+
+def _verdict(scores: Scores, pair: Pair) -> str:
+    winner, loser = _ordered(pair)
+    if not math.isfinite(pair.medians[winner]):
+        return f"Neither {winner} nor {loser} does in most seeds."
+    start = _result(scores, winner)
+    value = scores.median(loser, scores.measure)
+    other = scores.scenario.format_time(value) if scores.is_timed and math.isfinite(value) else number(value)
+    is_significant = pair.verdict.outcome != "unresolved"
+    if not math.isfinite(value):
+        rows = scores.rows(loser)
+        seeds = f"{rows[scores.measure].isna().sum()} of {counted(len(rows), 'seed')}"
+        return f"{start}; {loser} {'misses it' if scores.is_timed else 'has no result'} in {seeds}."
+    if is_significant and scores.is_timed:
+        return f"{start}, {pair.factor(winner, loser)}× faster than {loser}."
+    if is_significant:
+        side = "lower" if scores.comparison.sign(scores.final) > 0 else "higher"
+        return f"{start}, {side} than {loser} ({other})."
+    caveat = "too few seeds for a test" if pair.verdict.seeds_needed else "no significant difference"
+    return f"{start}, against {other} for {loser}: {caveat}."
+
+
+def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
+    """Yield what a reader must know before quoting the verdict on two arms."""
+    winner, loser = _ordered(pair)
+    arms = scores.scenario.arms
+    own, rival = (scores.own(arm, scores.final) for arm in (winner, loser))
+    expected = max(rival, scores.median(winner, scores.final))
+    if scores.comparison.sign(scores.final) > 0 and own > WORSE_OWN_MODELS * expected > 0:
+        yield (
+            f"That scores its mean model. Its workers' own models end at {words(scores.final)} {number(own)}, and "
+            f"those of {loser} at {number(rival)}."
+        )
+    ends_s = [scores.median(arm, "time_s") for arm in (winner, loser)]
+    if not scores.is_timed and scores.final != THROUGHPUT and all(map(math.isfinite, ends_s)):
+        ends = [scores.scenario.format_time(end_s) for end_s in ends_s]
+        if ends[0] != ends[1]:
+            yield f"Their runs last {ends[0]} and {ends[1]}."
+    if not {winner, loser} & {*scores.controls} and (settings := differing_settings(arms[winner], arms[loser], False)):
+        yield settings
+    silent = (arm for arm in scores.order if arm not in pair.names and scores.median(arm, "bytes_sent") == 0)
+    for arm in () if scores.controls or scores.order[0] != scores.first or scores.final == THROUGHPUT else silent:
+        against = scores.pair(arm)
+        if against and against.verdict.outcome == "unresolved" and not against.verdict.seeds_needed:
+            yield f"{scores.first} has no significant lead over {arm}, which sends nothing."
+            return
+
+
+def _reasons(scores: Scores, pair: Pair) -> Iterator[str]:
+    winner, loser = _ordered(pair)
+    comparison = scores.comparison
+    if scores.is_timed and pair.slower:
+        yield Pair(comparison, winner, loser, scores.measure).factors(winner)
+    is_idler = scores.median(loser, "idle_share") > scores.median(winner, "idle_share") + NOTABLE_SHARE
+    reason = where_time_went(comparison, loser) if is_idler else slow_single_worker(comparison, loser, winner)
+    if reason:
+        yield reason
+
+
+def _diagnosis(findings: list[Finding]) -> Iterator[str]:
+    """Yield each kind of finding once, with the details of the first arm that has it."""
+    for kind in dict.fromkeys(finding.kind for finding in findings):
+        first, *others = (finding for finding in findings if finding.kind == kind)
+        likewise = f" Likewise in {listed([finding.arm for finding in others])}." if others else ""
+        yield f"Diagnosis of {first.sentence}{likewise}"

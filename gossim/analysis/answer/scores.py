@@ -1,0 +1,105 @@
+"""The medians by which the answer orders the arms. Its sentences and its table use the same ones."""
+
+from __future__ import annotations
+
+import math
+from functools import cache
+from typing import Any
+
+import numpy as np
+import pandas as pd
+
+from ...formatting import format_3_digits
+from ...tables.run_data import RunData
+from ..controls.arms import controls_in
+from ..scored_model import arms_with_output
+from ..significance import median
+from ..summary import TIME_TO_TARGET
+from ..verdicts.pair import Pair
+from ..verdicts.paired import RunComparison
+
+THROUGHPUT = "steps_per_s"
+
+
+class Scores:
+    """The finished tasks of a run, compared with its first arm.
+
+    Attributes:
+        arms: The arms that have a finished task.
+        final: The column that compares the arms at the end: a loss, an error, or the `THROUGHPUT` without gradients.
+        measure: The column that decides. It is the time to the target if some arm has one, and otherwise `final`.
+        order: The arms that have learned and can be compared with the first, best first.
+    """
+
+    def __init__(self, results: RunData):
+        self.results = results
+        self.scenario = results.scenario
+        self.comparison = RunComparison(results)
+        self.runs = self.comparison.runs
+        self.arms = [arm for arm in self.scenario.arms if (self.runs["arm"] == arm).any()]
+        self.first = next(iter(self.arms or self.scenario.arms))
+        self.controls = controls_in(self.scenario)
+        self.with_output = arms_with_output(results)
+        self.final = self._final_measure()
+        trained = [arm for arm in self.arms if arm not in self.comparison.untrained]
+        has_target = self.scenario.target is not None and self.final != THROUGHPUT
+        self.starts_at_target = has_target and bool((self.runs[TIME_TO_TARGET] == 0).any())
+        has_times = has_target and any(math.isfinite(self.median(arm, self.comparison.time)) for arm in trained)
+        self.is_timed = has_times and not self.starts_at_target
+        self.measure = self.comparison.time if self.is_timed else self.final
+        self.pair = cache(self._pair)
+        comparable = [arm for arm in trained if arm == self.first or self.pair(arm)]
+        self.order = sorted(comparable, key=lambda arm: self.comparison.place(arm, self.measure))
+
+    def _final_measure(self) -> str:
+        if self.results.manifest.get("device") == "none":
+            return THROUGHPUT
+        if self.runs["train_loss"].isna().all():
+            return "mean_error" if "mean_error" in self.runs else "consensus_distance"
+        measures = (self.comparison.final_measure(self.first, arm) for arm in reversed(self.arms))
+        return next(filter(None, measures), "train_loss")
+
+    def _pair(self, arm: str) -> Pair | None:
+        """Return the comparison of the first arm with another, or None if their measures mean different things."""
+        target = self.scenario.target
+        column = target.measure if target and self.is_timed else self.final
+        if self.comparison.paired(self.first, arm)[0].empty or self.scenario.unlike(column, (self.first, arm)):
+            return None
+        return Pair(self.comparison, self.first, arm, self.measure)
+
+    def rows(self, arm: str) -> pd.DataFrame:
+        return self.runs[self.runs["arm"] == arm]
+
+    def median(self, arm: str, column: str) -> float:
+        """Return the median over the seeds. One that has diverged or missed the target counts as infinitely bad."""
+        if column not in self.runs:
+            return math.nan
+        return self.comparison.sign(column) * median(self.comparison.signed(self.rows(arm), column))
+
+    def own(self, arm: str, column: str) -> float:
+        """Return the median final score of the workers' own models, or NaN if they were not scored."""
+        stored = {entry["seed"]: entry.get("final_own_models") for entry in self.entries(arm)}
+        values = []
+        for _, row in self.rows(arm).iterrows():
+            if scores := stored[row["seed"]]:
+                values.append(scores.get(column, math.nan))
+            elif row["consensus_distance"] == 0 and arm not in self.with_output:
+                values.append(row.get(column, math.nan))
+            else:
+                values.append(row.get(f"own_{column}", math.nan))
+        sign = self.comparison.sign(column)
+        return math.nan if np.isnan(values).all() else sign * median(sign * np.array(values))
+
+    def entries(self, arm: str) -> list[dict[str, Any]]:
+        return [entry for entry in self.results.manifest["runs"] if entry["arm"] == arm]
+
+
+def words(column: str) -> str:
+    return "gradient steps per second" if column == THROUGHPUT else column.replace("_", " ")
+
+
+def number(value: float) -> str:
+    """Format three significant digits, with an exponent for a very large or small value, and a dash for none."""
+    if not math.isfinite(value):
+        return "–"
+    return format_3_digits(value) if 1e-3 <= abs(value) < 1e6 else f"{value:.3g}"

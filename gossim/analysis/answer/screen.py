@@ -1,0 +1,54 @@
+"""Lay out the answer of a run, for a terminal and for a notebook."""
+
+from __future__ import annotations
+
+import html
+import io
+import textwrap
+
+from ...errors import printable
+from ...process.console import new_console, show_table
+from ...tables.run_data import RunData
+from ..shown_table import ShownTable, terminal_table
+from .lead import lead
+from .scores import Scores
+from .table import table_of
+
+WIDTH = 80
+
+
+def answer_text(results: RunData, width: int = WIDTH) -> str:
+    """Return who wins and why, the table of the arms, and its notes, in lines of at most `width` characters."""
+    if results.is_empty:
+        return results.scenario.title
+    scores = Scores(results)
+    blocks = ["\n".join(wrapped(paragraph, width) for paragraph in lead(scores))]
+    if scores.arms and (table := table_of(scores, width)).headings:
+        heading = [wrapped(results.scenario.title, width)] if results.scenario.title else []
+        blocks += ["\n".join([*heading, table_text(table, width)]), wrapped(table.caption, width)]
+    return "\n\n".join(blocks)
+
+
+def answer_html(results: RunData) -> str:
+    """Return the same answer as an HTML fragment."""
+    title = f"<p>{html.escape(results.scenario.title)}</p>"
+    if results.is_empty:
+        return title
+    scores = Scores(results)
+    text = f"<p>{'<br>'.join(map(html.escape, lead(scores)))}</p>"
+    if not scores.arms:
+        return text
+    table = table_of(scores, 2 * WIDTH)
+    return f"{text}{title}{table.frame().to_html()}<p>{html.escape(table.caption)}</p>"
+
+
+def wrapped(text: str, width: int) -> str:
+    return "\n".join(textwrap.fill(line, width, break_on_hyphens=False) for line in printable(text).splitlines())
+
+
+def table_text(table: ShownTable, width: int) -> str:
+    """Return a table without rules and without its caption."""
+    text = io.StringIO()
+    console = new_console(file=text, width=width, color_system=None, force_jupyter=False)
+    show_table(console, terminal_table(table._replace(caption=""), has_rules=False))
+    return "\n".join(line.rstrip() for line in text.getvalue().splitlines())

@@ -1,0 +1,194 @@
+"""The table of the answer, with one row per arm, and the notes that say how to read it."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator
+
+from ...formatting import byte_unit, counted, listed
+from ...problems.scoring.metrics import of_mean_model
+from ...scenario.defaults import NO_CLUSTER_NOTE
+from ...schema.violations import short
+from ..consensus_notes import ROUNDING_ERROR, weight_totals
+from ..controls.arms import MEANINGS
+from ..logged import logged_name
+from ..shown_table import VISIBLE_CHARGE, ShownTable
+from ..summary import TIME_TO_TARGET
+from ..verdicts.pair import Pair, format_ratio
+from .scores import THROUGHPUT, Scores, number, words
+
+Columns = dict[str, list[str]]
+"""The cells of each column, by heading."""
+
+DISTANCE = "consensus\ndistance"
+OWN = "own\nmodels"
+LONGEST_REFERENCE = 16
+
+
+def table_of(scores: Scores, width: int) -> ShownTable:
+    """Return the columns that carry the answer, and as many others as fit into `width` characters."""
+    columns = {heading: cells for heading, cells in _main_columns(scores).items() if set(cells) - {"", "–"}}
+    for heading, cells in _further_columns(scores).items():
+        is_informative = len(set(cells)) > 1 or (len(cells) == 1 and cells != ["–"])
+        if is_informative and _width({"arm": scores.arms, **columns, heading: cells}) <= width:
+            columns[heading] = cells
+    rows = [(arm, [cells[place] for cells in columns.values()]) for place, arm in enumerate(scores.arms)]
+    return ShownTable("\n".join(filter(None, _notes(scores, columns))), list(columns), rows)
+
+
+def _width(columns: Columns) -> int:
+    return sum(2 + max(map(len, [*heading.splitlines(), *cells])) for heading, cells in columns.items()) - 2
+
+
+def _medians(scores: Scores, column: str, scale: float = 1) -> list[str]:
+    return [number(scale * scores.median(arm, column)) for arm in scores.arms]
+
+
+def _heading(column: str) -> str:
+    """Break the name of a column before its last word."""
+    return "steps\nper s" if column == THROUGHPUT else "\n".join(words(column).rsplit(" ", 1))
+
+
+def _main_columns(scores: Scores) -> Columns:
+    columns = {}
+    if scores.is_timed:
+        columns["time to\ntarget"] = [_time(scores, arm) for arm in scores.arms]
+    reference = scores.first if len(scores.first) <= LONGEST_REFERENCE else "the first arm"
+    columns[f"{reference} is\n(95% CI)"] = [_versus(scores, arm) for arm in scores.arms]
+    columns[_heading(scores.final)] = _medians(scores, scores.final)
+    differing = [arm for arm in scores.arms if 0 < scores.median(arm, "consensus_distance") < math.inf]
+    for column in dict.fromkeys([scores.final, "test_loss", "train_loss"]):
+        if any(not math.isnan(scores.own(arm, column)) for arm in differing):
+            columns[_heading(column)] = _medians(scores, column)
+            columns[OWN] = [number(scores.own(arm, column)) for arm in scores.arms]
+            break
+    if differing:
+        columns[DISTANCE] = _medians(scores, "consensus_distance")
+    if scores.scenario.target:
+        columns[_heading(scores.scenario.target.measure)] = _medians(scores, scores.scenario.target.measure)
+    return columns
+
+
+def _further_columns(scores: Scores) -> Columns:
+    scenario = scores.scenario
+    columns = {f"time\n[{scenario.time_unit}]": _medians(scores, "time_s")}
+    for column in ("goodput", "cost_to_model", "cost", "energy_kwh", *scenario.custom_measures):
+        columns[_heading(column)] = _medians(scores, column)
+    unit, scale = byte_unit(scores.runs["bytes_sent"].fillna(0).max())
+    columns[f"sent\n[{unit}]"] = _medians(scores, "bytes_sent", scale)
+    if "test_accuracy" not in (scores.final, scenario.target and scenario.target.measure):
+        columns["acc.\n[%]"] = _medians(scores, "test_accuracy", 100)
+    if scores.final == THROUGHPUT:
+        columns["idle\n[%]"] = _medians(scores, "idle_share", 100)
+    for column in scores.runs:
+        if (name := logged_name(str(column))) is not None:
+            columns[f"last\n{name}"] = _medians(scores, str(column))
+        elif column in scenario.metric_columns and str(column).startswith("test_"):
+            columns[_heading(str(column))] = _medians(scores, str(column))
+    return columns
+
+
+def _time(scores: Scores, arm: str) -> str:
+    """Format the median time, and the share of the seeds that have reached the target if some have not."""
+    times_s = scores.rows(arm)[scores.measure]
+    median_s = scores.median(arm, scores.measure)
+    time = scores.scenario.format_time(median_s) if math.isfinite(median_s) else "missed"
+    return f"{time} {times_s.count()}/{len(times_s)}" if 0 < times_s.count() < len(times_s) else time
+
+
+def _versus(scores: Scores, arm: str) -> str:
+    """Say how the first arm compares with this one."""
+    if arm == scores.first:
+        return ""
+    pair = scores.pair(arm)
+    if pair is None:
+        return "not comparable"
+    if pair.verdict.seeds_needed or scores.comparison.untrained.keys() & pair.names:
+        return "–"
+    if pair.fallback and pair.fallback.verdict.outcome != "unresolved":
+        return f"{'better' if pair.fallback.verdict.outcome == 'higher' else 'worse'} at the end"
+    found = pair.verdict
+    if not scores.is_timed:
+        direction = -1 if found.outcome == "lower" else 1
+        word = {"higher": "better", "lower": "worse"}.get(found.outcome, "n.s.")
+        return word + _interval(pair, lambda end: direction * end, "{:.2g}".format)
+    if found.outcome == "unresolved":
+        return "n.s." + _interval(pair, float, format_ratio)
+    is_faster = found.outcome == "higher"
+    factor = pair.factor(*(pair.names if is_faster else reversed(pair.names)))
+    size = "" if factor in (None, "inf") else f"{factor}× ".replace("at least ", "≥")
+    if is_faster:
+        return f"{size}faster{_interval(pair, float, format_ratio)}"
+    return f"{size}slower{_interval(pair, lambda end: 1 / end if end else math.inf, format_ratio)}"
+
+
+def _interval(pair: Pair, convert: Callable[[float], float], formatter: Callable[[float], str]) -> str:
+    low, high = sorted(convert(end) for end in (pair.verdict.low, pair.verdict.high))
+    if not (math.isfinite(low) and math.isfinite(high)):
+        return ""
+    return f" ({formatter(low)}{'–' if low >= 0 else ' to '}{formatter(high)})"
+
+
+def _notes(scores: Scores, columns: Columns) -> Iterator[str]:
+    """Yield the paragraphs below the table."""
+    has_losses = scores.runs["train_loss"].count()
+    yield " ".join([*_about_statistics(scores, columns), *(_about_rates(scores) if has_losses else ())])
+    if has_losses:
+        yield _about_models(scores, columns)
+    yield " ".join(_about_consensus(scores, columns))
+    if scores.controls:
+        yield f"Controls: {'; '.join(f'{name} {MEANINGS[name]}' for name in scores.controls)}."
+
+
+def _about_consensus(scores: Scores, columns: Columns) -> Iterator[str]:
+    if DISTANCE in columns:
+        yield "Consensus distance: the mean of ‖x_m − x̄‖."
+    weights = weight_totals(scores.results)
+    is_diagnosed = any(finding.kind == "lost_weight" for finding in scores.comparison.findings)
+    if len(weights) and weights["error"].max() <= ROUNDING_ERROR and not is_diagnosed:
+        yield f"Σα stayed 1 (error {weights['error'].max():.1g})."
+
+
+def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
+    scenario = scores.scenario
+    seeds = "One seed" if scenario.repeats == 1 else f"Medians of {scenario.repeats:,} seeds"
+    if len(scores.runs) < len(scenario.arms) * scenario.repeats:
+        seeds = "Medians of the finished seeds"
+    time = scores.results.time_words
+    yield f"{seeds}. {NO_CLUSTER_NOTE}" if time == "steps" else f"{seeds}, in {time}."
+    pairs = filter(None, map(scores.pair, scores.arms[1:]))
+    if needed := max((pair.verdict.seeds_needed or 0 for pair in pairs), default=0):
+        yield f"Testing every difference needs {counted(needed, 'seed')} (repeats={needed})."
+    cells = [cell for column in columns.values() for cell in column]
+    if any(cell.startswith("n.s.") for cell in cells):
+        yield "n.s.: not significant."
+    if share := next((cell.split()[-1] for cell in cells if "/" in cell), None):
+        yield f"{share}: seeds that reached the target."
+    if scenario.target and scores.is_timed and scenario.target.hold_probes > 1:
+        yield f"The target must hold for {scenario.target.hold_probes} probes."
+    if scores.is_timed and (scores.runs[scores.measure] > (1 + VISIBLE_CHARGE) * scores.runs[TIME_TO_TARGET]).any():
+        yield "Times include the final average."
+
+
+def _about_models(scores: Scores, columns: Columns) -> str:
+    target = scores.scenario.target
+    is_plain_target = scores.is_timed and target and of_mean_model(target.measure) == target.measure
+    text = f"{'Target and final' if is_plain_target else 'Final'} scores: the mean model x̄"
+    if scores.with_output:
+        text += f" (in {listed(scores.with_output)}: the server's model or the algorithm's output)"
+    if OWN in columns:
+        text += ". Own models: the workers' x_m"
+        counts = {arm: scores.own(arm, "workers") for arm in scores.arms}
+        if sampled := [count for arm, count in counts.items() if count < scores.scenario.arms[arm].workers]:
+            text += f" (a sample of {min(sampled):.0f})"
+    return f"{text}."
+
+
+def _about_rates(scores: Scores) -> Iterator[str]:
+    arms = [arm for name, arm in scores.scenario.arms.items() if name not in scores.controls]
+    rates = {arm.optimizer.learning_rate for arm in arms if arm.optimizer}
+    if len(rates) > 1:
+        yield "The learning rates differ."
+    elif rates and len({arm.algorithm.name for arm in arms}) > 1:
+        subject = "Your arms" if scores.controls else "All arms"
+        yield f"{subject} have the learning rate {short(rates.pop())}, which may favor some of them."
