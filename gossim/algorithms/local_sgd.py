@@ -44,6 +44,9 @@ class LocalSGD(Algorithm):
     With μ = `proximal_mu`, each worker adds (μ/2) ‖x_m − x‖² to its loss, where x is the previous mean. This is FedProx
     (arXiv:1812.06127).
 
+    With `delayed_average`, the workers keep computing while they average, and apply each average one period late:
+    x_m ← x_m + (1/M) Σ_j s_j − s_m, where s_m is x_m at the start of the period. They then never agree exactly.
+
     With `compression`, each worker sends Q(x_m − x) to all others, where x is the previous mean, and x ← x + (1/M)
     Σ_j Q(x_j − x). With `error_feedback: 1`, this is Qsparse-local-SGD (arXiv:1906.02367).
 
@@ -53,7 +56,8 @@ class LocalSGD(Algorithm):
 
     `reduction_s_per_byte` is the time that the summation takes per byte, as in `allreduce`.
 
-    Invariant: without compression, averaging preserves the mean of all x_m. With τ = 1, this is synchronous SGD.
+    Invariant: without compression, averaging preserves the mean of all x_m. With τ = 1 and no delay, this is
+    synchronous SGD.
     Cost: one collective every τ steps; with sampling, one parameter vector to and from each client instead.
     Evidence: independent implementation run. The iterates match PyTorch's `PeriodicModelAverager` with
     `warmup_steps` = τ − 1. Qsparse-local-SGD was implemented from memory and is unchecked against a source.
@@ -79,6 +83,7 @@ class LocalSGD(Algorithm):
     error_feedback: ErrorFeedback = 0.0
     clients_per_round: Count | None = None
     client_sampling: Literal["uniform", "by_samples"] = "uniform"
+    delayed_average: bool = False
 
     def worker(self, w: Worker) -> Process:
         if self.servers_among(w.workers):
@@ -96,7 +101,13 @@ class LocalSGD(Algorithm):
         )
         while True:
             yield from w.checkpoint()
-            if self.compression.is_identity:
+            if self.delayed_average:
+                sent = w.x
+                averaging = w.all_mean(sent, group=group, wait=False)
+                yield from self.train(w)
+                mean = yield from averaging
+                w.x += mean - sent
+            elif self.compression.is_identity:
                 yield from self.train(w, group)
                 w.x = yield from w.all_mean(w.x, group=group)
             else:
@@ -155,6 +166,11 @@ class LocalSGD(Algorithm):
         return []
 
     def unfit(self, settings: Settings) -> str | None:
+        if self.delayed_average:
+            if self.clients_per_round or self.buckets or not self.compression.is_identity:
+                return "delayed_average: cannot be combined with clients_per_round, buckets or compression"
+            if settings.restart and self.uses_restart():
+                return "delayed_average: cannot be combined with restart; set a timeout_s"
         if not self.servers_among(settings.workers):
             return unfit_to_send_changes(self.compression, self.timeout_s, settings)
         if self.buckets is not None:
@@ -169,4 +185,4 @@ class LocalSGD(Algorithm):
 
     def agrees_after_rounds(self, settings: Settings) -> bool:
         may_miss_some = self.clients_per_round is not None or self.timeout_s is not None or bool(settings.faults)
-        return type(self).worker is LocalSGD.worker and not may_miss_some
+        return type(self).worker is LocalSGD.worker and not (may_miss_some or self.delayed_average)

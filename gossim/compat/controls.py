@@ -10,6 +10,15 @@ from ..scenario.arm import Arm
 from ..scenario.overrides import Sections
 
 
+class ControlRules06(ControlRules):
+    """The rules of gossim 0.6."""
+
+    CAVEAT = (
+        "an earlier gossim began this comparison, so it lacks the one-hop collective and delayed averaging, which may "
+        "be faster; for fair controls, pass --force or another --out"
+    )
+
+
 class ControlRules05(ControlRules):
     """The rules of gossim 0.4 and 0.5."""
 

@@ -21,7 +21,7 @@ from gossim.study.score import Score
 from ..map_checks import CHANGES
 from ..maps import PARTITIONS, write_csv
 from .figure import draw_finding
-from .study import PLAIN, Start, best_of, compared
+from .study import DELAYED, PLAIN, Start, best_of, compared
 
 BANDWIDTH = "low bandwidth"
 LATENCY = "high latency"
@@ -51,7 +51,7 @@ class Study(NamedTuple):
     is_check: bool = True
 
 
-FINDING = {"finding": Study({"repeats": 12}, tuple(clusters(8)), (PLAIN, SYNC), is_check=False)}
+FINDING = {"finding": Study({"repeats": 12}, tuple(clusters(8)), (PLAIN, SYNC, DELAYED), is_check=False)}
 
 PUSHING = {"algorithm.push_probability": 1.0}
 ACCUMULATING = {"optimizer.accumulate": 4}
@@ -97,6 +97,8 @@ def table_of(studies: dict[str, Study], out: Path) -> pd.DataFrame:
         for cluster in study.rows:
             gossip = stored_score(out / name, study, cluster, GOSSIP)
             for baseline in study.baselines:
+                if baseline == DELAYED and cluster not in (*SLOW_LINKS, NON_IID):  # there is little to overlap
+                    continue
                 numbers = compared(gossip, stored_score(out / name, study, cluster, baseline))
                 rows.append({"study": name, "cluster": cluster, "baseline": baseline} | numbers)
     return pd.DataFrame(rows)

@@ -13,12 +13,13 @@ from gossim.decide.map.entrants import SYNC
 from gossim.plots.drawing.arm_styles import PALETTE, USUAL_COLOURS
 from gossim.plots.style import style
 
-from .study import PLAIN
+from .study import DELAYED, PLAIN
 
 PANELS = {"throughput": "samples\nper second", "samples": "÷  samples\nneeded", "speedup": "=  speedup\nof gossip"}
 BASELINES: dict[str, dict[str, Any]] = {
-    PLAIN: {"label": "relative to plain all-reduce", "color": PALETTE[USUAL_COLOURS["allreduce"]], "marker": "s"},
-    SYNC: {"label": "relative to well-run synchronous SGD", "color": "0.1", "marker": "o"},
+    PLAIN: {"label": "vs plain all-reduce", "color": PALETTE[USUAL_COLOURS["allreduce"]], "marker": "s"},
+    SYNC: {"label": "vs well-run synchronous SGD", "color": "0.1", "marker": "o"},
+    DELAYED: {"label": "vs delayed averaging", "color": PALETTE[0], "marker": "D"},
 }
 TICKS = (0.25, 1, 4, 16)
 
@@ -26,14 +27,21 @@ TICKS = (0.25, 1, 4, 16)
 def draw_finding(table: pd.DataFrame) -> Figure:
     clusters = list(dict.fromkeys(table["cluster"]))
     with style():
-        figure = Figure(figsize=(11, 8.5), layout="constrained")
+        figure = Figure(figsize=(11, 10), layout="constrained")
         panels = figure.subplots(1, len(PANELS), sharey=True, width_ratios=[1, 0.85, 1.2])
         for axes, (column, heading) in zip(panels, PANELS.items(), strict=True):
             _draw_panel(axes, table, column, clusters)
             axes.set_title(heading, fontsize="large", fontweight="bold" if column == "speedup" else "normal")
         panels[0].set_yticks(range(len(clusters)), [name.replace(", ", ",\n") for name in clusters], fontsize="medium")
         panels[0].set_ylim(len(clusters) - 0.5, -0.5)
-        figure.legend(*panels[0].get_legend_handles_labels(), loc="outside upper center", ncols=2, frameon=False)
+        figure.legend(
+            *panels[0].get_legend_handles_labels(),
+            loc="outside upper center",
+            ncols=3,
+            frameon=False,
+            columnspacing=0.8,
+            handletextpad=0,
+        )
         figure.supxlabel(
             "8 workers, a small MLP on Fashion-MNIST; medians of 12 seeds, with 95% intervals", size="small"
         )
@@ -41,7 +49,7 @@ def draw_finding(table: pd.DataFrame) -> Figure:
 
 
 def _draw_panel(axes: Axes, table: pd.DataFrame, column: str, clusters: list[str]) -> None:
-    for shift, (baseline, look) in zip((-0.21, 0.21), BASELINES.items(), strict=True):
+    for shift, (baseline, look) in zip((-0.29, 0, 0.29), BASELINES.items(), strict=True):
         rows = table[table["baseline"] == baseline]
         places = rows["cluster"].map(clusters.index) + shift
         axes.hlines(places, rows[f"{column}_low"], rows[f"{column}_high"], color=look["color"])

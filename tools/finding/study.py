@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import math
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import numpy as np
 
 import gossim
-from gossim.analysis.controls.arms import describe_control
+from gossim.analysis.controls.arms import LOCAL_DELAYED, ComparisonRules, ControlRules, describe_control
 from gossim.analysis.significance import compare_times, median, verdict
 from gossim.decide.map.contest import TRIAL_OFFSET, TRIAL_SEEDS, TUNED
 from gossim.decide.map.entrants import GOSSIP, Entrant, entrants_of
@@ -23,6 +24,7 @@ from gossim.study.search import screen, tune
 from gossim.study.trials import Trials, evaluate, with_values
 
 PLAIN = "plain all-reduce"
+DELAYED = "delayed averaging"
 
 MOMENTA = (0.0, 0.6, 0.9, 0.97)
 """Every search starts at the second of these, and so tries at least the first three."""
@@ -66,11 +68,12 @@ def cluster_of(changes: Sections) -> Scenario:
 def best_of(changes: Sections, family: str, start: Start | None = None) -> dict[str, Any]:
     """Screen a family's entrants, tune the best two, and return the fields of the winner's `Score`.
 
-    A check gives `start`, and then only that entrant is tuned.
+    A check gives `start`, and then only that entrant is tuned. The checks have no one-hop collective.
     """
     cluster = cluster_of(changes)
     momenta = CHECKED_MOMENTA if start else MOMENTA
-    entrants = {name: entrant for name, entrant in _entrants(cluster, momenta).items() if entrant.family == family}
+    everyone = _entrants(cluster, momenta, ControlRules if start else ComparisonRules)
+    entrants = {name: entrant for name, entrant in everyone.items() if entrant.family == family}
     first = cluster.seed + TRIAL_OFFSET
     if start:
         candidates = [(start.entrant, start.values(entrants[start.entrant].grid))]
@@ -95,9 +98,14 @@ def _screened(cluster: Scenario, entrants: dict[str, Entrant], seed: int) -> lis
     return [(name, screenings[name].chosen or {}) for name in search_order(screenings)[:TUNED]]
 
 
-def _entrants(cluster: Scenario, momenta: tuple[float, ...]) -> dict[str, Entrant]:
-    """Return the entrants of a map, plain all-reduce and overlapping gossip, each with its momentum to tune."""
-    entrants = entrants_of(cluster).by_name
+def _entrants(cluster: Scenario, momenta: tuple[float, ...], rules: type[ControlRules]) -> dict[str, Entrant]:
+    """Return the entrants of a map, plain all-reduce, delayed averaging and `osgp`, each with a momentum to tune."""
+    entrants = entrants_of(cluster, rules).by_name
+    if delayed := rules(cluster, is_searched=True).controls().arms.get(LOCAL_DELAYED):
+        first = delayed["algorithm"]["period"]
+        periods = sorted({1, *(math.ceil(first * factor) for factor in (0.25, 0.5, 0.75, 1, 1.5, 2, 4))})
+        axis = Axis([{"algorithm.period": period} for period in periods], periods.index(first))
+        entrants[LOCAL_DELAYED] = Entrant(DELAYED, delayed, Grid(entrants["adpsgd"].grid.rate, [axis], []))
     entrants[PLAIN] = Entrant(
         PLAIN, {"algorithm": {"name": "allreduce"}}, Grid(entrants["sync_best"].grid.rate, [], [])
     )
@@ -121,7 +129,8 @@ def _scaled(cluster: Scenario, arm: Sections, probes: int = 2) -> Sections:
     `probes` is the number of probes in a half-life.
     """
     data = cluster.written() | {"arms": {"arm": arm}}
-    timed = gossim.run(data | {"repeats": 1, "until": {"steps": TIMED_STEPS}}, gradients=False, quiet=True, jobs=1)
+    steps = TIMED_STEPS * arm.get("workers", cluster.workers)
+    timed = gossim.run(data | {"repeats": 1, "until": {"gradient_steps": steps}}, gradients=False, quiet=True, jobs=1)
     last = timed.probes.iloc[-1]
     sample_s = last["time_s"] / last["gradient_steps"] / _samples_per_step(data)
     half_life_s = round_significant(HALF_LIFE_SAMPLES * sample_s, 3)

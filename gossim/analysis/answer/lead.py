@@ -9,7 +9,7 @@ from ...formatting import counted, listed
 from ..diagnosis import Finding, diagnose
 from ..verdicts.causes import NOTABLE_SHARE, differing_settings, slow_single_worker, where_time_went
 from ..verdicts.pair import Pair
-from ..verdicts.sentences import best_synchronous, further_sentences
+from ..verdicts.sentences import best_baseline, further_sentences
 from .scores import THROUGHPUT, Scores, number, words
 
 WORSE_OWN_MODELS = 1.25
@@ -45,14 +45,14 @@ def _premises(scores: Scores) -> Iterator[str]:
 
 
 def _pairs(scores: Scores) -> list[Pair]:
-    """Compare the first arm with the best one, and with synchronous SGD unless the best one clearly beats it."""
+    """Compare the first arm with the best one, and with the best baseline unless the best one clearly beats it."""
     others = [arm for arm in scores.order if arm != scores.first]
     if not others or scores.first not in scores.order:
         return []
     best = scores.pair(others[0])
     assert best is not None
-    synchronous = best_synchronous(scores.comparison)
-    baseline = scores.pair(synchronous) if synchronous in others else None
+    name = best_baseline(scores.comparison)
+    baseline = scores.pair(name) if name in others else None
     if baseline is None or baseline is best or best.verdict.outcome == "lower":
         return [best]
     return [baseline] if scores.order[0] == scores.first else [best, baseline]

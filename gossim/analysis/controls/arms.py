@@ -5,6 +5,7 @@ They are derived from the shared sections of a scenario, and are ordinary arms w
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
@@ -28,6 +29,7 @@ from .synchronous import (
     best_allreduce,
     best_backup,
     best_timeout_s,
+    collective_s,
     fast_workers,
     fastest_worker,
     round_of,
@@ -44,10 +46,11 @@ SYNC_WITHOUT_SLOW = "sync_without_slow"
 SYNC_BALANCED = "sync_balanced"
 SYNC_ACCUMULATE = "sync_accumulate"
 SYNC_NESTEROV = "sync_nesterov"
+LOCAL_DELAYED = "local_delayed"
 
 WITHOUT_COMMUNICATION = (NO_COMMUNICATION, ONE_WORKER)
 SYNCHRONOUS = (SYNC_BEST, SYNC_BACKUP, SYNC_WITHOUT_SLOW, SYNC_BALANCED, SYNC_ACCUMULATE, SYNC_NESTEROV)
-CONTROLS = (*WITHOUT_COMMUNICATION, *SYNCHRONOUS)
+CONTROLS = (*WITHOUT_COMMUNICATION, *SYNCHRONOUS, LOCAL_DELAYED)
 
 MEANINGS = {
     NO_COMMUNICATION: "averages only at the end",
@@ -58,10 +61,11 @@ MEANINGS = {
     SYNC_BALANCED: "gives faster workers larger batches",
     SYNC_ACCUMULATE: "accumulates gradients",
     SYNC_NESTEROV: "adds Nesterov momentum",
+    LOCAL_DELAYED: "is local SGD that computes while it averages",
 }
 """What each control does, as a phrase that follows its name."""
 
-REPLACEABLE = (SYNC_BALANCED, SYNC_ACCUMULATE, SYNC_NESTEROV)
+REPLACEABLE = (SYNC_BALANCED, SYNC_ACCUMULATE, SYNC_NESTEROV, LOCAL_DELAYED)
 """The controls that give way to a user's arm of the same name, because earlier releases allowed these names."""
 
 ALONE: Sections = {"algorithm": {"name": "sgd"}}
@@ -74,6 +78,9 @@ NESTEROV: Sections = {"momentum": 0.9, "nesterov": True}
 
 RATE_FACTORS = (0.5, 0.7, 1.0, 1.4, 2.0)
 """The first grid of learning rates, relative to an arm's own. It is twice as high for the synchronous controls."""
+
+OVERLAP_SHARE = 0.25
+"""The share of a synchronous round that the collective must take for delayed averaging to be a control."""
 
 MAX_BATCH_FACTOR = 16
 """With balanced batches, a worker is left out if the fastest one is more than this many times as fast."""
@@ -119,9 +126,8 @@ class ControlRules:
             name = scenario.problem.model.name
             raise InputError(f"problem.model = {name}: the controls need a model with gradients")
 
-    def controls(self) -> Controls:
-        """Derive the controls. One that cannot run is left out with a note."""
-        builders: dict[str, Callable[[], Sections | None]] = {
+    def builders(self) -> dict[str, Callable[[], Sections | None]]:
+        return {
             NO_COMMUNICATION: lambda: plain_copy(ALONE),
             ONE_WORKER: self.one_worker,
             SYNC_BEST: lambda: {"algorithm": self.allreduce(self.cluster)},
@@ -131,7 +137,10 @@ class ControlRules:
             SYNC_ACCUMULATE: self.with_accumulation,
             SYNC_NESTEROV: self.with_nesterov,
         }
-        for name, build in builders.items():
+
+    def controls(self) -> Controls:
+        """Derive the controls. One that cannot run is left out with a note."""
+        for name, build in self.builders().items():
             try:
                 sections = build()
                 if sections:
@@ -239,7 +248,7 @@ class ControlRules:
             cluster = _parsed(self.scenario, sections)
             present = sorted(_present_workers(cluster), key=relative_step_times(cluster).__getitem__)
             awaited = present[: len(present) - sections["algorithm"].get("backup", 0)]
-            count = accumulation_for(round_of(cluster, sorted(present)).averaging_s, round_of(cluster, awaited).step_s)
+            count = accumulation_for(self.averaging_s(cluster, sorted(present)), round_of(cluster, awaited).step_s)
             if count == 1:
                 continue
             values = accumulating(cluster, count, sections["algorithm"].get("timeout_s"))
@@ -249,6 +258,10 @@ class ControlRules:
                 set_path(candidates[-1], key, value, "the controls")
         fastest = max(candidates, key=self._samples_per_s, default=None)
         return fastest if fastest and self._is_shortlisted(fastest) else None
+
+    def averaging_s(self, cluster: Arm, members: list[int]) -> float:
+        """Return the time in which the workers of a synchronous control average one vector."""
+        return round_of(cluster, members).averaging_s
 
     def _rivals(self) -> list[Sections]:
         """Return the synchronous controls so far. With non-IID data, these are only those that use all workers."""
@@ -286,6 +299,40 @@ class ControlRules:
         return plain_copy(fastest) | {"optimizer": fastest.get("optimizer", {}) | NESTEROV | {"learning_rate": rate}}
 
 
+class ComparisonRules(ControlRules):
+    """The rules of `--controls`. They add the one-hop collective and delayed averaging to those of `map` and `rank`."""
+
+    def __init__(self, scenario: Scenario, is_searched: bool = False):
+        super().__init__(scenario, is_searched)
+        self.fixed["one_hop"] = True
+
+    def builders(self) -> dict[str, Callable[[], Sections | None]]:
+        return super().builders() | {LOCAL_DELAYED: self.with_delayed_average}
+
+    def averaging_s(self, cluster: Arm, members: list[int]) -> float:
+        return min(super().averaging_s(cluster, members), collective_s(cluster, members))
+
+    def with_delayed_average(self) -> Sections | None:
+        """Let local SGD compute for as long as an average takes, on the workers that then take most steps."""
+        candidates = []
+        for name in (SYNC_BEST, SYNC_WITHOUT_SLOW) if self.cluster.is_iid else (SYNC_BEST,):
+            if name not in self.arms:
+                continue
+            algorithm = self.allreduce(_parsed(self.scenario, self.arms[name]), overlap=False)
+            cluster = _parsed(self.scenario, self.arms[name] | {"algorithm": algorithm})
+            members = _present_workers(cluster)
+            step_s = round_of(cluster, members).step_s
+            averaging_s = collective_s(cluster, members)
+            if averaging_s < OVERLAP_SHARE * (averaging_s + step_s) or not math.isfinite(averaging_s):
+                continue
+            period = math.ceil(round(averaging_s / step_s, 9))
+            algorithm |= {"name": "local_sgd", "period": period, "delayed_average": True}
+            if cluster.faults:
+                algorithm["timeout_s"] = round_timeout_s(period * step_s)
+            candidates.append((len(members) / step_s, plain_copy(self.arms[name]) | {"algorithm": algorithm}))
+        return max(candidates, key=lambda candidate: candidate[0])[1] if candidates else None
+
+
 def _without_charges(cluster: Settings, absent: Collection[int]) -> Sections:
     """Return the sections in which the `absent` workers cost no money and no energy, although they are only down."""
 
@@ -321,7 +368,7 @@ def require_same_objective(cluster: Settings, control: Settings) -> None:
         raise InputError(f"it would minimize another loss ({mismatch})")
 
 
-def with_controls(scenario: Scenario, rules: type[ControlRules] = ControlRules) -> tuple[Scenario, list[str]]:
+def with_controls(scenario: Scenario, rules: type[ControlRules] = ComparisonRules) -> tuple[Scenario, list[str]]:
     """Return the scenario with its controls as further arms, and the notes on them. Raises InputError."""
     if taken := [name for name in scenario.arms if name in CONTROLS and name not in REPLACEABLE]:
         raise InputError(f"arms.{taken[0]}: is the name of a control; rename the arm, or run without --controls")

@@ -18,7 +18,7 @@ from ...algorithms._by_path import algorithm_class, is_path
 from ...algorithms.allreduce import AllReduce
 from ...cluster.collectives.base import Collective
 from ...cluster.collectives.buckets import DDP_BYTES
-from ...cluster.collectives.standard import HierarchicalCollective, RecursiveDoubling
+from ...cluster.collectives.standard import HierarchicalCollective, OneHop, RecursiveDoubling
 from ...cluster.compute.compute_time import RecordingExhausted
 from ...cluster.topology import Complete
 from ...errors import InputError
@@ -61,7 +61,7 @@ SHORTER_TIMEOUTS = (0.25, 0.5, 0.75, 1.0, 1.25, 1.5, 2.0)
 """The other timeouts that are tried for all-reduce, in mean round times."""
 
 
-def best_allreduce(arm: Arm, overlap: bool = True, **fixed: Any) -> dict[str, Any]:
+def best_allreduce(arm: Arm, overlap: bool = True, one_hop: bool = False, **fixed: Any) -> dict[str, Any]:
     """Return the section `algorithm` of the `allreduce` with the shortest rounds on an arm's cluster.
 
     It chooses the collective and the buckets. If workers can fail, it also chooses a timeout, unless the scenario has
@@ -70,6 +70,7 @@ def best_allreduce(arm: Arm, overlap: bool = True, **fixed: Any) -> dict[str, An
     Args:
         arm: The cluster, of at least two workers. Its algorithm is ignored.
         overlap: Whether the collective may overlap with the backward pass.
+        one_hop: Whether the collective `one_hop` is a candidate.
         **fixed: Further parameters of `allreduce`, such as `reduction_s_per_byte`.
 
     Raises:
@@ -81,9 +82,9 @@ def best_allreduce(arm: Arm, overlap: bool = True, **fixed: Any) -> dict[str, An
     size_bytes = message_bytes(arm)
     can_overlap = overlap and not fixed.get("backup")
     bucket_choices = _bucket_choices(size_bytes) if can_overlap else []
-    collectives = [_fastest_collective(arm, size_bytes)]
+    collectives = [_fastest_collective(arm, size_bytes, one_hop)]
     if bucket_choices:  # a bucket is smaller, which may favour another collective
-        collectives.append(_fastest_collective(arm, math.ceil(size_bytes / 16)))
+        collectives.append(_fastest_collective(arm, math.ceil(size_bytes / 16), one_hop))
     candidates = []
     for buckets in (None, *bucket_choices):
         for collective in dict.fromkeys(collectives):
@@ -242,6 +243,13 @@ def round_of(arm: Arm, members: Sequence[int]) -> Round:
     return Round(step_s, average_over_links(_undisturbed(arm), members=members).time_s)
 
 
+def collective_s(arm: Arm, members: Sequence[int]) -> float:
+    """Return the time that the collective of an arm's `allreduce` takes among some workers."""
+    assert isinstance(arm.algorithm, AllReduce)
+    collective = arm.algorithm.collective
+    return simulate_collective(_undisturbed(arm), collective, message_bytes(arm), list(members), 0, 0.0).time_s
+
+
 def gains_without_drawn(cluster: Settings, workers: int) -> bool:
     """Return whether `workers` can leave out their drawn stragglers, and then compute more gradients per second."""
     drawn = drawn_stragglers(cluster)
@@ -291,7 +299,7 @@ def _undisturbed(arm: Arm) -> Arm:
     return arm.model_copy(update={"network": network, "faults": (), "restart": None, "topology": Complete()})
 
 
-def _fastest_collective(arm: Arm, size_bytes: int) -> Collective:
+def _fastest_collective(arm: Arm, size_bytes: int, one_hop: bool) -> Collective:
     network = arm.network
     assert network is not None
     members = list(range(arm.workers))
@@ -301,6 +309,8 @@ def _fastest_collective(arm: Arm, size_bytes: int) -> Collective:
     if regions:
         first = sum(regions.get(member) == regions.get(0) for member in members)
         collectives.append(HierarchicalCollective(group_size=first, events=events))
+    if one_hop and any(each.name == "direct" for each in collectives):  # both use every pair of workers
+        collectives.append(OneHop(events=events))
     seconds = [simulate_collective(_undisturbed(arm), each, size_bytes, members, 0, 0.0).time_s for each in collectives]
     return next(each for each, time_s in zip(collectives, seconds, strict=True) if time_s <= CLEAR_GAIN * min(seconds))
 

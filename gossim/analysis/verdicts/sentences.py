@@ -8,7 +8,7 @@ from ...formatting import counted, listed
 from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...sim.core.summary import Observed
 from ...tables.run_data import RunData
-from ..controls.arms import CONTROLS, NO_COMMUNICATION, SYNC_NESTEROV, SYNCHRONOUS, unequal_sections
+from ..controls.arms import CONTROLS, LOCAL_DELAYED, NO_COMMUNICATION, SYNC_NESTEROV, SYNCHRONOUS, unequal_sections
 from ..significance import Verdict
 from .baselines import synchronous_baseline
 from .factors import speedup_of
@@ -45,7 +45,7 @@ def _verdicts(comparison: RunComparison) -> dict[str, str]:
     """Compare the first arm with each other arm: the synchronous baseline, and then the others by their medians."""
     first = next(iter(comparison.scenario.arms))
     comparable_arms = comparison.comparable_arms(first)
-    baseline = best_synchronous(comparison)
+    baseline = best_baseline(comparison)
     verdicts: dict[str, str] = {}
     explained = set()
     for arm in sorted(comparable_arms, key=lambda name: name != baseline):
@@ -58,10 +58,10 @@ def _verdicts(comparison: RunComparison) -> dict[str, str]:
     return verdicts
 
 
-def best_synchronous(comparison: RunComparison) -> str | None:
-    """Return the fastest synchronous control, or else the user's synchronous arm, if there is one."""
+def best_baseline(comparison: RunComparison) -> str | None:
+    """Return the fastest control that communicates, or else the user's synchronous arm, if there is one."""
     by_median = comparison.comparable_arms(next(iter(comparison.scenario.arms)))
-    controls = (arm for arm in by_median if arm in SYNCHRONOUS and arm not in comparison.untrained)
+    controls = (arm for arm in by_median if arm in (*SYNCHRONOUS, LOCAL_DELAYED) and arm not in comparison.untrained)
     return next(controls, None) or synchronous_baseline(comparison.results)
 
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import itertools
 import math
+from collections.abc import Sequence
 from typing import Annotated, Literal
 
 from ...schema.chosen import ChosenBy
@@ -199,6 +200,32 @@ class Direct(MessageCollective):
         return Collective.loads(self, p, n)
 
 
+class OneHop(MessageCollective):
+    """One hop: a + (p−1)n(b + g).
+
+    Each worker sends its whole vector to all others, and sums what it receives. It pays the latency only once, so it is
+    the fastest collective if latency dominates, although it sends p/2 times as many bytes as a ring.
+    """
+
+    name: Literal["one_hop"] = "one_hop"
+
+    def multi_worker_cost(self, p: int, n: int, link: Link) -> CollectiveCost:
+        a, b, g = link
+        return CollectiveCost(a + (p - 1) * n * (b + g), p * (p - 1), p * (p - 1) * n)
+
+    def latency_s(self, ring: Sequence[float]) -> float:
+        return max(ring)
+
+    def parallel_connections(self, p: int) -> int:
+        return p - 1
+
+    def rounds(self, p: int, n: int) -> list[Round]:
+        return [[Sending(*pair, n, True, True) for pair in itertools.permutations(range(p), 2)]]
+
+    def loads(self, p: int, n: int) -> list[Load]:
+        return [Load((p - 1) * n, (p - 1) * n)] * p
+
+
 class ParameterServer(MessageCollective):
     """A separate server whose single link carries all traffic: 2a + 2pnb + png.
 
@@ -275,6 +302,7 @@ COLLECTIVES: dict[str, type[Collective]] = {
     "recursive_doubling": RecursiveDoubling,
     "rabenseifner": Rabenseifner,
     "direct": Direct,
+    "one_hop": OneHop,
     "parameter_server": ParameterServer,
     "hierarchical": HierarchicalCollective,
     "gloo": Gloo,

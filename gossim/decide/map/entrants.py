@@ -8,6 +8,7 @@ from typing import NamedTuple
 import numpy as np
 
 from ...analysis.controls.arms import (
+    LOCAL_DELAYED,
     SYNC_BACKUP,
     SYNC_BEST,
     SYNC_WITHOUT_SLOW,
@@ -100,7 +101,9 @@ def entrants_of(cluster: Scenario, rules: type[ControlRules] = ControlRules) -> 
     proposed["qg_dsgdm"] = builder.for_non_iid_data()
     if builder.average_s > builder.step_s:  # on faster links, there is little to overlap
         proposed["osgp"] = builder.overlapping()
-    proposed |= {name: builder.control(name, sections) for name, sections in controls.arms.items()}
+    for name, sections in controls.arms.items():
+        if name != LOCAL_DELAYED:
+            proposed[name] = builder.control(name, sections)
     entrants = Entrants({}, builder.average_s, controls.notes)
     for name, entrant in proposed.items():
         error = rejection(cluster.written() | {"arms": {name: entrant.arm}}, {})

@@ -11,7 +11,7 @@ from typing import Any, cast
 import pandas as pd
 
 from ...analysis.controls.arms import CONDITIONS, CONTROLS, rate_grids, with_controls
-from ...compat.controls import ControlRules03, ControlRules05
+from ...compat.controls import ControlRules03, ControlRules05, ControlRules06
 from ...compat.stored_form import first_stored_scenario, has_trials_of_0_6
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible, require_feasible_cluster
@@ -216,7 +216,7 @@ def with_feasible_controls(
     before, now = (each.model_dump(mode="json", include=set(CONDITIONS)) for each in (stored, scenario))
     if before != now:  # the stored controls are for other conditions
         return controlled, notes
-    for rules in (ControlRules05, ControlRules03):
+    for rules in (ControlRules06, ControlRules05, ControlRules03):
         earlier, earlier_notes = with_controls(scenario, rules)
         if _controls_in(stored) == _controls_in(earlier):
             return earlier, [*earlier_notes, rules.CAVEAT]
