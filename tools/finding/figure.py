@@ -19,7 +19,7 @@ PANELS = {"throughput": "samples\nper second", "samples": "÷  samples\nneeded",
 BASELINES: dict[str, dict[str, Any]] = {
     PLAIN: {"label": "vs plain all-reduce", "color": PALETTE[USUAL_COLOURS["allreduce"]], "marker": "s"},
     SYNC: {"label": "vs well-run synchronous SGD", "color": "0.1", "marker": "o"},
-    DELAYED: {"label": "vs delayed averaging", "color": PALETTE[0], "marker": "D"},
+    DELAYED: {"label": "vs delayed averaging", "color": PALETTE[USUAL_COLOURS["gosgd_push"]], "marker": "D"},
 }
 TICKS = (0.25, 1, 4, 16)
 

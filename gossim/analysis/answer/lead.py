@@ -55,7 +55,9 @@ def _pairs(scores: Scores) -> list[Pair]:
     baseline = scores.pair(name) if name in others else None
     if baseline is None or baseline is best or best.verdict.outcome == "lower":
         return [best]
-    return [baseline] if scores.order[0] == scores.first else [best, baseline]
+    if scores.order[0] == scores.first:
+        return [baseline]
+    return [best, baseline] if math.isfinite(best.medians[scores.first]) else [best]
 
 
 def _ordered(pair: Pair) -> list[str]:
@@ -73,16 +75,14 @@ def _result(scores: Scores, arm: str) -> str:
 
 def _verdict(scores: Scores, pair: Pair) -> str:
     winner, loser = _ordered(pair)
-    if not math.isfinite(pair.medians[winner]):
-        return f"Neither {winner} nor {loser} does in most seeds."
     start = _result(scores, winner)
     value = scores.median(loser, scores.measure)
     other = scores.scenario.format_time(value) if scores.is_timed and math.isfinite(value) else number(value)
     is_significant = pair.verdict.outcome != "unresolved"
     if not math.isfinite(value):
-        rows = scores.rows(loser)
-        seeds = f"{rows[scores.measure].isna().sum()} of {counted(len(rows), 'seed')}"
-        return f"{start}; {loser} {'misses it' if scores.is_timed else 'has no result'} in {seeds}."
+        missing = scores.rows(loser)[scores.measure].isna()
+        outcome = scores.error(loser) or ("misses it" if scores.is_timed else "has no result")
+        return f"{start}; {loser} {outcome} in {missing.sum()} of {counted(len(missing), 'seed')}."
     if is_significant and scores.is_timed:
         return f"{start}, {pair.factor(winner, loser)}× faster than {loser}."
     if is_significant:
@@ -100,9 +100,11 @@ def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
     expected = max(rival, scores.median(winner, scores.final))
     if scores.comparison.sign(scores.final) > 0 and own > WORSE_OWN_MODELS * expected > 0:
         yield (
-            f"That scores its mean model. Its workers' own models end at {words(scores.final)} {number(own)}, and "
-            f"those of {loser} at {number(rival)}."
+            f"This is for the mean model of {winner}. Its workers' own models end at {words(scores.final)} "
+            f"{number(own)}, and those of {loser} at {number(rival)}."
         )
+    if arms[winner].workers > 1 and scores.median(winner, "bytes_sent") == 0:
+        yield f"The workers of {winner} never communicate."
     ends_s = [scores.median(arm, "time_s") for arm in (winner, loser)]
     if not scores.is_timed and scores.final != THROUGHPUT and all(map(math.isfinite, ends_s)):
         ends = [scores.scenario.format_time(end_s) for end_s in ends_s]

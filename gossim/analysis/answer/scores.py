@@ -76,6 +76,12 @@ class Scores:
             return math.nan
         return self.comparison.sign(column) * median(self.comparison.signed(self.rows(arm), column))
 
+    def error(self, arm: str) -> str:
+        """Return `diverged` or `failed` if that is why all of the arm's seeds without a result have none."""
+        rows = self.rows(arm)
+        statuses = set(rows.loc[rows[self.measure].isna(), "status"])
+        return "" if "complete" in statuses else " or ".join(sorted(statuses))
+
     def own(self, arm: str, column: str) -> float:
         """Return the median final score of the workers' own models, or NaN if they were not scored."""
         stored = {entry["seed"]: entry.get("final_own_models") for entry in self.entries(arm)}

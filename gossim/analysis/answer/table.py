@@ -92,7 +92,7 @@ def _time(scores: Scores, arm: str) -> str:
     """Format the median time, and the share of the seeds that have reached the target if some have not."""
     times_s = scores.rows(arm)[scores.measure]
     median_s = scores.median(arm, scores.measure)
-    time = scores.scenario.format_time(median_s) if math.isfinite(median_s) else "missed"
+    time = scores.scenario.format_time(median_s) if math.isfinite(median_s) else scores.error(arm) or "missed"
     return f"{time} {times_s.count()}/{len(times_s)}" if 0 < times_s.count() < len(times_s) else time
 
 
@@ -104,6 +104,8 @@ def _versus(scores: Scores, arm: str) -> str:
     if pair is None:
         return "not comparable"
     if pair.verdict.seeds_needed or scores.comparison.untrained.keys() & pair.names:
+        return "–"
+    if any("failed" in scores.error(name) for name in pair.names):
         return "–"
     if pair.fallback and pair.fallback.verdict.outcome != "unresolved":
         return f"{'better' if pair.fallback.verdict.outcome == 'higher' else 'worse'} at the end"
@@ -180,7 +182,7 @@ def _about_models(scores: Scores, columns: Columns) -> str:
         text += ". Own models: the workers' x_m"
         counts = {arm: scores.own(arm, "workers") for arm in scores.arms}
         if sampled := [count for arm, count in counts.items() if count < scores.scenario.arms[arm].workers]:
-            text += f" (a sample of {min(sampled):.0f})"
+            text += f" ({min(sampled):.0f} of them)"
     return f"{text}."
 
 
