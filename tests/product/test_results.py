@@ -29,6 +29,7 @@ from support.registry import TABLES
 from support.registry import USUAL_FIGURES as USUAL
 from support.scenarios import BASE, DIGITS, scenario
 from support.shown import printed_comparison
+from support.stored import kept_in_earlier
 
 SMALL: dict[str, Any] = {
     **BASE,
@@ -194,11 +195,8 @@ def test_a_complete_run_is_not_overwritten(tmp_path: Path) -> None:
     small = scenario()
     out = tmp_path / "out"
     gossim.run(small, out=out)
-    before = (out / "probes.parquet").read_bytes()
-    with pytest.raises(InputError, match="holds a complete run; replace it with --force.*differs: seed was 0 and is 5"):
+    with kept_in_earlier(out, "seed was 0 and is 5"):
         gossim.run(small.override({"seed": 5}), out=out)
-    assert (out / "probes.parquet").read_bytes() == before
-    gossim.run(small.override({"seed": 5}), out=out, force=True)
     assert Results.open(out).scenario.seed == 5
     other = tmp_path / "other"
     other.mkdir()

@@ -13,6 +13,7 @@ from gossim.estimates import limits
 from gossim.files.trust import Trust, trusting
 from gossim.runner import merge as merging
 from gossim.runner import tune as tuning
+from gossim.runner.plan import plan_run
 from gossim.scenario import input_hashes
 from gossim.tables.frames import table
 from support.registry import TABLES
@@ -80,3 +81,8 @@ class Here:
                 raise RunError("lost")
             yield {}
             yield {name: work(each)}
+
+
+def check_request(scenario, out):
+    """Check a run against the one in `out` without moving that, as `--real` does. Raises InputError."""
+    plan_run(scenario, out, force=False, limits=True, jobs=1)

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import json
+import logging
+import re
 import shutil
 from contextlib import contextmanager
 from pathlib import Path
+from unittest.mock import patch
 
 import pandas as pd
 
@@ -30,6 +33,29 @@ def in_later_version(data: Path, folder: Path, pretend, run: str = "unfinished")
     pretend.versions(**{**versions, "gossim": "99.0"})
     with another_key("later", 7):
         yield folder
+
+
+@contextmanager
+def kept_in_earlier(out: str | Path, change: str):
+    """Check that the block moves the run in `out` unchanged into `earlier/`, with one note that matches `change`.
+
+    Yields the list of logged messages. A command prints its note, so append its output.
+    """
+
+    def contents(run: Path) -> dict[Path, bytes]:
+        files = (path.relative_to(run) for path in run.rglob("[!.]*") if path.is_file())
+        return {file: (run / file).read_bytes() for file in files if file.parts[0] != "earlier"}
+
+    before = contents(Path(out))
+    assert before
+    kept = Path(out, "earlier", str(1 + len(list(Path(out).glob("earlier/*")))))
+    output: list[str] = []
+    with patch.object(logging.getLogger("gossim"), "handle", lambda record: output.append(record.getMessage())):
+        yield output
+    notes = [line for text in output for line in text.splitlines() if f"are kept in {kept}." in line]
+    assert len(notes) == 1, output
+    assert re.search(change, notes[0]), notes[0]
+    assert contents(kept) == before
 
 
 def assert_read_completely(run: Path) -> None:

@@ -19,6 +19,7 @@ from support.files import sha256
 from support.processes import started
 from support.scenarios import BASE
 from support.speed import LONGEST_S
+from support.stored import kept_in_earlier
 
 
 @pytest.fixture
@@ -44,10 +45,10 @@ def test_run_writes_where_it_says_and_compares_the_arms(small: Path) -> None:
     assert again.stdout.splitlines()[:-1] == done.stdout.splitlines()[:-1]
     assert {path.name: path.stat().st_mtime_ns for path in out.iterdir()} == written
     changed = ["run", small.name, "--set", "seed=3", "--out", out]
-    refused = gossim_command(*changed, cwd=small.parent)
-    assert refused.returncode == 2
-    assert "holds a complete run; replace it with --force" in refused.stderr
-    assert "differs: seed was 0 and is 3" in refused.stderr
+    with kept_in_earlier(out, "seed was 0 and is 3") as output, only("loss"):
+        edited = gossim_command(*changed, cwd=small.parent)
+        output.append(edited.stdout)
+    assert edited.returncode == 0
     with only("loss"):
         forced = gossim_command(*changed, "--force", "--quiet", cwd=small.parent)
     assert (forced.returncode, forced.stdout, forced.stderr) == (0, "", "")

@@ -14,6 +14,7 @@ from torch.nn.functional import cross_entropy
 import gossim
 from gossim import InputError
 from support.one_worker import alone, seeded
+from support.stored import kept_in_earlier
 
 X = torch.randn(24, 5, generator=torch.Generator().manual_seed(0))
 Y = torch.arange(24) % 2 * 2
@@ -63,5 +64,5 @@ def test_a_run_with_renumbered_labels_is_not_reused(folder):
     manifest = gossim.run(described, "out", figures=False).manifest
     earlier = {name: digest for name, digest in manifest["inputs"].items() if not name.startswith("the labels of ")}
     (folder / "out" / "manifest.json").write_text(json.dumps(manifest | {"inputs": earlier}))
-    with pytest.raises(InputError, match="were renumbered, and are now kept"):
+    with kept_in_earlier("out", "were renumbered, and are now kept"):
         gossim.run(described, "out", figures=False)

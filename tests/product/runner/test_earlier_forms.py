@@ -15,6 +15,8 @@ from gossim import InputError, Results
 from support.commands import ROOT, gossim_command
 from support.interrupted import NEVER, Stopped
 from support.record_forms import RECORD, recorded
+from support.runs import check_request
+from support.stored import kept_in_earlier
 from support.sweeps import Watched
 
 DATA = ROOT / "tests" / "data" / "earlier_form"
@@ -87,14 +89,14 @@ def test_the_same_command_continues_and_warns_until_it_is_forced(stored, caplog,
 
 @pytest.mark.sample("edited")
 @pytest.mark.parametrize("case", ["edited", "another change", "no changes"])
-def test_another_request_is_rejected_with_the_command_that_continues(stored, case: str) -> None:
+def test_another_request_moves_the_stored_run_into_earlier(stored, case: str) -> None:
     Path("straggler.yaml").write_text(SHIPPED.replace("factor: 5", "factor: 4") if case == "edited" else SHIPPED)
     options = {"edited": OPTIONS, "another change": [*OPTIONS, "--set=workers=9"], "no changes": []}[case]
-    before = contents("run")
-    process = gossim_command("run", "straggler.yaml", *options, "--out=run", cwd=stored)
-    assert process.returncode == 2
-    assert "To continue the stored run instead: gossim run run/scenario.yaml --out run" in process.stderr
-    assert contents("run") == before
+    options = options or ["--no-gradients"]  # the full scenario would take too long
+    with kept_in_earlier("run", " was .* and is ") as output:
+        process = gossim_command("run", "straggler.yaml", *options, "--out=run", cwd=stored)
+        output.append(process.stdout)
+    assert process.returncode == 0
 
 
 @pytest.mark.slow
@@ -106,7 +108,7 @@ def test_the_command_in_the_error_continues_the_run(stored, gradients: bool) -> 
             gossim.run(scenario, out, gradients=False, progress=Stopped(1))
     started = Results.open(out).manifest["started"]
     with pytest.raises(InputError, match="holds an unfinished run") as rejected:
-        gossim.run(scenario.override({"seed": 1}), out)
+        check_request(scenario.override({"seed": 1}), out)
     _, *words = shlex.split(str(rejected.value).rpartition("instead: ")[2])
     assert gossim_command(*words, "--jobs=1", cwd=stored).returncode == 0
     manifest = Results.open(out).manifest

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -10,12 +11,12 @@ import pytest
 import torch
 
 import gossim
-from gossim import InputError
 from support.commands import gossim_command
 from support.files import written
 from support.interrupted import NEVER, Stopped
 from support.runs import tune
 from support.scenarios import scenario
+from support.stored import kept_in_earlier
 
 MODULE = """
 import torch
@@ -65,8 +66,9 @@ def test_a_finished_run_is_reused_only_with_the_same_weights(warm):
     second_seed = warm.arms["arm"].problem.built(1).key
     for kind in (*KINDS, second_seed):
         save(kind, by=2**-23)
-        with pytest.raises(InputError, match=f"holds a complete run.*{CHANGED}"):
-            gossim.run(warm, "run")
+        shutil.copytree("run", out := f"copy_{kind}")
+        with kept_in_earlier(out, CHANGED):
+            gossim.run(warm, out)
     save()
     assert gossim.run(warm, "run").manifest["started"] == before.manifest["started"]
 
@@ -75,8 +77,9 @@ def test_an_unfinished_run_resumes_unless_the_weights_are_known_to_differ(warm, 
     with pytest.raises(KeyboardInterrupt):
         gossim.run(warm, "run", progress=Stopped(1))
     save("frozen")
-    with pytest.raises(InputError, match=f"holds an unfinished run.*{CHANGED}"):
-        gossim.run(warm, "run")
+    shutil.copytree("run", "copy")
+    with kept_in_earlier("copy", CHANGED):
+        gossim.run(warm, "copy")
     save()
     manifest = json.loads(Path("run/manifest.json").read_text())
     weights = manifest.pop("initial_weights")
@@ -100,10 +103,10 @@ def test_a_sweep_recomputes_stale_points_and_does_not_merge_them(warm):
 
 
 @pytest.mark.slow
-def test_tune_rejects_stale_trials(warm):
+def test_tune_sets_aside_stale_trials(warm):
     tune(warm, RATES, "tuned", seeds=1)
     save("trained")
-    with pytest.raises(InputError, match=CHANGED):
+    with kept_in_earlier("tuned", CHANGED):
         tune(warm, RATES, "tuned", seeds=1)
 
 
@@ -120,5 +123,5 @@ def test_the_rounding_of_another_processor_is_not_a_change(warm):
     gossim.run(warm, "run", progress=(progress := Stopped(NEVER)))
     assert progress.began == []
     save("buffer", by=0.01)
-    with pytest.raises(InputError, match=CHANGED):
+    with kept_in_earlier("run", CHANGED):
         gossim.run(warm, "run")

@@ -9,16 +9,18 @@ import sys
 from pathlib import Path
 from types import ModuleType
 from typing import Any
+from unittest.mock import ANY
 
 import pytest
 
 import gossim
-from gossim import InputError, Scenario, ScenarioError
+from gossim import Scenario, ScenarioError
 from support.algorithms import OWN_PUSH
 from support.files import sha256, written
 from support.registry import ALGORITHMS
 from support.runs import hashes_of
 from support.scenarios import DIGITS, scenario
+from support.stored import kept_in_earlier
 
 MODEL = "from torch import nn\nimport layers\ndef net(width=4):\n    return layers.net(width)\n"
 LAYERS = "from torch import nn\ndef net(width): return nn.Sequential(nn.Flatten(), nn.Linear(64, 10))\n"
@@ -107,14 +109,16 @@ def test_the_hashes_include_the_packages_that_a_scenario_names(folder: Path) -> 
     problem = {"model": {"name": "mine:net"}, "data": DIGITS, "batch_size": 4}
     described = scenario(problem=problem)
     del digests["layers.py"], digests["other.py"], digests["weights.txt"]
-    assert {name for name in hashes_of(described) if name not in digests} == {"mine:net()"}
+    values = {f"mine:net reads {name}": ANY for name in ("net", "nn", "layers", "layers.net", "layers.nn")}
+    assert {name for name in hashes_of(described) if name not in digests} == {"mine:net()", *values}
     assert hashes_of(described).items() > digests.items()
     given = scenario(problem={**problem, "model": {"name": "mine:net", "width": 5, "start": "weights.txt"}})
-    assert hashes_of(given) == digests | {"weights.txt": sha256("1")}
+    assert hashes_of(given) == digests | values | {"weights.txt": sha256("1")}
     own = OWN_PUSH
     package = written(folder, {"pkg/__init__.py": "", "pkg/mine.py": own, "pkg/deep/more.py": "x = 1\n"})
     algorithm = {"name": "pkg.mine:Mine", "push_probability": 0.5}
-    assert hashes_of(scenario(algorithm=algorithm)) == package
+    hashes = hashes_of(scenario(algorithm=algorithm))
+    assert {name: hashes[name] for name in hashes if not name.startswith("pkg.mine:Mine reads ")} == package
 
 
 def test_every_file_in_a_folder_passed_to_a_custom_model_is_hashed(folder: Path) -> None:
@@ -123,15 +127,17 @@ def test_every_file_in_a_folder_passed_to_a_custom_model_is_hashed(folder: Path)
     assert hashes_of(scenario(problem={"model": model, "data": DIGITS, "batch_size": 4})) == digests
 
 
-def test_code_without_a_source_file_is_never_considered_unchanged(
-    folder: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_code_without_a_source_file_is_reused_until_it_changes(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     cells = ModuleType("cells")  # like those of a notebook
     cells.Mine = type("Mine", (ALGORITHMS["gosgd_push"],), {"__module__": "cells"})
     monkeypatch.setitem(sys.modules, "cells", cells)
     described = scenario(algorithm={"name": "cells:Mine", "push_probability": 0.5})
-    gossim.run(described, out="run")
-    with pytest.raises(InputError, match="holds a complete run; replace it with --force.* in cells may have changed"):
+    manifest = gossim.run(described, out="run").manifest
+    assert gossim.run(described, out="run").manifest == manifest
+    edited = {"__module__": "cells", "worker": lambda self, w: (yield from w.local_steps())}
+    cells.Mine = type("Mine", (ALGORITHMS["gosgd_push"],), edited)
+    described = scenario(algorithm={"name": "cells:Mine", "push_probability": 0.5})
+    with kept_in_earlier("run", "`Mine.*` has changed"):
         gossim.run(described, out="run")
     gossim.run(described, out="run", force=True)
 

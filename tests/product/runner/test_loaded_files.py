@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 import gossim
-from gossim import InputError
 from support.commands import gossim_command
 from support.files import sha256, written
 from support.scenarios import BASE, scenario
+from support.stored import kept_in_earlier
 
 ALGORITHM = """
 import importlib.util, pathlib, runpy
@@ -74,7 +74,7 @@ def assert_reused_until_edited():
     assert Path("out/manifest.json").read_text() == stored
     restart()
     edit()
-    with pytest.raises(InputError, match=CHANGED):
+    with kept_in_earlier("out", CHANGED):
         gossim.run(MINE, "out")
 
 
@@ -101,7 +101,7 @@ def test_a_file_counts_if_only_other_processes_load_it():
     gossim.run(MINE | {"repeats": 2}, "out", jobs=2)
     assert "rules" not in sys.modules
     edit()
-    with pytest.raises(InputError, match=CHANGED):
+    with kept_in_earlier("out", CHANGED):
         gossim.run(MINE | {"repeats": 2}, "out")
 
 
@@ -131,7 +131,7 @@ def test_a_checkpoint_records_what_the_manifest_of_a_killed_run_lacks():
     Path("out/manifest.json").write_text(json.dumps(manifest | {"loaded": {}}))
     restart()
     edit()
-    with pytest.raises(InputError, match=CHANGED):
+    with kept_in_earlier("out", CHANGED), pytest.raises(AssertionError):
         gossim.run(MINE, "out")
 
 
@@ -139,7 +139,7 @@ def test_a_helper_that_was_edited_after_its_import_is_reported():
     define(LOADS["import"])
     gossim.run(MINE, "out")
     edit()
-    with pytest.raises(InputError, match="rules.py was edited after its import"):
+    with kept_in_earlier("out", "rules.py was edited after its import"):
         gossim.run(MINE, "out")
 
 
@@ -174,8 +174,9 @@ def test_a_study_names_the_changed_file(command, sections, caplog):
     def output():
         restart()
         done = gossim_command(command, "study.yaml", "--out=out", "--jobs=1", *grid, cwd=Path.cwd())
-        return " ".join((done.stderr + caplog.text).split())
+        return " ".join((done.stdout + done.stderr + caplog.text).split())
 
     assert "has changed" not in output() + output()
     edit()
     assert CHANGED in output()
+    assert list(Path("out").glob("**/earlier/1/**/probes.parquet"))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 import zipfile
 from pathlib import Path
 from typing import Any
@@ -13,11 +14,12 @@ import pandas as pd
 import pytest
 
 import gossim
-from gossim import InputError, Results, RunError, Scenario
+from gossim import Results, RunError, Scenario
 from support.drawing import only
 from support.files import written
 from support.interrupted import NEVER, Stopped, table_bytes
 from support.scenarios import scenario
+from support.stored import kept_in_earlier
 
 ARMS = {name: {"algorithm": {"name": name}} for name in ("allreduce", "dpsgd")}
 
@@ -118,13 +120,9 @@ def test_a_diverged_run_is_not_run_again(tmp_path: Path) -> None:
         ({"workers": 3, "seed": 2, "repeats": 1}, "seed was 0 and is 2; repeats was 2 and is 1; "),
     ],
 )
-def test_an_edited_scenario_is_rejected_with_its_keys(change: dict[str, Any], expected: str, cut_off: Path) -> None:
-    before = table_bytes(cut_off)
-    with pytest.raises(InputError, match=r"holds an unfinished run; replace it with --force") as refused:
+def test_an_edited_scenario_is_reported_with_its_keys(change: dict[str, Any], expected: str, cut_off: Path) -> None:
+    with kept_in_earlier(cut_off, re.escape(expected)):
         gossim.run(asked(**change), out=cut_off)
-    assert expected in str(refused.value)
-    assert table_bytes(cut_off) == before
-    gossim.run(asked(**change), out=cut_off, force=True)
     assert Results.open(cut_off).scenario == asked(**change)
 
 
@@ -135,8 +133,9 @@ def test_gradients_and_executor_are_part_of_the_identity(cut_off: Path) -> None:
         ({"device": "auto"}, "device was cpu and is auto"),
     ):
         described = asked(network={"latency_s": 0.01, "bandwidth_bytes_per_s": 1e5, "sharing": "fair"})
-        with pytest.raises(InputError, match=expected):
-            gossim.run(described, out=cut_off, **options)
+        out = shutil.copytree(cut_off, cut_off.with_name(*options))
+        with kept_in_earlier(out, expected):
+            gossim.run(described, out=out, **options)
 
 
 def test_a_file_or_a_version_that_has_changed_is_named(folder, pretend):
@@ -145,13 +144,13 @@ def test_a_file_or_a_version_that_has_changed_is_named(folder, pretend):
     described = asked(workers=2, network=network)
     gossim.run(described, out="run")
     written(folder, {"latency.csv": "0,0.002\n0.002,0\n"})
-    with pytest.raises(InputError, match="holds a complete run.* the file latency.csv has changed"):
+    with kept_in_earlier("run", "the file latency.csv has changed"):
         gossim.run(described, out="run")
     written(folder, {"latency.csv": "0,0.001\n0.001,0\n"})
     gossim.run(described, out="run")
     was = Results.open("run").manifest["versions"]["torch"]
     pretend.versions(torch="0.1")
-    with pytest.raises(InputError, match=f"version of .*torch was {re.escape(was)} and is '0.1'"):
+    with kept_in_earlier("run", f"version of .*torch was {re.escape(was)} and is '0.1'"):
         gossim.run(described, out="run")
 
 
@@ -165,9 +164,7 @@ def test_the_result_of_a_custom_function_is_part_of_the_identity(folder: Path) -
     before = gossim.run(described, out="run")
     pd.testing.assert_frame_equal(gossim.run(described, out="run").probes, before.probes)
     np.save("files/y.npy", [0, 0, 0, 1])
-    with pytest.raises(
-        InputError, match=r"holds a complete run.* what mine:data\(folder='files'\) returns has changed"
-    ):
+    with kept_in_earlier("run", r"what mine:data\(folder='files'\) returns has changed"):
         gossim.run(described, out="run")
 
 

@@ -17,6 +17,7 @@ import gossim
 from gossim import InputError, Results
 from support.interrupted import NEVER, Stopped
 from support.scenarios import scenario
+from support.stored import kept_in_earlier
 
 GENERATOR = torch.Generator().manual_seed(0)
 X = torch.randn(90, 6, generator=GENERATOR, dtype=torch.float64)
@@ -215,7 +216,7 @@ def test_a_run_continues_from_a_saved_model_whatever_its_seed(stored):
 
 def test_a_run_does_not_delete_the_model_that_it_starts_from(tmp_path):
     path = gossim.run(described(), tmp_path, figures=False).model_path("gossip")
-    with pytest.raises(InputError, match="would delete it"):
+    with pytest.raises(InputError, match="would replace it"):
         gossim.run(started_from(path), tmp_path, force=True)
     assert path.is_file()
 
@@ -231,7 +232,7 @@ def test_a_changed_start_is_not_mistaken_for_the_stored_run(tmp_path):
     save_model(Net(), path := tmp_path / "start.safetensors")
     gossim.run(started_from(path), tmp_path / "run")
     save_model(Net(), path)
-    with pytest.raises(InputError, match=r"start\.safetensors has changed"):
+    with kept_in_earlier(tmp_path / "run", r"start\.safetensors has changed"):
         gossim.run(started_from(path), tmp_path / "run")
 
 

@@ -22,6 +22,7 @@ from support.files import written
 from support.processes import ran, started
 from support.scenarios import BASE, scenario
 from support.speed import LONGEST_S
+from support.stored import modification_times
 from support.sweeps import Watched, sweep_of
 
 RATE = "optimizer.learning_rate"
@@ -73,12 +74,18 @@ def test_results_of_an_earlier_run_are_not_used_for_a_failed_point(folder: Path)
     source = "from torch import nn\ndef net():\n    return nn.Sequential(nn.Flatten(), nn.Linear(64, 10))\n"
     written(folder, {"net_again.py": source})
     problem = {"model": {"name": "net_again:net"}, "data": {"name": "digits"}, "batch_size": 4}
-    assert list(run_again({RATE: [0.1]}, {"problem": problem})[1]["status"]) == ["complete"]
+    key = "problem.model.name"
+    assert list(run_again({key: ["net_again:net"]}, {"problem": problem})[1]["status"]) == ["complete"]
     del sys.modules["net_again"]
     written(folder, {"net_again.py": "def other(): pass\n"})
-    table = run_again({RATE: [0.1]}, {"problem": problem})[1]
-    assert list(table["status"]) == ["failed"]
-    assert table["test_loss"].isna().all()
+    before = modification_times("out")
+    with pytest.raises(InputError, match="has no attribute 'net'"):  # no point can start
+        run_again({key: ["net_again:net"]}, {"problem": problem})
+    assert modification_times("out") == before
+    table = run_again({key: ["net_again:net", "logistic"]}, {"problem": problem})[1]
+    assert list(table["status"]) == ["failed", "complete"]
+    assert list(table["test_loss"].isna()) == [True, False]
+    assert list(Path("out/earlier/1/points").glob("*/probes.parquet"))
 
 
 def test_one_sweep_in_a_directory_at_a_time(tmp_path: Path) -> None:

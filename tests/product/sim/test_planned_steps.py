@@ -157,6 +157,20 @@ class Odd(Algorithm):
                 w.combine(w.row, (0.5, w.row), (0.5, first.row))
 
 
+@pytest.mark.parametrize("what", ["interfere", "compute", "ask"])
+def test_a_declaration_of_planned_steps_is_ignored(what: str) -> None:
+    arm = only_arm(until={"time_s": 5}).model_copy(update={"algorithm": Odd(what=what)})
+    assert world_of(arm).steps.stepwise
+    same(trajectory(arm, stepwise=True), trajectory(arm))
+
+
+@pytest.fixture
+def planned(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Plan steps, as if the inspection had missed what rules them out."""
+    monkeypatch.setattr("gossim.sim.state.context.capabilities_of", lambda _: Capability.FAST)
+
+
+@pytest.mark.usefixtures("planned")
 @pytest.mark.parametrize(
     ("what", "error", "wanted"),
     [
@@ -172,6 +186,7 @@ def test_operations_that_conflict_with_planned_steps_are_rejected(what: str, err
 
 @pytest.mark.sample("until1")
 @pytest.mark.parametrize("until", [{"time_s": 20}, {"gradient_steps": 700}])
+@pytest.mark.usefixtures("planned")
 def test_reading_a_worker_during_planned_steps_changes_nothing(until: dict[str, Any]) -> None:
     arm = only_arm(until=until, probe={"every_s": 1000.0}).model_copy(update={"algorithm": Odd(what="ask")})
     unbatched = trajectory(arm, stepwise=True)
@@ -179,7 +194,6 @@ def test_reading_a_worker_during_planned_steps_changes_nothing(until: dict[str, 
     same(unbatched, trajectory(arm, window=10**9))
 
 
-@declare(Capability.FAST)
 class Late(Algorithm):
     """Takes what has come only now and then."""
 
@@ -197,4 +211,5 @@ class Late(Algorithm):
 
 def test_a_message_in_the_mailbox_ends_local_steps_after_one() -> None:
     arm = only_arm(until={"time_s": 20}).model_copy(update={"algorithm": Late()})
+    assert not world_of(arm).steps.stepwise
     same(trajectory(arm, stepwise=True), trajectory(arm, window=10**9))

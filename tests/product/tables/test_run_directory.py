@@ -113,7 +113,7 @@ def test_the_lock_is_released_however_a_run_stops(tmp_path, pretend):
     pretend.undo()
     (tmp_path / "out" / ".lock").touch()  # as a kill leaves it
     gossim.run(asked(), out=tmp_path / "out", force=True)
-    assert not list(tmp_path.rglob(".*"))
+    assert list(tmp_path.rglob(".*")) == [tmp_path / "out/earlier/1/.superseded"]
 
 
 @pytest.mark.slow
@@ -126,9 +126,15 @@ def test_only_one_of_two_simultaneous_processes_may_write(tmp_path: Path) -> Non
     with first as one, second as other:
         both = [one, other]
         errors = [process.communicate(timeout=LONGEST_S)[1] for process in both]
-    assert sorted(process.returncode for process in both) == [0, 2], errors
-    won = [process.returncode for process in both].index(0)
-    assert re.search("another gossim is writing here|holds a complete run|under way", errors[1 - won])
+    codes = [process.returncode for process in both]
+    if codes == [0, 0]:  # one began after the other had finished
+        kept = Results.open(tmp_path / "out/earlier/1")
+        assert (kept.manifest["status"], set(kept.probes["seed"])) == ("complete", {kept.scenario.seed})
+        won = 2 - kept.scenario.seed
+    else:
+        assert sorted(codes) == [0, 2], errors
+        won = codes.index(0)
+        assert re.search("another gossim is writing here|holds a complete run|under way", errors[1 - won])
     results = Results.open(tmp_path / "out")
     assert (results.scenario.seed, results.manifest["seed"], set(results.probes["seed"])) == (won + 1,) * 2 + (
         {won + 1},

@@ -101,7 +101,7 @@ def test_subclasses_inherit_the_meanings_of_fields(name, inherited):
 
 def test_overriding_or_patching_the_worker_method_voids_the_declaration(monkeypatch):
     declared = declare(Capability.FAST)(create_model("Declared", __base__=KeepsState))
-    assert Capability.FAST in capabilities_of(declared)
+    assert capabilities_of(declared) & Capability.FAST == Capability.EPOCHS_BY_STEPS  # the others are ignored
 
     class Overriding(declared):
         def worker(self, w):
@@ -133,8 +133,10 @@ def test_a_field_has_its_standard_meaning_until_it_is_redefined():
 def test_declarations_add_up_and_need_a_capability():
     cls = create_model("Twice", __base__=KeepsState)
     declare(Capability.STATELESS)(declare(Capability.PLANNED_STEPS)(cls))
-    assert capabilities_of(cls) & Capability.FAST == Capability.STATELESS | Capability.PLANNED_STEPS
-    with pytest.raises(TypeError, match=re.escape("as in @declare(Capability.FAST)")):
+    assert capabilities_of(cls) == capabilities_of(KeepsState)  # both are ignored
+    declare(Capability.EPOCHS_BY_STEPS)(declare(Capability.STANDARD_BUCKETS)(cls))
+    assert Capability.EPOCHS_BY_STEPS | Capability.STANDARD_BUCKETS in capabilities_of(cls)
+    with pytest.raises(TypeError, match=re.escape("such as Capability.EPOCHS_BY_STEPS")):
         declare(cls)
 
 

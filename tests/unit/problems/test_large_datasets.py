@@ -7,10 +7,10 @@ import pytest
 from torch.utils.data import Dataset
 
 import gossim
-from gossim import InputError
 from gossim.problems.data import _generators, _survey
 from support.engine import gradients_of
 from support.scenarios import scenario
+from support.stored import kept_in_earlier
 
 DIGEST_IN_0_2_0 = "321a203ed8f87c9e1c1d65c3d55ce6d9e4b3ce19bbc0bedebcbd5ef3d683bd35"
 """The digest that version 0.2.0 stores for `ratings(0)`."""
@@ -65,5 +65,5 @@ def test_a_run_that_stored_the_digest_of_a_whole_large_dataset_is_reused(tmp_pat
     file.write_text(json.dumps(manifest))
     assert gossim.run(large(0), tmp_path / "run", figures=False).manifest["started"] == manifest["started"]
     file.write_text(json.dumps(manifest).replace(DIGEST_IN_0_2_0, "0" * 64))
-    with pytest.raises(InputError, match="returns has changed"):
+    with kept_in_earlier(tmp_path / "run", "returns has changed"):
         gossim.run(large(0), tmp_path / "run", figures=False)

@@ -267,9 +267,25 @@ class SharesCounter(gossim.Algorithm):
             w.step((yield from w.compute_gradient()) / next(shared_counter()))
 
 
-@pytest.mark.parametrize("algorithm", [CachesCounter, SharesCounter])
-def test_workers_that_share_a_cached_object_are_all_simulated(algorithm):
-    assert "cached" in run(scenario_of(algorithm))[1]
+@pytest.mark.parametrize(("algorithm", "name"), [(CachesCounter, "counter"), (SharesCounter, "shared_counter")])
+def test_workers_that_share_a_cached_object_are_all_simulated(algorithm, name):
+    assert f"it uses `{name}`" in run(scenario_of(algorithm))[1]
+
+
+def test_the_profile_names_the_variable_and_line_that_rule_out_lockstep():
+    line = SharesCounter.worker.__code__.co_firstlineno + 2
+    path = run(scenario_of(SharesCounter))[1]
+    assert path.startswith("not in lockstep")
+    assert path.endswith(f"it uses `shared_counter` (test_lockstep.py, line {line})")
+
+
+def test_a_modified_cached_result_gives_the_numbers_of_a_plain_variable(monkeypatch):
+    shared_counter.cache_clear()
+    cached, _ = run(scenario_of(SharesCounter, repeats=2))
+    counter = itertools.count(1)
+    monkeypatch.setitem(globals(), "shared_counter", lambda: counter)
+    assert_same(cached, run(scenario_of(SharesCounter, repeats=2))[0])
+    assert cached.manifest["status"] == "complete"
 
 
 @pytest.mark.parametrize(("after", "saves"), [(10**6, 3), (600, 3), (150, 5)])

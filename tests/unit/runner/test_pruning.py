@@ -21,6 +21,7 @@ from gossim.runner.tuning.search import NoValueWorks
 from support.algorithms import ALGORITHMS
 from support.commands import gossim_command
 from support.interrupted import NEVER, Stopped
+from support.stored import kept_in_earlier
 
 RATE = "optimizer.learning_rate"
 RATES = {RATE: [0.01, 0.05, 0.1]}
@@ -192,9 +193,9 @@ def test_an_interrupted_screening_resumes_and_a_finished_one_is_not_repeated(tmp
     counts = pretend.gradients_are_counted()
     tune(DATA, out=tmp_path / "resumed", seeds=1)
     assert not counts
-    with pytest.raises(InputError, match=r"--force.*until\.time_s was 4"):
-        tune(DATA | {"until": {"time_s": 3}}, out=tmp_path / "resumed", seeds=1)
-    assert files(tmp_path / "resumed") == files(tmp_path / "whole")
+    with kept_in_earlier(tmp_path / "resumed", r"until\.time_s was 4"):
+        tune(DATA | {"until": {"time_s": 3}}, out=tmp_path / "resumed", seeds=1, quiet=False)
+    assert files(tmp_path / "resumed/earlier/1") == files(tmp_path / "whole")
 
 
 @pytest.mark.slow

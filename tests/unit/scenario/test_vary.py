@@ -15,6 +15,7 @@ from gossim.scenario.vary import vary_arms
 from support.commands import gossim_command
 from support.present import present
 from support.scenarios import BASE, scenario
+from support.stored import kept_in_earlier
 
 GOSSIP = {"name": "gosgd_push", "push_probability": 0.5}
 TWO = {
@@ -159,9 +160,10 @@ def test_the_command_runs_resumes_and_combines_with_set(small: Path) -> None:
     again = gossim_command(*command, cwd=small.parent)
     assert again.returncode == 0
     assert "already holds this run" in again.stderr
-    other = gossim_command("run", small, "--vary", "workers=2,4", "--out", out, cwd=small.parent)
-    assert other.returncode == 2
-    assert "holds a complete run" in other.stderr
+    with kept_in_earlier(out, "learning_rate was 0.1") as output:
+        other = gossim_command("run", small, "--vary", "workers=2,4", "--out", out, cwd=small.parent)
+        output.append(other.stdout)
+    assert other.returncode == 0
 
 
 @pytest.mark.parametrize(

@@ -22,6 +22,7 @@ from support.algorithms import ALGORITHMS
 from support.files import read_yaml
 from support.registry import TOPOLOGIES
 from support.scenarios import only_arm, scenario
+from support.stored import kept_in_earlier
 
 ROTATING = np.array([[0.5, 0.3, 0.2, 0], [0, 0.5, 0.3, 0.2], [0.2, 0, 0.5, 0.3], [0.3, 0.2, 0, 0.5]])
 NEGATIVE = np.array([[0.6, 0.5, -0.1, 0], [0.5, 0.1, 0.4, 0], [-0.1, 0.4, 0.4, 0.3], [0, 0, 0.3, 0.7]])
@@ -275,7 +276,7 @@ def test_a_run_from_python_objects_is_stored_and_found_again(tmp_path: Path) -> 
     first = gossim.run(data, out=tmp_path / "run")
     assert Results.open(tmp_path / "run").scenario == first.scenario
     assert gossim.run(data, out=tmp_path / "run").probes.equals(first.probes)
-    with pytest.raises(InputError, match="topology"):
+    with kept_in_earlier(tmp_path / "run", "topology"):
         gossim.run({**data, "topology": nx.random_regular_graph(4, 400, seed=1)}, out=tmp_path / "run")
     swept = gossim.sweep(averaging("ring"), {"topology": [CHAIN, nx.star_graph(3)]}, out=tmp_path / "sweep")
     assert swept.table.consensus_distance.nunique() == 2
