@@ -174,7 +174,7 @@ def _begin(out: Path, sweep: Sweep, metric: str | None, force: bool, changes: li
         if force:
             delete(*(out / POINTS / folder_name(point.values) for point in sweep.points))
         yield
-        if kept and digest(kept / SEEDS_TABLE) == digest(out / SEEDS_TABLE):
+        if kept and not changes and digest(kept / SEEDS_TABLE) == digest(out / SEEDS_TABLE):
             delete(kept.parent if list(kept.parent.iterdir()) == [kept] else kept)
         elif kept:
             log_warnings([replacement_note(out, list(dict.fromkeys(changes)), kept)])
