@@ -11,6 +11,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from typing import NamedTuple, TypeVar
 
 from ..algorithms import Capability, capabilities_of
+from ..optimizers.from_torch import TorchSettings
 from ..problems.models._base import LARGE_ROW_BYTES
 from ..process.call_cache import call_cache
 from ..scenario.arm import Arm
@@ -65,6 +66,7 @@ def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
         not (arm.problem and arm.optimizer)
         or (arm.workers == 1 and not _rounds_alone_as_in_a_batch(arm, device))
         or arm.has_full_batches
+        or isinstance(arm.optimizer, TorchSettings)
         or len(set(arm.batch_sizes)) > 1
         or Capability.STATELESS not in capabilities_of(arm.algorithm)
         or arm.algorithm.reads_values()

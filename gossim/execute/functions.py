@@ -27,6 +27,7 @@ from ..algorithms._compression import (
 from ..algorithms._low_rank import PowerStepFunction, ProjectionFunction
 from ..optimizers.adam import AdamStep, SquaredAverage
 from ..optimizers.base import ClipNorm
+from ..optimizers.from_torch import TorchStep
 from ..optimizers.muon import MuonStep
 from ..problems.counter_random import mix, uniforms
 from ..problems.device import distinct_indices
@@ -38,6 +39,7 @@ from ..sim.network.noise import NoiseFunction
 from .expressions import expression, mapped, selected_gradients, selected_losses
 from .kernels import clip_norm, clipped_mean, initial_weights, muon_step, noise, point, trimmed_mean
 from .low_rank import power_step, projection
+from .torch_steps import torch_step
 
 DCT_ERROR_EPS = 32
 """The error bound of a DCT and its inverse, in units of machine epsilon times the largest entry of a block."""
@@ -224,6 +226,7 @@ FUNCTIONS: dict[type, Callable[..., torch.Tensor]] = {
     SquaredAverage: squared_average,
     AdamStep: adam_step,
     MuonStep: muon_step,
+    TorchStep: torch_step,
     ClipNorm: clip_norm,
     WeightedSum: weighted_sum,
     Piecewise: piecewise,

@@ -23,6 +23,7 @@ from typing import Any, NamedTuple
 import torch
 
 from ..estimates.machine import concurrent_gradients
+from ..optimizers.from_torch import TorchStep
 from ..problems.device import is_gpu
 from ..problems.problem import Problem
 from ..problems.threads import one_thread
@@ -34,6 +35,7 @@ from .executor import Executor
 from .functions import apply_in
 from .partitioning import rows_of
 from .tiled import KERNELS, UNDIVIDED, Kernel, combine
+from .torch_steps import write_torch_step
 
 CPU_TILE = 2**17
 """The number of elements in a tile on a CPU, such that the tiles of a few operands fit into the cache of a core."""
@@ -164,7 +166,8 @@ class LargeRows(Executor):
             tiled = self._kernel_of(op)
             if tiled:
                 # A digest, unlike a table of past operations, stays valid after the operands have been freed.
-                described = repr((tiled[1], [operand.identity for operand in operands]))
+                parameters = tiled[1][:2] if type(tiled[1]) is TorchStep else tiled[1]
+                described = repr((parameters, [operand.identity for operand in operands]))
                 identity = hashlib.blake2b(described.encode(), digest_size=16).digest()
             if identity not in known:
                 known[identity] = _Value(identity, op, operands)
@@ -190,6 +193,8 @@ class LargeRows(Executor):
         """Return the tiled kernel of an operation and its parameters, or None if it has none."""
         if type(op) is Combine:
             return combine, [self._scalar(coefficient) for coefficient, _ in op.terms]
+        if type(op) is Apply and type(op.function) is TorchStep:
+            return write_torch_step, op.function
         if type(op) is Apply and type(op.function) in KERNELS:
             function: Any = op.function
             if type(function) is Piecewise:
@@ -260,7 +265,7 @@ class LargeRows(Executor):
             first.storage = self._allocate()
             operands = operands[1:]
             kernel, parameters = first.tiled
-            if kernel in UNDIVIDED:
+            if kernel in UNDIVIDED or kernel is write_torch_step:
                 call = _Call(partial(kernel, parameters, first.storage.row, self._scratch[0], rows), True)
             else:
                 call = _Call(partial(_by_tile, kernel, parameters, first.storage.tiles, self._scratch, *tiles), True)

@@ -230,7 +230,7 @@ def _reject_unused(unused: Unused, recipe: Recipe) -> None:
         if recipe.optimizer_of(name).weight_decay:
             raise InputError(
                 f"problem.model: the loss does not depend on '{name}', to which PyTorch's optimizers apply no "
-                "weight decay; remove it, or set optimizer.weight_decay to 0, for all or in optimizer.groups"
+                "weight decay; freeze it with `requires_grad_(False)`, which gives the same training"
             )
 
 

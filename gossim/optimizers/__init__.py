@@ -11,11 +11,13 @@ from typing import Annotated, Any
 
 from pydantic import AfterValidator
 
+from ..process.copies import is_copy
 from ..program import Program
 from ..schema.chosen import ChosenBy
 from ..schema.violations import broken_at
 from .adam import AdamOptimizer, AdamSettings, AdamWSettings
 from .base import Optimizer, OptimizerSettings, SimulatedClock
+from .from_torch import TorchOptimizer, TorchSettings
 from .grouped import GroupedOptimizer, layout_of
 from .groups import Shapes
 from .muon import MuonOptimizer, MuonSettings
@@ -54,6 +56,8 @@ def optimizer_for(
         clock: The source of the simulated time, for time-based schedules.
         shapes: Returns the model's tensors. It is called only for groups and for optimizers of matrices.
     """
+    if isinstance(settings, TorchSettings):
+        return TorchOptimizer(settings, program, parameters, clock, shapes())
     if settings.needs_shapes:
         layout = layout_of(settings, shapes())
         return GroupedOptimizer(settings, program, parameters, clock, layout, lambda part: _CLASSES[type(part)])
@@ -74,7 +78,7 @@ def _shared(settings: OptimizerSettings) -> OptimizerSettings:
     return settings
 
 
-CHOICE = ChosenBy("name", OPTIMIZERS, unnamed="sgd")
+CHOICE = ChosenBy("name", OPTIMIZERS, TorchSettings.model_validate, when=is_copy, unnamed="sgd")
 
 AnyOptimizer = Annotated[OptimizerSettings, CHOICE]
 

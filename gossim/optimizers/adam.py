@@ -34,8 +34,8 @@ class MomentSettings(OptimizerSettings):
     epsilon: Positive = 1e-8
 
     @property
-    def own_state_vectors(self) -> int:
-        return 2
+    def own_state_names(self) -> tuple[str, ...]:
+        return "exp_avg", "exp_avg_sq"
 
 
 class AdamSettings(MomentSettings):

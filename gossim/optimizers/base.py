@@ -9,7 +9,7 @@ from ..program import Program
 from ..schema.bounds import Bounds
 from ..schema.fields import AS_INTEGER, AS_TUPLE, Frozen, NonNegative, Positive, scalar_or_per_worker
 from .groups import Group
-from .schedules import AnySchedule, Constant, Schedule
+from .schedules import AnySchedule, Constant, Schedule, Scheduler
 
 
 class SimulatedClock(Protocol):
@@ -58,6 +58,11 @@ class OptimizerSettings(Frozen):
     @property
     def own_state_vectors(self) -> int:
         """The number of vectors in the state without groups."""
+        return len(self.own_state_names)
+
+    @property
+    def own_state_names(self) -> tuple[str, ...]:
+        """PyTorch's names of these vectors."""
         raise NotImplementedError
 
     @property
@@ -106,6 +111,9 @@ class OptimizerSettings(Frozen):
                 given["learning_rate"] = self.learning_rate * group.rate_factor
             changes = {key: value for key, value in given.items() if value is not None}
             schedule = group.schedule or self.schedule
+            if isinstance(schedule, Scheduler):  # one scheduler serves all groups, unless an arm has replaced it
+                is_same = self.schedule.name == schedule.name
+                schedule = self.schedule.model_copy(update={"group": schedule.group}) if is_same else self.schedule
             settings.append((group.optimizer or rest).model_copy(update={**changes, "schedule": schedule}))
         return [*settings, rest]
 
@@ -129,7 +137,7 @@ class OptimizerSettings(Frozen):
 class Optimizer:
     """Base class of optimizers, which update the row `parameters` with gradients.
 
-    The optimizer state is held in the rows `state` and starts at zero. It is local to the worker and is never sent.
+    The optimizer state is held in the rows `state` and starts at zero.
 
     Attributes:
         steps: The number of steps taken, which drives step-based schedules.
@@ -157,6 +165,11 @@ class Optimizer:
     def rows(self) -> list[int]:
         """All rows that the optimizer has allocated: its state, and scratch rows that are used only during a step."""
         return [*self.state, *self.scratch]
+
+    @property
+    def has_state(self) -> bool:
+        """Whether the next step reads the rows of the `state`."""
+        return True
 
     def step(self, gradient: int, scale: float = 1.0, at: float | None = None) -> None:
         """Take one optimization step.

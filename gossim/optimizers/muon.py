@@ -69,8 +69,8 @@ class MuonSettings(OptimizerSettings):
         return self
 
     @property
-    def own_state_vectors(self) -> int:
-        return 1
+    def own_state_names(self) -> tuple[str, ...]:
+        return ("momentum_buffer",)
 
 
 class MuonOptimizer(Optimizer):

@@ -12,15 +12,17 @@ from fractions import Fraction
 from operator import attrgetter
 from typing import Annotated, Any, ClassVar, Literal, Self
 
-from pydantic import ConfigDict, model_validator
+from pydantic import ConfigDict, PrivateAttr, model_validator
 
 from ..errors import InputError, RunError, error_line
 from ..files import trust
+from ..process.copies import is_copy
 from ..process.global_rng import import_seeded
 from ..schema.chosen import ChosenBy
-from ..schema.fields import AS_TUPLE, Count, Counts, Frozen, Lasting, PositiveQuantity, Probability
+from ..schema.fields import AS_TUPLE, Count, Counts, Frozen, Index, Lasting, PositiveQuantity, Probability
 from ..schema.violations import broken_at, rule_error
 from ..units import ticks
+from .copied import history_of
 
 
 class Schedule(Frozen):
@@ -189,6 +191,37 @@ class Milestones(Schedule):
         return self.factor ** bisect_right(self.at_s, ticks(now_s), key=ticks)
 
 
+class Scheduler(Schedule):
+    """The copy `name` of a PyTorch scheduler, which steps after `every` optimizer step or epoch.
+
+    f is the learning rate of the optimizer's parameter `group`, relative to its initial one.
+    """
+
+    every: Literal["step", "epoch"] = "step"
+    group: Index = 0
+    _interval: int = PrivateAttr(default=1)
+
+    @property
+    def interval(self) -> int:
+        """The optimizer steps for each step of the scheduler."""
+        return self._interval
+
+    @property
+    def units(self) -> set[str]:
+        return {f"{self.every}s"}
+
+    def in_steps(self, epoch: Fraction) -> Self:
+        converted = self.model_copy(update={"every": "step"})
+        if self.every == "epoch":
+            converted._interval = math.ceil(epoch)  # the length of a DataLoader
+        return converted
+
+    def at(self, steps: float, now_s: float) -> float:
+        history = history_of(self.name, 1.0, self._interval)
+        rate: float = history.at(int(steps)).hyperparameters[self.group]["lr"]
+        return rate / history.template.rates[self.group]
+
+
 class Custom(Schedule):
     """A user's function `package.module:function`, which returns f, as for `torch.optim.lr_scheduler.LambdaLR`.
 
@@ -252,8 +285,12 @@ class Custom(Schedule):
         raise RunError(self._path + rule)
 
 
+def _users_schedule(section: Any) -> Schedule:
+    return (Scheduler if is_copy(section["name"]) else Custom).model_validate(section)
+
+
 def _chosen(schedules: dict[str, type[Schedule]]) -> ChosenBy:
-    return ChosenBy("name", schedules, Custom.model_validate, when=lambda name: ":" in name)
+    return ChosenBy("name", schedules, _users_schedule, when=lambda name: ":" in name)
 
 
 _AFTER_WARMUP: dict[str, type[Schedule]] = {

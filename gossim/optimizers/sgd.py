@@ -21,8 +21,8 @@ class SGDSettings(OptimizerSettings):
     nesterov: bool = False
 
     @property
-    def own_state_vectors(self) -> int:
-        return 1 if self.momentum else 0
+    def own_state_names(self) -> tuple[str, ...]:
+        return ("momentum_buffer",) if self.momentum else ()
 
     @property
     def is_plain(self) -> bool:

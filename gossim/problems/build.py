@@ -12,6 +12,7 @@ from .checks.check import check_gradients as check_gradients
 from .closed_form import AverageProblem, NoiseProblem, QuadraticProblem
 from .data import load_data, worker_indices
 from .data._precision import check_float32_points, require_float32_precision
+from .data._targets import IGNORED
 from .device import device_named as device_named
 from .device import repeatable
 from .gradients.supervised import Method, SupervisedProblem
@@ -90,6 +91,10 @@ def build(
         order = "in_order"
     sampling = settings.batch_sizes(workers, seed), order
     objective = settings.loss_function(), settings.measured_metrics
+    ignored = getattr(objective[0], "ignored", None)
+    if ignored not in (None, IGNORED) and samples.original_labels:
+        rule = "the labels of a file are renumbered; pass the data as arrays instead"
+        raise InputError(f"problem.loss: ignore_index = {ignored} cannot be applied, because {rule}")
     assigned = worker_indices(settings.data, workers, seed)
     try:
         with repeatable(device, "float32"):  # its trial gradients are compared with tolerances that TF32 would exceed
@@ -105,9 +110,20 @@ def build(
             "the file, use a custom model with a fixed number of outputs"
         ) from None
     require_start_size(settings, workers, problem.dim)
+    if settings.metrics and not problem.objective.convention.is_standard:
+        _require_defined_metrics(problem)
     problem.l2 = settings.l2
     problem.has_test_split = settings.data.has_test_split
     return problem
+
+
+def _require_defined_metrics(problem: SupervisedProblem) -> None:
+    x = problem.initial()
+    statistics = problem.norms.initial(x) if problem.norms else ()
+    (prediction,) = problem.predictions(x, statistics, [problem.samples.read(problem.samples.test, slice(2))])
+    for name in problem.metric_names.values():
+        if problem.objective.for_metric(name, prediction) is None:
+            raise InputError(f"problem.metrics = {name}: is not defined for the outputs of this model and its targets")
 
 
 def cautions(settings: ProblemSettings, problem: Problem, workers: int, seed: int) -> list[str]:
@@ -119,7 +135,12 @@ def cautions(settings: ProblemSettings, problem: Problem, workers: int, seed: in
     warnings = []
     if isinstance(problem, SupervisedProblem):
         functions = [settings.loss or "", *(metric.name for metric in settings.measured_metrics)]
-        warnings += label_cautions(settings.labelled_data(), problem.objective.convention.outputs, functions)
+        convention = problem.objective.convention
+        if not convention.form:
+            warnings += label_cautions(settings.labelled_data(), convention.outputs, functions)
+        if hasattr(problem.network, "training_step") and not (settings.loss or settings.step):
+            step = '"step": lambda model, batch: model.training_step(batch, 0)'
+            warnings.append(f"problem.model: its `training_step` is not used; to train it, write `{step}`")
     if problem.dtype == torch.float32:
         for place, points in _given_points(settings, problem.dim, workers, seed).items():
             warning = check_float32_points(place, points)

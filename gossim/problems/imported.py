@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable
+from contextlib import suppress
+from numbers import Integral
 from typing import Any
 
 from ..errors import InputError, error_line
@@ -52,3 +54,18 @@ def function_of_outputs(path: str, name: str) -> Callable[..., Any]:
             f"f(outputs, targets) that returns {called}(targets, outputs)"
         )
     return function
+
+
+def loss_option(loss: Any, name: str) -> Any:
+    """Return an attribute of a loss module, or the default of a function's parameter, or None."""
+    if hasattr(loss, "forward"):
+        return getattr(loss, name, None)
+    with suppress(KeyError, TypeError, ValueError):  # C functions may have no signature
+        return inspect.signature(loss).parameters[name].default
+    return None
+
+
+def ignored_label(loss: Any) -> int | None:
+    """Return the `ignore_index` of a loss. It has one if it takes class indices, as cross-entropy does."""
+    label = loss_option(loss, "ignore_index")
+    return int(label) if isinstance(label, Integral) else None

@@ -17,15 +17,28 @@ from ..rng import Purpose
 from ..schema.fields import AS_TUPLE, Count, Frozen, NonNegative, must, scalar_or_per_worker
 from ..schema.violations import MISSING, broken_at
 from .data import AnyData, Dataset, load_data, outputs_of, task_of, worker_indices
-from .data._base import ReadSpec
-from .data._targets import ANY_TASK, inferred_tasks
+from .data._base import ReadSpec, class_labels
+from .data._factory import DataFactory, Reading
+from .data._targets import ANY_TASK, IGNORED, inferred_tasks
+from .imported import ignored_label, import_named
 from .labels import labelled_for
 from .models import AnyModel
 from .models._formula import Formula
 from .models.logistic import Logistic
 from .models.mlp import MLP
 from .points import AnyStart, Points
-from .scoring.metrics import DEFAULT_METRICS, METRICS, AnyMetric, MaskedMetric, Measure, Metric, on_part, part_of
+from .scoring.metrics import (
+    BINARY_LOSS,
+    CLASS_LOSS,
+    DEFAULT_METRICS,
+    METRICS,
+    AnyMetric,
+    MaskedMetric,
+    Measure,
+    Metric,
+    on_part,
+    part_of,
+)
 from .task import Task
 
 if TYPE_CHECKING:
@@ -80,7 +93,8 @@ class ProblemSettings(Frozen):
             of worker m. `samples` minimizes Σ_m (n_m/n) L^m, the mean over all samples. `batches` weights each
             worker by its batch size, which gives the mean over the samples of a round.
         loss: `cross_entropy` for labels and tokens, `mse` for regression, or a custom `package.module:function` that
-            maps outputs and targets to the loss of each sample. The default depends on the task type.
+            maps outputs and targets to a scalar, or to the loss of each sample. The default depends on the task type.
+        step: In place of `loss`, a `package.module:function` that maps the model and a batch to a scalar.
         l2: Adds λ/2 ‖x‖² to each worker's objective, and so to its gradients and to the training loss. It covers all
             parameters, including biases. In contrast, `optimizer.weight_decay` changes only the optimizer's step.
         metrics: A list of `accuracy`, `perplexity`, `rmse`, `r2` or custom `package.module:function` entries. The
@@ -101,11 +115,26 @@ class ProblemSettings(Frozen):
     evaluate: Evaluate = Evaluate()
     weighting: Literal["equal", "samples", "batches"] = "equal"
     loss: Annotated[str, must(LOSS_RULE, _is_loss)] | None = None
+    step: Annotated[str, must("package.module:function", lambda name: ":" in name)] | None = None
     l2: NonNegative = 0.0
     metrics: Annotated[tuple[AnyMetric, ...], AS_TUPLE] | None = None
     autocast: Literal["bfloat16"] | None = None
     start_from: Annotated[str, must("the path of a safetensors file", bool)] | None = None
     start: AnyStart = "shared"
+
+    @model_validator(mode="after")
+    def _read_data_for_objective(self) -> ProblemSettings:
+        if self.step and (self.loss or self.metrics or not self.model.needs_data):
+            rule = "computes the whole loss of a module, so it cannot be combined with `loss` or `metrics`"
+            raise broken_at(("step",), self.step, rule)
+        if not isinstance(self.data, DataFactory):
+            return self
+        ignored = None
+        if self.loss and ":" in self.loss:
+            with suppress(InputError):  # the run reports the error
+                ignored = ignored_label(import_named("problem.loss", self.loss))
+        reading = Reading(bool(self.step), IGNORED if ignored is None else ignored)
+        return self if reading == Reading() else self.model_copy(update={"data": self.data.read_for(reading)})
 
     @model_validator(mode="after")
     def _infer_task(self) -> ProblemSettings:
@@ -115,10 +144,16 @@ class ProblemSettings(Frozen):
             return self
         inferred = inferred_tasks()
         keys = str(sorted(data.model_dump(exclude_unset=True, exclude={"partition"}).items()))
+        if self.step and isinstance(data, DataFactory):
+            return self
         with suppress(InputError):  # the run reports the error
             inferred[keys] = data.tasks()
         possible, usual = inferred.get(keys, ANY_TASK)
         candidates = [task for task in possible if self._supports(task)] or possible[:1]
+        if usual not in candidates and self._is_class_loss:
+            usual = candidates[0]
+        elif usual not in candidates and ":" in (self.loss or "") and self._has_any_shapes:
+            usual = "regression"  # which stores any numbers unchanged
         if len(candidates) > 1 and usual not in candidates:
             rule = f"is required, because the targets are integers that could mean {' or '.join(candidates)}"
             raise broken_at(("data", "task"), None, rule, MISSING)
@@ -137,15 +172,32 @@ class ProblemSettings(Frozen):
             raise broken_at(("sampling",), self.sampling, rule)
         return self.model_copy(update={"sampling": "shuffled"})
 
+    @property
+    def _has_any_shapes(self) -> bool:
+        """Whether model and data are the user's, so that only the loss decides which shapes fit."""
+        return isinstance(self.data, DataFactory) and not self.model.known
+
+    @property
+    def _is_class_loss(self) -> bool:
+        return bool(CLASS_LOSS.fullmatch(self.loss or ""))
+
+    @property
+    def _is_binary_loss(self) -> bool:
+        return bool(BINARY_LOSS.match(self.loss or ""))
+
+    def _metric_fits(self, name: str, task: Task) -> bool:
+        """Return whether a metric suits a task. Masks and class probabilities are stored like real targets."""
+        has_classes = self._is_binary_loss or (self._is_class_loss and self._has_any_shapes)
+        return name not in METRICS or task in METRICS[name].tasks or (name == "accuracy" and has_classes)
+
     def _supports(self, task: Task) -> bool:
-        built_in = [METRICS[metric.name] for metric in self.metrics or () if metric.name in METRICS]
         if task != "regression" and self.loss and ELEMENTWISE_LOSS.match(self.loss):
             return False
         other_losses = set(DEFAULT_LOSS.values()) - {DEFAULT_LOSS[task]}
         return (
             task in self.model.tasks
             and self.loss not in other_losses
-            and all(task in entry.tasks for entry in built_in)
+            and all(self._metric_fits(metric.name, task) for metric in self.metrics or ())
         )
 
     @model_validator(mode="after")
@@ -164,11 +216,12 @@ class ProblemSettings(Frozen):
         if task not in self.model.tasks:
             rule = f"does not support {task_names[task]}, the task type of problem.data = {self.data.name}"
             raise broken_at(("model", "name"), self.model.name, rule)
-        if self.loss not in (None, DEFAULT_LOSS[task]) and ":" not in self.loss:
+        is_free = self._is_class_loss and self._has_any_shapes
+        if self.loss not in (None, DEFAULT_LOSS[task]) and ":" not in self.loss and not is_free:
             rule = f"{task_names[task]} needs {DEFAULT_LOSS[task]} or a custom loss, package.module:function"
             raise broken_at(("loss",), self.loss, rule)
         for place, metric in enumerate(self.metrics or ()):
-            if metric.name in METRICS and task not in METRICS[metric.name].tasks:
+            if not self._metric_fits(metric.name, task):
                 suited = ", ".join(name for name, entry in METRICS.items() if task in entry.tasks)
                 raise broken_at(
                     ("metrics", place), metric.name, f"is not a metric for {task_names[task]}: use {suited}"
@@ -180,7 +233,7 @@ class ProblemSettings(Frozen):
         if self.data.partition.groups is not None and self.data.name not in ("csv", "npz"):
             rule = f"applies only to csv and npz; problem.data = {self.data.name} has no partition columns"
             raise broken_at(("data", "partition"), "column", rule)
-        if task != "classification" and self.data.partition.by_label:
+        if task != "classification" and self.data.partition.by_label and not self._is_binary_loss:
             name = self.data.partition.name
             rule = (
                 f"partitions by class label, but {task_names[task]} has no class label per sample; use iid or disjoint"
@@ -190,19 +243,26 @@ class ProblemSettings(Frozen):
 
     def loss_function(self) -> Loss:
         """Return the loss as a function of tensors."""
-        from .scoring.losses import loss_named
+        from .scoring.losses import Step, loss_named
 
         assert self.data is not None
-        return loss_named(self.loss or DEFAULT_LOSS[task_of(self.data)])
+        if self.step:
+            return Step(self.step, import_named("problem.step", self.step))
+        default = DEFAULT_LOSS[task_of(self.data)]
+        loss = loss_named(self.loss or default)
+        return loss if self.loss in (None, default) else loss.for_any_shape()
 
     @property
     def measured_metrics(self) -> tuple[Metric, ...]:
         """The metrics listed in the scenario, or the defaults of the task type."""
-        if self.data is None:
+        if self.data is None or self.step:
             return ()
         task = task_of(self.data)
         loss = self.loss or ""
-        metrics = tuple(Metric(name=name) for name in DEFAULT_METRICS[task]) if self.metrics is None else self.metrics
+        defaults = DEFAULT_METRICS[task]
+        if task == "regression" and self._metric_fits("accuracy", task):
+            defaults = (*defaults, "accuracy") if self._is_binary_loss else ("accuracy",)
+        metrics = tuple(Metric(name=name) for name in defaults) if self.metrics is None else self.metrics
         if task != "tokens" or ":" not in loss:
             return metrics
         return tuple(
@@ -221,7 +281,7 @@ class ProblemSettings(Frozen):
         if self.data is None:
             return dict.fromkeys(self.model.measures, Measure("", "lower"))
         entropy = self.loss == "cross_entropy" or (self.loss is None and task_of(self.data) != "regression")
-        losses = dict.fromkeys(LOSSES, Measure("nats" if entropy else "", "lower"))
+        losses = dict.fromkeys(LOSSES, Measure("nats" if entropy and not self.step else "", "lower"))
         measures = losses | {metric.column: metric.measure for metric in self.measured_metrics}
         return measures | (_also_on("validation", measures) if self.data.validates else {})
 
@@ -249,7 +309,7 @@ class ProblemSettings(Frozen):
             definition = {"l2": self.l2, **definition}
         if self.data is None or on_part("test", measure) != "test_loss":
             return definition
-        return {"loss": self.loss or DEFAULT_LOSS[task_of(self.data)], **definition}
+        return {"loss": self.step or self.loss or DEFAULT_LOSS[task_of(self.data)], **definition}
 
     @model_validator(mode="after")
     def _check_data(self) -> ProblemSettings:
@@ -285,10 +345,14 @@ class ProblemSettings(Frozen):
             raise broken_at(("weighting",), "samples", f"the model '{name}' has no samples to count; use equal")
         return self
 
+    @property
+    def _is_custom(self) -> bool:
+        return ":" in (self.step or self.loss or "")
+
     def dense_widths(self) -> list[int]:
         """Return the layer widths of a built-in classifier whose gradients are explicit formulas, or an empty list."""
         model = self.model
-        if self.data is None or task_of(self.data) != "classification" or ":" in (self.loss or "") or self.autocast:
+        if self.data is None or task_of(self.data) != "classification" or self._is_custom or self.autocast:
             return []
         if isinstance(model, MLP) and not model.dropout:
             return [math.prod(self.data.shape), *model.hidden, outputs_of(self.data)]
@@ -300,7 +364,7 @@ class ProblemSettings(Frozen):
         """Return why the minimum of the objective cannot be computed, or None if it can."""
         if self.model.name == "quadratic":
             return None if self.weighting == "equal" else "needs weighting: equal for a quadratic"
-        if self.model.name not in ("logistic", "linear") or ":" in (self.loss or ""):
+        if self.model.name not in ("logistic", "linear") or self._is_custom:
             return "needs a model that is known to be convex: logistic or linear with a built-in loss, or quadratic"
         return None
 
@@ -331,6 +395,8 @@ class ProblemSettings(Frozen):
     def labelled_data(self) -> Dataset:
         """Return the data, with the labels that the model is trained on. Raises InputError."""
         assert self.data is not None
+        if self.step:  # the model cannot be called without it
+            return load_data(self.data)
         return labelled_for(self.model, self.built, load_data(self.data))
 
     def batch_sizes(self, workers: int, seed: int = 0) -> list[int]:
@@ -346,9 +412,13 @@ class ProblemSettings(Frozen):
 
     def class_counts(self, workers: int, seed: int) -> list[dict[str, int]]:
         """Return the rows of the table `class_counts`. There are none for IID data or without class labels."""
-        if self.data is None or self.data.partition.is_iid or task_of(self.data) != "classification":
+        if self.data is None or self.data.partition.is_iid:
             return []
-        labels = self.labelled_data().train_labels
+        data = self.labelled_data()
+        is_binary = self._is_binary_loss and data.has_binary_targets
+        if not (data.task == "classification" or is_binary) or (self.step and data.classes == 1):
+            return []
+        labels = class_labels(data) if is_binary else data.train_labels
         return [
             {"worker": worker, "label": label, "samples": count}
             for worker, indices in enumerate(worker_indices(self.data, workers, seed))
@@ -387,7 +457,7 @@ class ProblemSettings(Frozen):
         from .work import count_flops
 
         assert self.data is not None
-        key = ("flops", self.model, self.data, self.loss)
+        key = ("flops", self.model, self.data, self.loss, self.step)
         if key not in call_cache():
             self.require_samples()
             data = Samples(self.labelled_data(), torch.float32, torch.device("cpu"))

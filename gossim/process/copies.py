@@ -25,7 +25,11 @@ COPIES: dict[str, Callable[[], Any]] = {}
 """A function that returns each object, by `module:name`."""
 
 
-def named_copy(value: Any, label: str) -> str:
+def is_copy(name: str) -> bool:
+    return bool(SUFFIX.search(name))
+
+
+def named_copy(value: Any, label: str, is_data: bool = False) -> str:
     """Copy an object with the current values of all that it uses, and return the copy's `module:label__digest`.
 
     Other code or other values give another name, so a stored run is never mistaken for theirs. The module is one of
@@ -39,7 +43,7 @@ def named_copy(value: Any, label: str) -> str:
     digest, modules = describe_content(value)
     module = "__main__" if "__main__" in modules else min(modules, default=WITHOUT_CODE)
     name = f"{module}:{label.strip('<>')}__{digest[:DIGITS]}"
-    COPIES[name] = Snapshot(value).load
+    COPIES[name] = Snapshot(value, is_data).load
     return name
 
 

@@ -16,14 +16,41 @@ from .file_audit import is_users
 _CLASS_INTERNALS = {"__dict__", "__weakref__", "__slotnames__", "__firstlineno__", "_abc_impl"}
 
 
-class Snapshot:
-    """The state of an object. Classes are kept by reference, because cloudpickle would overwrite their methods."""
+class Pickler(cloudpickle.Pickler):
+    """Also pickles modules with parametrizations, which PyTorch refuses."""
 
-    def __init__(self, value: Any):
+    def reducer_override(self, item: Any) -> Any:
+        nn = sys.modules.get("torch.nn")
+        if nn and isinstance(item, nn.Module) and nn.utils.parametrize.is_parametrized(item):
+            return object.__new__, (type(item),), nn.Module.__getstate__(item)
+        return super().reducer_override(item)
+
+
+def dumps(value: Any) -> bytes:
+    content = io.BytesIO()
+    Pickler(content).dump(value)
+    return content.getvalue()
+
+
+class Snapshot:
+    """The state of an object. Classes are kept by reference, because cloudpickle would overwrite their methods.
+
+    If it `is_data`, a view is stored without the rest of its storage. A model may rely on shared storage.
+    """
+
+    def __init__(self, value: Any, is_data: bool = False):
         self.classes: list[type] = []
         classes = self.classes
 
-        class Writer(cloudpickle.Pickler):
+        torch = sys.modules.get("torch")
+
+        class Writer(Pickler):
+            def reducer_override(self, item: Any) -> Any:
+                is_tensor = is_data and torch and type(item) is torch.Tensor and item.layout == torch.strided
+                if is_tensor and item.nbytes < item.untyped_storage().nbytes():
+                    return item.detach().clone().__reduce_ex__(pickle.HIGHEST_PROTOCOL)
+                return super().reducer_override(item)
+
             def persistent_id(self, item: Any) -> int | None:
                 if not isinstance(item, type):
                     return None
@@ -59,11 +86,14 @@ def describe_content(value: Any) -> tuple[str, set[str]]:
 
 
 def is_users_module(name: str) -> bool:
-    file = getattr(sys.modules.get(name), "__file__", None)
+    module = sys.modules.get(name)
+    file = getattr(module, "__file__", None)
+    if module is not None and file is None and getattr(module, "__spec__", None) is None:
+        return "." not in name  # it was made at run time, as the module of a notebook is
     return name == "__main__" or bool(file and is_users(file) and name.partition(".")[0] != "gossim")
 
 
-class ByContent(cloudpickle.Pickler):
+class ByContent(Pickler):
     """Leaves out what differs between processes: addresses of tensors, identifiers of classes, the order of sets."""
 
     def __init__(self, file: Any):

@@ -12,6 +12,7 @@ from ..analysis.export.trackers import require_trackers
 from ..errors import InputError, RunError
 from ..estimates.limits import affordable_jobs, default_jobs, likely_device, require_feasible
 from ..execute.planes import NUMPY
+from ..optimizers.from_torch import TorchSettings
 from ..profiling import NullStopwatch, Stopwatch
 from ..results import Results
 from ..scenario.scenario import Scenario
@@ -59,7 +60,7 @@ def plan_run(
     scenario = with_times_of(scenario, times_of, directory)
     identity = Identity.of(scenario, gradients, executor, real)
     if real or (isinstance(cluster, Backend) and cluster.splits):
-        _reject_reading_arms(scenario, "--real" if real else "--split")
+        _reject_indivisible_arms(scenario, "--real" if real else "--split")
     if real:
         cluster = _real_processes(scenario, identity, cluster, jobs, verify)
     is_stored = directory is not None and not force and stored_state(directory, scenario, identity) == "finished"
@@ -196,9 +197,11 @@ def with_times_of(scenario: Scenario, times_of: str | Path | None, out: RunDirec
     return Scenario.parse({**data, "arms": arms}, f"--times-of {source}")
 
 
-def _reject_reading_arms(scenario: Scenario, option: str) -> None:
+def _reject_indivisible_arms(scenario: Scenario, option: str) -> None:
     for name, arm in scenario.arms.items():
         try:
+            if isinstance(arm.optimizer, TorchSettings):
+                raise InputError(f"optimizer = {arm.optimizer.name}: a run with {option} cannot call this object")
             reject_reads(arm, f"a run with {option}", "leave that option out")
         except InputError as error:
             raise InputError(f"arm '{name}': {error}") from None

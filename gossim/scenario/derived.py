@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+
 from ..errors import InputError
 from ..limits import MESSAGE_BYTES
 from ..settings import Settings
@@ -66,3 +68,11 @@ def steps_limit(arm: Settings) -> int | None:
     """Return the total number of gradient steps after which a run stops, or None if it has no step or epoch limit."""
     of_all_workers = arm.until.steps and arm.until.steps * arm.workers
     return min(filter(None, (of_all_workers, arm.until.gradient_steps, arm.gradients_in_epochs())), default=None)
+
+
+def expected_steps(arm: Settings) -> int:
+    """Return the steps of one worker: its share of the step limit, or else those of worker 0 if it never waits."""
+    if limit := steps_limit(arm):
+        return math.ceil(limit / arm.workers)
+    step_s = 1.0 if arm.compute.time_s == "measured" else arm.gradient_s(0, 0)(0.0)
+    return math.ceil(min(arm.until.time_s or math.inf, arm.budget_s(0)) / step_s)

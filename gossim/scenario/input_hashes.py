@@ -54,7 +54,7 @@ def inputs(scenario: Scenario) -> dict[str, str]:
         for measure in arm.probe.measures:
             digests |= code_digests(measure.function.partition(":")[0])
         for key, text in strings_in(arm.model_dump(mode="json", exclude={"probe"})):
-            if key in ("name", "loss", "metrics"):
+            if key in ("name", "loss", "metrics") or (key == "step" and ":" in text):
                 is_code = ":" in text and not (data and text == data.name)  # data are hashed by their samples
                 digests |= code_digests(text.partition(":")[0]) if is_code else {}
             elif key == "directory":

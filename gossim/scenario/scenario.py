@@ -278,12 +278,16 @@ class Scenario(Compared):
         named = {arm.algorithm.name for arm in self.arms.values()}
         for arm in self.arms.values():
             for optimizer in (arm.optimizer, *dict(arm.algorithm).values()):
-                named |= optimizer.schedule_names if isinstance(optimizer, OptimizerSettings) else set()
+                if isinstance(optimizer, OptimizerSettings):
+                    named |= {optimizer.name, *optimizer.schedule_names}
             named |= {measure.function for measure in arm.probe.measures}
             if arm.problem:
                 named |= {arm.problem.model.name, arm.problem.data.name if arm.problem.data else ""}
                 named |= {arm.problem.model.loss} if isinstance(arm.problem.model, Objective) else set()
-                named |= {arm.problem.loss or "", *(metric.name for metric in arm.problem.measured_metrics)}
+                named |= {
+                    arm.problem.loss or arm.problem.step or "",
+                    *(metric.name for metric in arm.problem.measured_metrics),
+                }
         return sorted(name for name in named if ":" in name)
 
 

@@ -1,18 +1,57 @@
-"""Conversion of a PyTorch user's module, data sets and loss to the sections that name their copies."""
+"""Conversion of a PyTorch user's objects to the sections that name their copies."""
 
 from __future__ import annotations
 
 import inspect
 import sys
-from collections.abc import Callable, Mapping, Sequence
+import weakref
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from contextvars import ContextVar
 from functools import partial
-from typing import Any
+from numbers import Integral
+from typing import Any, NamedTuple
 
 from ..errors import InputError, error_line
-from ..optimizers import OPTIMIZERS
-from ..process.copies import named_copy, named_reference
+from ..problems.data._containers import in_worker_order, is_loader, samples_of, shares_in
+from ..process.call_cache import warn_once
+from ..process.copies import is_copy, named_copy, named_reference
+from .overrides import get_path
 
 SPLITS = 'write `"data": (train, test)`'
+
+
+class _Surroundings(NamedTuple):
+    """What a conversion needs of the rest of its scenario. `modules` has weak references."""
+
+    workers: object
+    has_step: bool
+    modules: list[Callable[[], Any]]
+
+
+_surroundings: ContextVar[_Surroundings] = ContextVar("surroundings")
+
+
+def note_surroundings(data: Any) -> None:
+    """Remember the scenario that is converted next. Its overrides and grids may refer to its module later."""
+    modules: list[Callable[[], Any]] = list(map(weakref.ref, _modules_in(data, depth=6)))
+    model = get_path(data, "problem.model")
+    name = model.get("name") if isinstance(model, Mapping) else model
+    is_new = model is not None and not (isinstance(name, str) and is_copy(name))
+    before = _surroundings.get(_Surroundings(None, False, []))
+    workers = get_path(data, "workers")
+    workers = workers if isinstance(workers, Integral) else before.workers
+    has_step = get_path(data, "problem.step") is not None
+    _surroundings.set(_Surroundings(workers, has_step, modules if is_new else [*modules, *before.modules]))
+
+
+def _modules_in(value: Any, depth: int) -> Iterator[Any]:
+    if _is_a(value, "torch.nn", "Module"):
+        yield value
+    elif isinstance(value, Mapping) and depth:
+        for key, inner in value.items():
+            is_listed = isinstance(inner, list | tuple) and str(key).endswith(("arms", "model"))
+            for each in inner if is_listed else [inner]:
+                yield from _modules_in(each, depth - 1)
 
 
 def copied(key: str, value: Any, label: str | None = None) -> str:
@@ -20,7 +59,7 @@ def copied(key: str, value: Any, label: str | None = None) -> str:
     named = value.func if isinstance(value, partial) else value
     label = label or getattr(named, "__name__", type(named).__name__)
     try:
-        return named_copy(value, str(label))
+        return named_copy(value, str(label), is_data=key == "problem.data")
     except Exception as error:  # a user's object may raise anything
         rule = "use a function that is defined at the top level of the script or notebook"
         raise InputError(f"{key} = {label}: cannot be copied ({error_line(error)}); {rule}") from None
@@ -60,53 +99,96 @@ def _model(value: Any) -> Any:
     return _factory("problem.model", value)
 
 
+def _problem(value: Any) -> Any:
+    """Take the default batch size from the DataLoaders of the training data."""
+    splits = get_path(value, "data")
+    splits = splits.get("name") if isinstance(splits, Mapping) else splits
+    if not (isinstance(splits, list | tuple) and splits) or "batch_size" in value:
+        return value
+    loaders = shares_in(splits[0], _surroundings.get().workers) or splits[:1]
+    if not all(map(is_loader, loaders)):
+        return value
+    sizes = [getattr(loader.batch_sampler, "batch_size", None) for loader in loaders]
+    return {**value, "batch_size": sizes[0] if len(set(sizes)) == 1 else sizes}
+
+
+def _indices(value: Any) -> Any:
+    """Accept any collection of the workers' indices, and any collection for each."""
+    if not isinstance(value, Mapping | list | tuple):
+        return value
+    shares = [sorted(share) if isinstance(share, Set | range) else share for share in in_worker_order(value)]
+    return [share.tolist() if hasattr(share, "tolist") else share for share in shares]
+
+
 def _data(value: Any) -> Any:
     section = value if isinstance(value, Mapping) else {"name": value}
     source = section.get("name")
     if isinstance(source, list | tuple) and not all(isinstance(split, str | int | float) for split in source):
         return _splits(source, section)
-    _reject_loader(source)
-    if _is_dataset(source) or hasattr(source, "shape"):
+    if _is_dataset(source) or is_loader(source) or hasattr(source, "shape"):
         raise InputError(
             f"problem.data: is a single {type(source).__name__}; {SPLITS}, or `(train, None)` to hold out 20%"
         )
     return {**section, "name": _factory("problem.data", source)} if callable(source) else value
 
 
-def _reject_loader(value: Any) -> None:
-    if _is_a(value, "torch.utils.data", "DataLoader"):
-        written = f'"data": (train_loader.dataset, test_loader.dataset), "batch_size": {value.batch_size or 32}'
-        raise InputError(f"problem.data: has a DataLoader, but each worker draws its own batches; write `{written}`")
+def _joined(split: Any) -> tuple[Any, list[int]]:
+    """Return the samples of a split, and the size of each worker's share if it consists of shares."""
+    given = shares_in(split, _surroundings.get().workers)
+    if given is None:
+        return samples_of(split, "problem.data"), []
+    from torch.utils.data import ConcatDataset
+
+    shares = [samples_of(share, "problem.data") for share in given]
+    if not all(hasattr(share, "__len__") for share in shares):
+        raise InputError("problem.data: the Dataset of each worker needs __len__ and __getitem__")
+    return ConcatDataset(shares), [len(share) for share in shares]
+
+
+def _class_numbers(samples: Any) -> Iterator[Mapping[str, int]]:
+    """Yield the `class_to_idx` of a data set, or of those that it wraps."""
+    if hasattr(samples, "class_to_idx"):
+        yield samples.class_to_idx
+    elif _is_dataset(samples):
+        for inner in getattr(samples, "datasets", None) or [getattr(samples, "dataset", None)]:
+            yield from _class_numbers(inner)
 
 
 def _splits(splits: Sequence[Any], section: Mapping[str, Any]) -> dict[str, Any]:
     """Return the `section` with the name of these splits, and with the keys that they imply."""
-    for split in splits:
-        _reject_loader(split)
-    if any(hasattr(split, "__array__") for split in splits):
+    if any(hasattr(split, "__array__") for split in splits) and not _surroundings.get().has_step:
         written = '`"data": ((x_train, y_train), (x_test, y_test))`, or `((x, y), None)` to hold out 20%'
         raise InputError(f"problem.data: has arrays in place of the training and the test set; write {written}")
     if len(splits) not in (2, 3):
         raise InputError(
             f"problem.data: has {len(splits)} items; {SPLITS}, where `train` may be a list with one per worker"
         )
-    train, *others = splits
+    samples, (sizes, *_) = zip(*map(_joined, splits), strict=True)
     implied: dict[str, Any] = {"partition": "disjoint"}
     if len(splits) == 3:
         implied["validation"] = "own"
-    if isinstance(train, list) and train and all(map(_is_dataset, train)):
+        if isinstance(splits, list) and _surroundings.get().workers == 3 and not sizes:
+            remedy = 'to give each worker one of them, write `"data": ([a, b, c], test)`'
+            warn_once(f"problem.data: its three items are the training, validation and test data; {remedy}")
+    if sizes:
         if "partition" in section:
             raise InputError("problem.data.partition: each worker already has its own Dataset; remove this key")
-        if not all(hasattr(share, "__len__") for share in train):
-            raise InputError("problem.data: the Dataset of each worker needs __len__ and __getitem__")
-        implied["partition"] = {"name": "consecutive", "sizes": [len(share) for share in train]}
-        train = sys.modules["torch.utils.data"].ConcatDataset(train)
-    factory = partial(_unchanged, (train, *others))
+        implied["partition"] = {"name": "consecutive", "sizes": sizes}
+    numberings = [numbers for split in samples for numbers in _class_numbers(split)]
+    if any(numbers != numberings[0] for numbers in numberings):
+        warn_once("problem.data: the data sets differ in `class_to_idx`, so one label may mean different classes")
+    factory = partial(_unchanged, samples)
     try:
         name = copied("problem.data", factory, "data")
     except InputError:  # such as an open file; stored work identifies data by their samples too
         name = named_reference(factory, "data")
     return {**implied, **section, "name": name}
+
+
+def _step(value: Any) -> Any:
+    if not callable(value):
+        return value
+    return f"{value.__module__}:{value.__name__}" if is_importable(value) else copied("problem.step", value)
 
 
 def _loss(value: Any) -> Any:
@@ -131,30 +213,24 @@ def _loss(value: Any) -> Any:
 
 
 def _optimizer(value: Any) -> Any:
-    if not _is_a(value, "torch.optim", "Optimizer"):
+    keys = dict(value) if isinstance(value, Mapping) else {"name": value}
+    given = keys.pop("name", None)
+    objects = given if isinstance(given, tuple | list) else [given]
+    if not any(_is_a(each, "torch.optim", "Optimizer") or hasattr(each, "optimizer") for each in objects):
         return value
-    name = type(value).__name__.lower()
-    rule = "optimizer: is a torch.optim object, but each worker needs its own"
-    if name not in OPTIMIZERS:
-        raise InputError(f"{rule}, and gossim has no {name}; write a section for one of {', '.join(OPTIMIZERS)}")
-    group = value.param_groups[0]
-    fields = OPTIMIZERS[name].model_fields
-    section = {"name": name, "learning_rate": float(group["lr"])}
-    omitted = ["further parameter groups"] if len(value.param_groups) > 1 else []
-    for key, parameter in inspect.signature(type(value)).parameters.items():
-        setting = group.get(key, parameter.default)
-        renamed = {"epsilon" if key == "eps" else key: setting}
-        if key == "betas":
-            renamed = {"beta1": setting[0], "beta2": setting[1]}
-        if renamed.keys() <= fields.keys():
-            section |= {field: each for field, each in renamed.items() if each != fields[field].default}
-        elif key not in ("params", "lr", "foreach", "fused") and setting != parameter.default:
-            omitted.append(key)
-    rest = f", which leaves out {', '.join(omitted)}; see `gossim list {name}`" if omitted else ""
-    raise InputError(f'{rule}; write `"optimizer": {section}`{rest}')
+    if len(objects) > 2 or not _is_a(objects[0], "torch.optim", "Optimizer"):
+        raise InputError("optimizer: must be one optimizer, or the pair (optimizer, scheduler)")
+    from .torch_optimizers import optimizer_section
+
+    scheduler = objects[1] if len(objects) == 2 else None
+    modules = [module() for module in _surroundings.get().modules]
+    return optimizer_section(objects[0], scheduler, keys, [module for module in modules if module is not None])
 
 
 CONVERSIONS: dict[str, Callable[[Any], Any]] = {
+    "problem": _problem,
+    "problem.step": _step,
+    "partition.of_workers": _indices,
     "problem.model": _model,
     "problem.data": _data,
     "problem.loss": _loss,

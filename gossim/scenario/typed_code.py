@@ -31,10 +31,10 @@ def packed_code(scenario: Mapping[str, Any]) -> bytes:
 
 
 def _packed_copy(name: str) -> bytes:
-    import cloudpickle
+    from ..process.pickles import dumps  # imports cloudpickle
 
     try:
-        return bytes(cloudpickle.dumps(COPIES[name]()))
+        return dumps(COPIES[name]())
     except Exception as error:  # a user's object may raise anything
         raise InputError(f"{name}: cannot be sent to other processes: {error_line(error)}; use jobs=1") from None
 
@@ -42,11 +42,11 @@ def _packed_copy(name: str) -> bytes:
 def _packed_main(names: set[str]) -> bytes:
     if not names:
         return b""
-    import cloudpickle
+    from ..process.pickles import dumps  # imports cloudpickle
 
     namespace = vars(sys.modules["__main__"])
     try:
-        return bytes(cloudpickle.dumps({name: namespace[name] for name in sorted(names & namespace.keys())}))
+        return dumps({name: namespace[name] for name in sorted(names & namespace.keys())})
     except Exception as error:  # a user's object may raise anything
         named = ", ".join(sorted(names))
         if not is_interactive("__main__"):

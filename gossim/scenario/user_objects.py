@@ -14,7 +14,7 @@ from ..cluster.topology.from_python import with_plain_topologies
 from ..compat.recorded_state import as_given
 from ..errors import InputError
 from ..process.copies import named_state
-from .torch_objects import CONVERSIONS, copied, is_importable
+from .torch_objects import CONVERSIONS, copied, is_importable, note_surroundings
 
 MEASURES = "probe.measures"
 SECTIONS = ("model", "data", "algorithm", "schedule", "then")
@@ -31,6 +31,7 @@ def with_names(data: Any, key: str = "", depth: int = 0, is_grid: bool = False) 
     """Replace the objects in `data` with their names. A grid has a list of values for each key. Raises InputError."""
     if depth == 0:
         data = with_plain_topologies(data)
+        note_surroundings(data)
     if isinstance(data, Mapping) and depth < MAX_DEPTH:
         is_grid = is_grid or key == "sweep"
         converted = {inner: _converted(f".{key}.{inner}", value, is_grid) for inner, value in data.items()}

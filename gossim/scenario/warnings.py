@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import math
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from pydantic import BaseModel
@@ -17,20 +18,26 @@ from ..cluster.compute.work_time import ByOperations
 from ..cluster.durations import Empirical
 from ..cluster.faults import Availability, Crash
 from ..cluster.topology import Complete
-from ..errors import MANY
+from ..errors import MANY, InputError, RunError
 from ..files import trust
+from ..optimizers.schedules import Scheduler
 from ..problems.data._base import ReadSpec
 from ..problems.scoring.metrics import MaskedMetric
 from ..readers.from_file import FromFile
 from ..readers.matrices.labels import LabelsWorkers, label_conflicts
 from ..schema.violations import Violation
 from ..sim.core.summary import Observed
+from ..sim.state.recipe import Recipe
 from .arm import Arm
 from .compared import SPLIT_LOSSES, Compared
+from .derived import expected_steps
 from .overrides import get_path
 from .unused import empty_selections, rules, unused_settings
 
 ONLY_LINKS = "has no effect, because the algorithm uses only the links"
+
+
+MAX_PREVIEWED_STEPS = 100_000
 
 
 def scenario_warnings(scenario: Compared) -> list[Violation]:
@@ -44,6 +51,7 @@ def scenario_warnings(scenario: Compared) -> list[Violation]:
         *(_in_arms(scenario, _label_warnings) if trust.current_trust().files else ()),
         *(_in_arms(scenario, _weight_warnings) if trust.current_trust().files else ()),
         *(_in_arms(scenario, _cautions) if trust.current_trust().files else ()),
+        *(_in_arms(scenario, _scheduler_unit) if trust.current_trust().files else ()),
         *_in_arms(scenario, _without_effect),
         *_in_arms(scenario, _bucket_warnings),
         *_in_arms(scenario, _counted_flops),
@@ -154,6 +162,21 @@ def _cautions(arm: Arm) -> Iterator[Violation]:
     for objection in arm.algorithm._objections(arm):
         if objection.text not in cautions:
             yield Violation(tuple(map(str, objection.path)), objection.value or arm.algorithm.name, objection.text)
+
+
+def _scheduler_unit(arm: Arm) -> Iterator[Violation]:
+    """State how often a PyTorch scheduler steps, which the object does not tell, and the rates that follow."""
+    if not (arm.optimizer and isinstance(schedule := arm.optimizer.schedule, Scheduler)):
+        return
+    with suppress(InputError, RunError):  # the run reports the error
+        rule = f"the scheduler steps after every {schedule.every}"
+        steps = min(expected_steps(arm), MAX_PREVIEWED_STEPS)
+        optimizer = Recipe(arm, arm.algorithm, 0).in_steps(arm.optimizer).of_worker(0)
+        first, last = (optimizer.learning_rate * optimizer.schedule.at(step, 0) for step in (0, steps - 1))
+        rule += f", so the learning rate is {first:.3g} in the first step and {last:.3g} in step {steps:,}"
+        if schedule.every == "step":
+            rule += '; for once per epoch, write `{"name": (optimizer, scheduler), "schedule": {"every": "epoch"}}`'
+        yield Violation(("optimizer",), None, rule)
 
 
 def _without_effect(arm: Arm) -> Iterator[Violation]:

@@ -18,7 +18,7 @@ from torch import nn
 from ...errors import InputError, error_line
 from ...process.global_rng import GLOBAL_RNG_LOCK
 from ..counter_random import normals
-from ..device import repeatable
+from ..device import is_gpu, repeatable
 from ..gradients.generators import generator_moved_by
 from ..gradients.initial import not_reproducible
 from ..gradients.layers import require_supported_layers
@@ -118,7 +118,7 @@ def _check_custom_model(problem: SupervisedProblem) -> None:
 def _check_repeatable(problem: SupervisedProblem, loop: TorchLoop) -> None:
     """Reject a model that modifies its parameters, or whose gradient or outputs depend on earlier calls."""
     first, *others = _test_cases(problem)
-    huge = first._replace(x=HUGE * others[0].x)
+    huge = first._replace(x=(HUGE if _tolerates_extremes(problem) else 1) * others[0].x)
     batch = problem.samples.read(problem.samples.test, slice(2 if is_large(problem) else 8))
 
     def outputs(case: Case) -> torch.Tensor:
@@ -150,7 +150,13 @@ def _test_cases(problem: SupervisedProblem) -> list[Case]:
     last = problem.workers - 1
     drawn = normals(torch.tensor([1], device=x.device), problem.dim, x.dtype)[0]
     nearby = x + drawn * (0.1 * float(x.std(correction=0)) + 0.01)
-    return [Case(x, 0, 0), Case(nearby, last, 1), Case(nearby, 0, 0), Case(FAR * nearby, 0, 2, far=True)]
+    cases = [Case(x, 0, 0), Case(nearby, last, 1), Case(nearby, 0, 0)]
+    return [*cases, Case(FAR * nearby, 0, 2, far=True)] if _tolerates_extremes(problem) else cases
+
+
+def _tolerates_extremes(problem: SupervisedProblem) -> bool:
+    """Return whether overflows are harmless. A user's loss may assert a range, which is fatal on a GPU."""
+    return problem.loss.known and not is_gpu(problem.device)
 
 
 def _check_factory(problem: SupervisedProblem, loop: TorchLoop) -> None:

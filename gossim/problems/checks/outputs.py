@@ -44,6 +44,8 @@ def affordable_samples(problem: SupervisedProblem) -> int:
 
 def check_outputs(loop: TorchLoop, points: list[torch.Tensor]) -> None:
     """Raise InputError if, at one of these parameters, the outputs depend on the batch or differ from the loop's."""
+    if loop.problem.objective.convention.is_opaque:
+        return
     with loop.problem.objective.full_precision():  # autocast would exceed the tolerances
         if reason := confirmed(loop, lambda plain, _: _mismatch(plain, points)):
             raise InputError(f"problem.model: {reason}")
@@ -59,7 +61,9 @@ def _mismatch(loop: TorchLoop, points: list[torch.Tensor]) -> str | None:
     for x in (point.to(problem.dtype) for point in points):
         statistics = problem.statistics(x)
         whole, *pieces = problem.predictions(x, statistics, [(inputs, targets), *small_batches])
-        if not _are_close(problem, whole.outputs, torch.cat([piece.outputs for piece in pieces])):
+        joined = torch.cat([piece.outputs.flatten() for piece in pieces])  # `squeeze` drops the axis of one sample
+        is_per_sample = whole.outputs.shape[:1] == (len(targets),) and len(joined) == whole.outputs.numel()
+        if is_per_sample and not _are_close(problem, whole.outputs, joined.view(whole.outputs.shape)):
             return (
                 "in eval mode its outputs for a sample depend on the other samples that are evaluated with it, so that "
                 "the losses would depend on the evaluation batch size (use GroupNorm or BatchNorm)"
@@ -79,7 +83,7 @@ def _mismatch(loop: TorchLoop, points: list[torch.Tensor]) -> str | None:
 
 def _are_close(problem: SupervisedProblem, expected: torch.Tensor, actual: torch.Tensor) -> bool:
     """Return whether outputs are equal except for rounding. Each target of a regression has its own scale."""
-    if problem.samples.task == "regression":
+    if problem.samples.task == "regression" and expected.dim() == 2:
         return all(map(is_close, expected.unbind(-1), actual.unbind(-1)))
     return is_close(expected, actual)
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Any
 
 import torch
@@ -31,7 +30,8 @@ def check_functions(problem: SupervisedProblem) -> None:
             other samples.
     """
     custom_metrics = [meter for meter in (make() for make in problem.meters.values()) if isinstance(meter, CustomMeter)]
-    if not custom_metrics and not isinstance(problem.loss, CustomLoss):
+    convention = problem.objective.convention
+    if convention.is_opaque or not (custom_metrics or isinstance(problem.loss, CustomLoss)):
         return
     x = problem.initial()
     samples = problem.samples
@@ -40,7 +40,7 @@ def check_functions(problem: SupervisedProblem) -> None:
 
     def joined(chunks: Chunks) -> tuple[torch.Tensor, torch.Tensor]:
         outputs, targets, _ = zip(*problem.predictions(x, statistics, chunks), strict=True)
-        return torch.cat(outputs), torch.cat(targets)
+        return torch.cat(torch.atleast_1d(outputs)), convention.given(torch.cat(targets), outputs[0])
 
     if custom_metrics:
         _check_metrics(custom_metrics, *joined(samples.chunks(test, problem.chunk)))
@@ -48,7 +48,12 @@ def check_functions(problem: SupervisedProblem) -> None:
         # Evenly spaced, because the samples may be sorted by label.
         chosen = evenly_spaced(test.size, min(test.size, SAMPLES, affordable_samples(problem)))
         firsts = range(0, len(chosen), problem.chunk)
-        _check_loss(problem.loss, *joined(samples.read(test, chosen[n : n + problem.chunk]) for n in firsts))
+        firsts = firsts[:1] if convention.is_scalar else firsts
+        outputs, targets = joined(samples.read(test, chosen[n : n + problem.chunk]) for n in firsts)
+        _check_loss(problem.loss, outputs, targets)
+        if not convention.is_scalar:
+            problem.loss.require_independent(outputs[:2], targets[:2], 1)
+            problem.loss.require_independent(outputs, targets)
 
 
 def _check_metrics(metrics: list[CustomMeter], outputs: torch.Tensor, targets: torch.Tensor) -> None:
@@ -69,7 +74,6 @@ def _check_loss(loss: CustomLoss, outputs: torch.Tensor, targets: torch.Tensor) 
         return loss.per_sample(outputs, targets)
 
     _require_pure(f"problem.loss = {loss.name!r}", losses, outputs)
-    loss.require_independent(outputs, targets)
 
 
 def _require_pure(place: str, value: Callable[[torch.Tensor], Any], outputs: torch.Tensor) -> None:
@@ -77,8 +81,7 @@ def _require_pure(place: str, value: Callable[[torch.Tensor], Any], outputs: tor
     first = torch.as_tensor(reject_cached_draws(f"{place}: it", lambda: value(outputs)))
     if drawn := generator_moved_by(lambda: value(outputs)):
         raise InputError(f"{place}: draws from {drawn}'s global generator, or seeds it; {rule}")
-    for change in (lambda: outputs.flip(0), lambda: outputs.roll(1, -1), outputs.neg):
-        with suppress(Exception):  # the function may reject these outputs
-            value(change())
+    for others in (outputs.flip(0), outputs.roll(1, 0)):  # only outputs that the model has given
+        value(others)
         if not identical(first, torch.as_tensor(value(outputs))):
             raise InputError(f"{place}: gives a different result when it is called again; {rule}")

@@ -59,7 +59,12 @@ def file_version(file: str) -> object:
 
 
 def from_arrays(
-    place: str, train: Pair, test: Pair | None, task: Task, columns: Mapping[str, np.ndarray] = MappingProxyType({})
+    place: str,
+    train: Pair,
+    test: Pair | None,
+    task: Task,
+    columns: Mapping[str, np.ndarray] = MappingProxyType({}),
+    ignores: bool = False,
 ) -> Dataset:
     """Build a data set from arrays.
 
@@ -80,6 +85,8 @@ def from_arrays(
     train_x, train_y = _validate_split(place, "train", *train, task)
     columns = {name: column_ranks(place, name, values, len(train_y)) for name, values in columns.items()}
     notes: tuple[str, ...] = ()
+    given_samples = len(train_y)
+    kept = None
     if test is None:
         train_y = np.asarray(train_y, np.int64) if is_mapped(train_y) else train_y
         kept, held_out = _test_split(place, train_x)
@@ -102,11 +109,14 @@ def from_arrays(
     if task == "tokens" and train_y.shape[1] != test_y.shape[1]:
         lengths = train_y.shape[1], test_y.shape[1]
         raise InputError(f"{place}: training targets have {lengths[0]} positions, but test targets have {lengths[1]}")
-    if task == "classification":
+    if task == "classification" and ignores and train_y.dtype.kind == "i":  # the labels are PyTorch's class indices
+        data = Dataset(train_x, train_y, test_x, test_y, keeps_labels=True)
+    elif task == "classification":
         data = _with_classes(place, (train_x, train_y), (test_x, test_y))
     else:
         data = Dataset(train_x, train_y, test_x, test_y)
     data = _with_vocabulary(place, data) if task == "tokens" else data
+    data = replace(data, rows=kept, given_samples=given_samples)
     return _with_declared_classes(place, replace(data, columns=columns, notes=(*data.notes, *notes)))
 
 
@@ -190,7 +200,7 @@ def with_validation(place: str, data: Dataset, part: Pair) -> Dataset:
         )
     if data.task == "classification":
         numbers = {str(name): number for number, name in enumerate(data.class_names or range(data.classes))}
-        numbers |= {str(IGNORED): IGNORED} if x.dtype.names else {}
+        numbers |= {str(IGNORED): IGNORED} if x.dtype.names or data.keeps_labels else {}
 
         def encode(names: np.ndarray) -> np.ndarray:
             if unknown := sorted({*map(str, names)} - {*numbers}):
@@ -256,11 +266,8 @@ def _require_finite(place: str, name: str, values: np.ndarray) -> None:
 
 def _regression_targets(place: str, part: str, y: np.ndarray) -> np.ndarray:
     """Return the targets of a regression as floats, `(n, outputs)`."""
-    if y.dtype.kind not in "fiu" or y.ndim > 2 or 0 in y.shape:
-        raise InputError(
-            f"{place}: {part}_y is {y.dtype} of shape {y.shape}; it must hold numbers, of shape (samples,) or "
-            "(samples, targets)"
-        )
+    if y.dtype.kind not in "fiub" or 0 in y.shape:
+        raise InputError(f"{place}: {part}_y is {y.dtype} of shape {y.shape}; it must hold numbers")
     _require_finite(place, f"{part}_y", y)
     y = y.reshape(len(y), -1)
     return y.astype(torch_type(y.dtype) if y.dtype.kind == "f" else np.float64, copy=False)

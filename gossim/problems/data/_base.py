@@ -54,8 +54,8 @@ class DataSpec(Frozen):
             raise broken_at(
                 ("validation",), "own", f"'{self.name}' has no validation split; give a fraction, such as 0.1"
             )
-        if self.partition.name == "indices" and self.holds_out:
-            rule = "would renumber the samples that the partition lists; provide a split and set validation: own"
+        if self.partition.name == "indices" and self.holds_out and not self.is_users:
+            rule = "would renumber the samples that the partition lists"
             raise broken_at(("validation",), self.validation, rule)
         return self
 
@@ -63,6 +63,15 @@ class DataSpec(Frozen):
     def has_test_split(self) -> bool:
         """Whether probes score test samples."""
         return True
+
+    @property
+    def is_users(self) -> bool:
+        return self.name in ("csv", "libsvm", "npz") or ":" in self.name
+
+    @property
+    def lists_given_rows(self) -> bool:
+        """Whether the partition refers to the user's samples as given, before gossim holds any out."""
+        return self.is_users and self.partition.name in ("indices", "consecutive")
 
     @property
     def validates(self) -> bool:
@@ -90,6 +99,7 @@ class DataSpec(Frozen):
             x = np.asarray(x, torch_type(x.dtype))
         columns = {name: values[kept] for name, values in data.columns.items()}
         validation = subset(x, held), subset(y, held)
+        data = data.keeping(kept) if self.lists_given_rows else data
         return replace(data, train_x=subset(x, kept), train_y=subset(y, kept), columns=columns, validation=validation)
 
     @property
@@ -219,8 +229,33 @@ def worker_indices(spec: DataSpec, workers: int, seed: int) -> Sequence[Share]:
     """Return the indices of each worker's training samples. Raises InputError if the partition is impossible."""
     data = load_data(spec)
     groups = spec.partition.groups
-    labels = data.train_labels if spec.partition.by_label else data.train_y
+    labels = data.train_y
+    if spec.lists_given_rows and data.rows is not None:
+        return _without_held_out(spec.partition.assign(np.empty(data.given_samples), workers, seed), data)
+    if spec.partition.by_label and groups is None:
+        labels = class_labels(data)
     return spec.partition.assign(labels if groups is None else data.columns[groups], workers, seed)
+
+
+def _without_held_out(shares: Sequence[Share], data: Dataset) -> list[np.ndarray]:
+    """Convert shares of the samples as given to shares of the training split."""
+    places = np.full(data.given_samples, -1)
+    places[data.rows] = np.arange(len(data.train_y))
+    converted = [places[np.asarray(share)] for share in shares]
+    for worker, share in enumerate(converted):
+        if share.max() < 0:
+            raise InputError(f"problem.data.partition: all samples of worker {worker} are held out; give a test split")
+    return [share[share >= 0] for share in converted]
+
+
+def class_labels(data: Dataset) -> np.ndarray:
+    """Return the class of each training sample. One target of 0 or 1 is a class too. Raises InputError."""
+    labels = data.train_labels
+    if data.task == "regression" and data.has_binary_targets:
+        return labels[:, 0].astype(np.int64)
+    if data.task == "regression" or (data.train_x.dtype.names and not labels.any()):
+        raise InputError("problem.data.partition: needs a class label for each sample, but the samples have none")
+    return labels
 
 
 def task_of(spec: DataSpec) -> Task:

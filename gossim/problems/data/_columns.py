@@ -17,8 +17,10 @@ from ._dataset import Dataset
 def standardize_columns(place: str, data: Dataset, columns: list[str]) -> Dataset:
     """Standardize each input column with its mean and standard deviation in the training split.
 
+    A constant column is only centered, as by scikit-learn's `StandardScaler`.
+
     Raises:
-        InputError: If a column is constant, or so small that its variance underflows.
+        InputError: If a column is so small that its variance underflows.
     """
     lowest = data.train_x.min(axis=0)
     highest = data.train_x.max(axis=0)
@@ -27,11 +29,8 @@ def standardize_columns(place: str, data: Dataset, columns: list[str]) -> Datase
     rounding = 8 * np.spacing(np.maximum(abs(lowest), abs(highest)))
     mean = data.train_x.mean(axis=0)
     deviation = data.train_x.std(axis=0)
-    for column, same, scale in zip(columns, highest - lowest <= rounding, deviation, strict=True):
-        if same:
-            raise InputError(
-                f"{place}: column '{column}' is constant in the training split, so it cannot be standardized"
-            )
+    deviation[highest - lowest <= rounding] = 1
+    for column, scale in zip(columns, deviation, strict=True):
         if scale == 0:
             raise InputError(f"{place}: column '{column}' is too small to be standardized; rescale it")
     train_x, test_x = ((x - mean) / deviation for x in (data.train_x, data.test_x))

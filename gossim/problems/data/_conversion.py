@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 import numpy as np
 
+from ...limits import DENSE_BYTES
 from ._fields import pack
+
+WITH_STEP = "`problem.step` accepts samples of any form"
 
 LABEL_KEYS = ("labels", "label")
 """The keys of a dictionary that may hold the target. The first that is present does."""
@@ -25,6 +29,12 @@ def to_array(values: Any) -> np.ndarray:
     """
     if is_mapped(values):
         return values
+    if hasattr(values, "toarray"):  # a sparse matrix of SciPy
+        if math.prod(values.shape) * values.dtype.itemsize > DENSE_BYTES.maximum:
+            raise TypeError(
+                f"a sparse matrix of shape {values.shape} needs over {DENSE_BYTES.maximum:,} bytes if dense"
+            )
+        return np.asarray(values.toarray())
     parts = values if isinstance(values, tuple | list) else [values]
     if any(np.ma.is_masked(part) for part in parts if isinstance(part, np.ma.MaskedArray)):
         raise TypeError("some values are masked; fill them in, or remove their samples")
@@ -36,15 +46,13 @@ def inputs_and_target(sample: Any) -> tuple[Any, Any]:
     if isinstance(sample, Mapping):
         label = next((key for key in LABEL_KEYS if key in sample), None)
         if label is None:
-            raise TypeError(
-                f"a dictionary has the keys {list(sample)}, but neither 'labels' nor 'label'; for a causal language "
-                "model, add a copy of input_ids as 'labels'"
-            )
+            raise TypeError(f"a dictionary has the keys {list(sample)}, but neither 'labels' nor 'label'; {WITH_STEP}")
         return {key: sample[key] for key in sample if key not in LABEL_KEYS}, sample[label]
     if isinstance(sample, tuple | list) and len(sample) == 2:
         return sample[0], sample[1]
     size = f" of {len(sample)} items" if isinstance(sample, tuple | list) else ""
-    raise TypeError(f"a sample is a {type(sample).__name__}{size}, not (input, label) or a dictionary with 'labels'")
+    kind = f"{type(sample).__name__}{size}"
+    raise TypeError(f"a sample is a {kind}, not (input, label) or a dictionary with 'labels'; {WITH_STEP}")
 
 
 def unused_keys(sample: Any) -> list[str]:

@@ -7,6 +7,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from typing import Any
 
 import numpy as np
 
@@ -52,6 +53,17 @@ class Dataset:
     """The augmentation of the images, if any. It is not applied to the arrays."""
     keeps_labels: bool = False
     """Whether the labels are the user's integers, which may exceed `classes`; see `with_original_labels`."""
+
+    form: Any = None
+    """For custom data, the `TargetForm`, or the `BatchForm` of whole samples."""
+    rows: np.ndarray | None = None
+    """If gossim has held out samples, the index of each training sample among the `given_samples`."""
+    given_samples: int = 0
+
+    def keeping(self, kept: slice | np.ndarray) -> Dataset:
+        """Record that only these training samples remain."""
+        rows = np.arange(len(self.train_y)) if self.rows is None else self.rows
+        return replace(self, rows=rows[kept], given_samples=self.given_samples or len(rows))
 
     def __post_init__(self) -> None:
         if self.task == "regression":
@@ -99,6 +111,10 @@ class Dataset:
     def train_labels(self) -> np.ndarray:
         """The targets of all training samples, even if a `Dataset` must be read for them."""
         return np.asarray(self.train_y)
+
+    @property
+    def has_binary_targets(self) -> bool:
+        return self.train_y.shape[1:] == (1,) and bool(np.isin(seen(self.train_y), (0, 1)).all())
 
     @property
     def classes_known(self) -> bool:

@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
-from pydantic import ConfigDict, model_serializer
+from pydantic import ConfigDict, PrivateAttr, model_serializer
 
 from ...errors import InputError, error_line
 from ...process.call_cache import call_cache
@@ -19,14 +19,15 @@ from ..imported import import_named
 from ..task import Task
 from ._arrays import Pair, from_arrays, with_validation
 from ._base import ReadSpec
-from ._conversion import from_columns, from_samples, inputs_and_target, to_array, unused_keys
+from ._containers import Zipped, is_lazy, samples_of
+from ._conversion import from_columns, from_samples, inputs_and_target, unused_keys
 from ._dataset import Dataset
 from ._fields import main_field
-from ._on_demand import seen
+from ._on_demand import converted, seen
 from ._reader import Reader
 from ._splits import RULE, is_validation
 from ._survey import arrays_of
-from ._targets import Tasks, tasks_of
+from ._targets import IGNORED, TargetForm, Tasks, tasks_of
 
 FIXED_DRAW = "reading it uses a random number generator, so each sample is evaluated with one fixed draw"
 
@@ -38,6 +39,14 @@ class Parts(NamedTuple):
     validation: Pair | None
     test: Pair | None
     notes: tuple[str, ...]
+    form: Any = None
+
+
+class Reading(NamedTuple):
+    """What the objective needs of the data: `whole_samples` for a step, and the `ignored_label` of a loss."""
+
+    whole_samples: bool = False
+    ignored_label: int = IGNORED
 
 
 class DataFactory(ReadSpec):
@@ -60,9 +69,16 @@ class DataFactory(ReadSpec):
     __pydantic_extra__: dict[str, Any]
     task: Task = "classification"
     validation: Any = None
+    _reading: Reading = PrivateAttr(default=Reading())
     accepts_validation_split: ClassVar[bool] = True
     cacheable: ClassVar[bool] = False
     KEY: ClassVar[str] = "problem.data.name"
+
+    def read_for(self, reading: Reading) -> DataFactory:
+        """Return the same data, read as an objective needs them."""
+        changed = self.model_copy()
+        changed._reading = reading
+        return changed
 
     def imported(self) -> Any:
         """Import the function. Raises InputError if the import fails or is not allowed."""
@@ -98,14 +114,25 @@ class DataFactory(ReadSpec):
     def load(self) -> Dataset:
         if self.validates and not is_validation(self.validation):
             raise InputError(f"problem.data.validation = {self.validation!r}: {RULE}")
-        train, validation, test, notes = call_cache().pop(("parts", self._call_string), None) or self._seeded_parts()
-        data = from_arrays(self._error_prefix, train, test, self.task)
-        data = replace(data, notes=(*data.notes, *notes))
+        parts = call_cache().pop(("parts", self._call_string), None) or self._seeded_parts()
+        train, validation, test = map(self._marked, parts[:3])
+        ignores = self._reading.ignored_label != IGNORED
+        data = from_arrays(self._error_prefix, train, test, self.task, ignores=ignores)
+        targets = seen(train[1])
+        form = parts.form or TargetForm(targets.dtype, targets.shape[1:])
+        data = replace(data, notes=(*data.notes, *parts.notes), form=form)
         return with_validation(self._error_prefix, data, validation) if validation else data
+
+    def _marked(self, part: Any) -> Any:
+        """Replace the label that the loss ignores by `IGNORED`, so that it is no class."""
+        ignored = self._reading.ignored_label
+        if part is None or ignored == IGNORED or self.task == "regression" or part[1].dtype.kind not in "iu":
+            return part
+        return part[0], converted(part[1], lambda y: np.where(y == ignored, IGNORED, y.astype(np.int64)))
 
     def tasks(self) -> Tasks:
         if ("tasks", self._call_string) not in call_cache():
-            train, _, test, _ = call_cache()["parts", self._call_string] = self._seeded_parts()
+            train, _, test, *_ = call_cache()["parts", self._call_string] = self._seeded_parts()
             inputs = main_field(seen(train[0]))
             targets = [seen(part[1]) for part in (train, test) if part]
             are_tokens = inputs.dtype.kind in "iu" and inputs.shape[1:] == targets[0].shape[1:]
@@ -122,7 +149,7 @@ class DataFactory(ReadSpec):
 
     @property
     def _call_string(self) -> str:
-        return f"{self.name}({self.__pydantic_extra__!r}, {self.validation!r})"
+        return f"{self.name}({self.__pydantic_extra__!r}, {self.validation!r}, {self._reading})"
 
     @property
     def _error_prefix(self) -> str:
@@ -142,12 +169,28 @@ class DataFactory(ReadSpec):
             )
             raise InputError(f"{place}: returned a {type(returned).__name__}, not ({', '.join(parts)}){hint}")
         notes: list[str] = []
-        arrays = {
-            name: _read_split(f"{place}: {name} set", name, split, notes)
-            for name, split in zip(parts, returned, strict=True)
-            if not (name == "test" and split is None)
-        }
-        return Parts(arrays["train"], arrays.get("validation"), arrays.get("test"), tuple(notes))
+        arrays = {}
+        form = None
+        for name, given in zip(parts, returned, strict=True):
+            if name == "test" and given is None:
+                continue
+            where = f"{place}: {name} set"
+            split = samples_of(given, where)
+            if self._reading.whole_samples:
+                split, form = _whole_samples(where, split)
+            arrays[name] = _read_split(where, name, split, notes)
+        return Parts(arrays["train"], arrays.get("validation"), arrays.get("test"), tuple(notes), form)
+
+
+def _whole_samples(place: str, split: Any) -> tuple[Any, Any]:
+    from ._whole_samples import WholeSamples  # imports torch
+
+    _require_map_style(place, split)
+    try:
+        samples = WholeSamples(split)
+        return samples, samples.form()
+    except Exception as error:  # user code may raise anything
+        raise InputError(f"{place}: its samples cannot be collated: {error_line(error)}") from None
 
 
 def _read_split(place: str, name: str, split: Any, notes: list[str]) -> Pair:
@@ -160,14 +203,14 @@ def _read_split(place: str, name: str, split: Any, notes: list[str]) -> Pair:
         if isinstance(split, Mapping) and 0 not in split:
             arrays = from_columns(*inputs_and_target(split))
             unused = unused_keys(split)
-        elif _is_pair(split) and not any(map(_is_lazy, split)):
+        elif _is_pair(split) and not any(map(is_lazy, split)):
             arrays = from_columns(*split)
             unused = unused_keys(split)
         elif isinstance(split, list | tuple) and not _is_pair(split):
             arrays = from_samples([inputs_and_target(sample) for sample in split])
             unused = unused_keys(split[0])
         else:
-            reader = Reader(place, name, _Zipped(*split) if _is_pair(split) else split)
+            reader = Reader(place, name, Zipped(*split) if _is_pair(split) else split)
             arrays = arrays_of(reader)
             unused = reader.unused
             notes += [f"{place}: {FIXED_DRAW}"] if reader.draws and name != "train" else []
@@ -184,40 +227,16 @@ def _require_map_style(place: str, split: Any) -> None:
     """Raise InputError unless the samples of a split can be read by index."""
     kind = type(split).__name__
     torch_data = sys.modules.get("torch.utils.data")
-    if torch_data and isinstance(split, torch_data.DataLoader):
-        raise InputError(f"{place}: is a DataLoader; return its `dataset`, and set problem.batch_size instead")
     is_stream = isinstance(split, Iterable) and not (hasattr(split, "__len__") and hasattr(split, "__getitem__"))
     if is_stream or (torch_data and isinstance(split, torch_data.IterableDataset)):
         raise InputError(
             f"{place}: workers draw their samples by index, but an IterableDataset or other stream ({kind}) cannot be "
-            "read by index; return a Dataset with __len__ and __getitem__, or a list of the first samples, such as "
-            "list(itertools.islice(stream, 100_000))"
+            "read by index; return a Dataset with __len__ and __getitem__, or, if it is finite, list(stream)"
         )
     if not (hasattr(split, "__len__") and hasattr(split, "__getitem__")):
         raise InputError(f"{place}: is a {kind}, neither a torch Dataset with a length nor (inputs, labels)")
     if not len(split):
         raise InputError(f"{place}: has no samples")
-
-
-class _Zipped:
-    """A `Dataset` of pairs from a sequence of inputs and a sequence of labels."""
-
-    def __init__(self, inputs: Any, labels: Any):
-        if len(inputs) != len(labels):
-            raise ValueError(f"there are {len(inputs)} inputs, but {len(labels)} labels")
-        self.inputs, self.labels = (column if _is_lazy(column) else to_array(column) for column in (inputs, labels))
-
-    def __len__(self) -> int:
-        return len(self.labels)
-
-    def __getitem__(self, index: int) -> Pair:
-        return self.inputs[index], self.labels[index]
-
-
-def _is_lazy(column: Any) -> bool:
-    """Return whether a column may compute its values when they are read."""
-    is_stored = isinstance(column, list | tuple | range | str | Mapping) or hasattr(column, "__array__")
-    return hasattr(column, "__getitem__") and hasattr(column, "__len__") and not (is_stored or hasattr(column, "shape"))
 
 
 def _is_pair(part: Any) -> bool:

@@ -34,6 +34,13 @@ class Tasks(NamedTuple):
     usual: Task | None = None
 
 
+class TargetForm(NamedTuple):
+    """The dtype and the shape of one target, as the user gave it."""
+
+    dtype: np.dtype
+    shape: tuple[int, ...]
+
+
 ANY_TASK = Tasks(("classification", "regression", "tokens"), "classification")
 """The task types assumed for data that cannot be read yet."""
 
@@ -51,6 +58,8 @@ def tasks_of(parts: list[np.ndarray], integer_inputs: bool) -> Tasks:
     targets = np.concatenate([part[:HEAD] if part.ndim > 1 and part.size > MAPPED_TOKENS else part for part in parts])
     kind = targets.dtype.kind
     several = targets.ndim > 1 and targets.shape[1:] != (1,)
+    if targets.ndim > 2 or (kind == "b" and several and not _is_one_hot(targets)):  # such as masks and images
+        return Tasks(("regression",))
     if kind not in "fiu" or not targets.size:
         return Tasks(("classification",))
     if _is_one_hot(targets) and not integer_inputs:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import math
+import warnings
 from collections.abc import Callable, Mapping
 from itertools import product
 from typing import Any
@@ -13,9 +14,12 @@ from torch import nn
 
 from ...errors import InputError, error_line
 from ...process.call_cache import warn_once
+from ...process.copies import COPIES
+from ...process.global_rng import seeded
 from ..data import Dataset
+from ..device import is_gpu
 from ..sampling.samples import IGNORED, Inputs, Samples, main_input, map_inputs
-from ..scoring.losses import CustomLoss, Loss
+from ..scoring.losses import CustomLoss, Loss, Step
 from ..tolerance import is_close
 from .generators import CachedDrawsError, reject_cached_draws
 from .layers import cast_floats, in_eval_mode
@@ -25,37 +29,114 @@ from .objective import Convention, Objective, field_of, outputs_in
 COMPARED_SAMPLES = 16
 """The number of samples whose labels are compared with their inputs, to detect a missing or a repeated shift."""
 
-WRAPPER = """; if its first item has the logits of all targets, use `Logits(model)`:
-
-class Logits(torch.nn.Module):
-    def __init__(self, model):
-        super().__init__()
-        self.model = model
-
-    def forward(self, *args, **kwargs):
-        return self.model(*args, **kwargs)[0]"""
-
 
 @torch.no_grad()
-def find_convention(network: nn.Module, samples: Samples, loss: Loss) -> Convention:
-    """Return the convention of a model.
+def find_convention(network: nn.Module, samples: Samples, loss: Loss, is_built_in: bool = False) -> Convention:
+    """Return the convention of a model. One that `is_built_in` is made for gossim's class numbers and shapes.
 
     Raises:
-        InputError: Unless the model's outputs, and a custom loss of them, have the right type and shape.
+        InputError: Unless the loss accepts the model's outputs.
     """
     inputs, targets = samples.read(samples.test, slice(2))
+    if isinstance(loss, Step):
+        return _of_step(network, samples, loss, inputs, targets)
     with in_eval_mode(network):
         convention, returned = _first_accepted(network, samples, inputs, targets)
-        outputs = _checked_outputs(returned, samples, len(targets))
+        outputs = outputs_in(returned)
+        misfit = _misfit(returned, samples, len(targets))
         has_loss = convention.takes_labels and _has_loss(returned)
+        if misfit and not _leaves_shapes_to(loss, outputs, samples, has_loss):
+            raise InputError(misfit)
         shifts = has_loss and samples.task == "tokens" and _ignores_first_label(network, convention, inputs, targets)
-    convention = convention._replace(has_loss=has_loss, shifts=shifts, outputs=math.prod(outputs.shape[1:]))
-    if isinstance(loss, CustomLoss):
-        aligned = Objective(loss, convention).predict(lambda *_, **__: returned, inputs, targets)
-        reject_cached_draws(f"problem.loss = {loss.name!r}: it", lambda: loss.check(outputs, aligned.targets))
+    is_opaque = not isinstance(outputs, torch.Tensor)
+    convention = convention._replace(has_loss=has_loss, shifts=shifts, is_standard=not misfit, is_opaque=is_opaque)
+    convention = convention._replace(outputs=1 if is_opaque else math.prod(outputs.shape[1:]))
+    if misfit or isinstance(loss, CustomLoss):
+        as_given = convention if is_built_in and not misfit else _with_given_targets(convention, samples)
+        aligned = Objective(loss, convention).aligned(targets)
+        passed = returned if is_opaque else outputs
+        try:
+            convention = _accepted_by(loss.for_any_shape(), convention, as_given, passed, aligned)
+        except InputError as error:
+            raise (error if isinstance(loss, CustomLoss) else InputError(misfit)) from None
     if samples.task == "tokens" and (isinstance(inputs, dict) or outputs is not returned):
         _check_alignment(samples, convention, loss)
     return convention
+
+
+def _of_step(network: nn.Module, samples: Samples, step: Step, inputs: Inputs, targets: torch.Tensor) -> Convention:
+    convention = Convention(is_scalar=True, is_standard=False, is_opaque=True, form=samples.form)
+    place = f"problem.step = {step.name!r}"
+    trainable = [parameter for parameter in network.parameters() if parameter.requires_grad]
+    try:
+        with in_eval_mode(network), torch.enable_grad(), seeded(0, samples.device):
+            value = Objective(step, convention).mean(network, map_inputs(torch.clone, inputs), targets)
+    except InputError:
+        raise
+    except Exception as error:  # user code may raise anything
+        raise InputError(f"{place}: cannot be computed: {error_line(error)}{_device_remedy(samples)}") from None
+    if not value.requires_grad or _leaves_of(value).isdisjoint(map(id, trainable)):
+        raise InputError(f"{place}: its result does not depend on its first argument, which is the worker's model")
+    return convention
+
+
+def _leaves_of(value: torch.Tensor) -> set[int]:
+    """Return the ids of the tensors to which a backward pass would give gradients, without running one."""
+    nodes = {value.grad_fn}
+    waiting = [value.grad_fn]
+    while waiting:
+        following = {node for node, _ in getattr(waiting.pop(), "next_functions", ())} - nodes
+        nodes |= following
+        waiting += following
+    return {id(getattr(node, "variable", None)) for node in nodes}
+
+
+def _device_remedy(samples: Samples) -> str:
+    return "; if the code works only on a CPU, set `device: cpu`" if is_gpu(samples.device) else ""
+
+
+def _leaves_shapes_to(loss: Loss, outputs: Any, samples: Samples, has_loss: bool) -> bool:
+    """Return whether a call of the loss decides if it accepts outputs that do not have the standard shape."""
+    is_custom = isinstance(loss, CustomLoss)
+    if not isinstance(outputs, torch.Tensor) or has_loss:
+        return is_custom
+    takes_indices = loss.for_any_shape().ignored is not None and samples.task != "regression"
+    lacks_classes = takes_indices and (outputs.dim() < 2 or outputs.shape[1] < samples.least_outputs)
+    return outputs.is_floating_point() and not lacks_classes  # two samples may not have the largest label
+
+
+def _with_given_targets(convention: Convention, samples: Samples) -> Convention:
+    form = samples.form
+    if form is None or form.dtype.kind not in "fiub":  # names have no tensor
+        return convention
+    return convention._replace(form=form, labels=samples.original_labels)
+
+
+def _accepted_by(
+    loss: CustomLoss, standard: Convention, as_given: Convention, outputs: Any, targets: torch.Tensor
+) -> Convention:
+    """Return the convention with which a loss gets its targets. Raises InputError if a call of it fails.
+
+    They reach it as the user gave them. The exception are the losses that gossim 0.6 accepted with standard outputs:
+    those per sample, and plain means with a `reduction`. They keep its class numbers and its reshaping.
+    """
+
+    def returns_scalar(convention: Convention) -> bool:
+        given = convention.given(targets, outputs)
+        return reject_cached_draws(f"problem.loss = {loss.name!r}: it", lambda: loss.returns_scalar(outputs, given))
+
+    is_plain_mean = loss.reduction == "mean" and loss.class_weights is None and loss.name in COPIES
+    if standard.is_standard and (is_plain_mean or loss.reduction in (None, "none")):
+        try:
+            with warnings.catch_warnings(action="ignore"):  # about shapes that it will not get
+                is_scalar = returns_scalar(standard)
+            if is_plain_mean or not is_scalar:
+                return standard._replace(is_scalar=is_scalar)
+        except CachedDrawsError:
+            raise
+        except InputError:
+            pass
+    return as_given._replace(is_scalar=returns_scalar(as_given))
 
 
 def count_logits(build: Callable[[], nn.Module], data: Dataset) -> int:
@@ -128,21 +209,22 @@ def _first_accepted(
             errors.append(error)
             if convention.takes_labels and not isinstance(error, TypeError):  # it does take labels, but not these
                 break
+    if remedy := _device_remedy(samples):
+        raise InputError(f"problem.model: fails on the GPU: {error_line(errors[0])}{remedy}")
     if isinstance(inputs, dict):
         shapes = ", ".join(f"{name} {tuple(value.shape[1:])}" for name, value in (inputs | {"labels": targets}).items())
         raise InputError(f"problem.model: does not accept samples with the keys {shapes}: {error_line(errors[0])}")
     raise forward_call_error(samples.shape, samples.integer_inputs, errors[0])
 
 
-def _checked_outputs(returned: Any, samples: Samples, count: int) -> torch.Tensor:
-    """Return the outputs. There may be more logits than the data has labels, as in a pretrained vocabulary."""
+def _misfit(returned: Any, samples: Samples, count: int) -> str:
+    """Say how the outputs differ from the standard shape. More logits than labels fit, as in a large vocabulary."""
     outputs = outputs_in(returned)
     if not isinstance(outputs, torch.Tensor):
         keys = f" with {', '.join(map(str, returned))}" if isinstance(returned, Mapping) else ""
-        remedy = WRAPPER if isinstance(returned, tuple | list) else ""
-        raise InputError(
+        return (
             f"problem.model: returns a {type(returned).__name__}{keys}, not a tensor of logits or an object with "
-            f"the attribute or key 'logits'{remedy}"
+            "the attribute or key 'logits'; compute the loss in `problem.step`, a function of the model and the batch"
         )
     *leading, least = count, *samples.output_shape
     is_regression = samples.task == "regression"
@@ -150,11 +232,11 @@ def _checked_outputs(returned: Any, samples: Samples, count: int) -> torch.Tenso
     width = outputs.shape[-1] if outputs.dim() else 0
     fits = list(outputs.shape[:-1]) == leading and (width == least if is_regression else width >= least)
     if not fits or not outputs.is_floating_point():
-        raise InputError(
+        return (
             f"problem.model: returns {outputs.dtype} of shape {tuple(outputs.shape)} for {count} samples, "
             f"not {(*leading, least)} {'numbers' if is_regression else 'logits'}"
         )
-    return outputs
+    return ""
 
 
 def _has_loss(returned: Any) -> bool:

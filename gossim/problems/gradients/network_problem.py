@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 
 import numpy as np
 import torch
 from torch import nn
-from torch.func import functional_call
 
 from ...errors import InputError
 from ...rng import Purpose, key
@@ -17,7 +16,7 @@ from ..counter_random import mix
 from ..models import ModelSpec
 from ..problem import Losses, Problem
 from ..sampling.samples import IGNORED, Inputs, Part, Samples, map_inputs
-from ..scoring.losses import Loss
+from ..scoring.losses import Loss, Step
 from ..scoring.meters import Meter, meter_of
 from ..scoring.metrics import Metric, on_part
 from ..threads import one_thread
@@ -28,7 +27,7 @@ from .initial import Blueprint, StartFile
 from .initial import initial_network as initial_network
 from .layers import cast_floats, in_eval_mode, in_train_mode, require_supported_layers
 from .norms import Statistics, replace_norms, statistics_batches
-from .objective import Convention, Model, Objective, Prediction
+from .objective import Convention, Model, ModelAt, Objective, Prediction
 from .unbatched import Batch, Copies, Copy
 
 EVALUATION_CHUNK = 1000
@@ -77,7 +76,6 @@ class NetworkProblem(Problem):
         start = StartFile(start_from, self.dtype) if start_from else None
         self.blueprint = Blueprint(spec, samples.shape, samples.classes, seed, lambda: integer_inputs, start)
         self.from_torch = False
-        self.meters = {metric.column: meter_of(metric) for metric in metrics}
         self.has_custom_metrics = any(":" in metric.name for metric in metrics)
         self.known = spec.known and loss.known and not self.has_custom_metrics
         self._make()
@@ -87,7 +85,12 @@ class NetworkProblem(Problem):
         self.shapes = [p.shape for p in self.parameters.values()]
         self.dim = sum(self.sizes)
         # A new module, because a custom model may modify its parameters.
-        self.objective = Objective(loss, convention or find_convention(self.fresh()[0], samples, loss), autocast)
+        convention = convention or find_convention(self.fresh()[0], samples, loss, spec.known)
+        self.objective = Objective(loss, convention, autocast)
+        if not convention.is_standard:  # the mask of a loss is known only for the standard shape
+            metrics = [Metric(name=metric.name) for metric in metrics]
+        self.meters = {metric.column: meter_of(metric) for metric in metrics}
+        self.metric_names = {metric.column: metric.name for metric in metrics}
 
     def _make(self) -> None:
         self.network, self.draws = self.fresh()
@@ -137,30 +140,38 @@ class NetworkProblem(Problem):
         for name, part in parts.items():
             if name == "test" and not self.has_test_split:
                 continue
-            meters = {on_part(name, column): make() for column, make in self.meters.items() if name != "train"}
+            meters = {column: make() for column, make in self.meters.items() if name != "train"}
             predictions = self.predictions(x, statistics, self.samples.chunks(part, self.chunk))
-            loss = self.mean_loss(predictions, meters.values())
+            loss = self.mean_loss(predictions, meters)
             if loss is None and name != "share":
                 raise InputError(f"problem.data: all labels of the {name} samples that are evaluated are {IGNORED}")
             values[f"{name}_loss"] = math.nan if loss is None else loss
             if name in ("train", "share"):
                 values[f"{name}_loss"] += self.penalty(x)
-            values |= {column: meter.value() for column, meter in meters.items()}
+            for column in self.meters if name != "train" else ():
+                values[on_part(name, column)] = meters[column].value() if column in meters else math.nan
         train_loss = values.pop("train_loss", None)
         test_loss = values.pop("test_loss", None)
         return Losses(train_loss, test_loss, values.pop("test_accuracy", None), values)
 
     @torch.no_grad()
-    def mean_loss(self, predictions: Iterable[Prediction], meters: Collection[Meter] = ()) -> float | None:
-        """Return the mean loss, or None if all labels are ignored, and pass the outputs to `meters`."""
+    def mean_loss(self, predictions: Iterable[Prediction], meters: dict[str, Meter] | None = None) -> float | None:
+        """Return the mean loss, or None if all labels are ignored, and pass the outputs to `meters`.
+
+        A meter whose metric is not defined for these outputs is removed.
+        """
+        meters = {} if meters is None else meters
         loss = 0.0
         count = 0.0
         for prediction in predictions:
             total, weight = self.objective.total(prediction, self.samples.ignores_labels or not self.known)
             loss += float(total)
             count += float(weight)
-            for meter in meters:
-                meter.add(prediction.outputs, prediction.targets)
+            for column in list(meters):
+                if pair := self.objective.for_metric(self.metric_names[column], prediction):
+                    meters[column].add(*pair)
+                else:
+                    del meters[column]
         return loss / count if count else None
 
     @torch.no_grad()
@@ -171,7 +182,12 @@ class NetworkProblem(Problem):
             remaining = iter(chunks)
             count = max(1, min(PENDING_CHUNKS, PENDING_OUTPUTS // (self.chunk * self.objective.convention.outputs)))
             while group := [(parts, *chunk, statistics) for chunk in islice(remaining, count)]:
-                yield from self.unbatched.each(Copy.predict, group)
+                if isinstance(self.loss, Step):  # it may use the global generator
+                    with one_thread():
+                        predicted = self.unbatched.in_turn(Copy.predict, group)
+                    yield from predicted
+                else:
+                    yield from self.unbatched.each(Copy.predict, group)
             return
         model = self.at(self.unflatten(self.protected(x)))
         if self.norms is not None:
@@ -208,7 +224,7 @@ class NetworkProblem(Problem):
 
     def at(self, parameters: dict[str, torch.Tensor]) -> Model:
         """Return a function that calls the model with these parameters."""
-        return lambda *inputs, **named: functional_call(self.network, parameters, inputs, named)
+        return ModelAt(self.network, parameters)
 
     def protected(self, x: torch.Tensor) -> torch.Tensor:
         """Return `x`, or a copy if custom code is involved, which may modify its parameters or inputs in place."""

@@ -2,15 +2,24 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from dataclasses import dataclass
+from functools import partial
 from typing import Any, Literal, NamedTuple
 
 import torch
+from torch import nn
+from torch.func import functional_call
 from torch.nn.functional import pad
 
+from ...errors import InputError
+from ...process.global_rng import torch_seeded
 from ..sampling.samples import IGNORED, Inputs, main_input
-from ..scoring.losses import CustomLoss, Loss, scored_samples
+from ..scoring.arranged import as_classes, as_numbers, without_ignored
+from ..scoring.losses import CustomLoss, Loss, Step, described, scored_samples
+from ..scoring.metrics import METRICS
 
 Model = Callable[..., Any]
 """A module, or a function that calls one with other parameters."""
@@ -28,6 +37,11 @@ class Convention(NamedTuple):
         has_loss: Whether it returns its loss with the logits.
         shifts: Whether this loss scores each position against the next label, as in a causal language model.
         outputs: The number of outputs per sample, over all positions.
+        is_scalar: Whether a custom loss returns one number for a batch.
+        is_standard: Whether the outputs have the shape that the task type implies.
+        is_opaque: Whether there is no tensor of outputs: a step calls the model, or only the loss understands them.
+        form: If it is set, the loss gets its targets, or a step its batch, in this form, in which the user gave them.
+        labels: The user's label of each class, if `form` is set and they were renumbered.
     """
 
     passing: Passing = "whole"
@@ -35,6 +49,25 @@ class Convention(NamedTuple):
     has_loss: bool = False
     shifts: bool = False
     outputs: int = 1
+    is_scalar: bool = False
+    is_standard: bool = True
+    is_opaque: bool = False
+    form: Any = None
+    labels: tuple[int, ...] = ()
+
+    def given(self, targets: torch.Tensor, outputs: Any) -> torch.Tensor:
+        """Return stored targets as the loss gets them. Floating-point numbers get the precision of the outputs."""
+        if self.form is None:
+            return targets
+        if self.labels:
+            targets = torch.tensor(self.labels, device=targets.device)[targets]
+        if targets.dim() == 1 and math.prod(self.form.shape) > 1:  # they were one-hot
+            targets = targets[:, None] == torch.arange(self.form.shape[0], device=targets.device)
+        precision = torch.float64 if getattr(outputs, "dtype", None) == torch.float64 else torch.float32
+        kind = {"f": targets.dtype if targets.is_floating_point() else precision, "b": torch.bool}.get(
+            self.form.dtype.kind, torch.int64
+        )
+        return targets.reshape(len(targets), *self.form.shape).to(kind)
 
     def call(self, model: Model, inputs: Inputs, targets: torch.Tensor) -> Any:
         """Return what the model returns for a batch."""
@@ -67,6 +100,30 @@ def outputs_in(returned: Any) -> Any:
     return returned if isinstance(returned, torch.Tensor) else field_of(returned, "logits")
 
 
+@dataclass(frozen=True)
+class ModelAt:
+    """A module with other parameters."""
+
+    network: nn.Module
+    parameters: dict[str, torch.Tensor]
+
+    def __call__(self, *inputs: Any, **named: Any) -> Any:
+        return functional_call(self.network, self.parameters, inputs, named)
+
+
+def _call_step(step: Step, model: Model, batch: Any) -> torch.Tensor:
+    """Call a step with a real module, because it may use any of its methods."""
+    if isinstance(model, ModelAt):
+        holder = nn.Sequential(model.network)
+        vars(holder)["forward"] = partial(step.function, model.network)
+        value = functional_call(holder, {f"0.{name}": each for name, each in model.parameters.items()}, (batch,))
+    else:
+        value = step.function(model, batch)
+    if not (isinstance(value, torch.Tensor) and value.numel() == 1 and value.is_floating_point()):
+        raise InputError(f"problem.step = {step.name!r}: returns {described(value)}, but must return a scalar tensor")
+    return value
+
+
 class Objective:
     """The loss of a model on a batch: the model's own if it returns one and `loss` is built in, otherwise `loss`.
 
@@ -74,7 +131,7 @@ class Objective:
     """
 
     def __init__(self, loss: Loss, convention: Convention, autocast: torch.dtype | None = None):
-        self.loss = loss
+        self.loss = loss if convention.is_standard else loss.for_any_shape()
         self.convention = convention
         self.autocast = autocast
         self.uses_own_loss = convention.has_loss and not isinstance(loss, CustomLoss)
@@ -85,11 +142,15 @@ class Objective:
             outputs, targets, loss = self._predict(model, inputs, targets)
             if loss is not None:
                 return loss
+            targets = self.convention.given(targets, outputs)
             return self.loss.mean_for_vmap(outputs, targets) if for_vmap else self.loss.mean(outputs, targets)
 
     def predict(self, model: Model, inputs: Inputs, targets: torch.Tensor) -> Prediction:
         """Return a prediction for evaluation. It is detached, and its outputs are at least in float32."""
-        with self._precision(targets.device):
+        with self._precision(targets.device), ExitStack() as stack:
+            if isinstance(self.loss, Step):  # it may draw random numbers, and use autograd
+                stack.enter_context(torch_seeded(0, targets.device))
+                stack.enter_context(torch.enable_grad())
             outputs, targets, loss = self._predict(model, inputs, targets)
         if self.autocast and outputs.dtype == self.autocast:
             outputs = outputs.float()
@@ -100,17 +161,39 @@ class Objective:
         outputs, targets, loss = prediction
         weight = self._weight_of_targets(targets) if may_ignore else len(targets)
         if loss is None:
-            return self.loss.per_sample(outputs, targets).double().sum(), weight
+            loss = self.loss.per_sample(outputs, self.convention.given(targets, outputs)).double().sum()
+            if not self.convention.is_scalar or getattr(self.loss, "reduction", None) == "sum":
+                return loss, weight
         return torch.where(torch.as_tensor(weight) > 0, loss.double() * weight, 0.0), weight  # else the loss is NaN
 
     def weight(self, labels: torch.Tensor) -> torch.Tensor | int:
         """Return the weight of the batch with these labels in a mean over several batches."""
-        return self._weight_of_targets(self._targets(labels))
+        return self._weight_of_targets(self.aligned(labels))
 
     def _weight_of_targets(self, targets: torch.Tensor) -> torch.Tensor | int:
-        return len(targets) if isinstance(self.loss, CustomLoss) else scored_samples(targets)
+        if not isinstance(self.loss, CustomLoss):
+            return scored_samples(targets)
+        if self.convention.is_scalar and not self.convention.is_opaque:
+            return self.loss.divisor(self.convention.given(targets, None))
+        return len(targets)
 
-    def _targets(self, labels: torch.Tensor) -> torch.Tensor:
+    def for_metric(self, metric: str, prediction: Prediction) -> tuple[torch.Tensor, torch.Tensor] | None:
+        """Return the outputs and targets as a metric takes them, or None if it is not defined for them."""
+        outputs, targets, _ = prediction
+        if not isinstance(self.loss, CustomLoss):
+            return outputs, targets
+        if self.convention.is_opaque:
+            return None
+        given = self.convention.given(targets, outputs)
+        if metric not in METRICS:
+            return outputs, given
+        if "regression" in METRICS[metric].tasks:
+            return as_numbers(outputs, given)
+        if self.convention.is_standard and not targets.is_floating_point():
+            return outputs, without_ignored(targets, self.loss)
+        return as_classes(outputs, given, self.loss)
+
+    def aligned(self, labels: torch.Tensor) -> torch.Tensor:
         return pad(labels[:, 1:], (0, 1), value=IGNORED) if self.convention.shifts else labels
 
     @contextmanager
@@ -124,9 +207,17 @@ class Objective:
             self.autocast = autocast
 
     def _predict(self, model: Model, inputs: Inputs, targets: torch.Tensor) -> Prediction:
-        returned = self.convention.call(model, inputs, targets)
+        convention = self.convention
+        if isinstance(self.loss, Step):
+            batch = convention.form.batch(inputs) if convention.form else [inputs, targets.clone()]
+            value = _call_step(self.loss, model, batch)
+            return Prediction(value.reshape(1), targets, value.reshape(()))
+        returned = convention.call(model, inputs, targets)
+        if convention.is_opaque:
+            value = self.loss.mean(returned, convention.given(targets, None).clone())
+            return Prediction(value.reshape(1), targets, value)
         loss = field_of(returned, "loss") if self.uses_own_loss else None
-        return Prediction(outputs_in(returned), self._targets(targets), loss)
+        return Prediction(outputs_in(returned), self.aligned(targets), loss)
 
     def _precision(self, device: torch.device) -> AbstractContextManager[Any]:
         return torch.autocast(device.type, self.autocast) if self.autocast else nullcontext()

@@ -15,7 +15,7 @@ Each problem uses the first of three methods that applies:
 The batched executor never stacks the rows of a large model. It calls `write_gradients`, which applies method 1 or 3 to
 each row separately.
 
-Dictionary samples, class labels that the loss ignores, and autocast always use method 3.
+Dictionary samples, class labels that the loss ignores, a step and autocast always use method 3.
 
 Each method rounds sums differently, and results must be reproducible, so the choice never depends on a measured time.
 On a CPU it depends only on the scenario and the model. On a GPU it also depends on the device's memory.
@@ -61,6 +61,9 @@ from .unbatched import CONVOLUTIONS, Batch, Copies, Copy
 
 CONVOLUTION_CHUNK = 50
 """The number of samples that an unbatched convolutional model evaluates at a time, so that activations stay cached."""
+
+SCALAR_CHUNK = 50
+"""The batch size at which probes evaluate a step or a scalar function, whose value may depend on that size."""
 
 MAX_VMAP_BYTES = 2**24
 """The maximum activation size of one gradient for `vmap` on a CPU. Larger gradients are faster one at a time."""
@@ -115,7 +118,7 @@ class SupervisedProblem(SampledProblem):
         self._assign(assigned, sizes, sampling)
         self.convolutions = any(isinstance(module, tuple(CONVOLUTIONS)) for module in self.network.modules())
         ignores_samples = samples.task == "classification" and samples.ignores_labels
-        self.may_batch = not (samples.input_names or autocast or ignores_samples)
+        self.may_batch = not (samples.input_names or autocast or ignores_samples or self.objective.convention.is_opaque)
         has_formulas = self.may_batch and samples.task == "classification" and type(loss) is CrossEntropy
         self.dense = Dense.of(self.network) if has_formulas else None
         # Regression on minibatches keeps `vmap`, so that stored runs resume with the same rounding.
@@ -151,6 +154,8 @@ class SupervisedProblem(SampledProblem):
         if not self.method.batched:
             self._compute_unbatched()
             self.chunk = CONVOLUTION_CHUNK if self.convolutions else self.chunk
+        if self.objective.convention.is_scalar and getattr(self.loss, "reduction", "mean") is None:
+            self.chunk = min(self.chunk, SCALAR_CHUNK)
 
     def _has_deterministic_kernels(self) -> bool:
         if not is_gpu(self.device):
@@ -172,7 +177,8 @@ class SupervisedProblem(SampledProblem):
     def _compute_unbatched(self) -> None:
         sample = self.samples.read(self.samples.test, slice(2))
         borrows = self.spec.known or (self.large_rows and runs_no_custom_code(self.network))
-        self.unbatched = Copies(self.network, self.draws, self.norms, self.objective, sample, borrows)
+        borrows = borrows and not self.objective.convention.is_opaque
+        self.unbatched = Copies(self.network, self.draws, self.norms, self.objective, sample, borrows, self.spec.known)
 
     def _footprint(self) -> Footprint:
         """Return the sizes of the model's tensors. The loss makes about three more tensors like the logits."""

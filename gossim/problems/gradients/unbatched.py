@@ -185,6 +185,7 @@ class Copies:
         objective: Objective,
         sample: tuple[Inputs, torch.Tensor],
         borrows: bool,
+        is_built_in: bool = False,
     ):
         self.network = network
         self.draws = draws
@@ -192,7 +193,7 @@ class Copies:
         self.objective = objective
         self.borrows = borrows
         self.on_gpu = is_gpu(sample[1].device)
-        self.layout = self._fastest_layout(sample)
+        self.layout = self._fastest_layout() if is_built_in else torch.contiguous_format
         self.copies: list[Copy] = []
         self.reached = Reached()
         # The threads outlive a call, because oneDNN and MKL cache kernels and buffers per thread. They start on demand,
@@ -244,21 +245,18 @@ class Copies:
         except Exception as error:  # a custom model may hold anything
             raise InputError(f"problem.model: the model cannot be copied: {error_line(error)}") from None
 
-    def _fastest_layout(self, sample: tuple[Inputs, torch.Tensor]) -> torch.memory_format:
-        """Return the memory format in which the model is fastest on a CPU.
+    def _fastest_layout(self) -> torch.memory_format:
+        """Return the memory format in which a built-in model is fastest on a CPU.
 
-        `channels_last` makes convolutions faster. The default format is kept for models that rely on it, as
-        `x.view(len(x), -1)` does, and for those with GroupNorm, which loses more than the convolutions gain.
-        It is also kept under autocast, where another kernel would round visibly differently from a plain loop.
+        `channels_last` makes convolutions faster, but its kernel for a strided 1×1 convolution can corrupt memory. So
+        the default format is kept for such a layer, and for all custom models. It is also kept for GroupNorm, which
+        loses more than the convolutions gain, and under autocast, where it would round unlike a plain loop.
         """
-        kinds = {type(module) for module in self.network.modules()}
+        layers = list(self.network.modules())
+        kinds = set(map(type, layers))
         if not kinds & CONVOLUTIONS or nn.GroupNorm in kinds or self.objective.autocast:
             return torch.contiguous_format
-        trial = self._new_copy(torch.channels_last)
-        try:
-            parts = [leaf.detach().clone() for leaf in trial.leaves]
-            trial.predict(parts, *sample, self.norms.initial(parts[0]) if self.norms else ())
-        except RuntimeError:
+        if any(isinstance(layer, nn.Conv2d) and layer.kernel_size == (1, 1) != layer.stride for layer in layers):
             return torch.contiguous_format
         return torch.channels_last
 
@@ -267,9 +265,8 @@ def not_always_reached(name: str) -> str:
     """Return the error message for a parameter that gets a gradient from only some minibatches."""
     return (
         f"problem.model: '{name}' gets no gradient from some minibatches. PyTorch's optimizers skip it in those steps, "
-        "but gossim steps with a zero gradient, which differs under momentum, Adam, Muon or weight decay; use plain "
-        "SGD for it, for all or in optimizer.groups, or accept zero gradients by adding 0 * parameter.sum() to the "
-        "model's outputs"
+        "but gossim steps with a zero gradient, which differs under momentum, Adam, Muon or weight decay. Only "
+        "plain SGD is supported for such a parameter"
     )
 
 

@@ -139,6 +139,9 @@ class Samples:
         self.in_files = data.in_files
         self._files = {file: FileState.of(file) for file in data.mapped_files}
         self.task = data.task
+        self.form = data.form
+        self.class_names = data.class_names
+        self.original_labels = data.original_labels
         self.classes = data.outputs
         self.output_shape = data.output_shape
         self.least_outputs = data.label_range[1] + 1 if data.label_range else data.outputs

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import copy
-import inspect
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from contextlib import suppress
@@ -13,14 +12,13 @@ import torch
 from torch.nn.functional import cross_entropy, mse_loss
 
 from ...errors import InputError, error_line
-from ...process.copies import COPIES
-from ..imported import function_of_outputs
+from ..imported import function_of_outputs, ignored_label, loss_option
 from ..sampling.samples import IGNORED
 from ..tolerance import InFloat64, is_close
 
 
 class Loss(ABC):
-    """A loss function of the outputs and targets of B samples. Training minimizes its mean over the samples.
+    """A loss function of the outputs and targets of B samples. Training minimizes its `mean`.
 
     `known` is True if gossim is known to match a plain PyTorch training loop for this loss, so that runs skip the
     check.
@@ -39,6 +37,10 @@ class Loss(ABC):
     @abstractmethod
     def per_sample(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
         """Return the loss of each sample, `(B,)`, whose mean is `mean` if no label is ignored."""
+
+    @abstractmethod
+    def for_any_shape(self) -> CustomLoss:
+        """Return the same loss for all outputs and targets that PyTorch accepts."""
 
 
 def scored_samples(targets: torch.Tensor) -> torch.Tensor | int:
@@ -70,6 +72,9 @@ class CrossEntropy(Loss):
         losses = cross_entropy(outputs.flatten(0, -2), targets.flatten(), reduction="none")
         return losses if targets.dim() == 1 else losses.view_as(targets).mean(dim=1)
 
+    def for_any_shape(self) -> CustomLoss:
+        return CustomLoss("cross_entropy", cross_entropy)
+
 
 class SquaredError(Loss):
     """The mean of (output − target)² over the outputs of a sample; outputs and targets are `(B, outputs)`."""
@@ -83,54 +88,86 @@ class SquaredError(Loss):
     def per_sample(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
         return (outputs - targets).square().mean(dim=1)
 
+    def for_any_shape(self) -> CustomLoss:
+        return CustomLoss("mse", _mse_without_broadcasting)
+
+
+def _mse_without_broadcasting(outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
+    if outputs.shape != targets.shape:
+        raise ValueError("the shapes differ")
+    return mse_loss(outputs, targets.to(outputs.dtype))
+
 
 CHECK_BATCH_SIZE = 7
 """The size of the small batches used to check that a custom loss treats samples independently."""
 
 
 class CustomLoss(Loss):
-    """A user-defined function `f(outputs, targets)` that returns the loss of each sample, `(B,)`."""
+    """A user's function or module `f(outputs, targets)`, which returns a scalar or the loss of each sample."""
 
     known: ClassVar[bool] = False
 
-    def __init__(self, name: str, function: Callable[[torch.Tensor, torch.Tensor], Any]):
+    def __init__(self, name: str, function: Callable[..., Any]):
         self.name = name
         self.function = function
+        self.reduction = loss_option(function, "reduction")
+        self.ignored = ignored_label(function)
+        self.class_weights = None if self.ignored is None else loss_option(function, "weight")
+
+    def __call__(self, outputs: Any, targets: torch.Tensor) -> Any:
+        """Return what the function returns. It gets its own `ignore_index` in place of `IGNORED`."""
+        if self.ignored not in (None, IGNORED) and targets.dtype == torch.int64:
+            targets = targets.masked_fill(targets == IGNORED, self.ignored)
+        function = self.function
+        if isinstance(function, torch.nn.Module) and isinstance(outputs, torch.Tensor):
+            function = _with_buffers_like(function, outputs)
+        return function(outputs, targets)
+
+    def for_any_shape(self) -> CustomLoss:
+        return self
 
     def mean(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
-        losses: torch.Tensor = self.function(outputs, targets)
+        losses: torch.Tensor = self(outputs, targets)
         return losses.mean()
 
     def per_sample(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
+        """Return the loss of each sample, or the scalar of the batch."""
         # Pass copies, because the function may modify its arguments in place. The metrics reuse the outputs, and all
         # evaluations share the targets.
-        losses: torch.Tensor = self.function(outputs.clone(), targets.clone())
-        return losses
+        losses: torch.Tensor = self(outputs.clone(), targets.clone())
+        return losses.flatten(1).mean(dim=1) if losses.dim() > 1 else losses
 
-    def check(self, outputs: torch.Tensor, targets: torch.Tensor) -> None:
-        """Raise InputError unless the function returns one loss per sample, independent of the other samples."""
+    def divisor(self, targets: torch.Tensor) -> torch.Tensor | int:
+        """Return what a scalar loss is a mean over: the weights of the labels that count, or else the samples."""
+        if self.ignored is None or self.reduction != "mean" or targets.is_floating_point():
+            return len(targets)
+        labels = targets[(targets != IGNORED) & (targets != self.ignored)].long()
+        if not isinstance(self.class_weights, torch.Tensor):
+            return len(labels)
+        return self.class_weights.to(labels.device)[labels].sum(dtype=torch.float64)
+
+    def returns_scalar(self, outputs: Any, targets: torch.Tensor) -> bool:
+        """Call the function once. Raises InputError unless it returns a scalar, or one loss per sample."""
         place = f"problem.loss = {self.name!r}"
         try:
-            batched = self.function(outputs.clone(), targets.clone())
-            alone = [self.function(outputs[n : n + 1].clone(), targets[n : n + 1].clone()) for n in range(len(outputs))]
+            losses = self(outputs.clone() if isinstance(outputs, torch.Tensor) else outputs, targets.clone())
         except (Exception, SystemExit) as error:  # user code may raise anything
-            raise InputError(f"{place}: cannot be computed: {error_line(error)}") from None
-        for losses, count in ((batched, len(outputs)), *((one, 1) for one in alone)):
-            if not isinstance(losses, torch.Tensor) or losses.shape != (count,) or not losses.is_floating_point():
-                returned = type(losses).__name__
-                if isinstance(losses, torch.Tensor):
-                    returned = f"{losses.dtype} of shape {tuple(losses.shape)}"
-                raise InputError(
-                    f"{place}: returns {returned} for {count} samples, but must return one loss per sample, of shape "
-                    f"({count},), as with reduction='none'"
-                )
-        self.require_independent(outputs, targets, 1)
+            given = f"the outputs are {described(outputs)}, and the targets {described(targets)}"
+            raise InputError(f"{place}: cannot be computed: {error_line(error)}; {given}") from None
+        if isinstance(losses, torch.Tensor) and losses.is_floating_point():
+            if losses.shape[: 1 if self.reduction == "none" else None] == (len(targets),):
+                return False
+            if losses.numel() == 1:
+                return True
+        raise InputError(
+            f"{place}: returns {described(losses)} for {len(targets)} samples, but must return a scalar tensor, or one "
+            "loss per sample"
+        )
 
     def require_independent(self, outputs: torch.Tensor, targets: torch.Tensor, size: int = CHECK_BATCH_SIZE) -> None:
         """Raise InputError unless each sample has the same loss in the full batch as in a batch of `size` samples.
 
-        `check` is not enough: its two samples would not reveal class weights computed from label frequencies. The
-        losses of a trained model may be as small as their rounding errors, so a mismatch must recur in float64.
+        The losses of a trained model may be as small as their rounding errors, so a mismatch must recur in float64.
         """
         if is_close(*self._whole_and_in_parts(outputs, targets, size)):
             return
@@ -150,53 +187,28 @@ class CustomLoss(Loss):
         return self.per_sample(outputs, targets), torch.cat([self.per_sample(*batch) for batch in batches])
 
 
-class ReducedLoss(CustomLoss):
-    """A loss module or function in the style of PyTorch, with the argument `reduction`."""
-
-    def __init__(self, name: str, reduced: Callable[..., torch.Tensor]):
-        super().__init__(name, self._of_samples)
-        self.reduced = reduced
-
-    def _call(self, outputs: torch.Tensor, targets: torch.Tensor, reduction: str) -> torch.Tensor:
-        if not isinstance(self.reduced, torch.nn.Module):
-            return self.reduced(outputs, targets, reduction=reduction)
-        module: Any = copy.copy(self.reduced)  # threads share the original
-        module.reduction = reduction
-        module._buffers = {name: _like(buffer, outputs) for name, buffer in module._buffers.items()}
-        losses: torch.Tensor = module(outputs, targets)
-        return losses
-
-    def _of_samples(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
-        return self._call(outputs, targets, "none").reshape(len(outputs), -1).mean(dim=1)
-
-    def require_independent(self, outputs: torch.Tensor, targets: torch.Tensor, size: int = CHECK_BATCH_SIZE) -> None:
-        """Also raise InputError unless the loss of a minibatch is the plain mean over its samples."""
-        super().require_independent(outputs, targets, size)
-        if _option(self.reduced, "reduction") == "none":
-            return
-        if not is_close(self._call(outputs, targets, "mean"), self.mean(outputs, targets)):
-            raise InputError(f"problem.loss = {self.name!r}: {NOT_A_MEAN}")
+class Step(CustomLoss):
+    """A user's function `f(model, batch)`, which calls the model itself and returns a scalar."""
 
 
-NOT_A_MEAN = (
-    "with class weights or ignored labels, PyTorch divides by a number that depends on the minibatch, so workers would "
-    "not share one objective; add reduction='none', and gossim takes the plain mean over the samples"
-)
+def described(value: object) -> str:
+    return f"{value.dtype} of shape {tuple(value.shape)}" if isinstance(value, torch.Tensor) else type(value).__name__
+
+
+def _with_buffers_like(module: Any, outputs: torch.Tensor) -> Any:
+    """Return a loss module whose class weights suit the outputs. Threads share the original, so this is a copy."""
+    if next(module.buffers(), None) is None:
+        return module
+    module = copy.copy(module)
+    module._buffers = {name: _like(buffer, outputs) for name, buffer in module._buffers.items()}
+    module._modules = {name: _with_buffers_like(inner, outputs) for name, inner in module.named_children()}
+    return module
 
 
 def _like(buffer: torch.Tensor | None, outputs: torch.Tensor) -> torch.Tensor | None:
     if buffer is None:
         return None
     return buffer.to(outputs) if buffer.is_floating_point() else buffer.to(outputs.device)
-
-
-def _option(function: Any, name: str) -> Any:
-    """Return an attribute of a loss module, or the default of a function's parameter, or None."""
-    if isinstance(function, torch.nn.Module):
-        return getattr(function, name, None)
-    with suppress(KeyError, TypeError, ValueError):  # C functions may have no signature
-        return inspect.signature(function).parameters[name].default
-    return None
 
 
 LOSSES: dict[str, type[Loss]] = {"cross_entropy": CrossEntropy, "mse": SquaredError}
@@ -207,14 +219,4 @@ def loss_named(name: str) -> Loss:
     """Return a built-in or custom loss. Raises InputError if a custom one cannot be imported or is invalid."""
     if name in LOSSES:
         return LOSSES[name]()
-    function = function_of_outputs("problem.loss", name)
-    reduction = _option(function, "reduction") if name in COPIES else None
-    if reduction is None:
-        return CustomLoss(name, function)
-    if reduction not in ("mean", "none"):
-        rule = "gossim minimizes the mean over the samples; use reduction='mean', and scale the learning rate"
-        raise InputError(f"problem.loss = {name!r}: has reduction={reduction!r}, but {rule}")
-    ignored = _option(function, "ignore_index")
-    if reduction == "mean" and ignored is not None and (ignored != IGNORED or _option(function, "weight") is not None):
-        raise InputError(f"problem.loss = {name!r}: {NOT_A_MEAN}")
-    return ReducedLoss(name, function)
+    return CustomLoss(name, function_of_outputs("problem.loss", name))

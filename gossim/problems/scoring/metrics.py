@@ -9,6 +9,7 @@ from typing import Annotated, Any, Literal, NamedTuple
 from pydantic import BeforeValidator, model_serializer, model_validator
 
 from ...errors import nearest
+from ...process.copies import WITHOUT_CODE
 from ...schema.fields import Frozen
 from ...schema.violations import broken_at
 from ..task import Task
@@ -133,3 +134,8 @@ def _expand_plain_name(value: Any) -> Any:
 
 
 AnyMetric = Annotated[Metric, BeforeValidator(_expand_plain_name, json_schema_input_type=Metric | str)]
+
+
+BINARY_LOSS = re.compile(rf"{WITHOUT_CODE}:(bce|binary_cross_entropy)_?(with_?logits)?", re.IGNORECASE)
+CLASS_LOSS = re.compile(rf"({WITHOUT_CODE}:)?(cross_?entropy|nll_?loss)[^:]*", re.IGNORECASE)
+"""The names of PyTorch's losses for classification. The second group of the first says whether it takes logits."""

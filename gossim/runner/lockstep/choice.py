@@ -9,6 +9,7 @@ from typing import Any
 
 from ...cluster.network.section import NetworkSettings
 from ...execute.planes import NUMPY
+from ...optimizers.from_torch import TorchSettings
 from ...problems.models._base import LARGE_ROW_BYTES
 from ...process.call_cache import call_cache
 from ...scenario.arm import Arm
@@ -42,6 +43,8 @@ def obstacle(task: Task) -> str | None:
     for key in ("faults", "byzantine", "restart", "prices", "watts"):
         if getattr(arm, key):
             return f"the scenario has `{key}`"
+    if isinstance(arm.optimizer, TorchSettings):
+        return "it calls a PyTorch optimizer"
     if arm.optimizer and not arm.optimizer.one_rate:
         return "the workers have different learning rates"
     if arm.algorithm.weighted or arm.algorithm.servers_among(arm.workers) or arm.algorithm.reads_values():

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Generator, Iterable
+from collections.abc import Generator, Iterable, Mapping
 from functools import cached_property, partial
 from typing import Any, cast
 
@@ -22,6 +22,7 @@ from ..state.protocols import Compression, Part
 from ..vectors.values import Scalar, Value, Vector, as_number, as_value, as_vector
 from .compressor import VectorCompressor, compressed
 from .node import Node
+from .optimizer_state import OptimizerState
 from .traits import Trait, traits
 from .vector_optimizer import VectorOptimizer
 
@@ -139,6 +140,22 @@ class Valued(Node):
         if self.context.leases.count:
             raise AlgorithmError("`w.learning_rate` is set by the scenario: scale one step with `w.step(v, scale=…)`")
         self._keep_own("learning_rate", rate)
+
+    @property
+    def optimizer_state(self) -> OptimizerState:
+        """The vectors in the state of the optimizer, by PyTorch's names. Assign to an entry to set it."""
+        if self._own and "optimizer_state" in self._own:
+            return cast(OptimizerState, self._own["optimizer_state"])
+        return OptimizerState(self.context, self.optimizer)
+
+    @optimizer_state.setter
+    def optimizer_state(self, value: object) -> None:
+        state = self.optimizer_state if self.context.observed.stepped else None
+        if isinstance(state, OptimizerState) and isinstance(value, Mapping) and value and set(value) <= set(state):
+            for name, vector in value.items():
+                state[name] = vector
+        else:  # up to version 0.6, an algorithm could keep its own state under this name
+            self._keep_own("optimizer_state", value)
 
     def schedule_factor(self) -> float:
         """Return the factor by which the schedule multiplies the learning rate of the next step."""

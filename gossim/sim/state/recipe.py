@@ -11,6 +11,7 @@ from pydantic import BaseModel, ValidationError
 
 from ...errors import InputError
 from ...optimizers import OptimizerSettings, Shapes, layout_of
+from ...optimizers.from_torch import TorchSettings
 from ...optimizers.groups import Ties, check_ties
 from ...process.call_cache import call_cache, warn_once
 from ...schema.periods import periods_in_epochs
@@ -74,7 +75,9 @@ class Recipe:
         for path, optimizer in sections.items():
             if isinstance(optimizer, OptimizerSettings) and optimizer.counts_epochs:
                 self._epoch(f"{path}.schedule")
-            if isinstance(optimizer, OptimizerSettings) and optimizer.needs_shapes:
+            if isinstance(optimizer, TorchSettings):
+                optimizer.require_parameters(self.shapes())
+            elif isinstance(optimizer, OptimizerSettings) and optimizer.needs_shapes:
                 for caution in check_ties(optimizer.groups, *self._tensors(), path):
                     warn_once(caution)
                 layout_of(optimizer, self.shapes(), path)
@@ -83,7 +86,7 @@ class Recipe:
         """Return the settings of the scenario's optimizer that apply to the named tensor."""
         optimizer = self.settings.optimizer
         assert optimizer is not None
-        if not optimizer.groups:
+        if not optimizer.needs_shapes:
             return optimizer
         return optimizer.of_tensor(name, self.shapes()[name])
 

@@ -1,0 +1,52 @@
+"""The state of a node's optimizer, as an algorithm sees it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from ...errors import AlgorithmError
+from ...optimizers import Optimizer
+from ..state.context import Context
+from ..vectors.values import Vector, as_vector
+
+
+class OptimizerState(Mapping[str, Vector]):
+    """Maps PyTorch's names, such as `exp_avg`, to vectors that can be assigned, also in a timing-only run."""
+
+    def __init__(self, context: Context, optimizer: Optimizer | None):
+        self._leases = context.leases
+        self._optimizer = optimizer
+        settings = context.settings.optimizer
+        kinds = {part.own_state_names for part in settings.by_group()} - {()} if settings else set()
+        if len(kinds) > 1:
+            raise AlgorithmError("`w.optimizer_state`: the optimizers of optimizer.groups have different states")
+        self._places = {name: place for names in kinds for place, name in enumerate(names)}
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._places)
+
+    def __len__(self) -> int:
+        return len(self._places)
+
+    def __contains__(self, name: object) -> bool:
+        return name in self._places
+
+    def __getitem__(self, name: str) -> Vector:
+        place = self._place(name)
+        if self._optimizer is None:
+            return Vector(self._leases, ())
+        return Vector.stored_in(self._leases.adopt(self._leases.program.copy(self._optimizer.state[place])))
+
+    def __setitem__(self, name: str, value: Vector) -> None:
+        place = self._place(name)
+        vector = as_vector(value, "`w.optimizer_state`", self._leases)
+        if self._optimizer is None:
+            return
+        if not self._optimizer.has_state:
+            raise AlgorithmError("`w.optimizer_state`: this optimizer has no state before its first step")
+        vector.write_to(self._optimizer.state[place])
+
+    def _place(self, name: str) -> int:
+        if name not in self._places:
+            raise KeyError(f"`w.optimizer_state` has no {name!r}; its names are {list(self._places)}")
+        return self._places[name]
