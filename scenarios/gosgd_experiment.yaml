@@ -24,6 +24,7 @@ arms:
   gossip_p_1: {algorithm: {name: gosgd_push, push_probability: 1.0}}
   gossip_p_0.1: {algorithm: {name: gosgd_push, push_probability: 0.1}}
   gossip_p_0.01: {algorithm: {name: gosgd_push, push_probability: 0.01}}
+  pull_p_0.1: {algorithm: {name: gosgd_pull, pull_probability: 0.1}}  # the form of the authors' slides
   # ρ = 0.9/M, the moving rate that the authors of EASGD suggest, and a period of 10 steps.
   easgd: {algorithm: {name: easgd, period: 10, moving_rate: 0.1125}}
   synchronous: {algorithm: {name: allreduce, collective: ring}}

@@ -2,11 +2,11 @@
 # the eight workers and the batch size are those of GoSGD's authors, and all other settings are gossim's. Each rate was
 # the best of three, a factor of 2 apart, in 12 to 14 s with `seed: 100` and `problem.data.validation: 400`. No
 # synchronous trial held the target that soon, so the final validation loss chose the rate of both synchronous arms.
-# They run longer, because they take fewer steps per second. Look at the times to the target: four seeds do not separate
-# gossip from synchronous SGD. This takes about 18 minutes on one core.
+# Pull has the rate of push. Look at the times to the target: four seeds do not separate gossip from synchronous SGD.
+# This takes about half an hour on one core.
 title: The network of GoSGD's experiment, with a tuned learning rate for each arm
 repeats: 4
-until: {time_s: 17}
+until: {time_s: 23}
 target: {test_accuracy: 0.9, hold_probes: 3}
 workers: 8
 problem:
@@ -24,14 +24,13 @@ network:
 probe: {every_s: 1.0}
 arms:
   gossip_p_0.1: {algorithm: {name: gosgd_push, push_probability: 0.1}}
+  pull_p_0.1: {algorithm: {name: gosgd_pull, pull_probability: 0.1}}  # the form of the authors' slides
   easgd: {algorithm: {name: easgd, period: 10, moving_rate: 0.1125}}
   synchronous:
     algorithm: {name: allreduce, collective: ring}
     optimizer: {learning_rate: 0.32}
-    until: {time_s: 23}
   synchronous_overlap:
     algorithm: {name: allreduce, collective: direct, buckets: 16}
     optimizer: {learning_rate: 0.32}
-    until: {time_s: 20}
   single: {algorithm: {name: sgd}, workers: 1}
   no_messages: {algorithm: {name: sgd}}

@@ -1,8 +1,7 @@
 # A GPT with 60,368 parameters is trained with AdamW to predict the next byte of Python's standard library, on four
 # workers whose links carry ten parameter vectors per second. `allreduce` spends more than half of its time
-# communicating. Look at the loss against gradient steps, where `allreduce` is best, and then against time: `local_sgd`
-# and `gosgd_push` reach perplexity 17 in two thirds of its time. `diloco` sends a twentieth as many bytes as
-# `allreduce`, but with so few outer steps its final loss is higher.
+# communicating. Look at the loss against gradient steps, and then against time. It has one seed, and the learning rate
+# is not tuned.
 title: A small language model, where every message is a tenth of a second
 until: {time_s: 40}
 target: {test_perplexity: 17}

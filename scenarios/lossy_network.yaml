@@ -1,7 +1,6 @@
 # The network loses a quarter of the messages, often in bursts. Each lost push removes half of its sender's mixing
-# weight. Look at the weights: with `resend` they sum to 1; without it they shrink, but evenly enough that averaging
-# still works. The consensus distance is larger when messages are lost, and the target comes a little later than in
-# `no_loss`. The data are non-IID, so `no_messages` does not reach it. Each arm has a tuned learning rate.
+# weight. Look at the weights: with `resend` they sum to 1; without it they shrink. The data are non-IID, and each arm
+# has a tuned learning rate.
 title: Gossip while every fourth message is lost
 repeats: 10
 until: {time_s: 80}

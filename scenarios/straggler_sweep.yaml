@@ -1,8 +1,7 @@
 # For `gossim sweep`: 4 to 64 workers, one of which is 1, 2, 5 or 10 times slower. Look at figures/speedup.png, the
-# speedup of gossip in time to the target; where a line crosses 1, synchronous SGD is equally fast. With the same
-# learning rate, gossip is ahead almost everywhere, because a round lasts as long as the slowest of M steps even if the
-# workers are identical. `synchronous_2x` adds what that comparison omits: the mean of M gradients tolerates a larger
-# learning rate, and gossip does not. This takes about five minutes on two cores.
+# speedup of gossip in time to the target; where a line crosses 1, synchronous SGD is equally fast. The learning rates
+# are not tuned, which favours gossip: the mean of M gradients tolerates a larger rate, as in `synchronous_2x`. This
+# takes about five minutes on two cores.
 title: How much sooner gossip is, by slow factor and number of workers
 repeats: 3
 until: {time_s: 120}

@@ -203,7 +203,7 @@ def write_front_page() -> None:
     first_run = Run("straggler_first_run", "straggler", ()).results()
     write_picture(first_run.plot()["overview"], "overview")
     results = gossim.run(gossim.load("straggler").override(short))
-    arms = ["gosgd_push", "allreduce"]
+    arms = ["gosgd_pull", "allreduce"]
     write_picture(results.plot(arms=arms, width=9, titled=False)["timeline"], "timeline")
     (PICTURES / "animation.html").write_text(animation_page(results, arms), encoding="utf-8")
 

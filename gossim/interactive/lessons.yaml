@@ -21,19 +21,39 @@
 # phone has the pictures in this order. The page also shows the controls of `change`, and those that the task lets the
 # student `explore`. The runs with all of these are stored when the page is built.
 
-- name: opening
+- name: start
   tab: Race
   title: All-reduce against gossip
   text: >-
-    Eight workers train one model. All-reduce waits for the slow one. Gossip does not, but it needs more gradients.
+    Eight workers with different data train one model. All-reduce waits for the slow one. Gossip does not, but it needs
+    more gradients.
   scenario: &race
     workers: 8
     problem:
-      model: {name: quadratic, dim: 100, condition_number: 2, gradient_noise: 1}
+      model:
+        name: quadratic
+        gradient_noise: 1
+        spectrum:  # each worker's data determine half of the parameters, so the workers must communicate
+          - &first
+            [3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3,
+             3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,
+             0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,
+             0, 0, 0]
+          - &second
+            [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,
+             0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3,
+             3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3,
+             3, 3, 3]
+          - *first
+          - *second
+          - *first
+          - *second
+          - *first
+          - *second
       batch_size: 1
     optimizer: {learning_rate: 0.04}
     topology: {name: complete}
-    target: {own_test_loss: 0.3}  # on a quadratic, the mean model would be as good without any messages
+    target: {own_test_loss: 0.3}
     until: {time_s: 360}
     compute:
       time_s: {distribution: lognorm, s: 0.1, scale: 1}
@@ -43,7 +63,7 @@
     dtype: float64
     arms:
       allreduce: {algorithm: {name: allreduce, collective: direct}, optimizer: {learning_rate: 0.08}}
-      gossip: {algorithm: {name: gosgd_push, push_probability: 1}, until: {time_s: 280}}
+      gossip: {algorithm: {name: gosgd_pull, pull_probability: 1}, until: {time_s: 280}}
   subject: race
   controls: [slowdown]
   options: &moderate {slowdown: ["1", "2", "3", "5", "10"]}  # the learning rates are tuned for these
@@ -167,6 +187,7 @@
     topology: {name: complete}
     arms:
       push_sum: &push_sum {algorithm: {name: gosgd_push, push_probability: 1}}
+      pull: {algorithm: {name: gosgd_pull, pull_probability: 1}}
   controls: [workers, graph, p, loss, latency, duration]
   axes: *averaging_axes
   questions:
@@ -188,10 +209,12 @@
       task: Click worker 7 once, and watch the bar of α.
       change: {clicks: [{kind: slow, workers: [7], from_s: 0}]}
       click_by_s: 20
+      explore: [arm]
       shows: [cluster, alpha]
       answer: >-
         It receives as often as before, but gives weight away five times less often. It soon holds the largest share, and
-        more waits in its mailbox. The workers still agree on 35.
+        more waits in its mailbox. Now switch to pull, the form of GoSGD's slides: a worker asks a neighbour for half of
+        its weight. The slow worker asks rarely, so its α shrinks, and its outdated x counts little. Both forms find 35.
     - text: >-
         This is push-sum as code. Suppose that the sender does not halve its α, but still sends it. What happens to Σα?
       choices: [It stays 1, It grows without bound, It falls to 0]
@@ -427,7 +450,7 @@
         The rounds are fast again, but the gradient of worker 7 is always late, so its data is never used. The loss stays
         near 2. Now try the same data on all workers: the backup worker then costs almost nothing.
 
-- name: who_wins
+- name: winner
   tab: Who wins?
   title: When gossip wins
   scenario: *race
@@ -442,7 +465,7 @@
         - value: slow_links
           label: slow links
           changes: {compute.stragglers: [], network.latency_s: 3}
-          by_arm: {gossip: {optimizer.learning_rate: 0.048}}
+          by_arm: {gossip: {algorithm: {name: gosgd_push, push_probability: 1}, optimizer.learning_rate: 0.044}}
     - key: sync
       label: all-reduce
       options:
@@ -450,6 +473,7 @@
         - value: backup
           label: has a backup worker
           by_arm: {allreduce: {algorithm.backup: 1, optimizer.learning_rate: 0.067}}
+        - {value: one_hop, label: sends everything in one hop, by_arm: {allreduce: {algorithm.collective: one_hop}}}
         - value: accumulate
           label: accumulates 4 gradients
           by_arm: {allreduce: {optimizer.accumulate: 4, optimizer.learning_rate: 0.24}}
@@ -475,19 +499,21 @@
       shows: []
       answer: >-
         Now neither lane waits for the slow worker, so the one that needs fewer gradients wins. Dropping the late gradients
-        costs little here, because all workers have the same data.
+        costs little here, because three other workers have the same data.
     - text: >-
         Now the links are slow instead of a worker: a message takes 3 s, as long as three steps. All-reduce keeps its
-        backup worker. Who wins?
+        backup worker, and needs two hops: one to sum, and one to share the result. Gossip now pushes, because a pull
+        would wait for its reply. Who wins?
       choices: [Gossip, All-reduce, They tie]
       correct: 0
       start: {values: {sync: backup}}
       task: Choose slow links.
       change: {values: {setting: slow_links}}
+      explore: [sync]
       shows: []
       answer: >-
-        A backup worker cannot avoid the network: all-reduce spends six seconds on messages in every step. Gossip keeps computing
-        while its messages travel.
+        This all-reduce spends six seconds on messages in every step, while gossip keeps computing. Now let all-reduce
+        send everything in one hop. That takes four times the bytes but half the latency, and it usually beats gossip.
     - text: >-
         On the slow links, each worker of all-reduce now accumulates four gradients before it communicates. Who wins?
       choices: [Gossip, All-reduce, They tie]
@@ -500,14 +526,14 @@
         The larger batch has less noise, which allows three times the learning rate, and so far fewer rounds. This works
         especially well on a simple bowl. On a neural network, larger batches soon stop helping.
 
-- name: summary
+- name: recap
   tab: Summary
   title: What you have seen
   summary:
     - Gossip waits less, but learns less from each gradient. It wins where the first effect is larger.
     - >-
-      It beats an all-reduce that waits for slow workers or links. Backup workers and larger batches avoid much of that
-      waiting, so compare with them too.
+      It beats an all-reduce that waits for slow workers or links. Backup workers, larger batches, fewer hops and
+      averaging in the background avoid much of that waiting, so compare with them too.
     - >-
       The consensus distance shows whether the workers agree, and Σα = 1 shows that no weight was lost. Neither shows that
       the result is right.
@@ -519,6 +545,66 @@
   controls: []
   menus: *conditions
   explore: [setting, sync]
+
+- name: opening
+  title: An earlier race
+  earlier: {starts: [{}]}
+  summary: &without_messages
+    - >-
+      This link opens the race of gossim 0.6. Its workers have the same data, and their mean reaches the target sooner
+      without any messages. The tab “Race” has the current one.
+  scenario: &race_0_6
+    workers: 8
+    problem:
+      model: {name: quadratic, dim: 100, condition_number: 2, gradient_noise: 1}
+      batch_size: 1
+    optimizer: {learning_rate: 0.04}
+    topology: {name: complete}
+    target: {own_test_loss: 0.3}
+    until: {time_s: 360}
+    compute:
+      time_s: {distribution: lognorm, s: 0.1, scale: 1}
+      stragglers: [{workers: [7], factor: 5}]
+    network: {latency_s: 0.01, bandwidth_bytes_per_s: null}
+    probe: {every_s: 2, own_models: true}
+    dtype: float64
+    arms:
+      allreduce: {algorithm: {name: allreduce, collective: direct}, optimizer: {learning_rate: 0.08}}
+      gossip: {algorithm: {name: gosgd_push, push_probability: 1}, until: {time_s: 280}}
+  subject: race
+  controls: [slowdown]
+  options: *moderate
+
+- &who_wins
+  name: who_wins
+  title: An earlier race
+  earlier: {starts: [{}, {}, {values: {sync: backup}}, {values: {setting: slow_links, sync: backup}}]}
+  summary: *without_messages
+  scenario: *race_0_6
+  subject: race
+  controls: []
+  menus:
+    - key: setting
+      label: cluster
+      options:
+        - {value: straggler, label: one slow worker}
+        - {value: equal, label: equal workers, changes: {compute.stragglers: []}}
+        - value: slow_links
+          label: slow links
+          changes: {compute.stragglers: [], network.latency_s: 3}
+          by_arm: {gossip: {optimizer.learning_rate: 0.048}}
+    - key: sync
+      label: all-reduce
+      options:
+        - {value: plain, label: waits for all}
+        - value: backup
+          label: has a backup worker
+          by_arm: {allreduce: {algorithm.backup: 1, optimizer.learning_rate: 0.067}}
+        - value: accumulate
+          label: accumulates 4 gradients
+          by_arm: {allreduce: {optimizer.accumulate: 4, optimizer.learning_rate: 0.24}}
+
+- {<<: *who_wins, name: summary, earlier: {starts: [{}]}}
 
 - name: race
   title: An earlier race

@@ -71,13 +71,14 @@ def _runs_of(lesson: Lesson, step: Mapping[str, Any]) -> Iterator[StoredRun]:
         arms = [start.get("arm", arms[0])]
     for arm in arms:
         first = Request(lesson=lesson.name, arm=arm, values=start.get("values", {}))
-        for values in _subsets(change.get("values", {})):  # the student changes one control after the other
-            request = first.model_copy(update={"values": first.values | values})
+        steps = _subsets(change.get("values", {}))  # the student changes one control after the other
+        requests = [first.model_copy(update={"values": first.values | values}) for values in steps]
+        if "clicks" in change:
+            requests.append(Request.parse(first.model_dump() | {"clicks": change["clicks"]}))
+        for request in requests:
             yield StoredRun(lesson, request)
             for key in step.get("explore", ()):
                 yield from (StoredRun(lesson, other) for other in _explored(lesson, request, key, first))
-        if "clicks" in change:
-            yield StoredRun(lesson, Request.parse(first.model_dump() | {"clicks": change["clicks"]}))
         if "edit" in change:
             yield StoredRun(lesson, first, starter_code()[lesson.starter(arm)].replace(*change["edit"]))
 
@@ -89,8 +90,9 @@ def _subsets(values: Mapping[str, str]) -> Iterator[dict[str, str]]:
 
 def _explored(lesson: Lesson, request: Request, key: str, first: Request) -> Iterator[Request]:
     """Yield the request with each option of a control. As on the page, a default is named only if `first` names it."""
-    if key == "seed":
-        yield from (request.model_copy(update={"seed": seed}) for seed in OTHER_SEEDS)
+    if key in ("arm", "seed"):
+        others = OTHER_SEEDS if key == "seed" else lesson.scenario.arms
+        yield from (request.model_copy(update={key: other}) for other in others)
         return
     assert request.arm is not None
     (control,) = (each for each in lesson.controls(request.arm) if each.key == key)

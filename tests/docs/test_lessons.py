@@ -22,11 +22,13 @@ from support.playground import (
     question_run,
     spent_at_target,
     states,
+    traced,
 )
 
 SEEDS = range(20)
 EACH_SEED = pytest.mark.parametrize("seed", [pytest.param(seed, marks=pytest.mark.slow) for seed in SEEDS])
 LAPLACIAN = 3 * (np.eye(8) - ring(8))
+ALONE = {"algorithm": "sgd", "workers": 1, "problem": {"model": {"spectrum": [1.5] * 100}}}  # it has all data
 START = np.linspace(0, 70, 8)
 
 
@@ -63,7 +65,7 @@ def second_modulus(matrix):
 
 def test_each_question_has_its_check() -> None:
     counts = {name: len(LESSONS[name].definition["questions"]) for name in WITH_QUESTIONS}
-    assert counts == {"pair": 2, "rounds": 4, "push_sum": 4, "faults": 5, "sgd": 3, "straggler": 4, "who_wins": 4}
+    assert counts == {"pair": 2, "rounds": 4, "push_sum": 4, "faults": 5, "sgd": 3, "straggler": 4, "winner": 4}
 
 
 @cache
@@ -79,40 +81,51 @@ def raced(scenario, seeds=range(8), **changes):
 
 
 @pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 10), marks=pytest.mark.slow)])
-def test_gossip_beats_waiting_one_worker_and_workers_that_never_communicate(seeds):
-    scenario = lane("opening", "gossip")
-    gossip_s, _ = raced(scenario, seeds)
-    until = {"time_s": float(gossip_s.max())}
-    assert (gossip_s < raced(lane("opening", "allreduce"), seeds, until=until)[0]).all()
-    for workers in (1, 8):
-        for rate in (0.008, 0.012, 0.017, 0.024):
-            arm = {"algorithm": "sgd", "workers": workers, "optimizer": {"learning_rate": rate}}
-            assert (gossip_s < raced(scenario, seeds, arms={"alone": arm}, until=until)[0]).all()
+@pytest.mark.parametrize("score", ["own_test_loss", "test_loss"])
+def test_gossip_beats_waiting_one_worker_and_workers_that_never_communicate(seeds, score):
+    scenario = lane("start", "gossip")
+    target = {score: 0.3}
+    gossip_s, _ = raced(scenario, seeds, target=target)
+    changes = {"until": {"time_s": float(gossip_s.max())}, "target": target}
+    assert (gossip_s < raced(lane("start", "allreduce"), seeds, **changes)[0]).all()
+    for arm in (ALONE, {"algorithm": "sgd"}):
+        for rate in (0.008, 0.012, 0.024, 0.056):
+            arms = {"alone": arm | {"optimizer": {"learning_rate": rate}}}
+            assert (gossip_s < raced(scenario, seeds, arms=arms, **changes)[0]).all()
+
+
+@pytest.mark.slow
+def test_one_hop_usually_beats_gossip_on_slow_links():
+    gossip_s, _ = raced(lane("winner", "gossip", setting="slow_links"))
+    one_hop_s, _ = raced(lane("winner", "allreduce", setting="slow_links", sync="one_hop"))
+    assert one_hop_s[0] < gossip_s[0]
+    assert (one_hop_s < gossip_s).mean() >= 0.75
+    says("winner", 3, "Gossip", "two hops", "usually beats gossip")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [1, 2, 3, 4])
 def test_the_stated_lane_wins_in_every_seed(number):
-    entry = question("who_wins", number)
+    entry = question("winner", number)
     values = entry.get("start", {}).get("values", {}) | entry["change"]["values"]
-    gossip_s, gossip_steps = raced(lane("who_wins", "gossip", **values))
-    allreduce_s, allreduce_steps = raced(lane("who_wins", "allreduce", **values))
+    gossip_s, gossip_steps = raced(lane("winner", "gossip", **values))
+    allreduce_s, allreduce_steps = raced(lane("winner", "allreduce", **values))
     (winner,) = set(np.where(gossip_s < allreduce_s, "Gossip", "All-reduce"))
-    says("who_wins", number, winner)
+    says("winner", number, winner)
     assert np.median(gossip_steps) > 2 * np.nanmedian(allreduce_steps)
-    alone = {"algorithm": "sgd", "workers": 1, "optimizer": {"learning_rate": 0.012}}
-    assert (gossip_s < raced(lane("opening", "gossip"), arms={"alone": alone})[0]).all()
+    alone = ALONE | {"optimizer": {"learning_rate": 0.012}}
+    assert (gossip_s < raced(lane("start", "gossip"), arms={"alone": alone})[0]).all()
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("lesson", "arm", "values"),
     [
-        *(("opening", "gossip", {"slowdown": factor}) for factor in ("1", "5", "10")),
-        *(("opening", "allreduce", {"slowdown": factor}) for factor in ("1", "5")),
-        ("who_wins", "gossip", {"setting": "slow_links"}),
-        ("who_wins", "allreduce", {"sync": "backup"}),
-        ("who_wins", "allreduce", {"setting": "slow_links", "sync": "accumulate"}),
+        *(("start", "gossip", {"slowdown": factor}) for factor in ("1", "5", "10")),
+        *(("start", "allreduce", {"slowdown": factor}) for factor in ("1", "5")),
+        ("winner", "gossip", {"setting": "slow_links"}),
+        ("winner", "allreduce", {"sync": "backup"}),
+        ("winner", "allreduce", {"setting": "slow_links", "sync": "accumulate"}),
     ],
 )
 def test_no_neighbouring_learning_rate_is_faster(lesson, arm, values):
@@ -197,6 +210,12 @@ class TestPushSum:
         assert shares[7] > 1.5 / 8
         np.testing.assert_allclose(states(trace, "x")[-1], 35, atol=0.5)
         says("push_sum", 2, "It grows")
+
+    def test_under_pull_a_slow_worker_loses_weight(self, seed: int) -> None:
+        trace = traced("push_sum", arm="pull", seed=seed, clicks=question("push_sum", 2)["change"]["clicks"])
+        assert states(trace, "alpha").mean(axis=0).argmin() == 7
+        np.testing.assert_allclose(states(trace, "x")[-1], 35, atol=0.5)
+        says("push_sum", 2, "It grows", "its α shrinks")
 
     def test_without_halving_the_sum_explodes(self, seed: int) -> None:
         trace = question_run("push_sum", 3, seed=seed)

@@ -6,7 +6,7 @@ import {Graph} from "./graph.js"
 import {Replay} from "./replay.js"
 
 const NAMES = {allreduce: "All-reduce", gossip: "Gossip"}
-const MEASURES = {test_loss: "loss", own_test_loss: "the workers' mean loss is"}
+const MEASURES = {test_loss: "the mean model has loss", own_test_loss: "the workers' own models have mean loss"}
 const ACTIVITIES = ["computing", "waiting", "sending"]
 
 // An arm that has touched the target without staying there is drawn short of the line.

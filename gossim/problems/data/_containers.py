@@ -66,7 +66,11 @@ def shares_in(split: Any, workers: object) -> list[Any] | None:
     items = in_worker_order(split)
     if not all(_is_pair_of_columns(item) or _holds_samples(item, isinstance(split, list)) for item in items):
         return None
-    if all(map(_is_pair_of_columns, items)) and len({len(item[0]) for item in items}) == 1 and len(items) != workers:
+    if (
+        all(map(_is_pair_of_columns, items))
+        and len({item[0].shape[0] for item in items}) == 1
+        and len(items) != workers
+    ):
         return None
     return [Zipped(*item) if _is_pair_of_columns(item) else item for item in items]
 
@@ -85,7 +89,8 @@ def _holds_samples(item: Any, is_listed: bool) -> bool:
     if is_loader(item) or (is_dataset and is_listed):
         return True
     is_indexed = isinstance(item, Sized) and hasattr(item, "__getitem__")
-    if not is_indexed or isinstance(item, Mapping | str | tuple) or hasattr(item, "__array__") or not len(item):
+    is_array = hasattr(item, "__array__") or hasattr(item, "toarray")
+    if not is_indexed or isinstance(item, Mapping | str | tuple) or is_array or not len(item):
         return False
     with seeded(0):  # a transform may draw random numbers
         ends = item[0], item[len(item) - 1]
@@ -98,9 +103,9 @@ class Zipped:
     """A `Dataset` of pairs from a sequence of inputs and a sequence of labels."""
 
     def __init__(self, inputs: Any, labels: Any):
-        if len(inputs) != len(labels):
-            raise ValueError(f"there are {len(inputs)} inputs, but {len(labels)} labels")
         self.inputs, self.labels = (column if is_lazy(column) else to_array(column) for column in (inputs, labels))
+        if len(self.inputs) != len(self.labels):
+            raise ValueError(f"there are {len(self.inputs)} inputs, but {len(self.labels)} labels")
 
     def __len__(self) -> int:
         return len(self.labels)

@@ -77,7 +77,7 @@ def test_the_page_opens_with_the_race_and_one_slider(without_python: Page) -> No
         assert "finished" not in page.text("#race")
         page.page.press("#cursor", "End")
         for arm in ("allreduce", "gossip"):
-            reached_s = traced("opening", arm=arm, values={"slowdown": slowdown})["target"]["reached_s"]
+            reached_s = traced("start", arm=arm, values={"slowdown": slowdown})["target"]["reached_s"]
             assert page.text(f"#lane-{arm} .result") == f"finished after {reached_s:g} s"
     assert page.text(".winner h2") == "Gossip"
 
@@ -97,8 +97,8 @@ def test_the_links_of_0_5_open_their_races(page):
 
 @pytest.mark.slow
 def test_the_last_answer_leads_to_the_summary(without_python):
-    without_python.open("lesson=who_wins&question=4")
-    without_python.answer(LESSONS["who_wins"].definition["questions"][-1])
+    without_python.open("lesson=winner&question=4")
+    without_python.answer(LESSONS["winner"].definition["questions"][-1])
     without_python.click("#go-on")
     assert "Next, " in without_python.text("#lesson")
 
@@ -114,7 +114,7 @@ def test_a_lesson_by_clicking_needs_no_python(without_python: Page, lesson: str,
         assert set(page.visible_controls()) == {*asked["change"].get("values", {}), *asked.get("explore", ())}
         page.answer(asked)
         assert page.overflow() == []
-        if lesson == "who_wins":
+        if lesson == "winner":
             assert page.text(".winner h2") == asked["choices"][asked["correct"]]
             continue
         page.show_everything()
