@@ -107,7 +107,7 @@ def test_the_straggler_scenario_says_what_the_gallery_says(straggler: tuple[goss
         assert float(stated[arm]) == pytest.approx(median_s, rel=0.1)
     assert (summary["time_to_target_s_se"] < 0.1 * to_target).all()
     assert summary.loc["gosgd_pull", "test_loss"] < summary.loc["sgd", "test_loss"]
-    waiting = results.workers.groupby(["arm", "worker"])["waiting_s"].max() / 100
+    waiting = results.workers.groupby(["arm", "worker"])["waiting_s"].max() / results.scenario.until.time_s
     assert (waiting["allreduce"][:7] > 0.7).all()
     assert waiting["allreduce"][7] < 0.2
     assert (waiting["gosgd_push"] == 0).all()
@@ -120,12 +120,12 @@ def test_the_straggler_scenario_says_what_the_gallery_says(straggler: tuple[goss
 def test_the_straggler_scenario_ends_with_a_table_and_figures(straggler: tuple[gossim.Results, str, Path]) -> None:
     results, printed, out = straggler
     assert results.diagnosis().empty
-    assert len(printed.splitlines()) <= 39
+    assert len(printed.splitlines()) <= 23
     for arm in results.scenario.arms:
-        assert f" {arm} " in printed
+        assert f"\n{arm} " in printed
         assert f"`{arm}`" in page("tutorials/first_run")
     shown, found = (
-        re.findall(r"gosgd_push +(\d.*)", text)[0].replace(",", "").split()
+        re.findall(r"gosgd_pull +(\d.*)", text)[0].replace(" s", "").split()
         for text in (page("tutorials/first_run"), printed)
     )
     assert [*map(float, shown)] == pytest.approx([*map(float, found)], rel=0.1)

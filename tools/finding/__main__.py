@@ -64,7 +64,7 @@ WINNERS: dict[str, dict[str, Start]] = {
     LATENCY: {GOSSIP: Start("gosgd_push", 0.97, 0.012, PUSHING), SYNC: Start("sync_best", 0.9, 0.06, ACCUMULATING)},
     NON_IID: {GOSSIP: Start("gosgd_push", 0.9, 0.0196, PUSHING), SYNC: Start("sync_backup", 0.9, 0.06, ACCUMULATING)},
 }
-"""The published choices, from which the searches of the checks start."""
+"""The choices without a one-hop collective, from which the searches of the checks start."""
 
 CONTROLS = {name: Start(name, 0.6, 0.01) for name in WITHOUT_COMMUNICATION}
 

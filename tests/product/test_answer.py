@@ -1,0 +1,136 @@
+"""The answer of a run comes first, fits the terminal, and keeps whatever undermines it."""
+
+import re
+import shlex
+
+import numpy as np
+import pytest
+import torch
+import yaml
+from torch import nn
+from torch.utils.data import TensorDataset
+
+import gossim
+from support.commands import gossim_command
+
+PULL = {"algorithm": {"name": "gosgd_pull", "pull_probability": 0.5}}
+SCENARIO = {
+    "workers": 4,
+    "repeats": 3,
+    "until": {"time_s": 5},
+    "target": {"test_loss": 1.7},
+    "problem": {"model": "logistic", "data": "digits", "batch_size": 32},
+    "optimizer": {"learning_rate": 0.5},
+    "compute": {"time_s": 0.1, "stragglers": [{"workers": [-1], "factor": 5}]},
+    "network": {"latency_s": 0.001, "bandwidth_bytes_per_s": None},
+    "probe": {"every_s": 0.25},
+    "arms": {"pull": PULL, "allreduce": {"algorithm": "allreduce"}},
+}
+
+
+def run(controls=False, **changes):
+    return gossim.run(SCENARIO | changes, controls=controls, jobs=1)
+
+
+def lead(results):
+    return " ".join(str(results).split("\n\n")[0].split())
+
+
+def test_the_first_sentence_has_the_ratio_of_the_medians_and_controls_keep_it():
+    plain = run()
+    medians_s = plain.standings()["median"]
+    factor = re.match(r"pull reaches test loss 1.7 in .*, (.*)× faster than allreduce\.", lead(plain))[1]
+    assert float(factor) == pytest.approx(medians_s["allreduce"] / medians_s["pull"], abs=0.05)
+    assert "the mean model" in str(plain)
+    assert "Σα stayed 1" in str(plain)
+    assert run(controls=True).standings().loc["allreduce", "outcome"] == "worse"
+
+
+def test_the_final_losses_decide_if_the_target_is_missed():
+    results = run(target={"test_loss": 0.001})
+    assert re.match(r"No arm reaches test loss 0.001\. pull ends at test loss .*, lower than allreduce", lead(results))
+    assert "lower" in " ".join(results.sentences())
+
+
+def test_the_own_models_have_the_scores_that_every_probe_would_record():
+    recorded = run(probe={"every_s": 0.25, "own_models": True}).probes.query("arm == 'pull'")
+    expected = np.median(recorded.groupby("seed")["own_test_loss"].last())
+    results = run()
+    assert f"{expected:.3f}" in re.search(r"(?m)^pull  .*", str(results))[0].split()
+    assert results.probes.equals(run(probe={"every_s": 0.25, "final_own_models": False}).probes)
+
+
+def test_a_winner_that_never_communicates_is_exposed():
+    problem = SCENARIO["problem"] | {"data": {"name": "digits", "partition": {"name": "shards", "per_worker": 1}}}
+    arms = {
+        "silent": {"algorithm": "sgd"},
+        "allreduce": {"algorithm": "allreduce", "optimizer": {"learning_rate": 0.2}},
+    }
+    text = lead(run(problem=problem, arms=arms, target={"test_loss": 2.0}))
+    assert "This is for the mean model of silent" in text
+    assert "never communicate" in text
+
+
+def test_a_local_model_has_the_batch_statistics_of_its_share():
+    torch.manual_seed(0)
+    x = torch.randn(2, 50, 3) + torch.tensor([-2.0, 2.0]).view(2, 1, 1)
+    y = torch.randint(2, (2, 50))
+    shares = list(map(TensorDataset, x, y))
+    problem = {"model": nn.Sequential(nn.BatchNorm1d(3), nn.Linear(3, 2)), "data": (shares, shares), "batch_size": 10}
+    results = run(workers=2, repeats=1, problem=problem, arms=["sgd"], save_models="all")
+    for worker in range(2):
+        torch.testing.assert_close(results.model("sgd", worker=worker)[0].running_mean, x[worker].mean(dim=0))
+
+
+class MergesNewest(gossim.Algorithm):
+    weighted = True
+
+    def worker(self, w):
+        while True:
+            for message in list(w.receive())[-1:]:
+                w.merge(message)
+            yield from w.local_steps(1)
+            w.alpha /= 2
+            w.send(w.random_peer(), w.x, alpha=w.alpha)
+
+
+def test_weight_that_stays_in_flight_is_diagnosed():
+    results = run(arms={"drained": {"algorithm": MergesNewest}, "pull": PULL}, repeats=1)
+    assert set(results.diagnosis()["arm"]) == {"drained"}
+    assert "no worker has merged" in lead(results)
+    assert "Σα stayed 1" not in str(results)
+
+
+@pytest.mark.parametrize("dtype", ["float32", "float64"])
+def test_results_at_the_rounding_error_are_marked(dtype):
+    data = {"name": "diabetes", "standardize": True, "partition": "disjoint"}
+    problem = {"model": "linear", "data": data, "l2": 2, "batch_size": "all"}
+    scenario = {"workers": 4, "topology": "ring", "until": {"steps": 400}, "problem": problem, "dtype": dtype}
+    scenario |= {"optimizer": {"learning_rate": 0.013}, "probe": {"suboptimality": True}}
+    results = gossim.run(scenario | {"arms": ["gradient_tracking", "extra"]})
+    assert ("dtype: float64" in lead(results)) == (dtype == "float32")
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        ["--set", "title=my run"],
+        ["--set", "arms.allreduce.optimizer.learning_rate=1e38"],
+        pytest.param(["--vary", "optimizer.learning_rate=0.5,1e38"], marks=pytest.mark.slow),
+    ],
+)
+def test_the_screen_fits_and_its_command_works_when_pasted(options, tmp_path):
+    (tmp_path / "my file.yaml").write_text(yaml.safe_dump(SCENARIO | {"repeats": 1}, sort_keys=False))
+    printed = gossim_command("run", "my file.yaml", *options, cwd=tmp_path).stdout
+    (command,) = re.findall(r"gossim ((?:run|tune) .*)", printed.replace("\\\n", ""))
+    assert max(len(line) for line in printed.splitlines() if "gossim " not in line and "runs" not in line) <= 80
+    pasted = gossim_command(*shlex.split(command), cwd=tmp_path)
+    assert pasted.returncode == 0, pasted.stderr
+
+
+def test_tune_needs_no_grid_and_set_supplies_a_required_key(tmp_path):
+    incomplete = {key: value for key, value in SCENARIO.items() if key != "workers"}
+    (tmp_path / "file.yaml").write_text(yaml.safe_dump(incomplete | {"arms": {"pull": PULL}}))
+    done = gossim_command("tune", "file.yaml", "--set", "workers=2", "--out", "out", cwd=tmp_path)
+    assert done.stdout.startswith("pull reaches"), done.stderr
+    assert gossim.Results.open(tmp_path / "out").scenario.arms["pull"].optimizer.learning_rate > 0.5
