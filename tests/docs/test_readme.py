@@ -6,6 +6,7 @@ import re
 import runpy
 import shlex
 import sys
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -114,6 +115,17 @@ def test_the_straggler_scenario_says_what_the_gallery_says(straggler: tuple[goss
     weight = results.workers.query("time_s > 20").groupby(["arm", "worker"])["alpha"].mean()
     assert weight["gosgd_push"].idxmax() == 7
     assert weight["gosgd_pull"].idxmin() == 7
+
+
+@pytest.mark.slow
+def test_pull_gossip_wins_the_straggler_scenario_by_either_score_on_other_seeds() -> None:
+    scenario = load("straggler").override({"seed": 200, "repeats": 10, "probe.own_models": True}).written()
+    del scenario["arms"]["gosgd_push"]
+    scenario["arms"]["silent"] = {"algorithm": "sgd", "optimizer": {"learning_rate": 0.2}}
+    results = gossim.run(scenario)
+    for score in ("test_loss", "own_test_loss"):
+        scored = replace(results, scenario=results.scenario.override({"target": {score: 0.35, "hold_probes": 3}}))
+        assert scored.standings()["median"].idxmin() == "gosgd_pull"
 
 
 @pytest.mark.slow
