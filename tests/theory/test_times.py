@@ -118,6 +118,25 @@ def test_a_slow_worker_holds_more_weight_under_push(factor: float) -> None:
     assert error < 0.03
 
 
+def test_a_slow_worker_holds_less_weight_under_pull() -> None:
+    """With r_m steps per second, the balance α_m Σ_{i≠m} r_i = r_m (1 − α_m) gives E[α_m] = r_m / Σ r."""
+    arm = only_arm(
+        algorithm={"name": "gosgd_pull", "pull_probability": 0.5},
+        workers=4,
+        compute={"time_s": DISTRIBUTIONS["expon"], "stragglers": [{"workers": [3], "factor": 4.0}]},
+        network={"latency_s": 0.0, "bandwidth_bytes_per_s": None},
+        until={"time_s": 20.0},
+        probe={"every_s": 0.5},
+    )
+    means = []
+    for seed in range(12):
+        late = [stats for stats in probes_of(world_of(arm, seed)) if stats.time_s > 3]
+        means.append(np.mean([present(stats.workers[3].alpha) for stats in late]))
+    error = scipy.stats.sem(means)
+    assert np.mean(means) == pytest.approx(0.25 / 3.25, abs=5 * error)
+    assert error < 0.01
+
+
 @pytest.mark.parametrize(
     ("name", "parameters"),
     [
