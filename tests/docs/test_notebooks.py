@@ -69,6 +69,15 @@ def test_a_notebook_is_stored_as_run_from_top_to_bottom(path: Path) -> None:
 
 
 @each_notebook
+def test_a_notebook_has_at_most_100_lines_of_code_and_20_in_a_cell(path: Path) -> None:
+    """Blank lines and comments count."""
+    cells = nbformat.read(path, as_version=4).cells
+    lines = {cell.id: len(cell.source.splitlines()) for cell in cells if cell.cell_type == "code"}
+    assert sum(lines.values()) <= 100, lines
+    assert max(lines.values()) <= 20, lines
+
+
+@each_notebook
 def test_the_page_of_a_notebook_holds_its_cells_in_order_and_its_figures(path: Path) -> None:
     text, figures = page(path)
     title, *cells = nbformat.read(path, as_version=4).cells
