@@ -85,7 +85,7 @@ def run_command(
     quiet: Quiet = False,
     no_limits: NoLimits = False,
 ) -> None:
-    """Run a scenario, print which arm wins, and write tables and figures.
+    """Run a scenario, and print which arm wins.
 
     Every arm runs with every seed. Then the arms are compared.
 

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Any, NamedTuple, Self
-
-from pydantic import model_validator
+from typing import Annotated, Any, NamedTuple
 
 from ..errors import InputError
 from ..program import Program
 from ..schema.fields import AS_TUPLE
-from ..schema.violations import broken_at
 from .base import Optimizer, OptimizerSettings, SimulatedClock
 from .copied import history_of, template_of
 from .groups import Shapes
@@ -24,13 +21,6 @@ class TorchSettings(OptimizerSettings):
     """
 
     state: Annotated[tuple[str, ...], AS_TUPLE] = ()
-
-    @model_validator(mode="after")
-    def _reject_keys_of_the_object(self) -> Self:
-        for key in ("weight_decay", "groups"):
-            if getattr(self, key):
-                raise broken_at((key,), None, "is a setting of the optimizer object; pass another object instead")
-        return self
 
     @property
     def own_state_names(self) -> tuple[str, ...]:
@@ -53,8 +43,11 @@ class TorchSettings(OptimizerSettings):
         return SGDSettings(learning_rate=0.0)
 
     def require_parameters(self, shapes: Shapes) -> None:
-        """Raise InputError unless a model has all parameters of the optimizer."""
-        for name in template_of(self.name).stand_ins:
+        """Raise InputError unless a model has all parameters of the optimizer, and no key contradicts the object."""
+        template = template_of(self.name)
+        if self.groups or self.weight_decay != template.weight_decay:
+            raise InputError("optimizer: weight_decay and groups are settings of this object; pass another one instead")
+        for name in template.stand_ins:
             if name not in shapes:
                 raise InputError(f"optimizer: holds the parameter '{name}', which problem.model does not train")
 

@@ -27,6 +27,7 @@ class Template:
     Attributes:
         names: The names of the trainable parameters in each group.
         rates: The initial learning rate of each group, before a scheduler has changed it.
+        weight_decay: That of the first group.
     """
 
     def __init__(self, optimizer: torch.optim.Optimizer, scheduler: Any, names: Mapping[int, str]):
@@ -34,6 +35,7 @@ class Template:
         groups = optimizer.param_groups
         self.names = [[names[id(each)] for each in group["params"] if id(each) in names] for group in groups]
         self.rates = [float(group.get("initial_lr", group["lr"]) if scheduler else group["lr"]) for group in groups]
+        self.weight_decay = float(groups[0].get("weight_decay") or 0)
         self.stand_ins: dict[str, torch.Tensor] = {}
         self.optimizer = SimpleNamespace()  # pickling the optimizer itself would drop its own attributes
         copies: dict[int, Any] = {id(optimizer): self.optimizer}
@@ -83,6 +85,9 @@ class Template:
             rows += [torch.zeros_like(gradient)] * (1 + len(state) - len(rows))
             stepper = Stepper(self, tuple(state), shapes, gradient)  # a new one knows only what is in the rows
             rows = stepper.step(history.at(step).hyperparameters, history.at(step).scalars, gradient, rows)
+        for key, value in vars(optimizer).items():
+            if isinstance(value, int | float) and value != getattr(self.optimizer, key, None):
+                raise InputError(f"its steps change its attribute '{key}', but only `state` is kept for each worker")
         expected = torch.cat([each.detach().flatten() for each in parameters.values()])
         if not torch.allclose(rows[0] - 1, expected - 1, rtol=1e-6, atol=1e-14):
             raise InputError("it draws random numbers, or has state other than vectors that depends on the gradients")
@@ -180,7 +185,8 @@ class History:
                     self.scheduler.step()
             except Exception as error:  # a user's scheduler may raise anything
                 name = type(self.scheduler).__name__
-                raise RunError(f"optimizer: {name} fails after {steps:,} steps: {error_line(error)}") from None
+                when = f"after {steps:,} steps of one worker (fast workers can take more than until.steps)"
+                raise RunError(f"optimizer: {name} fails {when}: {error_line(error)}") from None
             self._scheduler_steps += 1
 
 

@@ -8,6 +8,7 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from ..analysis.scored_model import scored_model
 from ..problems.scoring.metrics import SUBOPTIMALITY, of_mean_model, on_part, part_of
 from ..tables.run_data import RunData
 from .drawing.axes import log_scale
@@ -32,7 +33,9 @@ def metrics(results: RunData, columns: Sequence[str] = ()) -> Figure | None:
     for axes, (measure, curves) in zip(grid, shown.items(), strict=True):
         lines(results, curves, axes, "time_s", measure)
         words = as_text(measure.replace("_", " "))
-        label_measure(results, axes, measure, words if columns else f"{words} of the mean model")
+        if is_of_scored_model(results, measure):
+            words += f" of the {scored_model(results)}"
+        label_measure(results, axes, measure, words)
         axes.set_xlabel("")
     figure.suptitle(title(results, words.capitalize() if columns else "Metrics against time"))
     bands = dict.fromkeys(filter(None, map(band, shown.values())))
@@ -52,6 +55,10 @@ def requested_metrics(results: RunData) -> list[str]:
     return [
         name for name in named if all(name in run.probes and run.probes[name].notna().any() for run in results.runs)
     ]
+
+
+def is_of_scored_model(results: RunData, measure: str) -> bool:
+    return measure in results.scenario.measured and bool(part_of(measure)) and of_mean_model(measure) == measure
 
 
 def label_measure(results: RunData, axes: Axes, measure: str, label: str) -> None:

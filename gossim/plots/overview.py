@@ -14,7 +14,6 @@ from matplotlib.figure import Figure
 from ..analysis.scored_model import scored_model
 from ..analysis.verdicts.baselines import synchronous_baseline
 from ..formatting import listed
-from ..problems.scoring.metrics import of_mean_model, part_of
 from ..tables.run_data import RunData
 from .alpha import draw_weights_of_arm, weight_entries, weighted_arms
 from .consensus import Disagreement, disagreement, draw_disagreement, hidden_sawteeth
@@ -22,7 +21,7 @@ from .drawing.arm_styles import arm_look
 from .drawing.layout import entries_of, finish_sections
 from .drawing.lines import arm_remarks, band, by_time, lines
 from .losses import shown_loss
-from .metrics import label_measure
+from .metrics import is_of_scored_model, label_measure
 from .names import as_label, as_text
 from .style import SHOWN_WORKERS, SIZES, SLIDE_INCHES, fixed_width, inches, of_first_seed, points, title
 from .timeline import activity_entries, draw_timeline_of_arm, shown_end_s
@@ -195,7 +194,7 @@ def _draw_progress(results: RunData, curves: pd.DataFrame, measure: str, axes: A
         draw_disagreement(results, errors, axes)
         axes.set_ylabel(words)
         return
-    if measure in results.scenario.measured and part_of(measure) and of_mean_model(measure) == measure:
+    if is_of_scored_model(results, measure):
         words += f", {scored_model(results)}"
     lines(results, curves, axes, "time_s", measure)
     label_measure(results, axes, measure, "gradient steps of all workers" if measure == "gradient_steps" else words)

@@ -212,13 +212,22 @@ def _loss(value: Any) -> Any:
     return copied("problem.loss", value)
 
 
+def _is_optimizer_object(value: Any) -> bool:
+    is_scheduler = _is_a(getattr(value, "optimizer", None), "torch.optim", "Optimizer")
+    return is_scheduler or _is_a(value, "torch.optim", "Optimizer")
+
+
 def _optimizer(value: Any) -> Any:
     keys = dict(value) if isinstance(value, Mapping) else {"name": value}
     given = keys.pop("name", None)
     objects = given if isinstance(given, tuple | list) else [given]
-    if not any(_is_a(each, "torch.optim", "Optimizer") or hasattr(each, "optimizer") for each in objects):
+    if not any(map(_is_optimizer_object, [*objects, *keys.values()])):
         return value
-    if len(objects) > 2 or not _is_a(objects[0], "torch.optim", "Optimizer"):
+    if (
+        any(map(_is_optimizer_object, keys.values()))
+        or len(objects) > 2
+        or not _is_a(objects[0], "torch.optim", "Optimizer")
+    ):
         raise InputError("optimizer: must be one optimizer, or the pair (optimizer, scheduler)")
     from .torch_optimizers import optimizer_section
 

@@ -41,7 +41,7 @@ def optimizer_section(
     except Exception as error:  # a user's object may raise anything, as LBFGS does without a closure
         reason = f"a copy of it cannot take a plain step: {error_line(error)}"
         raise InputError(f"optimizer = {label}: is not supported, because {reason}") from None
-    section = section or {"name": name, "learning_rate": template.rates[0], "state": list(state), "groups": []}
+    section = section or {"name": name, "state": list(state), **_first_group(template)}
     if scheduler is None:
         return section | {"schedule": {"name": "constant"}, **keys}
     options = keys.get("schedule", {})
@@ -51,6 +51,12 @@ def optimizer_section(
     for number, group in enumerate(section["groups"], start=1):
         group["schedule"] = {"name": name, "group": number}
     return section | {**keys, "schedule": schedule}
+
+
+def _first_group(template: Template) -> dict[str, Any]:
+    """Return its keys, and explicit defaults, so that an arm with an object of its own inherits nothing."""
+    defaults: dict[str, Any] = {"groups": [], "clip_norm": None, "accumulate": 1}
+    return {"learning_rate": template.rates[0], "weight_decay": template.weight_decay, **defaults}
 
 
 def _trainable_names(optimizer: torch.optim.Optimizer, modules: Sequence[torch.nn.Module]) -> dict[int, str]:
@@ -83,9 +89,11 @@ def _same_section(template: Template, trainable: int) -> dict[str, Any] | None:
     first, *others = (_shared_keys(BUILT_IN[template.kind], group) for group in groups)
     if any(other != first for other in others) or any(group.get(key) for group in groups for key in WITHOUT_SECTION):
         return None
-    section = first | {"learning_rate": template.rates[0], "weight_decay": groups[0]["weight_decay"], "groups": []}
+    section = first | _first_group(template)
     for group, names, rate in list(zip(groups, template.names, template.rates, strict=True))[1:]:
-        own = {"rate_factor": rate / template.rates[0], "weight_decay": group["weight_decay"]}
+        own = {"rate_factor": rate / template.rates[0]}
+        if group["weight_decay"] != template.weight_decay:  # otherwise it follows an override
+            own["weight_decay"] = group["weight_decay"]
         section["groups"].append({"pattern": list(map(glob.escape, names)), **own})
     try:
         OPTIMIZERS[section["name"]].model_validate(section)

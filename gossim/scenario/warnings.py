@@ -172,8 +172,10 @@ def _scheduler_unit(arm: Arm) -> Iterator[Violation]:
         rule = f"the scheduler steps after every {schedule.every}"
         steps = min(expected_steps(arm), MAX_PREVIEWED_STEPS)
         optimizer = Recipe(arm, arm.algorithm, 0).in_steps(arm.optimizer).of_worker(0)
-        first, last = (optimizer.learning_rate * optimizer.schedule.at(step, 0) for step in (0, steps - 1))
-        rule += f", so the learning rate is {first:.3g} in the first step and {last:.3g} in step {steps:,}"
+        rates = [optimizer.learning_rate * optimizer.schedule.at(step, 0) for step in range(max(1, steps))]
+        rule += f", so the learning rate is {rates[0]:.3g} in the first step and {rates[-1]:.3g} in step {steps:,}"
+        if max(rates) > max(rates[0], rates[-1]):
+            rule += f", with a peak of {max(rates):.3g}"
         if schedule.every == "step":
             rule += '; for once per epoch, write `{"name": (optimizer, scheduler), "schedule": {"every": "epoch"}}`'
         yield Violation(("optimizer",), None, rule)

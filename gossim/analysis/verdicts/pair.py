@@ -58,7 +58,7 @@ class Pair:
         has_estimate = 0 < self.verdict.estimate < math.inf
         lacks_interval = math.isnan(self.verdict.low) and not self.verdict.seeds_needed
         final = self.comparison.final_measure(*self.names)
-        if final and is_incomplete and (lacks_interval or not has_estimate):
+        if final and is_incomplete and not self._unmeasured(final) and (lacks_interval or not has_estimate):
             return Pair(self.comparison, *self.names, final)
         return None
 

@@ -58,7 +58,7 @@ class PairedTasks:
         return self.final_measure(first, second)
 
     def final_measure(self, first: str, second: str) -> str | None:
-        """Return the column by which two arms are compared at the end of their runs, or None if there is none."""
+        """Return the column by which two arms are compared at the end of their runs, or None if they share none."""
         scenario = self.scenario
         pair = (first, second)
         finals = ["test_loss", "train_loss", "test_accuracy", *scenario.metric_columns]

@@ -29,7 +29,8 @@ def samples_of(split: Any, place: str) -> Any:
     if type(split.batch_sampler) is not data.BatchSampler:
         kind = "batch_size=None" if split.batch_sampler is None else f"a {type(split.batch_sampler).__name__}"
         raise InputError(f"{place}: a DataLoader with {kind} forms its own batches, but each worker must draw its own")
-    if split.collate_fn is not data.default_collate:
+    stacking = [data.default_collate, getattr(sys.modules.get("transformers"), "default_data_collator", None)]
+    if split.collate_fn not in stacking:
         name = getattr(split.collate_fn, "__name__", type(split.collate_fn).__name__)
         raise InputError(f"{place}: the collate_fn {name} is not supported: gossim stacks samples of one shape")
     sampler = split.batch_sampler.sampler

@@ -11,7 +11,7 @@ import numpy as np
 from ...limits import DENSE_BYTES
 from ._fields import pack
 
-WITH_STEP = "`problem.step` accepts samples of any form"
+WITH_STEP = "`problem.step` accepts any structure of tensors"
 
 LABEL_KEYS = ("labels", "label")
 """The keys of a dictionary that may hold the target. The first that is present does."""

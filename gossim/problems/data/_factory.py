@@ -124,7 +124,7 @@ class DataFactory(ReadSpec):
         return with_validation(self._error_prefix, data, validation) if validation else data
 
     def _marked(self, part: Any) -> Any:
-        """Replace the label that the loss ignores by `IGNORED`, so that it is no class."""
+        """Replace the label that the loss ignores by `IGNORED`, so that it is not a class."""
         ignored = self._reading.ignored_label
         if part is None or ignored == IGNORED or self.task == "regression" or part[1].dtype.kind not in "iu":
             return part

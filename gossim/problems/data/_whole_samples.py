@@ -9,6 +9,7 @@ import numpy as np
 import torch
 from torch.utils import _pytree, data
 
+from ...process.global_rng import seeded
 from ._conversion import LABEL_KEYS, to_array
 
 
@@ -39,13 +40,16 @@ class WholeSamples:
             self._columns = _pytree.tree_leaves(self.dataset)
             if len(set(map(len, self._columns))) > 1:
                 raise ValueError(f"its arrays have different lengths: {list(map(len, self._columns))}")
+        with seeded(0):  # a transform may draw random numbers
+            self._structure = _pytree.tree_structure(self._sample(0))
 
     def __len__(self) -> int:
         return len(self._columns[0] if self._columns else self.dataset)
 
     def __getitem__(self, index: int) -> tuple[dict[str, Any], int]:
         sample = self._sample(index)
-        return {str(number): leaf for number, leaf in enumerate(_pytree.tree_leaves(sample))}, _class_of(sample)
+        leaves = self._structure.flatten_up_to(sample)  # matches dictionaries by key
+        return {str(number): leaf for number, leaf in enumerate(leaves)}, _class_of(sample)
 
     def form(self) -> BatchForm:
         """Return the form of a batch. Raises TypeError if it would hold anything but tensors."""

@@ -59,6 +59,10 @@ def find_convention(network: nn.Module, samples: Samples, loss: Loss, is_built_i
             convention = _accepted_by(loss.for_any_shape(), convention, as_given, passed, aligned)
         except InputError as error:
             raise (error if isinstance(loss, CustomLoss) else InputError(misfit)) from None
+        with torch.enable_grad(), seeded(0, samples.device):
+            copied = passed if is_opaque else passed.clone()
+            value = loss.for_any_shape()(copied, convention.given(aligned, passed).clone())
+        _check_other_parameters("problem.loss", value, network)
     if samples.task == "tokens" and (isinstance(inputs, dict) or outputs is not returned):
         _check_alignment(samples, convention, loss)
     return convention
@@ -67,7 +71,6 @@ def find_convention(network: nn.Module, samples: Samples, loss: Loss, is_built_i
 def _of_step(network: nn.Module, samples: Samples, step: Step, inputs: Inputs, targets: torch.Tensor) -> Convention:
     convention = Convention(is_scalar=True, is_standard=False, is_opaque=True, form=samples.form)
     place = f"problem.step = {step.name!r}"
-    trainable = [parameter for parameter in network.parameters() if parameter.requires_grad]
     try:
         with in_eval_mode(network), torch.enable_grad(), seeded(0, samples.device):
             value = Objective(step, convention).mean(network, map_inputs(torch.clone, inputs), targets)
@@ -75,20 +78,35 @@ def _of_step(network: nn.Module, samples: Samples, step: Step, inputs: Inputs, t
         raise
     except Exception as error:  # user code may raise anything
         raise InputError(f"{place}: cannot be computed: {error_line(error)}{_device_remedy(samples)}") from None
-    if not value.requires_grad or _leaves_of(value).isdisjoint(map(id, trainable)):
+    if _parameters_of(value).isdisjoint(network.parameters()):
         raise InputError(f"{place}: its result does not depend on its first argument, which is the worker's model")
+    _check_other_parameters(place, value, network)
     return convention
 
 
-def _leaves_of(value: torch.Tensor) -> set[int]:
-    """Return the ids of the tensors to which a backward pass would give gradients, without running one."""
+def _check_other_parameters(place: str, value: torch.Tensor, network: nn.Module) -> None:
+    """Report a loss that depends on parameters which no worker trains, such as those of the script's own module."""
+    if _parameters_of(value) <= set(network.parameters()):
+        return
+    message = (
+        f"{place}: depends on trainable parameters that are not in the worker's copy of the model, and would not be "
+        "trained; take them from the first argument of `problem.step`, or freeze them if they are constants"
+    )
+    if value.numel() == 1:
+        raise InputError(message)
+    warn_once(message)  # earlier releases accepted a loss per sample
+
+
+def _parameters_of(value: torch.Tensor) -> set[nn.Parameter]:
+    """Return the parameters to which a backward pass would give gradients, without running one."""
     nodes = {value.grad_fn}
     waiting = [value.grad_fn]
     while waiting:
         following = {node for node, _ in getattr(waiting.pop(), "next_functions", ())} - nodes
         nodes |= following
         waiting += following
-    return {id(getattr(node, "variable", None)) for node in nodes}
+    leaves = (getattr(node, "variable", None) for node in nodes)
+    return {leaf for leaf in leaves if isinstance(leaf, nn.Parameter)}
 
 
 def _device_remedy(samples: Samples) -> str:

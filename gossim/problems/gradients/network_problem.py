@@ -141,7 +141,8 @@ class NetworkProblem(Problem):
             if name == "test" and not self.has_test_split:
                 continue
             meters = {column: make() for column, make in self.meters.items() if name != "train"}
-            predictions = self.predictions(x, statistics, self.samples.chunks(part, self.chunk))
+            least = 2 if self.objective.convention.is_scalar else 1  # `squeeze` would drop the axis of one sample
+            predictions = self.predictions(x, statistics, self.samples.chunks(part, self.chunk, least))
             loss = self.mean_loss(predictions, meters)
             if loss is None and name != "share":
                 raise InputError(f"problem.data: all labels of the {name} samples that are evaluated are {IGNORED}")

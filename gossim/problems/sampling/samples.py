@@ -5,6 +5,7 @@ from __future__ import annotations
 import warnings
 import zlib
 from collections.abc import Callable, Iterator, Mapping
+from itertools import pairwise
 from typing import NamedTuple
 
 import numpy as np
@@ -212,9 +213,10 @@ class Samples:
             inputs = center_view(self.augmentation, main_input(inputs))
         return inputs, targets
 
-    def chunks(self, part: Part, size: int) -> Iterator[tuple[Inputs, torch.Tensor]]:
-        """Read a part, `size` samples at a time. The last chunk may be smaller."""
-        return (self.read(part, slice(first, first + size)) for first in range(0, part.size, size))
+    def chunks(self, part: Part, size: int, least: int = 1) -> Iterator[tuple[Inputs, torch.Tensor]]:
+        """Read a part, `size` samples at a time. A remainder of fewer than `least` joins the chunk before it."""
+        starts = [first for first in range(0, part.size, size) if first == 0 or first + least <= part.size]
+        return (self.read(part, slice(*ends)) for ends in pairwise([*starts, part.size]))
 
     def require_unchanged(self) -> None:
         """Raise RunError if a memory-mapped file was modified since the run started."""

@@ -129,7 +129,7 @@ class Clock(simpy.Environment):
         _Last(self, int(self.peek()) - self.now, _Last.AFTER_ALL, callback)
 
     def last_deadline(self) -> int:
-        """Return the tick of the latest pending deadline, or 0 if there is none."""
+        """Return the tick of the latest pending deadline, or 0 if no deadline is pending."""
         return int(max((tick for tick, priority, *_ in self._queue if priority == _Last.DEADLINE), default=0))
 
     def cancel_completions(self, nodes: set[int]) -> None:

@@ -14,7 +14,7 @@ from .worker import Worker
 
 MAX_INSTANTS = 1000
 MAX_INSTANTS_PER_LINK = 10
-"""These end the run of an algorithm that communicates or sleeps for ever without another gradient."""
+"""These end the run of an algorithm that communicates or sleeps forever without another gradient."""
 
 ENDLESS = "after the last of `until.steps`, the workers kept running without another gradient, so the run was cut off"
 

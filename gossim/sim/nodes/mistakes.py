@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from ...optimizers.schedules import Scheduler
 from ..state.context import Context
 from ..state.inspection import accesses
 from .worker import Worker
@@ -19,6 +20,7 @@ def observed_mistakes(context: Context, workers: Sequence[Worker]) -> list[str]:
         *uncollected,
         *_unused_settings(context),
         *_recoveries(context, workers),
+        *_overrun_scheduler(context, workers),
     ]
 
 
@@ -44,6 +46,16 @@ def _unused_settings(context: Context) -> Iterator[str]:
         )
     if optimizer.clip_norm is not None and context.clips_mean and not observed.clipped:
         yield "optimizer.clip_norm has no effect, because `clips_mean` moves it into `w.step`, which is never called"
+
+
+def _overrun_scheduler(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
+    """Say if fast workers have gone beyond the steps for which a scheduler was written. A cosine then rises again."""
+    optimizer = context.settings.optimizer
+    mean = context.settings.until.steps
+    if not (mean and optimizer and isinstance(optimizer.schedule, Scheduler)):
+        return
+    if any(worker.optimizer and worker.optimizer.steps > mean + 1 for worker in workers):
+        yield f"fast workers took more than {mean:,} steps, and their schedulers continued beyond that step"
 
 
 def _recoveries(context: Context, workers: Sequence[Worker]) -> Iterator[str]:

@@ -96,6 +96,23 @@ def test_the_links_of_0_5_open_their_races(page):
 
 
 @pytest.mark.slow
+def test_the_links_of_0_6_open_their_races(page):
+    for link in ("lesson=opening", "lesson=summary", "lesson=who_wins&question=4"):
+        page.open(link)
+        assert "the race of gossim 0.6" in page.text("#lesson")
+    assert page.page.input_value("#control-setting") == "slow_links"
+
+
+@pytest.mark.slow
+def test_the_switch_to_pull_keeps_the_slow_worker(without_python):
+    page = without_python
+    page.open("lesson=push_sum&question=2&click=slow_7_0")
+    page.choose("arm", "pull")
+    assert "arm=pull&click=slow_7_0" in page.page.url
+    assert page.page.get_attribute("main", "data-engine") == "off"
+
+
+@pytest.mark.slow
 def test_the_last_answer_leads_to_the_summary(without_python):
     without_python.open("lesson=winner&question=4")
     without_python.answer(LESSONS["winner"].definition["questions"][-1])

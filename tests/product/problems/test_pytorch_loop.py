@@ -208,7 +208,17 @@ def stepped(model):
     return optimizer
 
 
+class Counting(optim.SGD):
+    calls = 0
+
+    def step(self):
+        self.calls += 1
+        super().step()
+
+
 REJECTED = {
+    "attribute 'calls'": lambda model: Counting(model.parameters()),
+    "or the pair": lambda model: {"optimizer": sgd(model)},
     "LBFGS": lambda model: optim.LBFGS(model.parameters()),
     "Adafactor.*factored": lambda model: optim.Adafactor(model.parameters()),
     "ReduceLROnPlateau": lambda model: (optimizer := sgd(model), lr_scheduler.ReduceLROnPlateau(optimizer)),
@@ -358,3 +368,47 @@ def test_a_parametrized_module():
 
     model = parametrized()
     assert_trains_as(scenario(model, sgd(model)), plain_loop(parametrized(), sgd))
+
+
+def test_a_penalty_must_use_the_model_of_the_worker():
+    model = network()
+
+    def loss(outputs, y):
+        return functional.cross_entropy(outputs, y) + model[0].weight.square().sum()
+
+    for keys in ({"loss": loss}, {"step": with_loss(loss)}):
+        with pytest.raises(InputError, match="not in the worker's copy"):
+            gossim.run(scenario(model, sgd(model), **keys))
+
+
+def test_a_weight_decay_in_an_arm_is_applied_or_rejected():
+    def make(model, kind=optim.AdamW, decay=0):
+        return kind([{"params": model[layer].parameters()} for layer in (0, 2)], RATE, weight_decay=decay)
+
+    model = network()
+    described = scenario(model, make(model, decay=0.1))
+    described["arms"]["arm"]["optimizer"] = {"weight_decay": 0}
+    assert_trains_as(described, plain_loop(model, make))
+    with pytest.raises(InputError, match="settings of this object"):
+        gossim.run(described | {"optimizer": make(model, optim.RMSprop, 0.1)})
+
+
+def test_fast_workers_that_outrun_their_scheduler_are_reported(caplog):
+    model = network()
+    optimizer = sgd(model)
+    described = scenario(model, (optimizer, lr_scheduler.CosineAnnealingLR(optimizer, STEPS)))
+    described["compute"] = {"time_s": 1, "stragglers": [{"workers": [0], "factor": 5}]}
+    described["network"] = {"latency_s": 0, "bandwidth_bytes_per_s": None}
+    for algorithm in ("allreduce", "sgd"):
+        gossim.run(described | {"arms": [algorithm]})
+        assert ("took more than 8 steps" in caplog.text) == (algorithm == "sgd")
+
+
+def test_a_step_gets_dictionaries_by_key_and_never_a_single_sample():
+    def step(model, batch):
+        return functional.cross_entropy(model(batch["x"]).squeeze(), batch["y"])
+
+    samples = [{"x": x, "y": y} if y else {"y": y, "x": x} for x, y in zip(X, Y, strict=True)]
+    splits = [samples[worker::WORKERS] for worker in range(WORKERS)], samples[:101]
+    model = network()
+    assert_trains_as(scenario(model, sgd(model), data=splits, step=step), plain_loop(model, sgd))

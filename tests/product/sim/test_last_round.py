@@ -1,4 +1,4 @@
-"""`until.steps` finishes its last round, whatever the latency, and never waits for ever."""
+"""`until.steps` finishes its last round, whatever the latency, and never waits forever."""
 
 from __future__ import annotations
 
