@@ -46,7 +46,7 @@ def test_the_results_are_what_the_page_says(reader: tuple[Path, dict[str, str]])
     assert (last.test_f1 > 0.85).all()
     assert (last.test_accuracy > 0.85).all()
     run = next(text for line, text in said.items() if line.startswith("gossim run"))
-    assert "to test f1 0.95" in re.sub(r"\s+", " ", run)
+    assert "reaches test f1 0.95" in re.sub(r"\s+", " ", run)
     # 13 x 8 + 8, 2 x 8 of LayerNorm, 8 x 3 + 3, in single precision
     last = results.probes[results.probes.arm == "gosgd_push"].iloc[-1]
     assert last.bytes_sent == last.messages_sent * (112 + 16 + 27) * 4

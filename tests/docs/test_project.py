@@ -183,7 +183,8 @@ def test_the_files_that_answer_common_questions_have_what_is_said_to_be_there() 
     ("package", "where"), [("torch", {"problems", "execute", "real", "runner", "measure"}), ("simpy", {"sim"})]
 )
 def test_every_layer_but_its_own_may_not_import(package: str, where: set[str]) -> None:
-    everywhere = set().union(*LAYERS) - {"__main__"}
-    forbidden = {module.removeprefix("gossim.") for module in CONTRACTS[package]["source_modules"]}
-    assert CONTRACTS[package]["forbidden_modules"] == [package]
-    assert forbidden == everywhere - where
+    contract = CONTRACTS[package]
+    assert (contract["type"], contract["protected_modules"]) == ("protected", [package])
+    allowed = {module.removeprefix("gossim.") for module in contract["allowed_importers"]}
+    in_annotations = {"results", "recipes"} if package == "torch" else set()
+    assert allowed & set().union(*LAYERS) == where | in_annotations

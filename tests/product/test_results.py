@@ -316,12 +316,14 @@ def test_the_summary_is_mean_and_standard_error(run: tuple[Results, Path]) -> No
     assert summary["reached"].max() == 2
 
 
-def test_python_shows_a_run_as_its_table(run: tuple[Results, Path]) -> None:
+def test_python_shows_a_run_as_its_answer(run: tuple[Results, Path]) -> None:
     results, _ = run
-    title, headings, *arms = repr(results).splitlines()
+    answer, table, _ = repr(results).split("\n\n")
+    assert answer.startswith("push reaches test loss 2.1 in ")
+    title, upper, lower, *arms = table.splitlines()
     assert title == "A small run"
-    assert "consens. distance" in headings
-    assert [line.split()[0] for line in arms[1:]] == list(results.scenario.arms)
+    assert ("consensus" in upper, "distance" in lower) == (True, True)
+    assert [line.split()[0] for line in arms] == list(results.scenario.arms)
     assert len(repr(results.beside(results, ("one", "other"))).splitlines()) == 3 + 2 * len(results.scenario.arms)
     named = results.scenario.override({"title": "<b>"})
     assert "&lt;b&gt;" in dataclasses.replace(results, scenario=named)._repr_html_()

@@ -12,6 +12,7 @@ from gossim.problems import build
 from gossim.problems.data import DataFactory, Dataset, DataSpec, load_data
 from gossim.problems.data.fashion_mnist import DEBIAN
 from gossim.problems.gradients import dropout, network_problem, norms
+from gossim.process.copies import COPIES
 from support.registry import DATA
 from support.scenarios import DIGITS
 
@@ -29,6 +30,12 @@ def samples_of(section):
     if isinstance(section, dict):
         section = DATA.get(section["name"], DataFactory).model_validate(section)
     return load_data(section)
+
+
+def copied_splits(scenario):
+    """Return the copy that a scenario holds of data that were given as objects."""
+    factory = COPIES[scenario.problem.data.name]()
+    return factory()
 
 
 def check_network(problem):

@@ -12,7 +12,7 @@ import pytest
 import gossim
 from gossim import Results
 from support.advice import keep_candidates, step_times, stored_tables
-from support.commands import gossim_command
+from support.commands import TERMINAL, gossim_command
 
 LINKS = ("--latency", "0", "--bandwidth", "1MB/s", "--jobs", "1", "--seeds", "3")
 TWO = ("--step-time", "1s", "--workers", "2", *LINKS)
@@ -22,7 +22,8 @@ TWO = ("--step-time", "1s", "--workers", "2", *LINKS)
 def advise(folder, monkeypatch):
     monkeypatch.setattr("gossim.report.page.charts", lambda _: [])
     monkeypatch.setattr("gossim.report.page.animation", lambda _: None)
-    return lambda *arguments: gossim_command("advise", *arguments, cwd=folder)
+    monkeypatch.setitem(TERMINAL, "COLUMNS", "200")  # so that no table is split
+    return lambda *arguments: gossim_command("advise", *arguments, "--details", cwd=folder)
 
 
 def test_timing_only_advice_reports_step_times_and_the_effect_of_a_change(advise, monkeypatch):

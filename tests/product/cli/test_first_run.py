@@ -44,7 +44,7 @@ def in_one_line(text):
 
 
 def test_the_output_explains_the_weights_and_the_distance(tmp_path):
-    output, results = printed(tmp_path, "--set", "title=it's $HOME; *", "--set", "probe.values=true")
+    output, results = printed(tmp_path, "--details", "--set", "title=it's $HOME; *", "--set", "probe.values=true")
     text = in_one_line(output)
     error = (results.probes["alpha_sum"] - 1).abs().max()
     assert f"stayed 1 at every probe of push (largest error {error:.2g})." in text
@@ -69,7 +69,7 @@ def test_the_terminal_and_the_report_say_where_the_time_went(tmp_path):
 
 def test_the_verdict_against_the_best_synchronous_control_comes_first(tmp_path):
     arms = ARMS | {"sync_best": ALLREDUCE, "sync_backup": {"algorithm": {"name": "allreduce", "backup": 1}}}
-    output, _ = printed(tmp_path, arms=arms)
+    output, _ = printed(tmp_path, "--details", arms=arms)
     assert re.findall(r"push vs (\w+)", output) == ["sync_backup", "alone", "together"]
     assert "sync_best has the same results as together." in output
 
@@ -85,7 +85,7 @@ def test_the_command_of_a_diagnosis_repairs_the_arm(tmp_path, options):
 
 def test_lost_weight_is_reported(tmp_path):
     arms = {"lossy": PUSH | {"network": {"loss": 0.5}}}
-    output, results = printed(tmp_path, "--no-gradients", arms=arms, until={"time_s": 20}, repeats=2)
+    output, results = printed(tmp_path, "--no-gradients", "--details", arms=arms, until={"time_s": 20}, repeats=2)
     text = in_one_line(output)
     last = results.probes.query("arm == 'lossy' and time_s == 20")["alpha_sum"]
     assert f"fell from 1 to {last.iloc[0]:.3g} (seed 0; found in 2 of 2 seeds)" in text
@@ -103,7 +103,7 @@ def test_lost_weight_is_reported(tmp_path):
     ],
 )
 def test_controls_and_weights_are_not_mentioned_where_they_do_not_apply(tmp_path, options, sections):
-    output, _ = printed(tmp_path, *options, **sections)
+    output, _ = printed(tmp_path, "--details", *options, **sections)
     assert "gossim run" not in output
     assert "Σα" not in output
 
@@ -112,7 +112,7 @@ def test_controls_and_weights_are_not_mentioned_where_they_do_not_apply(tmp_path
 def test_the_suggested_command_runs_and_the_overview_is_named(tmp_path):
     with only("overview"):
         output, _ = printed(tmp_path, "--no-gradients", "--set", "title=a 'b'")
-    assert output.splitlines()[-3] == "Open out/figures/overview.png first."
+    assert output.splitlines()[-3] == "Figure: out/figures/overview.png    More numbers: --details"
     (command,) = re.findall(r"^ +gossim (run .*)$", output, re.MULTILINE)
     assert gossim_command(*shlex.split(command), cwd=tmp_path).returncode == 0
     controlled = Results.open(tmp_path / "out,controls").scenario
@@ -126,7 +126,7 @@ def test_the_table_is_printed_before_the_figures_are_drawn(tmp_path):
     with only("overview"), pytest.MonkeyPatch.context() as patch:
         patch.setitem(gossim.plots.FIGURES, "overview", lambda _: print("drawing now"))
         output = gossim_command("run", "s.yaml", cwd=tmp_path).stdout
-    assert output.index("together") < output.index("The consensus distance") < output.index("drawing now")
+    assert output.index("together") < output.index("Consensus distance:") < output.index("drawing now")
 
 
 @pytest.mark.slow
@@ -137,7 +137,7 @@ def test_the_overview_shows_the_recorded_data():
     push = results.probes.query("arm == 'push'")
     assert loss.get_lines()[0].get_ydata() == pytest.approx(push["test_loss"])
     assert loss.get_lines()[-1].get_ydata() == [0.1, 0.1]
-    assert distance.get_lines()[0].get_ydata() == pytest.approx(push["consensus_distance"][1:])
+    assert distance.get_lines()[0].get_ydata() == pytest.approx(push["consensus_distance"])
     assert weights.get_lines()[0].get_ydata() == pytest.approx(push["alpha_sum"])
 
 

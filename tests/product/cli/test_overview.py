@@ -18,7 +18,7 @@ def test_a_run_trains_prints_its_table_and_draws_its_overview(tmp_path):
         )
     assert done.returncode == 0, done.stderr
     summary = gossim.Results.open(tmp_path).summary()
-    assert all(f" {arm} " in done.stdout for arm in summary.index)
+    assert all(f"\n{arm} " in done.stdout for arm in summary.index)
     assert summary.loc["gosgd_push", "test_accuracy"] > 0.7  # guessing gives 0.1
-    assert "overview.png first" in done.stdout
+    assert f"Figure: {tmp_path / 'figures' / 'overview.png'}" in done.stdout
     assert matplotlib.image.imread(tmp_path / "figures" / "overview.png")[..., :3].std() > 0.05

@@ -7,10 +7,16 @@ import re
 import pytest
 
 import gossim
-from support.commands import ROOT, gossim_command
+from support.commands import ROOT, TERMINAL, gossim_command
 
 NAMES = sorted(path.stem for path in (ROOT / "scenarios" / "published").glob("*.yaml"))
 PAGE = (ROOT / "docs" / "findings" / "published.md").read_text(encoding="utf-8")
+
+
+@pytest.fixture(autouse=True)
+def wide_terminal(monkeypatch):
+    """Keep each row on one line. In a narrow terminal, the last columns continue in a second table."""
+    monkeypatch.setitem(TERMINAL, "COLUMNS", "200")
 
 
 def rows_of(text: str) -> list[list[str]]:

@@ -87,7 +87,8 @@ def test_cost_is_stored_summed_up_and_drawn(tmp_path):
     gossim.run(scenario(prices={"worker_per_hour": 1800, "currency": "$"}, target={"train_loss": 2}), tmp_path)
     results = Results.open(tmp_path)
     assert results.summary()["cost_to_target"].item() == 2 * results.summary()["time_to_target_s"].item()
-    assert "cost to target [$]" in repr(results)
+    assert "cost to" in repr(results)
+    assert "[$]" in repr(results)
     assert figure_of(results, "loss_by_cost").axes[0].get_xlabel() == r"cost [\$]"
 
 

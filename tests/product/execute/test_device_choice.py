@@ -154,5 +154,5 @@ def test_commands_name_their_device(command, pretend, tmp_path):
     pretend.gpu()
     for name, problem, words in (("a", NETWORK, "the GPU (Stand-in)"), ("b", quadratic(2), "the CPU")):
         (tmp_path / f"{name}.yaml").write_text(short(problem).to_yaml(), encoding="utf-8")
-        done = gossim_command(*command.split(), f"{name}.yaml", "--jobs=1", cwd=tmp_path)
+        done = gossim_command(*command.split(), f"{name}.yaml", "--jobs=1", "--details", cwd=tmp_path)
         assert f"computed on {words}; " in done.stdout, done.stderr

@@ -10,6 +10,7 @@ from torch.utils.data import DistributedSampler
 
 import gossim
 from gossim import InputError, Results
+from gossim.analysis.shown_table import shown_table
 from gossim.testing import trajectory
 from support.drawing import figure_of
 from support.interrupted import Stopped
@@ -49,7 +50,7 @@ def test_mean_and_worst_tenth(scored):
     assert last["own_test_loss"] == pytest.approx(each["test_loss"].mean())
     assert last["worst_test_loss"] == pytest.approx(each["test_loss"].nlargest(2).mean())
     assert last["worst_share_accuracy"] == pytest.approx(each["share_accuracy"].nsmallest(2).mean())
-    assert "worst tenth test loss" in repr(scored)
+    assert "worst tenth test loss" in shown_table(scored.summary(), scored.scenario).frame().columns
     assert len(figure_of(scored, "own_models").axes[1].collections) == 1
 
 

@@ -15,6 +15,7 @@ from torch.utils import data
 
 import gossim
 from gossim import InputError
+from support.problems import copied_splits
 
 WORKERS = 3
 STEPS = 8
@@ -183,6 +184,14 @@ def test_a_called_optimizer_in_other_processes_and_on_large_rows(width, jobs):
     assert_trains_as(scenario(model, make(model)) | {"repeats": jobs}, plain_loop(model, make), jobs=jobs)
 
 
+def test_a_setting_that_no_section_has_is_kept():
+    def ascent(model):
+        return optim.AdamW(model.parameters(), RATE, maximize=True)
+
+    model = network()
+    assert_trains_as(scenario(model, ascent(model)), plain_loop(model, ascent))
+
+
 def test_parameters_outside_the_optimizer_stay_unchanged():
     model = network()
     assert_trains_as(scenario(model, sgd(model[2])), plain_loop(model, lambda own: sgd(own[2])))
@@ -238,6 +247,7 @@ def test_unsupported_optimizers_are_named(message):
 LOSSES = {
     "class weights": (nn.CrossEntropyLoss(torch.tensor([1.0, 2, 5]).double()), Y, {}),
     "ignored label": (nn.CrossEntropyLoss(ignore_index=255), Y.masked_fill(X[:, 4] > 0, 255), {}),
+    "label ignored by default": (nn.CrossEntropyLoss(), Y.masked_fill(X[:, 4] > 0, -100), {}),
     "soft labels": (nn.CrossEntropyLoss(), SOFT, {}),
     "one logit": (nn.BCEWithLogitsLoss(), (Y == 0).double(), {"outputs": 1, "last": [nn.Flatten(0)]}),
     "probability": (nn.BCELoss(), (Y == 0).double()[:, None], {"outputs": 1, "last": [nn.Sigmoid()]}),
@@ -280,6 +290,18 @@ def test_a_step_may_use_any_part_of_the_model_and_no_labels():
 
     model = network(outputs=5)
     assert_trains_as(scenario(model, sgd(model), (X,), step=step), plain_loop(model, sgd, step, (X,)))
+
+
+def test_the_hint_for_a_dictionary_without_labels_trains_it():
+    model = network(outputs=5)
+    rows = [{"x": x} for x in X]
+    splits = {"name": (rows, rows), "partition": INDICES}
+    with pytest.raises(InputError, match="`problem.step` accepts samples of any form"):
+        gossim.run(scenario(model, sgd(model), data=splits))
+    assert_trains_as(
+        scenario(model, sgd(model), data=splits, step=lambda own, batch: own(batch["x"]).square().mean()),
+        plain_loop(model, sgd, lambda own, batch: own(batch[0]).square().mean()),
+    )
 
 
 def test_a_variational_autoencoder_learns_and_repeats():
@@ -326,6 +348,15 @@ DATA = {
 def test_each_worker_trains_on_its_share(form):
     model = network()
     assert_trains_as(scenario(model, sgd(model), data=DATA[form]), plain_loop(model, sgd))
+
+
+def test_slices_of_one_tensor_are_not_copied_once_per_worker():
+    described = gossim.load(scenario(network(), {"learning_rate": RATE}))
+    train, _ = copied_splits(described)
+    storages = [share.tensors[0].untyped_storage() for share in train.datasets]
+    assert sum({storage.data_ptr(): storage.nbytes() for storage in storages}.values()) == X.nbytes
+    for worker, share in enumerate(train.datasets):
+        assert torch.equal(share.tensors[0], X[worker::WORKERS])
 
 
 def test_indices_refer_to_the_rows_before_the_test_split():

@@ -35,7 +35,8 @@ def test_the_printed_table_shows_that_workers_agree_on_a_wrong_value(tmp_path: P
     done = gossim_command("run", "stuck.yaml", "--out", "run", cwd=tmp_path)
     last = gossim.Results.open(tmp_path / "run").probes.iloc[-1]
     assert last["mean_error"] > 100 * last["consensus_variance"]
-    assert f"{last['mean_error']:.3g}" in done.stdout
+    rounded = float(f"{last['mean_error']:.3g}")
+    assert done.stdout.count(f" {rounded:,.0f}") == 2  # in the answer and in the table
 
 
 def test_a_learning_problem_has_no_such_target() -> None:

@@ -70,12 +70,12 @@ def test_only_the_skipped_parameters_need_plain_sgd():
 @pytest.mark.sample("keys0")
 @pytest.mark.parametrize("keys", [{"momentum": 0.9}, {"weight_decay": 0.1}, {"name": "adam"}])
 def test_an_optimizer_that_moves_a_skipped_parameter_is_rejected(keys):
-    with pytest.raises(InputError, match=r"'experts\..*' gets no gradient from some minibatches.*use plain SGD"):
+    with pytest.raises(InputError, match=r"'experts\..*' gets no gradient from some minibatches.*Only plain SGD"):
         gossim.run(alone(experts, data, optimizer={"learning_rate": 0.05, **keys}))
 
 
 @pytest.mark.slow
-def test_the_advised_zero_gradients_let_adam_train():
+def test_explicit_zero_gradients_let_adam_train():
     network = experts(zero_gradients=True)
     described = alone(
         {"name": experts, "zero_gradients": True}, data, optimizer={"name": "adam", "learning_rate": 0.05}

@@ -128,5 +128,5 @@ def test_tune_never_looks_at_test_data_if_there_is_a_validation_split(folder):
 @pytest.mark.parametrize("measure", ["test_loss", "validation_loss"])
 def test_the_table_says_if_the_target_looks_at_test_data(folder, measure):
     Path("s.yaml").write_text(scenario(problem=problem(validation=0.1), target={measure: 2}).to_yaml())
-    status, said = command("run", "s.yaml", "--jobs", "1")
+    status, said = command("run", "s.yaml", "--jobs", "1", "--details")
     assert (status, "is measured on test data" in " ".join(said.split())) == (0, measure == "test_loss")

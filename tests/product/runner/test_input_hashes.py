@@ -98,8 +98,8 @@ def test_every_key_with_a_file_is_known() -> None:
     collect(Scenario.model_json_schema())
     columns = {"column", "worker", "ms_per_sample", "upload_bits_per_s", "download_bits_per_s"}
     words = {"title", "name", "unit", "size_unit", "time_unit", "target", "loss", "currency", "arm"}
-    words |= {"measures", "function"}  # import paths, whose code is hashed
-    words |= {"algorithm", "model", "data", "schedule", "then"}  # the same, as bare names
+    words |= {"measures", "function", "step"}  # import paths, whose code is hashed
+    words |= {"algorithm", "model", "data", "schedule", "then", "optimizer", "outer"}  # the same, as bare names
     words |= {"distribution", "period", "local_steps", "pattern", "clock", "where", "subtract", "drop_above"}
     assert texts == {"file", "test_file", "matrix", "replay", "directory", "start_from"} | columns | words
 
@@ -119,6 +119,17 @@ def test_the_hashes_include_the_packages_that_a_scenario_names(folder: Path) -> 
     algorithm = {"name": "pkg.mine:Mine", "push_probability": 0.5}
     hashes = hashes_of(scenario(algorithm=algorithm))
     assert {name: hashes[name] for name in hashes if not name.startswith("pkg.mine:Mine reads ")} == package
+
+
+def test_a_step_is_hashed_and_is_not_imported_with_the_results(folder: Path) -> None:
+    code = "def step(model, batch):\n    return model(batch[0]).square().mean()\n"
+    digests = written(folder, {"objective.py": code, "mine.py": MODEL, "layers.py": LAYERS})
+    described = scenario(problem={"model": "mine:net", "data": DIGITS, "batch_size": 4, "step": "objective:step"})
+    assert hashes_of(described)["objective.py"] == digests["objective.py"]
+    gossim.run(described, "run")
+    del sys.modules["objective"]
+    assert "arm ends at" in repr(gossim.Results.open("run"))
+    assert "objective" not in sys.modules
 
 
 def test_every_file_in_a_folder_passed_to_a_custom_model_is_hashed(folder: Path) -> None:

@@ -59,7 +59,7 @@ def test_two_processes_write_the_same_bytes_as_one(tmp_path: Path) -> None:
     assert gossim_command("run", "s.yaml", "--out", "one", "--quiet", "--jobs", "1", cwd=tmp_path).returncode == 0
     done = ran([*TORCHRUN, "run", "s.yaml", "--out", "two"], tmp_path)
     assert done.returncode == 0, done.stderr
-    assert done.stdout.count("figures in two/figures") == 1  # rank 0 alone speaks
+    assert done.stdout.count("Figure: two/figures/overview.png") == 1  # rank 0 alone speaks
     assert table_bytes(tmp_path / "one") == table_bytes(tmp_path / "two")
 
 

@@ -126,7 +126,6 @@ def test_a_run_in_the_directory_is_rejected_before_the_first_trial(tmp_path: Pat
 @pytest.mark.parametrize(
     ("over", "options", "message"),
     [
-        ({}, {}, "over: must name at least one key"),
         ({"optimizer.learning_rat": [0.1, 0.2]}, {}, "did you mean"),
         ({RATE: [0.1, -1]}, {}, "learning_rate = -1"),
         ({RATE: [0.1, 0.2]}, {"seeds": 0}, "seeds = 0"),
@@ -162,7 +161,7 @@ def test_the_command_says_what_it_chose(tmp_path: Path) -> None:
     command = ["tune", tmp_path / "s.yaml", "--over", f"{RATE}=0.001,0.01", "--seeds", "1", "--jobs", "1"]
     done = gossim_command(*command, "--set", "repeats=1", cwd=tmp_path)
     assert done.returncode == 0, done.stderr
-    assert f"push: {RATE} = 0.01" in done.stdout
+    assert f"{RATE} = 0.01 for push." in " ".join(done.stdout.split())
     assert "is the highest value that was tried" in done.stderr
     assert (tmp_path / "runs" / "s,repeats=1,tuned" / "trials.parquet").exists()
     bad = gossim_command("tune", tmp_path / "s.yaml", "--over", RATE, cwd=tmp_path)

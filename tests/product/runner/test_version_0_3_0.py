@@ -107,7 +107,8 @@ def test_controls_keep_their_trials():
 @pytest.mark.parametrize("name", ["advice", "timing_advice"])
 def test_advice_keeps_its_runs(name):
     before = tables_without_summaries(name)
-    output = succeed(ADVISE if name == "advice" else "advise cluster.yaml --seeds 3 --jobs 1 --out timing_advice")
+    words = ADVISE if name == "advice" else "advise cluster.yaml --seeds 3 --jobs 1 --out timing_advice"
+    output = succeed(f"{words} --details")
     assert tables_without_summaries(name) == before
     assert all(arm in output for arm in Results.open(f"{name}/run").scenario.arms)
     assert Path(name, "report.html").exists()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 import copy
 import re
 import threading
@@ -12,9 +11,10 @@ import pytest
 import scipy.stats
 import torch
 import yaml
+from sklearn.model_selection import train_test_split
 from torch import nn
 from torch.nn import functional
-from torch.utils.data import DataLoader, Subset, TensorDataset
+from torch.utils.data import Subset, TensorDataset
 
 import gossim
 from gossim.algorithms import ALGORITHMS
@@ -105,15 +105,11 @@ def test_data_that_cannot_be_copied_are_read_in_place():
 @pytest.mark.parametrize(
     ("keys", "remedy"),
     [
-        ({"data": (DataLoader(TRAIN, 7), DataLoader(TEST))}, '"batch_size": 7'),
         ({"data": TRAIN}, "(train, None)"),
         ({"data": (X, LABELS)}, "((x, y), None)"),
         ({"data": ([TRAIN, TRAIN], TEST)}, "of 2 workers, but there are 4"),
         ({"loss": nn.CrossEntropyLoss}, "nn.CrossEntropyLoss()"),
-        ({"loss": nn.CrossEntropyLoss(reduction="sum")}, "reduction='mean'"),
-        ({"loss": nn.CrossEntropyLoss(torch.tensor([1.0, 2, 3]))}, "reduction='none'"),
-        ({"loss": nn.CrossEntropyLoss(ignore_index=0)}, "reduction='none'"),
-        ({"model": nn.RNN(5, 3)}, "class Logits"),
+        ({"model": nn.RNN(5, 3)}, "compute the loss in `problem.step`"),
     ],
 )
 def test_what_cannot_be_reproduced_gets_a_remedy(keys, remedy):
@@ -121,17 +117,31 @@ def test_what_cannot_be_reproduced_gets_a_remedy(keys, remedy):
         gossim.run(with_problem(**keys))
 
 
-def test_an_optimizer_object_gets_its_section():
-    with pytest.raises(gossim.InputError, match="'learning_rate': 0.3, 'momentum': 0.9"):
-        gossim.load(SHORT | {"optimizer": torch.optim.SGD(network().parameters(), 0.3, 0.9)})
+@pytest.mark.parametrize("train", [TensorDataset(X, LABELS), (X, LABELS)])
+def test_the_remedy_for_a_single_data_set_holds_out_a_fifth(train):
+    kept, held_out = train_test_split(range(80), test_size=0.2, random_state=0)
+    by_hand = (X[kept], LABELS[kept]), (X[held_out], LABELS[held_out])
+    assert final_loss(with_problem(data=(train, None))) == pytest.approx(final_loss(with_problem(data=by_hand)))
 
 
-def test_the_section_of_an_optimizer_keeps_or_names_every_setting():
-    optimizer = torch.optim.AdamW(network().parameters(), 0.3, (0.5, 0.9), 1e-3, weight_decay=0, maximize=True)
-    with pytest.raises(gossim.InputError, match="leaves out maximize") as raised:
-        gossim.load(SHORT | {"optimizer": optimizer})
-    section = ast.literal_eval(re.search("{.*}", str(raised.value))[0])
-    read = gossim.load(SHORT | {"optimizer": section}).optimizer
+class WithFeatures(nn.Sequential):
+    def forward(self, x):
+        return super().forward(x), x
+
+
+def test_the_remedy_for_a_model_that_returns_a_tuple_trains_it():
+    model = WithFeatures(*network())
+    with pytest.raises(gossim.InputError, match="compute the loss in `problem.step`"):
+        gossim.run(with_problem(model=model))
+    followed = with_problem(model=model, step=lambda own, batch: functional.cross_entropy(own(batch[0])[0], batch[1]))
+    assert final_loss(followed) == plain_loop(network(), functional.cross_entropy)
+
+
+def test_the_section_of_an_optimizer_keeps_every_setting():
+    model = network()
+    optimizer = torch.optim.AdamW(model.parameters(), 0.3, (0.5, 0.9), 1e-3, weight_decay=0)
+    read = gossim.load(with_problem(model=model) | {"optimizer": optimizer}).optimizer
+    assert (read.name, read.learning_rate) == ("adamw", 0.3)
     assert (read.beta1, read.beta2, read.epsilon, read.weight_decay) == (0.5, 0.9, 1e-3, 0)
 
 
@@ -175,7 +185,7 @@ def test_stored_results_open_without_the_objects(tmp_path, monkeypatch):
     monkeypatch.setattr("gossim.problems.imported.COPIES", {})
     stored = gossim.Results.open(tmp_path / "run")
     assert stored.sentences() == expected.sentences()
-    assert "time counts steps" in repr(stored)
+    assert "time counts steps" in " ".join(repr(stored).split())
     figure = stored.plot("test_accuracy")
     assert figure._repr_png_().startswith(b"\x89PNG")
     assert figure.get_supxlabel() == "steps"

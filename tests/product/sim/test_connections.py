@@ -170,6 +170,7 @@ def test_collectives_by_formula_pay_for_overhead_efficiency_and_idle_connections
     idle = {
         "ring": 1,
         "direct": 1,
+        "one_hop": 1,
         "tree": 4,
         "recursive_doubling": 2,
         "rabenseifner": 2,

@@ -21,6 +21,7 @@ IN_ROUNDS: dict[str, dict[str, Any]] = {
     "recursive_doubling": {},
     "rabenseifner": {},
     "direct": {},
+    "one_hop": {},
     "hierarchical": {"group_size": 2},
     "parameter_server": {},
 }
@@ -103,6 +104,8 @@ def test_formulas_depend_on_the_links_of_their_messages(name: str, sharing: str)
         assert 3 * (0.434 - 0.23) - 1e-9 <= longer_s <= 3 * (0.462 - 0.23) + 1e-9
     elif (name, sharing) == ("direct", "fifo"):  # twice a round, two parts of 50 ms and one of 4 take turns at each end
         assert 6 * 0.05 - 1e-9 <= longer_s <= 6 * 2 * 0.054
+    elif (name, sharing) == ("one_hop", "fifo"):  # once a round, two vectors of 200 ms and one of 16 do the same
+        assert 3 * 0.2 - 1e-9 <= longer_s <= 3 * 2 * 0.216
     else:
         assert longer_s == pytest.approx(0, abs=1e-9)
     if name == "parameter_server":
@@ -211,6 +214,7 @@ def test_collectives_use_the_bandwidth_computed_by_hand(name: str, events: bool)
         "tree": [(2, 2), (1, 1), (2, 2), (1, 1)],
         "recursive_doubling": [(2, 2)] * 4,
         "direct": [(1.5, 1.5)] * 4,
+        "one_hop": [(3, 3)] * 4,
         "rabenseifner": [(1.5, 1.5)] * 4,
         "hierarchical": [(3, 2), (1, 2)] * 2,  # a ring of two, one of the leaders, who then pass it on
         "parameter_server": [(1, 1)] * 4,

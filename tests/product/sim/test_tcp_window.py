@@ -14,7 +14,7 @@ LONG = {"latency_s": 0.05, "bandwidth_bytes_per_s": 1e4, "tcp_window_bytes": 100
 """Links on which a connection carries 1,000 bytes per second."""
 SHARINGS = ["none", "fifo", "fair"]
 REGIONS = {"regions": [[0, 1], [2, 3]], "within_s": 0.001, "between_s": 0.05}
-SCHEDULED = ["ring", "tree", "recursive_doubling", "rabenseifner", "direct", "parameter_server"]
+SCHEDULED = ["ring", "tree", "recursive_doubling", "rabenseifner", "direct", "one_hop", "parameter_server"]
 
 
 @pytest.mark.parametrize("sharing", SHARINGS)

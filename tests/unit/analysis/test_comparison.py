@@ -187,7 +187,8 @@ CASES: list[tuple[dict[str, Any], str]] = [
     ),
     (
         {"times_s": {"gossip": [None, None], "allreduce": [None, None]}},
-        "Neither gossip nor allreduce reached test loss 0.25 by 60 s in any of 2 seeds.",
+        "Neither gossip nor allreduce reached test loss 0.25 by 60 s in any of 2 seeds. "
+        "gossip and allreduce have the same final test loss (2 seeds).",
     ),
     (
         {
@@ -209,7 +210,8 @@ CASES: list[tuple[dict[str, Any], str]] = [
     (
         {"times_s": {"gossip": [59.99999999999] * 2, "allreduce": [None, None]}},
         "gossip reached test loss 0.25 in 2 of 2 seeds by 60 s; allreduce reached test loss 0.25 in 0 of 2 seeds by "
-        "60 s: their times cannot be compared.",
+        "60 s: their times cannot be compared. gossip vs allreduce, final test loss: medians 0.1 and 0.5. "
+        f"2 seeds allow {NO_TEST}",
     ),
     (
         {**UNTIMED, "losses": {"gossip": [0.1, 0.2, 0.3], "allreduce": [0.14, 0.25, 0.36]}},
@@ -356,13 +358,13 @@ def test_an_arm_without_a_loss_has_no_sentence() -> None:
     assert results.sentences() == []
 
 
-def test_the_command_ends_with_the_sentences(tmp_path: Any) -> None:
+def test_the_details_include_the_sentences(tmp_path: Any) -> None:
     arms = {"a [b]": {"algorithm": {"name": "sgd"}}}
     with pytest.raises(gossim.ScenarioError):
         Scenario.parse({**BASE, "arms": arms})  # markup in a name could not be printed as it stands
     scenario = Scenario.parse({**BASE, "arms": {"a": arms["a [b]"], "b": {"algorithm": {"name": "allreduce"}}}})
     (tmp_path / "two.yaml").write_text(scenario.to_yaml())
-    done = gossim_command("run", "two.yaml", cwd=tmp_path)
+    done = gossim_command("run", "two.yaml", "--details", cwd=tmp_path)
     (sentence,) = Results.open(tmp_path / "runs" / "two").sentences()
     assert sentence in " ".join(done.stdout.split())
 

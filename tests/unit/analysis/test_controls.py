@@ -39,7 +39,7 @@ def test_the_controls_avoid_a_slow_worker(slow):
 def test_synchronous_sgd_overlaps_with_the_best_collective():
     network = {"latency_s": 1e-4, "bandwidth_bytes_per_s": 1e9, "sharing": "fair", "message_bytes": 40_000_000}
     summary = timed(compute={"time_s": 0.1}, network=network).summary()
-    assert list(summary.index) == PLAIN
+    assert list(summary.index) == [*PLAIN, "local_delayed"]
     round_s = 4 / summary.loc["sync_best", "steps_per_s"]
     assert 0.1 < round_s < 0.1 + 0.06 / 8  # without overlap, the transfers add 2 (3/4) 40 MB / (1 GB/s) = 0.06 s
 
@@ -233,8 +233,8 @@ def test_fast_workers_get_larger_batches():
 
 def test_gradients_are_accumulated_for_as_long_as_an_average_takes():
     results = timed(compute={"time_s": 0.125}, network={"latency_s": 0.25, "bandwidth_bytes_per_s": None})
-    assert results.scenario.arms["sync_accumulate"].accumulate == 4  # two hops take 0.5 s
-    assert results.summary().loc["sync_accumulate", "steps_per_s"] == pytest.approx(4)
+    assert results.scenario.arms["sync_accumulate"].accumulate == 2  # one hop takes 0.25 s
+    assert results.summary().loc["sync_accumulate", "steps_per_s"] == pytest.approx(8)
 
 
 BANDWIDTHS = {"up": [1e9, 100, 1e9, 1e9], "down": 1e9}

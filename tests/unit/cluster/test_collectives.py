@@ -46,6 +46,7 @@ def cost(collective, workers, size_bytes=1000, link=LINK):
         ("recursive_doubling", 6, 2 + 2, 2 + 2, 2 + 1, 8 + 4, 8 + 4),
         ("rabenseifner", 8, 6, 14 / 8, 7 / 8, 48, 14),
         ("rabenseifner", 6, 4 + 2, 6 / 4 + 2, 3 / 4 + 1, 16 + 4, 6 + 4),
+        ("one_hop", 8, 1, 7, 7, 56, 56),
         ("parameter_server", 8, 2, 16, 8, 16, 16),
         # Of 1,000 bytes, b = 1e-6 s and a = 0.01 s: the notices weigh more than the bytes.
         ("gloo", 2, 4, 1, 1 / 2, 8, 2),
@@ -75,7 +76,7 @@ def test_a_collective_of_one_worker_costs_nothing(name: str) -> None:
 def test_collective_cost_respects_lower_bound(name: str, workers: int) -> None:
     """Each worker must send and receive nearly the whole vector; lg p latencies must pass one after the other."""
     seconds, messages, size_bytes = cost(SPECS[name], workers)
-    latencies = 2 if name == "direct" else math.log2(workers)  # it sends to all at once
+    latencies = {"direct": 2, "one_hop": 1}.get(name, math.log2(workers))  # these send to all at once
     if name != "parameter_server":
         assert seconds >= 0.01 * latencies + 1000 * 1e-6 * (workers - 1) / workers
     assert size_bytes >= 2 * (workers - 1) * 1000

@@ -192,6 +192,8 @@ def test_r2_of_equal_targets_is_not_a_number() -> None:
         (DIABETES, "huber"),
         (DIGITS, "label_smoothed"),
         ({**DIGITS, "model": {"name": "mlp", "hidden": [6], "dropout": 0.2}}, "label_smoothed"),
+        (DIGITS, "the_mean"),
+        (DIGITS, "of_the_batch"),
     ],
 )
 def test_training_with_a_custom_loss_matches_torch(own: dict[str, Any], loss: str) -> None:
@@ -219,11 +221,6 @@ def test_training_with_a_custom_loss_matches_torch(own: dict[str, Any], loss: st
 @pytest.mark.parametrize(
     ("loss", "said"),
     [
-        (
-            "the_mean",
-            r"returns torch.float64 of shape \(\) for 2 samples, but must return one loss per sample, of shape \(2,\)",
-        ),
-        ("of_the_batch", "the loss of a sample depends on the other samples of its minibatch"),
         ("breaks", "cannot be computed: ValueError: no such thing"),
         ("HERE", "is a str, not a function"),
         ("nothing", "cannot be imported"),

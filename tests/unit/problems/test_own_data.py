@@ -167,6 +167,12 @@ def test_a_table_is_read_and_standardized(tmp_path: Path) -> None:
     assert scaled.test_x == pytest.approx((test_x - mean) / deviation)
 
 
+@pytest.mark.parametrize("rows", ["1,0\n1,1\n1,0\n", "0.1,0\n0.1,1\n" * 50, "0.3,0\n0.30000000000000004,1\n" * 9])
+def test_a_constant_column_is_standardized_to_zero(tmp_path: Path, rows: str) -> None:
+    data = samples_of(table(tmp_path / "t.csv", "a,kind\n" + rows, standardize=True))
+    assert np.concatenate([data.train_x, data.test_x]) == pytest.approx(0, abs=1e-15)
+
+
 def test_columns_may_be_numbered_as_by_pandas(tmp_path: Path) -> None:
     text = "0,1,2\n" + "".join(f"{a:.3f},{b:.3f},{label}\n" for (a, b), label in zip(X[:, :2], Y, strict=True))
     data = samples_of(table(tmp_path / "t.csv", text, target="2"))
@@ -217,13 +223,6 @@ def test_a_text_in_utf_16_is_rejected(tmp_path: Path) -> None:
         ("a,kind\n", {}, "no rows under its header"),
         ("0.5,1\n" * 6, {"target": "1"}, r"line 1: has only numbers \(0.5, 1\), but must be a header"),
         ("0,1\n" * 6, {"target": "1"}, "line 1: has only numbers"),
-        ("a,kind\n1,0\n1,1\n1,0\n", {"standardize": True}, "column 'a' is constant in the training split"),
-        ("a,kind\n" + "0.1,0\n0.1,1\n" * 50, {"standardize": True}, "column 'a' is constant in the training split"),
-        (
-            "a,kind\n" + "0.3,0\n0.30000000000000004,1\n" * 9,
-            {"standardize": True},
-            "'a' is constant in the training split",
-        ),
         ("a,kind\n" + "1e-200,0\n2e-200,1\n" * 9, {"standardize": True}, "'a' is too small to be standardized"),
     ],
 )

@@ -401,15 +401,37 @@ def test_unusual_models_with_reproducible_gradients_are_accepted(factory: str) -
     assert together.shape == (2, problem.dim)
 
 
+def images():
+    return (torch.rand(30, 3, 16, 16, generator=torch.Generator().manual_seed(0)), torch.arange(30) % 3), None
+
+
+def narrow_shortcut():
+    layers = torch.nn.Conv2d(3, 4, 3, padding=1), torch.nn.Conv2d(4, 8, 1, stride=2, bias=False)
+    return torch.nn.Sequential(*layers, torch.nn.Flatten(), torch.nn.Linear(8 * 8 * 8, 3))
+
+
+def test_a_narrow_strided_convolution_keeps_the_default_layout() -> None:
+    """With `channels_last`, its kernel corrupts memory, though only on some processors."""
+    problem = problem_of("conv", model={"name": f"{__name__}:narrow_shortcut"}, data={"name": f"{__name__}:images"})
+    assert problem.unbatched.layout == torch.contiguous_format
+    network = narrow_shortcut().double()
+    torch.nn.utils.vector_to_parameters(problem.initial(), network.parameters())
+    samples, targets, _ = problem.batch([0], [0])
+    torch.nn.functional.cross_entropy(network(samples[0]), targets[0]).backward()
+    expected = torch.cat([parameter.grad.flatten() for parameter in network.parameters()])
+    torch.testing.assert_close(problem.gradients(problem.initial()[None], [0], [0])[0], expected)
+
+
 @pytest.mark.parametrize("layout", ["channels_last", "usual"])
 def test_threads_change_nothing_about_convolutions(layout: str) -> None:
     """Not one bit, of gradients or of losses: each is computed on one thread, in whatever order."""
-    factory = "small_cnn" if layout == "channels_last" else "viewed"
+    model = "lenet" if layout == "channels_last" else "support.networks:viewed"
+    data = {"name": f"{__name__}:images"} if model == "lenet" else PROBLEMS["conv"]["data"]
     generator, found, rows = torch.Generator().manual_seed(1), [], None
     for threads in (1, 3):
         torch.set_num_threads(threads)
         try:
-            problem = problem_of("conv", model={"name": f"support.networks:{factory}"})
+            problem = problem_of("conv", model={"name": model}, data=data)
             assert (problem.unbatched.layout == torch.channels_last) == (layout == "channels_last")
             rows = torch.randn(7, problem.dim, dtype=problem.dtype, generator=generator) / 3 if rows is None else rows
             losses = problem.losses(rows[0])  # first, where copies are made that gradients use too
@@ -425,7 +447,7 @@ def test_threads_change_nothing_about_convolutions(layout: str) -> None:
 
 def test_a_model_that_cannot_be_copied_is_rejected() -> None:
     with pytest.raises(InputError, match="the model cannot be copied: TypeError: cannot pickle"):
-        problem_of("conv", model={"name": "support.networks:not_to_be_copied"})
+        check_network(problem_of("conv", model={"name": "support.networks:not_to_be_copied"}))
 
 
 def test_dropout_used_twice_draws_twice() -> None:

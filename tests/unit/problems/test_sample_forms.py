@@ -51,6 +51,7 @@ def row(index, label="labels"):
 COLUMNS = {"weight": 0.5 * np.arange(6), "input_ids": torch.tensor(IDS)}
 FORMS = {
     "list": [row(index) for index in range(6)],
+    "DataLoader": DataLoader([row(index) for index in range(6)]),
     "label": [row(index, "label") for index in range(6)],
     "Dataset of Mappings": Computed(6, lambda index: UserDict(row(index))),
     "pairs": [({"weight": 0.5 * index, "input_ids": IDS[index]}, LABELS[index]) for index in range(6)],
@@ -68,6 +69,12 @@ def test_every_form_of_dictionary_gives_the_same_data_and_keeps_its_labels(load,
     assert (data.classes, data.shape, data.integer_inputs, data.ignores_labels, data.notes) == (3, (4,), True, True, ())
 
 
+def test_the_list_of_a_stream_has_its_samples(load):
+    data = load(list(Stream()), list(Stream()))
+    assert np.array_equal(data.train_x, IDS)
+    assert np.array_equal(data.train_y, load((IDS, LABELS), (IDS, LABELS)).train_y)
+
+
 def test_keys_that_are_not_used_are_reported(load):
     data = load(Computed(6, lambda index: row(index) | {"text": "a" * index, "label": "yes"}), None)
     assert data.train_x.dtype.names == ("weight", "input_ids")
@@ -77,11 +84,10 @@ def test_keys_that_are_not_used_are_reported(load):
 @pytest.mark.parametrize(
     ("split", "message"),
     [
-        (Stream(), "IterableDataset .* cannot be read by index.*__len__ and __getitem__.*islice"),
+        (Stream(), r"IterableDataset .* cannot be read by index.*__len__ and __getitem__.*list\(stream\)"),
         (iter(FORMS["list"]), "cannot be read by index"),
-        (DataLoader(FORMS["list"]), "is a DataLoader; return its `dataset`"),
         ([], "has no samples"),
-        ([{"input_ids": [1]}] * 3, "add a copy of input_ids as 'labels'"),
+        ([{"input_ids": [1]}] * 3, "neither 'labels' nor 'label'; `problem.step` accepts samples of any form"),
         ([{"text": "a", "label": 0}] * 3, "tokenize the text"),
         (Computed(3, lambda index: row(index) | {"input_ids": [1] * (index + 1)}), "'input_ids' has the shape.*pad"),
         (Computed(3, lambda index: row(index) | ({"other": 1} if index else {})), "but another has"),
