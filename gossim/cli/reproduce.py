@@ -144,7 +144,7 @@ def _show_result(console: Console, name: str, published: Published, rows: list[R
         table.add_row(*(Text(printable(cell)) for cell in row.cells()))
     console.print(f"{name}: {published.title} ({counted(seeds, 'seed')})", style="bold")
     console.print(f"Source: {published.source}")
-    show_table(console, table)
+    show_table(console, table, keys=2)
     for caveat in published.caveats:
         console.print(f"Caveat: {caveat}")
     console.print()

@@ -16,18 +16,18 @@ if TYPE_CHECKING:
 UNLIMITED_WIDTH = 10_000
 
 
-def show_table(console: Console, table: Table) -> None:
-    """Print a table within the width of the console. Columns that do not fit continue below, beside the first one."""
+def show_table(console: Console, table: Table, keys: int = 1) -> None:
+    """Print a table within the width of the console. Columns that do not fit continue below, after the first `keys`."""
     from rich.measure import Measurement
 
-    first, *others = table.columns
+    leading, others = table.columns[:keys], table.columns[keys:]
     for column in table.columns:
         column.no_wrap = False
         column.overflow = "fold"
 
     def part(columns: list[Column]) -> Table:
         shown = copy.copy(table)
-        shown.columns = [replace(column, _index=index) for index, column in enumerate([first, *columns])]
+        shown.columns = [replace(column, _index=index) for index, column in enumerate([*leading, *columns])]
         return shown
 
     def fits(columns: list[Column]) -> bool:
@@ -35,7 +35,8 @@ def show_table(console: Console, table: Table) -> None:
         return Measurement.get(console, options, part(columns)).maximum <= console.width
 
     if not fits(others):
-        first.max_width = console.width // 2
+        for column in leading:
+            column.max_width = console.width // (keys + 1)
     groups: list[list[Column]] = [[]]
     for column in others:
         if groups[-1] and not fits([*groups[-1], column]):

@@ -72,7 +72,10 @@ def _main_columns(scores: Scores) -> Columns:
 def _further_columns(scores: Scores) -> Columns:
     scenario = scores.scenario
     columns = {f"time\n[{scenario.time_unit}]": _medians(scores, "time_s")}
-    for column in ("goodput", "cost_to_model", "cost", "energy_kwh", *scenario.custom_measures):
+    for column in ("cost_to_model", "cost"):
+        currency = f" [{scenario.currency}]" if scenario.currency else ""
+        columns[_heading(column) + currency] = _medians(scores, column)
+    for column in ("goodput", "energy_kwh", *scenario.custom_measures):
         columns[_heading(column)] = _medians(scores, column)
     unit, scale = byte_unit(scores.runs["bytes_sent"].fillna(0).max())
     columns[f"sent\n[{unit}]"] = _medians(scores, "bytes_sent", scale)

@@ -54,6 +54,8 @@ class Pair:
         """The comparison of the final losses, if too few seeds have reached the target for a verdict on the times."""
         if self.measure != self.comparison.time or self.verdict.outcome != "unresolved":
             return None
+        if self.comparison.ended_early(*self.names, self.measure):
+            return None
         is_incomplete = any(not (runs[self.measure] > 0).all() for runs in self.runs.values())
         has_estimate = 0 < self.verdict.estimate < math.inf
         lacks_interval = math.isnan(self.verdict.low) and not self.verdict.seeds_needed
@@ -67,7 +69,7 @@ class Pair:
         comparison = self.comparison
         first, second = self.names
         parts: list[str | None] = [self._sentence()]
-        if self.fallback and not math.isnan(self.fallback.verdict.estimate):
+        if self.fallback and math.isfinite(self.fallback.verdict.estimate):
             parts.append(self.fallback._sentence())
         if self.slower:
             parts.append(self.factors(first if self.verdict.outcome == "unresolved" else "It"))

@@ -296,7 +296,7 @@ def test_the_hint_for_a_dictionary_without_labels_trains_it():
     model = network(outputs=5)
     rows = [{"x": x} for x in X]
     splits = {"name": (rows, rows), "partition": INDICES}
-    with pytest.raises(InputError, match="`problem.step` accepts samples of any form"):
+    with pytest.raises(InputError, match="`problem.step` accepts any structure of tensors"):
         gossim.run(scenario(model, sgd(model), data=splits))
     assert_trains_as(
         scenario(model, sgd(model), data=splits, step=lambda own, batch: own(batch["x"]).square().mean()),

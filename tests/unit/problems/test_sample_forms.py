@@ -87,7 +87,7 @@ def test_keys_that_are_not_used_are_reported(load):
         (Stream(), r"IterableDataset .* cannot be read by index.*__len__ and __getitem__.*list\(stream\)"),
         (iter(FORMS["list"]), "cannot be read by index"),
         ([], "has no samples"),
-        ([{"input_ids": [1]}] * 3, "neither 'labels' nor 'label'; `problem.step` accepts samples of any form"),
+        ([{"input_ids": [1]}] * 3, "neither 'labels' nor 'label'; `problem.step` accepts any structure of tensors"),
         ([{"text": "a", "label": 0}] * 3, "tokenize the text"),
         (Computed(3, lambda index: row(index) | {"input_ids": [1] * (index + 1)}), "'input_ids' has the shape.*pad"),
         (Computed(3, lambda index: row(index) | ({"other": 1} if index else {})), "but another has"),
