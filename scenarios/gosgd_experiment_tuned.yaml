@@ -2,10 +2,10 @@
 # the eight workers and the batch size are those of GoSGD's authors, and all other settings are gossim's. Each rate was
 # the best of three, a factor of 2 apart, in 12 to 14 s with `seed: 100` and `problem.data.validation: 400`. No
 # synchronous trial held the target that soon, so the final validation loss chose the rate of both synchronous arms.
-# Pull has the rate of push. Look at the times to the target: four seeds do not separate gossip from synchronous SGD.
+# Pull has the rate of push. Look at the times to the target: five seeds do not separate gossip from synchronous SGD.
 # This takes about half an hour on one core.
 title: The network of GoSGD's experiment, with a tuned learning rate for each arm
-repeats: 4
+repeats: 5
 until: {time_s: 23}
 target: {test_accuracy: 0.9, hold_probes: 3}
 workers: 8

@@ -134,3 +134,25 @@ def test_tune_needs_no_grid_and_set_supplies_a_required_key(tmp_path):
     done = gossim_command("tune", "file.yaml", "--set", "workers=2", "--out", "out", cwd=tmp_path)
     assert done.stdout.startswith("pull reaches"), done.stderr
     assert gossim.Results.open(tmp_path / "out").scenario.arms["pull"].optimizer.learning_rate > 0.5
+
+
+def test_an_arm_that_ended_too_early_has_not_lost():
+    results = run(arms=SCENARIO["arms"] | {"pull": PULL | {"until": {"time_s": 0.3}}})
+    assert "a comparison with pull needs longer runs" in lead(results)
+    assert "n.s." not in str(results)
+
+
+def test_each_varied_value_has_its_verdict():
+    text = lead(gossim.run(SCENARIO | {"repeats": 5}, vary={"compute.stragglers.0.factor": [1, 5]}, jobs=1))
+    assert re.search(r"pull \(factor=5\) reaches [^,]*, \S+ faster than allreduce \(factor=5\)", text)
+
+
+def test_a_missed_target_on_the_own_models_compares_the_own_models():
+    results = run(target={"own_test_loss": 0.001}, probe={"every_s": 5, "own_models": True})
+    assert "pull ends at own test loss" in lead(results)
+
+
+def test_an_arm_does_not_lose_by_a_measure_that_it_lacks():
+    bowl = PULL | {"problem": {"model": {"name": "quadratic", "dim": 2, "condition_number": 1}, "data": None}}
+    results = run(arms={"pull": PULL, "bowl": bowl}, target=None)
+    assert "not comparable" in str(results)

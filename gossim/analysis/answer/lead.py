@@ -24,8 +24,9 @@ def lead(scores: Scores) -> list[str]:
         return [*lines, "No arm has a usable result.", *_diagnosis(findings)]
     pairs = _pairs(scores)
     lines += [_verdict(scores, pair) for pair in pairs] or [f"{_result(scores, scores.order[0])}."]
-    if pairs:
-        lines += _doubts(scores, pairs[-1])
+    lines += [_verdict(scores, pair) for pair in _variants(scores, pairs)]
+    doubts = [doubt for pair in pairs for doubt in _doubts(scores, pair)]
+    lines += dict.fromkeys([*_silence(scores, scores.order[0]), *doubts])
     named = {arm for pair in pairs for arm in pair.names}
     if pairs and not any(finding.arm in named for finding in findings):
         lines += _reasons(scores, pairs[-1])
@@ -60,6 +61,20 @@ def _pairs(scores: Scores) -> list[Pair]:
     return [best, baseline] if math.isfinite(best.medians[scores.first]) else [best]
 
 
+def _variants(scores: Scores, pairs: list[Pair]) -> Iterator[Pair]:
+    """Repeat the last comparison at each other value of `vary`, which names its arms `name (key=value)`."""
+    if not pairs:
+        return
+    names = [arm.partition(" (")[0] for arm in pairs[-1].names]
+    for values in dict.fromkeys(arm.partition(" (")[2] for arm in scores.arms):
+        first, second = (f"{name} ({values}" for name in names)
+        is_new = first != second and all({first, second} != {*pair.names} for pair in pairs)
+        if is_new and {first, second} <= {*scores.order} and not scores.comparison.paired(first, second)[0].empty:
+            pair = Pair(scores.comparison, first, second, scores.measure)
+            if math.isfinite(min(pair.medians.values())):
+                yield pair
+
+
 def _ordered(pair: Pair) -> list[str]:
     return sorted(pair.names, key=pair.medians.__getitem__)
 
@@ -79,6 +94,9 @@ def _verdict(scores: Scores, pair: Pair) -> str:
     value = scores.median(loser, scores.measure)
     other = scores.scenario.format_time(value) if scores.is_timed and math.isfinite(value) else number(value)
     is_significant = pair.verdict.outcome != "unresolved"
+    if not is_significant and scores.comparison.ended_early(*pair.names, scores.measure):
+        ends = " and ".join(scores.scenario.format_time(scores.median(arm, "time_s")) for arm in (winner, loser))
+        return f"{start}, but a comparison with {loser} needs longer runs: they end at {ends}."
     if not math.isfinite(value):
         missing = scores.rows(loser)[scores.measure].isna()
         outcome = scores.error(loser) or ("misses it" if scores.is_timed else "has no result")
@@ -103,8 +121,7 @@ def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
             f"This is for the mean model of {winner}. Its workers' own models end at {words(scores.final)} "
             f"{number(own)}, and those of {loser} at {number(rival)}."
         )
-    if arms[winner].workers > 1 and scores.median(winner, "bytes_sent") == 0:
-        yield f"The workers of {winner} never communicate."
+    yield from _silence(scores, winner)
     ends_s = [scores.median(arm, "time_s") for arm in (winner, loser)]
     if not scores.is_timed and scores.final != THROUGHPUT and all(map(math.isfinite, ends_s)):
         ends = [scores.scenario.format_time(end_s) for end_s in ends_s]
@@ -118,6 +135,11 @@ def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
         if against and against.verdict.outcome == "unresolved" and not against.verdict.seeds_needed:
             yield f"{scores.first} has no significant lead over {arm}, which sends nothing."
             return
+
+
+def _silence(scores: Scores, arm: str) -> Iterator[str]:
+    if scores.scenario.arms[arm].workers > 1 and scores.median(arm, "bytes_sent") == 0:
+        yield f"The workers of {arm} never communicate."
 
 
 def _reasons(scores: Scores, pair: Pair) -> Iterator[str]:

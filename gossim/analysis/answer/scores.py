@@ -10,11 +10,13 @@ import numpy as np
 import pandas as pd
 
 from ...formatting import format_3_digits
+from ...problems.scoring.metrics import of_mean_model
 from ...tables.run_data import RunData
 from ..controls.arms import controls_in
 from ..scored_model import arms_with_output
 from ..significance import median
 from ..summary import TIME_TO_TARGET
+from ..verdicts.factors import lacks
 from ..verdicts.pair import Pair
 from ..verdicts.paired import RunComparison
 
@@ -46,6 +48,9 @@ class Scores:
         self.starts_at_target = has_target and bool((self.runs[TIME_TO_TARGET] == 0).any())
         has_times = has_target and any(math.isfinite(self.median(arm, self.comparison.time)) for arm in trained)
         self.is_timed = has_times and not self.starts_at_target
+        target = self.scenario.target
+        if target and has_target and not self.is_timed and of_mean_model(target.measure) != target.measure:
+            self.final = target.measure  # the user has asked about another model
         self.measure = self.comparison.time if self.is_timed else self.final
         self.pair = cache(self._pair)
         comparable = [arm for arm in trained if arm == self.first or self.pair(arm)]
@@ -56,7 +61,7 @@ class Scores:
             return THROUGHPUT
         if self.runs["train_loss"].isna().all():
             return "mean_error" if "mean_error" in self.runs else "consensus_distance"
-        measures = (self.comparison.final_measure(self.first, arm) for arm in reversed(self.arms))
+        measures = (self.comparison.final_measure(self.first, arm) for arm in [*self.arms[1:], self.first])
         return next(filter(None, measures), "train_loss")
 
     def _pair(self, arm: str) -> Pair | None:
@@ -64,6 +69,8 @@ class Scores:
         target = self.scenario.target
         column = target.measure if target and self.is_timed else self.final
         if self.comparison.paired(self.first, arm)[0].empty or self.scenario.unlike(column, (self.first, arm)):
+            return None
+        if any(column in self.runs and lacks(self.rows(name), column) for name in (self.first, arm)):
             return None
         return Pair(self.comparison, self.first, arm, self.measure)
 

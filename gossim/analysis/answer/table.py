@@ -54,7 +54,8 @@ def _main_columns(scores: Scores) -> Columns:
     if scores.is_timed:
         columns["time to\ntarget"] = [_time(scores, arm) for arm in scores.arms]
     reference = scores.first if len(scores.first) <= LONGEST_REFERENCE else "the first arm"
-    columns[f"{reference} is\n(95% CI)"] = [_versus(scores, arm) for arm in scores.arms]
+    interval = "95% CI" if scores.is_timed else "difference, 95% CI"
+    columns[f"{reference} is\n({interval})"] = [_versus(scores, arm) for arm in scores.arms]
     columns[_heading(scores.final)] = _medians(scores, scores.final)
     differing = [arm for arm in scores.arms if 0 < scores.median(arm, "consensus_distance") < math.inf]
     for column in dict.fromkeys([scores.final, "test_loss", "train_loss"]):
@@ -116,7 +117,11 @@ def _versus(scores: Scores, arm: str) -> str:
     if not scores.is_timed:
         direction = -1 if found.outcome == "lower" else 1
         word = {"higher": "better", "lower": "worse"}.get(found.outcome, "n.s.")
-        return word + _interval(pair, lambda end: direction * end, "{:.2g}".format)
+        return word + _interval(pair, lambda end: direction * end, _two_digits)
+    if found.outcome == "unresolved" and scores.comparison.ended_early(*pair.names, scores.measure):
+        return "runs too short"
+    if found.outcome == "unresolved" and not 0 < found.estimate < math.inf:
+        return "–"
     if found.outcome == "unresolved":
         return "n.s." + _interval(pair, float, format_ratio)
     is_faster = found.outcome == "higher"
@@ -125,6 +130,10 @@ def _versus(scores: Scores, arm: str) -> str:
     if is_faster:
         return f"{size}faster{_interval(pair, float, format_ratio)}"
     return f"{size}slower{_interval(pair, lambda end: 1 / end if end else math.inf, format_ratio)}"
+
+
+def _two_digits(value: float) -> str:
+    return number(value) if abs(value) >= 100 else f"{value:.2g}"
 
 
 def _interval(pair: Pair, convert: Callable[[float], float], formatter: Callable[[float], str]) -> str:
