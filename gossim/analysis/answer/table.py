@@ -65,7 +65,7 @@ def _main_columns(scores: Scores) -> Columns:
             break
     if differing:
         columns[DISTANCE] = _medians(scores, "consensus_distance")
-    if scores.scenario.target:
+    if scores.scenario.target and not scores.is_timed:
         columns[_heading(scores.scenario.target.measure)] = _medians(scores, scores.scenario.target.measure)
     return columns
 
@@ -73,6 +73,8 @@ def _main_columns(scores: Scores) -> Columns:
 def _further_columns(scores: Scores) -> Columns:
     scenario = scores.scenario
     columns = {f"time\n[{scenario.time_unit}]": _medians(scores, "time_s")}
+    if scenario.target:
+        columns[_heading(scenario.target.measure)] = _medians(scores, scenario.target.measure)
     for column in ("cost_to_model", "cost"):
         currency = f" [{scenario.currency}]" if scenario.currency else ""
         columns[_heading(column) + currency] = _medians(scores, column)

@@ -193,7 +193,6 @@ def test_r2_of_equal_targets_is_not_a_number() -> None:
         (DIGITS, "label_smoothed"),
         ({**DIGITS, "model": {"name": "mlp", "hidden": [6], "dropout": 0.2}}, "label_smoothed"),
         (DIGITS, "the_mean"),
-        (DIGITS, "of_the_batch"),
     ],
 )
 def test_training_with_a_custom_loss_matches_torch(own: dict[str, Any], loss: str) -> None:
@@ -284,7 +283,8 @@ def test_a_loss_may_count_its_calls():
 @pytest.mark.parametrize(
     ("key", "name", "said"),
     [
-        ("loss", "annealed", r"problem.loss = .*: .* or on earlier calls"),
+        ("loss", "annealed", r"problem.loss = .*: gives a different result when it is called again"),
+        ("loss", "of_the_batch", "the loss of a sample depends on the other samples of its minibatch"),
         ("loss", "noisy_when_evaluated", "problem.loss = .*: draws from torch's global generator"),
         ("metrics", "running_accuracy", "problem.metrics = .*running_accuracy': gives a different result"),
         ("metrics", "bootstrap", "draws from torch's global generator, or seeds it"),
