@@ -54,9 +54,9 @@ CONTROLS = (*WITHOUT_COMMUNICATION, *SYNCHRONOUS, LOCAL_DELAYED)
 
 MEANINGS = {
     NO_COMMUNICATION: "averages only at the end",
-    ONE_WORKER: "is the fastest worker alone",
-    SYNC_BEST: "waits for all workers, with the fastest collective",
-    SYNC_BACKUP: "drops the slowest gradients",
+    ONE_WORKER: "trains alone",
+    SYNC_BEST: "is the fastest all-reduce that waits for all",
+    SYNC_BACKUP: "drops late gradients",
     SYNC_WITHOUT_SLOW: "leaves out the slow workers",
     SYNC_BALANCED: "gives faster workers larger batches",
     SYNC_ACCUMULATE: "accumulates gradients",

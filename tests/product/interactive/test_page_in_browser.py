@@ -109,7 +109,8 @@ def test_the_switch_to_pull_keeps_the_slow_worker(without_python):
     page.open("lesson=push_sum&question=2&click=slow_7_0")
     page.choose("arm", "pull")
     assert "arm=pull&click=slow_7_0" in page.page.url
-    assert page.page.get_attribute("main", "data-engine") == "off"
+    assert page.page.get_attribute("main", "aria-busy") == "false"
+    assert not page.page.is_visible("#queued")
 
 
 @pytest.mark.slow
