@@ -9,6 +9,7 @@ import pandas as pd
 
 from gossim import Results, RunError
 from gossim.analysis import summary
+from gossim.analysis.shown_table import shown_table
 from gossim.estimates import limits
 from gossim.files.trust import Trust, trusting
 from gossim.runner import merge as merging
@@ -86,3 +87,8 @@ class Here:
 def check_request(scenario, out):
     """Check a run against the one in `out` without moving that, as `--real` does. Raises InputError."""
     plan_run(scenario, out, force=False, limits=True, jobs=1)
+
+
+def detailed_columns(results):
+    """Return the headings of the table that `--details` prints."""
+    return shown_table(results.summary(), results.scenario).frame().columns

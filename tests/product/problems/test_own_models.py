@@ -10,11 +10,11 @@ from torch.utils.data import DistributedSampler
 
 import gossim
 from gossim import InputError, Results
-from gossim.analysis.shown_table import shown_table
 from gossim.testing import trajectory
 from support.drawing import figure_of
 from support.interrupted import Stopped
 from support.problems import samples_of
+from support.runs import detailed_columns
 from support.scenarios import scenario
 
 SHARES = [list(range(20 * m, 21 * m + 5)) for m in range(12)]
@@ -50,7 +50,7 @@ def test_mean_and_worst_tenth(scored):
     assert last["own_test_loss"] == pytest.approx(each["test_loss"].mean())
     assert last["worst_test_loss"] == pytest.approx(each["test_loss"].nlargest(2).mean())
     assert last["worst_share_accuracy"] == pytest.approx(each["share_accuracy"].nsmallest(2).mean())
-    assert "worst tenth test loss" in shown_table(scored.summary(), scored.scenario).frame().columns
+    assert "worst tenth test loss" in detailed_columns(scored)
     assert len(figure_of(scored, "own_models").axes[1].collections) == 1
 
 
