@@ -11,7 +11,7 @@ from pydantic import ConfigDict, create_model
 
 from ..errors import InputError, error_line, nearest
 from ..files import trust
-from ..process.copies import COPIES, SUFFIX
+from ..process.copies import COPIES, is_copy
 from ..process.global_rng import import_seeded
 from ..schema.violations import broken_at
 from ..sim.nodes.worker import Worker
@@ -79,7 +79,7 @@ class Unimported(Algorithm):
 
     def refused(self) -> InputError:
         """Return the error for a command that needs its code."""
-        if SUFFIX.search(self.name) or "<locals>" in self.name:
+        if is_copy(self.name) or "<locals>" in self.name:
             return InputError(f"algorithm.name = {self.name}: is an object of a script; run that script again")
         return InputError(f"algorithm.name = {self.name}: was not imported; {trust.IMPORT_HINT}")
 
@@ -96,7 +96,7 @@ def parse_algorithm(value: Any) -> Algorithm:
         return Algorithm.model_validate(value)
     name = value["name"]
     is_stored = not trust.current_trust().files
-    is_gone = (SUFFIX.search(name) and name not in COPIES) or (is_stored and "<locals>" in name)
+    is_gone = (is_copy(name) and name not in COPIES) or (is_stored and "<locals>" in name)
     if is_gone or not trust.current_trust().imports:
         return Unimported.model_validate(value)
     algorithm = algorithm_class(name).model_validate(value)

@@ -10,7 +10,7 @@ from contextlib import suppress
 from ..errors import InputError
 from ..problems.imported import import_named
 from ..process.call_cache import call_cache
-from ..process.copies import COPIES, SUFFIX, UNKNOWN
+from ..process.copies import COPIES, SUFFIX, UNKNOWN, is_copy
 from .scenario import Scenario
 
 READS = " reads "
@@ -99,6 +99,6 @@ def names_by_content(inputs: Mapping[str, str]) -> dict[str, str]:
     """Return another name for each copied object, which does not depend on options that its code never reads."""
     contents: dict[str, str] = {}
     for name, digest in sorted(inputs.items()):
-        if is_value(name) and SUFFIX.search(source_of(name)) and not is_ignored(name):
+        if is_value(name) and is_copy(source_of(name)) and not is_ignored(name):
             contents[source_of(name)] = contents.get(source_of(name), "") + label_of(name) + digest
     return {name: SUFFIX.sub(hashlib.sha256(text.encode()).hexdigest(), name) for name, text in contents.items()}

@@ -63,11 +63,12 @@ class Convention(NamedTuple):
             targets = torch.tensor(self.labels, device=targets.device)[targets]
         if targets.dim() == 1 and math.prod(self.form.shape) > 1:  # they were one-hot
             targets = targets[:, None] == torch.arange(self.form.shape[0], device=targets.device)
-        precision = torch.float64 if getattr(outputs, "dtype", None) == torch.float64 else torch.float32
-        kind = {"f": targets.dtype if targets.is_floating_point() else precision, "b": torch.bool}.get(
-            self.form.dtype.kind, torch.int64
-        )
-        return targets.reshape(len(targets), *self.form.shape).to(kind)
+        targets = targets.reshape(len(targets), *self.form.shape)
+        if self.form.dtype.kind != "f":
+            return targets.bool() if self.form.dtype.kind == "b" else targets.long()
+        if targets.is_floating_point():
+            return targets
+        return targets.double() if getattr(outputs, "dtype", None) == torch.float64 else targets.float()
 
     def call(self, model: Model, inputs: Inputs, targets: torch.Tensor) -> Any:
         """Return what the model returns for a batch."""

@@ -256,7 +256,8 @@ class Copies:
         kinds = set(map(type, layers))
         if not kinds & CONVOLUTIONS or nn.GroupNorm in kinds or self.objective.autocast:
             return torch.contiguous_format
-        if any(isinstance(layer, nn.Conv2d) and layer.kernel_size == (1, 1) != layer.stride for layer in layers):
+        pointwise = (layer for layer in layers if isinstance(layer, nn.Conv2d) and layer.kernel_size == (1, 1))
+        if any(layer.stride != (1, 1) for layer in pointwise):
             return torch.contiguous_format
         return torch.channels_last
 

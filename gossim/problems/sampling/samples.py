@@ -141,7 +141,6 @@ class Samples:
         self._files = {file: FileState.of(file) for file in data.mapped_files}
         self.task = data.task
         self.form = data.form
-        self.class_names = data.class_names
         self.original_labels = data.original_labels
         self.classes = data.outputs
         self.output_shape = data.output_shape
