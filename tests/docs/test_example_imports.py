@@ -29,6 +29,7 @@ COMMITS = {
     "0.4": "ab76b735",
     "0.5": "86cb90ae",
     "0.6": "1103f748",
+    "0.7": "b0ca0c8f",
 }
 RELEASES = tuple(COMMITS)
 EXAMPLES = ("README.md", "docs/*.md", "analysis/*.ipynb", "analysis/*.py", "scenarios/**/*.py")
@@ -177,7 +178,7 @@ def test_the_stored_imports_are_those_of_the_release(release: str, tmp_path: Pat
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("release", "number"), [*itertools.product(RELEASES, range(1, 8)), ("0.6", 0)])
+@pytest.mark.parametrize(("release", "number"), [*itertools.product(RELEASES, range(1, 8)), ("0.6", 0), ("0.7", 0)])
 def test_a_released_notebook_runs(release: str, number: int, tmp_path: Path) -> None:
     """The notebooks check their own results with assertions."""
     if number == 7:

@@ -1,0 +1,130 @@
+schema_version: 1
+title: ''
+seed: 1
+repeats: 3
+target:
+  train_loss: null
+  test_loss: 0.3
+  test_accuracy: null
+unused: refuse
+until:
+  time_s: null
+  steps: 30
+  gradient_steps: null
+  epochs: null
+  cost: null
+  energy_kwh: null
+workers: 2
+problem:
+  model:
+    name: mlp
+    hidden:
+    - 2
+    dropout: 0.0
+  data:
+    name: stored_problem:data
+    partition:
+      name: iid
+    task: classification
+  batch_size: 8
+  sampling: with_replacement
+  reshuffle_every: null
+  evaluate:
+    train_samples: null
+    test_samples: null
+    validation_samples: null
+  weighting: equal
+  loss: null
+  step: null
+  l2: 0.0
+  metrics: null
+  autocast: null
+  start_from: null
+  start: shared
+optimizer:
+  name: sgd
+  learning_rate: 0.5
+  schedule:
+    name: constant
+  weight_decay: 0.0
+  clip_norm: null
+  accumulate: 1
+  groups: []
+  momentum: 0.0
+  nesterov: false
+compute:
+  time_s: 1.0
+  stragglers: []
+network:
+  latency_s: 0.0
+  jitter_s: null
+  bandwidth_bytes_per_s: null
+  efficiency: 1.0
+  sharing: null
+  message_overhead_s: 0.0
+  after_idle_s: 0.0
+  message_bytes: null
+  loss: null
+  partitions: []
+  resend: false
+  resend_timeout_s: 0.2
+  noise: 0.0
+  places: null
+  tcp_window_bytes: null
+trace: null
+times_of: null
+faults: []
+byzantine: []
+restart: null
+prices: null
+watts: null
+topology:
+  name: complete
+  mixing: metropolis_hastings
+probe:
+  every_s: 1.0
+  gradient_gap: false
+  suboptimality: false
+  layers: false
+  own_models: false
+  own_models_sample: null
+  final_own_models: true
+  pairwise: false
+  modes: false
+  running_average: null
+  values: false
+  measures: []
+save_models: none
+dtype: float32
+device: auto
+arms:
+  no_communication (no_communication.optimizer.learning_rate=1.0):
+    algorithm:
+      name: sgd
+    optimizer:
+      learning_rate: 1.0
+  one_worker (one_worker.optimizer.learning_rate=1.0):
+    algorithm:
+      name: sgd
+    workers: 1
+    optimizer:
+      learning_rate: 1.0
+  sync_best (sync_best.optimizer.learning_rate=2.0):
+    algorithm:
+      name: allreduce
+      collective:
+        name: ring
+        events: false
+        barrier: true
+      timeout_s: null
+      backup: 0
+      buckets: null
+      backward_share: 0.67
+      reduction_s_per_byte: 0.0
+      compression:
+        name: none
+      error_feedback: 0.0
+      aggregate:
+        name: mean
+    optimizer:
+      learning_rate: 2.0

@@ -1,0 +1,24 @@
+workers: 2
+until:
+  steps: 30
+problem:
+  model:
+    name: mlp
+    hidden:
+    - 2
+  data:
+    name: stored_problem:data
+  batch_size: 8
+optimizer:
+  learning_rate: 0.5
+probe:
+  values: false
+  every_s: 1.0
+arms:
+  dpsgd:
+    algorithm:
+      name: dpsgd
+sweep:
+  workers:
+  - 2
+  - 3
