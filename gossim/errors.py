@@ -44,6 +44,17 @@ class ScenarioError(_Picklable, InputError):
         return self._details
 
 
+class CachedDrawsError(InputError):
+    """User code caches random numbers between calls."""
+
+    def __init__(self, what: str):
+        super().__init__(
+            f"{what} draws random numbers at its first call and keeps them, for example in functools.cache, so its "
+            "results depend on earlier calls; draw them in the factory without a cache, or from a separate generator "
+            "with a fixed seed"
+        )
+
+
 class RunError(RuntimeError):
     """A run failed. The command line prints the message and exits with status 1.
 

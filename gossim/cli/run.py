@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from ..errors import InputError, RunError
+from ..process.activity import shows_activity
 from ..process.console import new_console, show_warnings
 from ..process.signals import Terminated
 from ..profiling import NullStopwatch, Stopwatch
@@ -58,6 +59,7 @@ REPORT = "Also write report.html, a page with curves and an animation."
 LOG = "Also log the curves for tensorboard, wandb (offline) or csv."
 
 
+@shows_activity
 def run_command(
     context: typer.Context,
     scenario: ScenarioFile,

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from ..errors import InputError, RunError
+from ..process.activity import shows_activity
 from ..process.console import new_console, show_warnings
 from .backend_choice import join_cluster
 from .options import (
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
     from ..results import SweepResults
 
 
+@shows_activity
 def sweep_command(
     context: typer.Context,
     scenario: ScenarioFile,
@@ -73,9 +75,10 @@ def sweep_command(
         return Sweep.parse(override_sweep(data, overrides, source), source)
 
     if os.path.isdir(store) and not force:
+        from ..compat.defaults_0_7 import sweep_with_stored_defaults
         from ..compat.stored_form import form_of_sweep
 
-        definition = load(form_of_sweep(scenario, store, load))
+        definition = sweep_with_stored_defaults(load(form_of_sweep(scenario, store, load)), store)
     else:
         definition = load(scenario)
     from ..estimates.limits import require_feasible_points

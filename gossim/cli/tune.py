@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Any, NoReturn
 import typer
 
 from ..errors import InputError, RunError
+from ..process.activity import shows_activity
 from ..process.console import new_console, show_warnings
 from .backend_choice import join_cluster, require_memory_for_ranks
 from .options import (
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
     from ..scenario.sweep import Sweep
 
 
+@shows_activity
 def tune_command(
     context: typer.Context,
     scenario: ScenarioFile,
@@ -114,7 +116,7 @@ def tune_command(
         if controls or prune:
             form = form_of_trials(scenario, store, load)
         else:
-            form = form_of_search(scenario, store, lambda form: Search(load(form), grid, seeds, metric))
+            form = form_of_search(scenario, store, load, lambda loaded: Search(loaded, grid, seeds, metric))
     loaded = load(form)
     from_file = {key: values for key, values in grid.items() if not (controls and key.startswith("arms."))}
     variants(loaded, from_file, str(scenario))  # raises the errors that name the file

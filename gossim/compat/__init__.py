@@ -11,6 +11,7 @@ Programs:
 Stored work:
 
 - `forms` and `stored_form`: continue a run whose shipped scenario has changed since.
-- `advice_0_2`, `advice_0_3` and `controls_0_3`: continue advice and comparisons under the rules of their release.
+- `defaults_0_7`: continues work with the default probes and schedules of 0.7.
+- `advice_0_2`, `advice_0_3` and `controls`: continue advice and comparisons under the rules of their release.
 - `maps`, `rankings` and `earlier_work`: show what earlier searches have stored, and keep it beside new work.
 """

@@ -11,6 +11,7 @@ import numpy as np
 from ..cluster.byzantine import sound_workers
 from ..errors import Diverged
 from ..problems.scoring.metrics import SUBOPTIMALITY, Measure
+from ..process.activity import ProbeTimer
 from ..rng import Purpose, stream
 from ..settings import ProbeSettings, Settings
 from ..sim.state.probe_stats import ProbeStats
@@ -98,7 +99,8 @@ class Recorder:
 
     def measure(self, rows: Rows, stats: ProbeStats) -> None:
         """Record a probe of `rows`. Raises Diverged, and records nothing, if the measurements are not finite."""
-        self.observed.add(stats, self.measured(rows, stats))
+        with ProbeTimer.current().timing():
+            self.observed.add(stats, self.measured(rows, stats))
 
     def measured(self, rows: Rows, stats: ProbeStats) -> Measurements:
         """Return all measurements of the next probe. Probes must come in order, for the running average."""
@@ -116,7 +118,7 @@ class Recorder:
         average = before.after(model, stats.time_s, settings.half_life_s)
         self.observed.running_average = average
         x = torch.tensor(average.values, dtype=self.problem.dtype, device=self.problem.device)
-        scores = self.problem.losses(x).columns()
+        scores = self._problem_at(stats).losses(x).columns()
         columns = {f"averaged_{column}": value for column, value in scores.items() if value is not None}
         return measured._replace(losses={**measured.losses, **columns}, scored_model=None)
 
@@ -131,7 +133,8 @@ class Recorder:
         rows = rows[: len(stats.by_worker.steps)]
         mean, distances, layers, squared_bias, pairwise, modes = spread(rows, stats, self.extras)
         model = mean if server is None else server
-        losses = self.problem.losses(model)
+        problem = self._problem_at(stats)
+        losses = problem.losses(model)
         if losses.diverged or not all(math.isfinite(distances[worker]) for worker in present):
             raise Diverged(stats.time_s, stats.gradient_steps)
         measured = Measurements(
@@ -143,7 +146,7 @@ class Recorder:
             measured = measured._replace(gaps=self._gaps(rows, mean, stats))
         scored = sorted(self.scored.intersection(present)) if self.scored else []
         if scored:
-            local = {m: self.problem.local_losses(stacked(rows[m]), m).columns() for m in scored}
+            local = {m: problem.local_losses(stacked(rows[m]), m).columns() for m in scored}
             columns = losses.columns() | self._over_workers(local)
             measured = measured._replace(losses=columns, own_models=[*local.items()])
         if self.probe.suboptimality:
@@ -163,6 +166,11 @@ class Recorder:
             files = model_files(self.problem, {None: model, **{m: rows[m] for m in workers}})
             measured = measured._replace(models=dict(zip([None, *workers], files, strict=True)))
         return measured
+
+    def _problem_at(self, stats: ProbeStats) -> Any:
+        """Return the problem that a probe evaluates. The last probe ignores `probe.train_samples`."""
+        count = self.probe.train_samples
+        return self.problem.with_train_samples(count) if count and not stats.is_last else self.problem
 
     def _final_scores(self, rows: Rows, stats: ProbeStats, measured: Measurements) -> dict[str, float] | None:
         """Return the mean scores of some local models on the test data, or else on the training data."""

@@ -97,6 +97,10 @@ class Problem(ABC):
         """Return the same values as `losses` for one part of the data. Those of the other parts may be missing."""
         return self.losses(x)
 
+    def with_train_samples(self, count: int | None) -> Self:
+        """Return the same problem, whose losses use at most `count` training samples. None means no limit."""
+        return self
+
     def selected_gradient(self, x: torch.Tensor, worker: int, selection: Selection) -> torch.Tensor:
         """Return the gradient of `selected_loss`, `(dim,)`, for all of a worker's samples or for some indices."""
         raise RunError("this problem has only the gradients of minibatches")

@@ -4,14 +4,22 @@ from __future__ import annotations
 
 import hashlib
 import io
+import mmap
 import pickle
 import sys
+import tempfile
+import weakref
+from contextlib import ExitStack, suppress
 from types import CodeType, FunctionType, ModuleType, SimpleNamespace
-from typing import Any
+from typing import IO, Any
 
 import cloudpickle
 
 from .file_audit import is_users
+
+MAPPED_BYTES = 2**24
+MAX_FILES = 16
+"""The size from which a snapshot keeps an array of data in a temporary file, and the limit on these open files."""
 
 _CLASS_INTERNALS = {"__dict__", "__weakref__", "__slotnames__", "__firstlineno__", "_abc_impl"}
 
@@ -36,6 +44,7 @@ class Snapshot:
     """The state of an object. Classes are kept by reference, because cloudpickle would overwrite their methods.
 
     If it `is_data`, a view is stored without the rest of its storage. A model may rely on shared storage.
+    Large arrays of data are kept in a temporary file, which each copy maps, so that they need no memory until written.
     """
 
     def __init__(self, value: Any, is_data: bool = False):
@@ -47,6 +56,9 @@ class Snapshot:
         class Writer(Pickler):
             def reducer_override(self, item: Any) -> Any:
                 is_tensor = is_data and torch and type(item) is torch.Tensor and item.layout == torch.strided
+                if is_tensor and item.nbytes >= MAPPED_BYTES:
+                    with suppress(TypeError, RuntimeError):  # NumPy cannot represent every tensor
+                        return sys.modules["torch"].from_numpy, (item.numpy(),)
                 if is_tensor and item.nbytes < item.untyped_storage().nbytes():
                     return item.detach().clone().__reduce_ex__(pickle.HIGHEST_PROTOCOL)
                 return super().reducer_override(item)
@@ -59,8 +71,22 @@ class Snapshot:
                 return classes.index(item)
 
         content = io.BytesIO()
-        Writer(content).dump(value)
+        self.files: list[IO[bytes]] = []
+        Writer(content, buffer_callback=self._stays_in_memory if is_data else None).dump(value)
         self.content = content.getvalue()
+
+    def _stays_in_memory(self, buffer: pickle.PickleBuffer) -> bool:
+        """Write a large buffer to a temporary file, and return False if that has succeeded."""
+        if buffer.raw().nbytes < MAPPED_BYTES or len(self.files) == MAX_FILES:
+            return True
+        with suppress(OSError), ExitStack() as opened:  # the disk may be full
+            file = opened.enter_context(tempfile.TemporaryFile())
+            file.write(buffer.raw())
+            file.flush()
+            self.files.append(file)
+            weakref.finalize(self, opened.pop_all().close)
+            return False
+        return True
 
     def load(self) -> Any:
         """Return a new copy of the object."""
@@ -70,7 +96,8 @@ class Snapshot:
             def persistent_load(self, index: int) -> type:
                 return classes[index]
 
-        return Reader(io.BytesIO(self.content)).load()
+        buffers = [mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY) for file in self.files]
+        return Reader(io.BytesIO(self.content), buffers=buffers).load()
 
 
 def describe_content(value: Any) -> tuple[str, set[str]]:
@@ -118,7 +145,9 @@ class ByContent(Pickler):
         torch = sys.modules.get("torch")
         if torch and isinstance(value, torch.Tensor) and not torch.nn.parameter.is_lazy(value):
             number, _ = self.tensors.setdefault(id(value), (len(self.tensors), value))  # tied weights share it
-            elements = value.detach().cpu().to_dense().flatten().clone(memory_format=torch.contiguous_format)
+            elements = value.detach().cpu().to_dense().flatten().resolve_conj().resolve_neg()
+            if elements.stride() != (1,):
+                elements = elements.clone(memory_format=torch.contiguous_format)
             content = hashlib.sha256(elements.view(torch.uint8).numpy()).hexdigest()
             return f"{number} {value.dtype} {value.shape} {value.requires_grad} {content}"
         return None

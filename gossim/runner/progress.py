@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
+from ..process.activity import report_activity
 from ..scenario.arm import Arm
 from ..scenario.derived import steps_limit
 from ..scenario.sweep import Point
@@ -47,6 +48,31 @@ class NoProgress:
     def warn(self, message: str) -> None:
         """Log the warning, because nothing else would show it."""
         log_warnings([message])
+
+
+class PlainProgress(NoProgress):
+    """Reports the current task to `gossim.process.activity`. `tasks` is their total number, if it is known."""
+
+    def __init__(self, tasks: int = 0):
+        self.of_tasks = f" of {tasks:,}" if tasks else ""
+        self.finished = 0
+        self.task = ""
+        self.of_steps = ""
+
+    def arm(self, name: str, seed: int, settings: Arm, gradient_steps: int | None) -> None:
+        self.task = f"{self.finished:,}{self.of_tasks} tasks finished; running arm '{name}', seed {seed}"
+        self.of_steps = f" of {gradient_steps:,}" if gradient_steps else ""
+        report_activity(self.task)
+
+    def advance(self, time_s: float, gradient_steps: int) -> None:
+        report_activity(f"{self.task}: {gradient_steps:,}{self.of_steps} steps")
+
+    def kept(self, name: str, seed: int) -> None:
+        self.finished += 1
+
+    def done(self, message: str | None) -> None:
+        self.finished += 1
+        report_activity(f"{self.finished:,}{self.of_tasks} tasks finished")
 
 
 class SweepProgress(Protocol):

@@ -14,6 +14,7 @@ from rich.console import Console
 from rich.progress import BarColumn, Progress, TextColumn, TimeElapsedColumn, TimeRemainingColumn
 
 from ..formatting import counted
+from ..process.activity import report_activity
 from ..scenario.arm import Arm
 from ..scenario.scenario import Scenario
 from ..scenario.sweep import Point
@@ -27,6 +28,10 @@ SHOWN_EVERY_S = 0.1
 LINE_EVERY_S = 20.0
 """Without a terminal, the shortest wall time between two lines. It grows to half of the elapsed time."""
 
+MEASURED_SHARE = 0.1
+MEASURED_S = 300.0
+"""The remaining time is shown once the speed has been measured over this share of the work, or for this long."""
+
 
 class _Bars:
     """Progress bars that are shown inside a `with` block."""
@@ -34,6 +39,7 @@ class _Bars:
     bars: Progress
 
     def __enter__(self) -> Self:
+        report_activity("")
         self.bars.start()
         return self
 
@@ -79,6 +85,7 @@ class LiveProgress(_Bars):
         self.due_s = 0.0
         self.line_due_s = self.begun_s + LINE_EVERY_S
         self.reused = 0
+        self.first_report: tuple[float, float] | None = None  # its wall time, and the tasks that had run by then
         if runs >= MANY_TASKS:
             console.print(f"preparing {runs:,} runs: every arm with every seed", highlight=False)
 
@@ -137,10 +144,21 @@ class LiveProgress(_Bars):
         done = self.finished.total() + sum(task.share for task in self.running.values())
         rest = len(self.tasks) * self.repeats - done
         ran = done - self.before
-        left_s = min((time.perf_counter() - self.begun_s) * rest / ran, 1e9) if ran > 0 else 0
+        left_s = self._left_s(ran, rest)
         left = f"about {timedelta(seconds=round(left_s))} left in total" if left_s else ""
         self.bars.update(self.all, completed=done, text=left)
         return left
+
+    def _left_s(self, ran: float, rest: float) -> float:
+        """Extrapolate the speed since the first work was reported, which excludes the start-up. Returns 0 if unsure."""
+        now_s = time.perf_counter()
+        if self.first_report is None:
+            self.first_report = (now_s, ran) if ran > 0 else None
+            return 0
+        measured_s = now_s - self.first_report[0]
+        measured = ran - self.first_report[1]
+        is_enough = measured_s > MEASURED_S or (measured > MEASURED_SHARE * (ran + rest) and measured_s > 1)
+        return min(measured_s * rest / measured, 1e9) if is_enough and measured > 0 else 0
 
 
 class StageProgress(LiveProgress):

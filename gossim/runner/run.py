@@ -13,6 +13,7 @@ from ..analysis.export.trackers import write_logs
 from ..compat.recorded_state import hands_state_back
 from ..compat.stored_form import form_of_run, form_of_trials
 from ..errors import RunError
+from ..process.activity import shows_activity
 from ..process.call_cache import one_call
 from ..profiling import NullStopwatch, Stopwatch
 from ..results import Results
@@ -22,7 +23,7 @@ from ..scenario.vary import vary_arms
 from ..scenario.warnings import log_warnings, real_run_warnings
 from .figures import draw_run
 from .plan import check_run, checked_directory, plan_run, with_times_of
-from .progress import NoProgress, Progress
+from .progress import PlainProgress, Progress
 from .reruns import CONTROLS, Rerun
 from .scheduler import AnyCluster
 from .task import CHECKPOINT_EVERY_S, REAL
@@ -31,6 +32,7 @@ from .tuning.stages import tune_controls
 
 @one_call()
 @hands_state_back
+@shows_activity
 def run(
     scenario: Source,
     out: str | Path | None = None,
@@ -85,7 +87,8 @@ def run(
         cluster: Where to run instead of on local processes: `auto`, the address of a Ray cluster, or a custom
             `Cluster`.
         figures: Whether to write figures to `out`.
-        quiet: Whether to suppress the scenario's warnings, and those of `Results.diagnosis`.
+        quiet: Whether to suppress the scenario's warnings, those of `Results.diagnosis`, and the lines of progress
+            that a call prints on standard error once it has lasted five seconds.
         real: Whether to run each worker as a separate process, in real time, instead of simulating it. A script needs
             the same guard as for `jobs`.
         verify: Whether to replay a real run and check that the parameters match.
@@ -141,7 +144,9 @@ def run(
     if plan.identity.real and not quiet:
         log_warnings(real_run_warnings(plan.scenario.arms))
     try:
-        results = plan.execute(progress or NoProgress(), rerun.sources if rerun else ())
+        results = plan.execute(
+            progress or PlainProgress(len(loaded.arms) * loaded.repeats), rerun.sources if rerun else ()
+        )
     except RunError as error:
         if error.results is not None and not quiet:  # a finding may name the cause
             log_diagnosis(error.results)

@@ -12,12 +12,14 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from ..analysis.diagnosis import log_diagnosis
+from ..compat.defaults_0_7 import sweep_with_stored_defaults
 from ..compat.recorded_state import hands_state_back
 from ..compat.stored_form import form_of_sweep
 from ..errors import InputError, RunError, error_line
 from ..estimates.limits import default_sweep_jobs, likely_device, require_feasible_points
 from ..estimates.recorded_values import DEFAULT_BYTES, values_budget_of
 from ..files.atomic import make_folder
+from ..process.activity import shows_activity
 from ..process.call_cache import one_call
 from ..process.signals import signals_deferred
 from ..results import SweepResults
@@ -30,7 +32,7 @@ from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
 from .backends.processes import preload_packages
 from .manifest import OtherWork, has_results, stored_device, stored_state
-from .progress import NoProgress, NoSweepProgress, SweepProgress
+from .progress import NoProgress, NoSweepProgress, PlainProgress, SweepProgress
 from .reuse import may_supply, supersede
 from .scheduler import AnyCluster, check_backend, collect, open_backend
 from .sweep_directory import POINT, SweepDirectory
@@ -40,6 +42,7 @@ from .task_store import WRITE_PAUSE_FACTOR, TaskStore, check_arms, require_any_t
 
 @one_call()
 @hands_state_back
+@shows_activity
 def sweep(
     scenario: Sweep | Scenario | Mapping[str, Any] | str | Path,
     over: Mapping[str, list[Any]] | None = None,
@@ -51,6 +54,7 @@ def sweep(
     limits: bool = True,
     part: tuple[int, int] | None = None,
     cluster: AnyCluster = None,
+    quiet: bool = False,
 ) -> SweepResults:
     """Run a scenario at every point of a sweep.
 
@@ -70,6 +74,7 @@ def sweep(
             combines the parts.
         cluster: Where to run instead of on local processes: `auto`, the address of a Ray cluster, or a custom
             `Cluster`.
+        quiet: Whether to suppress the scenario's warnings, and the lines of progress of a long sweep.
 
     Returns:
         The `table`, with one row per point, arm and seed, and in `errors` the error of each failed point by its `name`.
@@ -80,11 +85,11 @@ def sweep(
         RunError: If a file cannot be written. Finished points are kept, and the same call continues from there.
     """
     if isinstance(scenario, Sweep):
-        definition = scenario
+        definition = sweep_with_stored_defaults(scenario, None if force else out)
     else:
         source = scenario if force else form_of_sweep(scenario, out, lambda form: _sweep_of(form, over))
-        definition = _sweep_of(source, over)
-        log_warnings(definition.warnings)
+        definition = sweep_with_stored_defaults(_sweep_of(source, over), None if force else out)
+        log_warnings([] if quiet else definition.warnings)
     check_backend(cluster, jobs)
     points = _points(definition, part, limits)
     count = 1 if cluster else _start_jobs(points, jobs)
@@ -98,7 +103,7 @@ def sweep(
         ):
             table.begin(points)
             try:
-                collect(table.stores(), backend, NoProgress(), table.add)
+                collect(table.stores(), backend, NoProgress() if progress else PlainProgress(), table.add)
             finally:
                 with signals_deferred():
                     results = directory.write(definition)

@@ -48,6 +48,8 @@ ENDED = ("complete", "failed")
 POINT = "point"
 """The key in the manifest of a point that identifies its swept values, whatever the rest of the scenario."""
 
+PROBES = "probes.json"
+
 RUNNING = "a sweep is running here; wait until it finishes or choose another directory with --out"
 
 
@@ -94,6 +96,8 @@ class SweepDirectory:
                 write_text(self.path / "sweep.yaml", yaml12.write(dict(sweep.data)), lasting=True)
                 if sweep.tasks:
                     write_text(self.path / "tasks.json", json.dumps(sweep.tasks), lasting=True)
+                if sweep.probes or os.path.lexists(self.path / PROBES):
+                    write_text(self.path / PROBES, json.dumps(sweep.probes), lasting=True)
                 make_folder(points)  # after sweep.yaml, which marks the directory as a sweep
             yield
 
@@ -111,7 +115,7 @@ class SweepDirectory:
     def set_aside(self, points: Iterable[Point], changes: list[str]) -> None:
         """Keep the stored definition, table and figures in `earlier/`, and move these points there."""
         if self._kept is None:
-            self._kept = keep_files(self.path, "sweep.yaml", "tasks.json", "sweep.parquet", "figures/*")
+            self._kept = keep_files(self.path, "sweep.yaml", "tasks.json", PROBES, "sweep.parquet", "figures/*")
             log_warnings([replacement_note(self.path, changes, self._kept)])
         for point in points:
             folder = self.run_directory(point).path
@@ -141,7 +145,7 @@ class SweepDirectory:
 
     @one_call()
     def sweep(self) -> Sweep:
-        """Read the sweep in the directory. `tasks.json` replaces data sets that must not be opened.
+        """Read the sweep in the directory. `tasks.json` and `probes.json` replace data sets that must not be opened.
 
         Raises:
             InputError: If the directory holds no sweep.
@@ -149,15 +153,17 @@ class SweepDirectory:
         path = self.path / "sweep.yaml"
         if path.is_symlink() or not path.is_file():
             raise InputError(f"{self.path}: holds no sweep: it has no sweep.yaml")
-        tasks = self.path / "tasks.json"
-        if tasks.is_file():
-            try:
-                inferred_tasks().update(TypeAdapter(dict[str, Tasks]).validate_json(tasks.read_bytes()))
-            except (OSError, ValueError):
-                raise InputError(f"{tasks}: cannot be read; repeat the `gossim sweep` command to rewrite it") from None
-        sweep = Sweep.load(path)
+        inferred_tasks().update(self._read_json("tasks.json", dict[str, Tasks]))
+        sweep = Sweep.parse(read_scenario(path), str(path), self._read_json(PROBES, dict[str, dict[str, Any]]))
         self._find(sweep, is_read_only=not current_trust().imports)
         return sweep
+
+    def _read_json(self, name: str, kind: Any) -> Any:
+        file = self.path / name
+        try:
+            return TypeAdapter(kind).validate_json(file.read_bytes()) if file.is_file() else {}
+        except (OSError, ValueError):
+            raise InputError(f"{file}: cannot be read; repeat the `gossim sweep` command to rewrite it") from None
 
     def _find(self, sweep: Sweep, is_read_only: bool = False) -> None:
         """Find the folders of points that an earlier version of gossim named differently.

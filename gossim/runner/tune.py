@@ -14,6 +14,7 @@ from ..compat.recorded_state import hands_state_back
 from ..compat.stored_form import form_of_search, form_of_trials
 from ..errors import InputError, RunError
 from ..estimates.limits import likely_device
+from ..process.activity import shows_activity
 from ..process.call_cache import one_call
 from ..process.console import new_console, show_warnings
 from ..scenario.scenario import Scenario
@@ -36,6 +37,7 @@ from .tuning.sweep import tune_sweep
 
 @one_call()
 @hands_state_back
+@shows_activity
 def tune(
     scenario: Source | Sweep,
     over: Values | None = None,
@@ -111,7 +113,7 @@ def tune(
     if (controls or prune) and not force:
         scenario = form_of_trials(scenario, out, scenario_of)
     elif not force:
-        scenario = form_of_search(scenario, out, lambda form: Search(scenario_of(form), over or {}, seeds, metric))
+        scenario = form_of_search(scenario, out, scenario_of, lambda loaded: Search(loaded, over or {}, seeds, metric))
     base = scenario_of(scenario)
     log_warnings([] if quiet else base.warnings)
     options = {"force": force, "jobs": jobs, "cluster": cluster}

@@ -25,6 +25,7 @@ from .arm import Arm
 from .compared import Compared, unlike_definitions
 from .defaults import default_interval_s, has_no_cluster, lacks_interval, with_defaults
 from .hints import missing_sections, with_hint
+from .large_problems import default_probes
 from .overrides import (
     Sections,
     difference,
@@ -101,6 +102,11 @@ class Scenario(Compared):
             data = with_defaults(given, default_interval_s(Shared.model_validate(shared)))
             _, shared, merged = _shared_and_arms(data, source)
         scenario = cls.model_validate({**shared, "arms": merged})
+        if current_trust().files and (probes := default_probes(scenario, given)):
+            merged = {name: arm | {"probe": {**arm["probe"], **probes.get(name, {})}} for name, arm in merged.items()}
+            scenario = cls.model_validate({**shared, "arms": merged})
+            scenario._large_arms = tuple(probes)
+            data["probe"] = given.get("probe", {})  # so that the arms of a derived scenario get their own probes
         if conflict := scenario._conflicting_metric():
             raise ScenarioError(source, [conflict])
         if current_trust().files and (incomparable := scenario._incomparable_target()):

@@ -78,6 +78,8 @@ class Sweep:
     data: Mapping[str, Any]
     tasks: dict[str, Tasks] = field(default_factory=dict)
     """The task types that the targets of custom data sets allow, for data that do not specify a task."""
+    probes: Mapping[str, Any] = field(default_factory=dict)
+    """If a problem is large, the resolved keys of `probe` by the number of each point, as dotted keys."""
 
     @property
     def scenario(self) -> Scenario:
@@ -86,8 +88,12 @@ class Sweep:
 
     @classmethod
     @one_call()
-    def parse(cls, data: Any, source: str = "scenario") -> Sweep:
-        """Validate a mapping and return its sweep. Raises ScenarioError, which lists the problems of all points."""
+    def parse(cls, data: Any, source: str = "scenario", probes: Mapping[str, Any] | None = None) -> Sweep:
+        """Validate a mapping and return its sweep. With its stored `probes`, no data set is needed to resolve them.
+
+        Raises:
+            ScenarioError: If the sweep is invalid. The error lists the problems of all points.
+        """
         if not isinstance(data, Mapping) or "sweep" not in data:
             raise ScenarioError(
                 source, ["sweep: is required, as in `sweep: {workers: [4, 8]}`; for a single run, use `gossim run`"]
@@ -101,15 +107,17 @@ class Sweep:
         combinations = [dict(zip(grid, values, strict=True)) for values in itertools.product(*grid.values())]
         points: list[Point] = []
         failures: list[tuple[object, Mapping[str, Any]]] = []
-        for values in combinations:
+        for number, values in enumerate(combinations):
             try:
-                scenario = _scenario_at(base, values, source)
+                scenario = _scenario_at(base, values | (probes or {}).get(str(number), {}), source)
                 points.append(Point({key: as_read(scenario, key, value) for key, value in values.items()}, scenario))
             except ScenarioError as error:
                 failures += [(problem, values) for problem in error.details()]
         if failures:
             raise ScenarioError(source, group_messages(failures, len(combinations)))
-        if lacks_interval(base) and not overlapping_keys("probe.every_s", grid):  # stored, as it may depend on files
+        if any(point.scenario._large_arms for point in points):
+            probes = {str(number): _resolved_probes(point.scenario) for number, point in enumerate(points)}
+        if lacks_interval(base) and not (probes or overlapping_keys("probe.every_s", grid)):  # it may depend on files
             set_path(base, "probe.every_s", min(point.scenario.probe.every_s for point in points), source)
             return cls.parse(base | {"sweep": grid}, source)
         unused = unused_settings(point.scenario for point in points if point.scenario.unused == "refuse")
@@ -122,7 +130,7 @@ class Sweep:
             if other is not point:
                 reason = "" if point.name == other.name else ": every arm overrides the values that differ"
                 raise ScenarioError(source, [f"sweep: {other} and {point} are the same run{reason}"])
-        return cls(tuple(grid), tuple(points), {**base, "sweep": grid}, dict(inferred_tasks()))
+        return cls(tuple(grid), tuple(points), {**base, "sweep": grid}, dict(inferred_tasks()), probes or {})
 
     def part(self, number: int, parts: int) -> tuple[Point, ...]:
         """Return part `number` of `parts`, counted from 1. A part consists of every `parts`-th point."""
@@ -215,6 +223,14 @@ def _scenario_at(base: Mapping[str, Any], values: Mapping[str, Any], source: str
     for key, value in values.items():
         set_path(data, key, value, source)
     return Scenario.parse(data, source, alone=False)
+
+
+def _resolved_probes(scenario: Scenario) -> dict[str, Any]:
+    keys: dict[str, Any] = {"probe.every_s": scenario.probe.every_s}
+    for name in scenario._large_arms:
+        keys[f"arms.{name}.probe.every_s"] = scenario.arms[name].probe.every_s
+        keys[f"arms.{name}.probe.train_samples"] = scenario.arms[name].probe.train_samples
+    return keys
 
 
 def _standalone_point(point: Point, source: str) -> Point:

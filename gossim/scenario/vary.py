@@ -117,7 +117,9 @@ def with_arms(scenario: Scenario, arms: Iterable[Variant], source: str = "scenar
         for variant in arms
     }
     with trusting(scenario.trust):
-        return Scenario.parse({**base, **shared, "arms": expanded}, source, alone=is_whole)
+        varied = Scenario.parse({**base, **shared, "arms": expanded}, source, alone=is_whole)
+    varied._large_arms = tuple(variant.name for variant in arms if variant.arm in scenario._large_arms)
+    return varied
 
 
 def _keys_for(scenario: Scenario, arm: str, grid: Values) -> list[str]:

@@ -52,6 +52,7 @@ def scenario_warnings(scenario: Compared) -> list[Violation]:
         *(_in_arms(scenario, _weight_warnings) if trust.current_trust().files else ()),
         *(_in_arms(scenario, _cautions) if trust.current_trust().files else ()),
         *(_in_arms(scenario, _scheduler_unit) if trust.current_trust().files else ()),
+        *_large_problem_defaults(scenario),
         *_in_arms(scenario, _without_effect),
         *_in_arms(scenario, _bucket_warnings),
         *_in_arms(scenario, _counted_flops),
@@ -73,6 +74,17 @@ def log_warnings(warnings: list[str]) -> None:
     """Log warnings to the `gossim` logger. By default, Python prints them on the standard error stream."""
     for warning in warnings:
         logging.getLogger("gossim").warning("%s", warning)
+
+
+def _large_problem_defaults(scenario: Compared) -> Iterator[Violation]:
+    """State the probes that were chosen for a large problem."""
+    probes = {name: scenario.arms[name].probe for name in scenario._large_arms}
+    if intervals := ", ".join(f"{probe.every_s:g} for {name}" for name, probe in probes.items()):
+        yield Violation(("probe", "every_s"), None, f"in this large problem, the default is {intervals}")
+    for probe in probes.values():
+        if probe.train_samples:
+            rule = "only the last probe measures train_loss on more samples"
+            yield Violation(("probe", "train_samples"), probe.train_samples, rule)
 
 
 def _token_metrics(scenario: Compared) -> Iterator[Violation]:

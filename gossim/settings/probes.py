@@ -62,7 +62,10 @@ class ProbeSettings(Frozen):
     """When and what to measure. Probes are taken every `every_s` simulated seconds, at the start, and at the end.
 
     Attributes:
-        every_s: Interval between probes, in simulated seconds. By default, a run has about 50 probes.
+        every_s: Interval between probes, in simulated seconds. By default, a run has about 50 probes if no worker
+            waits. Each arm of a large problem gets its own interval, for about 10 to 50 probes.
+        train_samples: The maximum number of training samples that probes before the last evaluate. They are evenly
+            spaced, and the same at each probe. The default is all, except for a large problem without `every_s`.
         gradient_gap: Whether to measure the distance of each worker's gradient from the gradient at the mean
             parameters. This costs two more gradients per worker and probe.
         suboptimality: Whether to measure f(x̄) − f⋆ for a convex model, where f is the objective that the workers
@@ -81,6 +84,7 @@ class ProbeSettings(Frozen):
     """
 
     every_s: Lasting
+    train_samples: Count | None = None
     gradient_gap: bool = False
     suboptimality: bool = False
     layers: bool = False

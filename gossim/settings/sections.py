@@ -135,6 +135,8 @@ class Settings(Frozen):
                 raise broken_at(path, measure.name, "cannot be measured without a `problem`")
             if measure.name in type(self).model_fields:
                 raise broken_at(path, measure.name, "is a key of the scenario, and so a column in a sweep; rename it")
+        if self.probe.train_samples and self.problem and self.problem.data is None:
+            raise broken_at(("probe", "train_samples"), self.probe.train_samples, "this model has no samples")
         if self.probe.running_average and self.problem and not self.problem.measures:
             raise broken_at(("probe", "running_average"), True, "this model has no loss to evaluate")
         if self.probe.suboptimality and self.problem and (reason := self.problem.unknown_minimum()):

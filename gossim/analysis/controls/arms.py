@@ -463,6 +463,7 @@ def unequal_sections(arm: Settings, other: Settings) -> list[str]:
 def _parsed(scenario: Scenario, sections: Sections) -> Arm:
     with trusting(scenario.trust):
         data = scenario.written() | {"arms": {"control": sections}}
+        data["probe"].setdefault("every_s", scenario.probe.every_s)  # a large problem would run the clock for it
         return Scenario.parse(data, "the controls", alone=False).arms["control"]
 
 

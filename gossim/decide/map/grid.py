@@ -125,6 +125,7 @@ def cell_sections(scenario: Scenario, cell: Cell) -> Sections:
 def _unslowed_sections(scenario: Scenario, cell: Cell) -> Sections:
     source = _source(cell)
     data = scenario.written() | {"save_models": "none"}
+    data["probe"].setdefault("every_s", scenario.probe.every_s)  # all entrants share it, also in a large problem
     del data["arms"]
     for key, value in cell.values.items():
         if key not in (SLOWDOWN, STRAGGLERS):

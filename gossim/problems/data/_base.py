@@ -20,7 +20,7 @@ from ..partition import IID, AnyPartition, Share
 from ..task import Task
 from ._conversion import is_mapped
 from ._dataset import Dataset, torch_type
-from ._on_demand import seen, subset
+from ._on_demand import OnDemand, seen, subset
 from ._splits import Validation, held_out, held_out_count, stratified_split
 from ._targets import Tasks
 
@@ -44,6 +44,7 @@ class DataSpec(Frozen):
     accepts_validation_split: ClassVar[bool] = False
     classes: ClassVar[int]
     train_samples: ClassVar[int]
+    test_samples: ClassVar[int] = 0  # if it has a predefined test split
     name: str
     partition: AnyPartition = IID()
     validation: Validation = None
@@ -88,6 +89,11 @@ class DataSpec(Frozen):
         """The number of training samples that remain after the validation split is held out."""
         return self.train_samples - (held_out_count(self.validation, self.train_samples) if self.holds_out else 0)
 
+    def split_sizes(self) -> dict[str, int]:
+        """Return the number of samples in each split."""
+        test = self.test_samples or round(self.train_samples * TEST_SHARE / (1 - TEST_SHARE))
+        return {"train": self.epoch_samples, "test": test, "validation": self.train_samples - self.epoch_samples}
+
     def hold_out(self, data: Dataset) -> Dataset:
         """Return the data with the validation split held out, if one is requested. Raises InputError."""
         if data.validation or not self.holds_out:
@@ -117,6 +123,8 @@ class DataSpec(Frozen):
         if not self.in_files:
             return True
         inputs = load_data(self).train_x
+        if isinstance(inputs, OnDemand):
+            return inputs.all_seen and not on_gpu
         return on_gpu and is_mapped(inputs) and inputs.dtype.kind == "f"
 
     @property
@@ -149,6 +157,9 @@ class ReadSpec(DataSpec):
     def tasks(self) -> Tasks:
         """Return the task types that are compatible with the targets. Raises InputError."""
         return Tasks((task_of(self),))
+
+    def split_sizes(self) -> dict[str, int]:
+        return {name: len(targets) for name, (_, targets) in load_data(self).splits.items()}
 
     def notes(self) -> tuple[str, ...]:
         """Return the warnings from reading the data. Read errors are ignored here, because the run reports them."""

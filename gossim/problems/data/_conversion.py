@@ -27,8 +27,10 @@ def to_array(values: Any) -> np.ndarray:
 
     Raises TypeError for masked values, because NumPy would silently return the data under the mask.
     """
-    if is_mapped(values):
+    if type(values) is np.ndarray or is_mapped(values):
         return values
+    if hasattr(values, "detach"):
+        return np.asarray(values.numpy(force=True))
     if hasattr(values, "toarray"):  # a sparse matrix of SciPy
         if math.prod(values.shape) * values.dtype.itemsize > DENSE_BYTES.maximum:
             raise TypeError(
@@ -38,7 +40,7 @@ def to_array(values: Any) -> np.ndarray:
     parts = values if isinstance(values, tuple | list) else [values]
     if any(np.ma.is_masked(part) for part in parts if isinstance(part, np.ma.MaskedArray)):
         raise TypeError("some values are masked; fill them in, or remove their samples")
-    return np.asarray(values.numpy(force=True) if hasattr(values, "detach") else values)
+    return np.asarray(values)
 
 
 def inputs_and_target(sample: Any) -> tuple[Any, Any]:

@@ -23,7 +23,7 @@ from ._containers import Zipped, is_lazy, samples_of
 from ._conversion import from_columns, from_samples, inputs_and_target, unused_keys
 from ._dataset import Dataset
 from ._fields import main_field
-from ._on_demand import converted, seen
+from ._on_demand import OnDemand, converted, seen
 from ._reader import Reader
 from ._splits import RULE, is_validation
 from ._survey import arrays_of
@@ -115,6 +115,8 @@ class DataFactory(ReadSpec):
         if self.validates and not is_validation(self.validation):
             raise InputError(f"problem.data.validation = {self.validation!r}: {RULE}")
         parts = call_cache().pop(("parts", self._call_string), None) or self._seeded_parts()
+        if isinstance(parts.train[0], OnDemand):  # arms with another partition share the samples that were read
+            call_cache()["parts", self._call_string] = parts
         train, validation, test = map(self._marked, parts[:3])
         ignores = self._reading.ignored_label != IGNORED
         data = from_arrays(self._error_prefix, train, test, self.task, ignores=ignores)

@@ -7,7 +7,7 @@ import pickle
 import random
 import sys
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from contextlib import contextmanager
 from types import FunctionType, ModuleType
 from typing import Any
@@ -60,9 +60,14 @@ class Generators:
                 for generator, state in zip(generators, states, strict=True):
                     _restore(generator, state)
 
-    def seed(self, key: int) -> None:
-        """Seed the i-th generator with (`key` + i · SEED_STEP) mod 2³². For GPUs, i is −1."""
+    def seed(self, key: int, used: Container[int] | None = None) -> None:
+        """Seed the i-th generator with (`key` + i · SEED_STEP) mod 2³². For GPUs, i is −1.
+
+        The global generators of Python and NumPy are slow to seed, and are skipped if `used` lacks their numbers.
+        """
         for number, generator in enumerate(self.all):
+            if used is not None and number not in used and isinstance(generator, ModuleType):
+                continue
             seed = (key + number * SEED_STEP) % 2**32
             if isinstance(generator, np.random.Generator):
                 generator.bit_generator.state = type(generator.bit_generator)(seed).state

@@ -102,6 +102,8 @@ class OnDemand:
 
 def read_together(x: OnDemand, y: OnDemand, which: np.ndarray, keys: np.ndarray | None = None) -> Arrays:
     """Return inputs and targets from a single read of each sample. See `Reader.read` for the keys."""
+    if x.all_seen and y.all_seen and (keys is None or not x.reader.draws):
+        return x[which], y[which]
     inputs, targets = x.reader.read(np.asarray(x.places[which]), keys)
     return x.convert(inputs), y.convert(targets)
 

@@ -29,14 +29,14 @@ class Reader:
         dataset: An object with `__len__` and `__getitem__`.
 
     Attributes:
-        draws: Whether a read has used a generator so far. Until then, seeding for each sample is skipped.
         unused: The keys of dictionary samples that are not read.
     """
 
     def __init__(self, place: str, split: str, dataset: Any):
         self.place = place
         self.dataset = dataset
-        self.draws = False
+        self.split = split
+        self._used: set[int] = set()  # the generators that reads have used so far; only these are seeded per sample
         self._key = zlib.crc32(split.encode())
         self._generators = Generators(dataset)
         with self._generators.borrowed():
@@ -47,6 +47,11 @@ class Reader:
                 raise InputError(f"{place}: sample 0 cannot be read: {error_line(error)}") from None
         self._generators = Generators(dataset)  # the first read may have created a generator, or imported torch
         self._first: Arrays | None = None
+
+    @property
+    def draws(self) -> bool:
+        """Whether a read has used a generator so far."""
+        return bool(self._used)
 
     def read(self, indices: np.ndarray, keys: np.ndarray | None = None) -> Arrays:
         """Return the inputs and targets of the samples at `indices`, `(n,)`.
@@ -72,18 +77,18 @@ class Reader:
     def _samples(self, indices: Sequence[int], keys: np.ndarray) -> list[tuple[Any, Any]]:
         generators = self._generators
         with generators.borrowed():
-            if not self.draws:
+            while True:
                 generators.seed(0)
                 before = generators.states()
-                samples = [self._sample(index) for index in indices]
-                if generators.states() == before:
+                samples = []
+                for index, key in zip(indices, keys.tolist(), strict=True):
+                    if self._used:
+                        generators.seed(key, self._used)
+                    samples.append(self._sample(index))
+                moved = {number for number, state in enumerate(generators.states()) if state != before[number]}
+                if moved <= self._used:
                     return samples
-                self.draws = True
-            samples = []
-            for index, key in zip(indices, keys.tolist(), strict=True):
-                generators.seed(key)
-                samples.append(self._sample(index))
-            return samples
+                self._used |= moved
 
     def _sample(self, index: int) -> tuple[Any, Any]:
         try:

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ...errors import InputError
+from ...process.activity import report_activity
 from ...rng import Purpose, stream
 from ..indices import in_order
 from ._fields import main_field
@@ -25,7 +26,10 @@ MIB = 2**20
 
 
 class Limits(NamedTuple):
-    """The largest size in bytes of a split whose samples are all `stored`, and of one whose samples are all `read`."""
+    """The largest size in bytes of a split whose samples are all `stored`, and of one whose samples are all `read`.
+
+    Samples that were all read are kept for evaluation, even if training reads them again for new random transforms.
+    """
 
     stored: int
     read: int
@@ -42,7 +46,7 @@ MAX_RENUMBERED = 2**24
 """The largest number of samples that are all read, beyond the limits, to find the labels that must be renumbered."""
 
 INSPECTED = 4096
-"""The maximum number of samples that are inspected in a split beyond the limits."""
+"""The maximum number of samples that are inspected in a split beyond the limits, or that a check reads again."""
 
 TARGET_BYTES = 16 * MIB
 """The maximum size of the targets, other than tokens, that are kept of a split that is read on demand."""
@@ -71,25 +75,35 @@ def arrays_of(reader: Reader, all_labels: bool = False) -> tuple[Any, Any]:
     size = int(np.clip(BLOCK_BYTES // sample_bytes, 1, BLOCK_SAMPLES))
     blocks = np.split(indices, range(size, len(indices), size))
     keeps_targets = all_labels or small or (not are_tokens and len(indices) * y.nbytes <= TARGET_BYTES)
+    kept_bytes = count * x.size * (8 if x.dtype.kind in "iu" else x.itemsize)  # integers become int64
+    fits = complete and keeps_targets and kept_bytes <= limits.read
+    keeps_inputs = fits or (small and not reader.draws)
 
     sha256 = hashlib.sha256()
     checksums = []
-    inputs = []
+    step = -(-len(indices) // INSPECTED)
+    inputs = np.zeros((count if keeps_inputs else 0, *x.shape[1:]), x.dtype)
     targets = []
-    for block in blocks:
+    activity = report_activity("")
+    for number, block in enumerate(blocks):
+        report_activity(f"reading the {reader.split} set: {number * size:,} of {len(indices):,} samples")
         x, y = reader.read(block)
-        checksums.append(_checksums((x, y)))
+        if number % step == 0:
+            checksums.append(_checksums((x, y)))
         sha256.update(x.tobytes() + y.tobytes())
-        inputs.append(x)
+        if keeps_inputs:
+            inputs = inputs.astype(np.result_type(inputs, x), copy=False)
+            inputs[block] = x
+        else:
+            inputs = _extremes(np.concatenate([inputs, x]))
         targets.append(y)
-        if reader.draws or not small:
-            inputs = [_extremes(np.concatenate(inputs))]
         if not keeps_targets:
             targets = [_extremes(np.concatenate(targets))]
-    step = 1 if small else -(-len(indices) // INSPECTED)
-    _require_repeatable(reader, blocks[::step], checksums[::step])
+    report_activity(f"checking the {reader.split} set")
+    _require_repeatable(reader, blocks[::step], checksums)
+    report_activity(activity)
 
-    x = np.concatenate(inputs)
+    x = inputs
     y = np.concatenate(targets)
     if small and not reader.draws:
         return x, y

@@ -39,6 +39,7 @@ class CIFAR10(ImageSpec):
 
     classes: ClassVar[int] = 10
     train_samples: ClassVar[int] = 50_000
+    test_samples: ClassVar[int] = 10_000
     name: Literal["cifar10"] = "cifar10"
     directory: FileName | None = None
     crop: Annotated[int, Bounds("from 16 to 32", ge=16, le=32)] | None = None

@@ -37,6 +37,7 @@ class FashionMNIST(ImageSpec):
 
     classes: ClassVar[int] = 10
     train_samples: ClassVar[int] = 60_000
+    test_samples: ClassVar[int] = 10_000
     name: Literal["fashion_mnist"] = "fashion_mnist"
     directory: FileName | None = None
     channels: Literal[1, 3] = 1

@@ -12,7 +12,7 @@ from typing import Any
 import torch
 from torch import nn
 
-from ...errors import InputError, error_line
+from ...errors import CachedDrawsError, InputError, error_line
 from ...process.call_cache import warn_once
 from ...process.copies import COPIES
 from ...process.global_rng import seeded
@@ -21,7 +21,7 @@ from ..device import is_gpu
 from ..sampling.samples import IGNORED, Inputs, Samples, main_input, map_inputs
 from ..scoring.losses import CustomLoss, Loss, Step
 from ..tolerance import is_close
-from .generators import CachedDrawsError, reject_cached_draws
+from .generators import reject_cached_draws
 from .layers import cast_floats, in_eval_mode
 from .lazy import forward_call_error
 from .objective import Convention, Objective, field_of, outputs_in

@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 import numpy as np
 import torch
 
-from ...errors import InputError
+from ...errors import CachedDrawsError
 from ...process.global_rng import seeded
 from ...rng import Purpose
 from ...rng import key as key_of
@@ -18,17 +18,6 @@ Returned = TypeVar("Returned")
 
 ATTEMPTS = 3
 """The number of times that a detection is tried, because another thread may use the generators meanwhile."""
-
-
-class CachedDrawsError(InputError):
-    """User code caches random numbers between calls."""
-
-    def __init__(self, what: str):
-        super().__init__(
-            f"{what} draws random numbers at its first call and keeps them, for example in functools.cache, so its "
-            "results depend on earlier calls; draw them in the factory without a cache, or from a separate generator "
-            "with a fixed seed"
-        )
 
 
 def generator_states() -> dict[str, Any]:

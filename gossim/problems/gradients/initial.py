@@ -14,7 +14,7 @@ from typing import NamedTuple
 import torch
 from torch import nn
 
-from ...errors import InputError
+from ...errors import CachedDrawsError, InputError
 from ...process.call_cache import call_cache
 from ...process.global_rng import GLOBAL_RNG_LOCK, seeded
 from ...rng import Purpose, key
@@ -23,7 +23,7 @@ from ..models import ModelSpec
 from ..models._fingerprint import filled_memory, tensor_digests
 from ..threads import one_thread
 from .frozen import copy_sharing_frozen, frozen_parameters, independent_copy, share_frozen
-from .generators import CachedDrawsError, generator_states
+from .generators import generator_states
 from .layers import cast_floats
 from .lazy import materialize_lazy_layers
 

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from copy import copy
 from itertools import islice
+from typing import Self
 
 import numpy as np
 import torch
@@ -15,7 +17,7 @@ from ...rng import Purpose, key
 from ..counter_random import mix
 from ..models import ModelSpec
 from ..problem import Losses, Problem
-from ..sampling.samples import IGNORED, Inputs, Part, Samples, map_inputs
+from ..sampling.samples import IGNORED, Inputs, Part, Samples, evenly_spaced, map_inputs
 from ..scoring.losses import Loss, Step
 from ..scoring.meters import Meter, meter_of
 from ..scoring.metrics import Metric, on_part
@@ -125,6 +127,15 @@ class NetworkProblem(Problem):
 
     def losses_on(self, x: torch.Tensor, part: str) -> Losses:
         return self._losses(x, {part: self.samples.measured[part]})
+
+    def with_train_samples(self, count: int | None) -> Self:
+        train = self.samples.measured["train"]
+        if count is None or count >= train.size:
+            return self
+        problem = copy(self)
+        problem.samples = copy(self.samples)
+        problem.samples.measured = self.samples.measured | {"train": train.subset(evenly_spaced(train.size, count))}
+        return problem
 
     def penalty(self, x: torch.Tensor) -> float:
         """Return the L2 term λ/2 ‖x‖², which is part of every loss on training data."""

@@ -23,6 +23,7 @@ import numpy as np
 from ...errors import InputError, RunError, error_line
 from ...estimates.grouping import MAX_RUNS
 from ...estimates.machine import cores, visible_gpus
+from ...process.activity import ProbeTimer, warn_of_slow_probes
 from ...process.call_cache import call_cache, use_process_wide_cache
 from ...process.signals import TERMINATION_SIGNALS, signal_blocked_in_children, signals_deferred
 from ...profiling import SHARES, NullStopwatch, Stopwatch
@@ -32,10 +33,10 @@ from ..simulate import Job, simulate, simulate_group
 from ..task import Outcome, Resources, Task, list_changes
 from .base import Backend, Order
 
-FIELDS = 3
-"""Counters per task in shared memory: its simulated time, its steps, and the wall time up to its checkpoint."""
+FIELDS = 4
+"""Counters per task in shared memory: time, steps, the wall time up to its checkpoint, and the probes' share."""
 
-NOT_STARTED = (-1.0, 0.0, 0.0)
+NOT_STARTED = (-1.0, 0.0, 0.0, 0.0)
 
 
 class _Shared(NamedTuple):
@@ -136,13 +137,14 @@ class Processes(Pool, Backend):
 
     def poll(self) -> None:
         for slot, (future, task, progress) in self.started.items():
-            time_s, steps, before_s = self.counters[slot].tolist()
+            time_s, steps, before_s, probe_share = self.counters[slot].tolist()
             if time_s >= 0 and not future.done():
                 announce(progress, task.name, task.seed, task.arm)
                 if before_s:
                     self.counters[slot][2] = 0.0
                     progress.resumed(time_s, int(steps), before_s)
                 progress.advance(time_s, int(steps))
+                warn_of_slow_probes(probe_share)
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         self._report_profiles()
@@ -169,10 +171,11 @@ class _SharedProgress(NoProgress):
         self.advance(0.0, 0)
 
     def resumed(self, time_s: float, gradient_steps: int, seconds: float) -> None:
-        self.counters[:] = time_s, gradient_steps, seconds
+        self.counters[:3] = time_s, gradient_steps, seconds
 
     def advance(self, time_s: float, gradient_steps: int) -> None:
         self.counters[:2] = time_s, gradient_steps
+        self.counters[3] = ProbeTimer.current().share
 
 
 def _by_slot(shared: _Shared) -> np.ndarray:

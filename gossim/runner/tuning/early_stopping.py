@@ -159,16 +159,19 @@ class _OnePart:
 
     is_skipped = False
 
-    def __init__(self, problem: Problem, part: str):
-        self.problem = problem
+    def __init__(self, problem: Problem, part: str, train_samples: int | None):
+        self.whole = problem
+        self.problem = problem.with_train_samples(train_samples)
         self.part = part
-        self.local_losses = problem.local_losses
         self.dtype = problem.dtype
         self.device = problem.device
 
     def losses(self, x: torch.Tensor) -> Losses:
         self.last = x.clone()
         return Losses(None, None, None) if self.is_skipped else self.problem.losses_on(x, self.part)
+
+    def local_losses(self, x: torch.Tensor, worker: int) -> Losses:
+        return self.problem.local_losses(x, worker)
 
 
 class _Trial:
@@ -200,13 +203,14 @@ class _Trial:
         arm = self.task.arm
         seed = self.task.seed
         of_mean = of_mean_model(self.column)
-        probe = arm.probe.model_copy(update={"gradient_gap": False, "layers": False, "pairwise": False})
+        unused = {"gradient_gap": False, "layers": False, "pairwise": False, "train_samples": None}
+        probe = arm.probe.model_copy(update=unused)
         if not self.column.startswith("averaged_"):
             probe = probe.model_copy(update={"running_average": None})
         scored = () if of_mean == self.column else probe.scored_workers(arm.workers, seed)
         self.streak.length = 0
         self.progress = TrialProgress()
-        self.evaluated = _OnePart(problem, part_of(of_mean) or "train")
+        self.evaluated = _OnePart(problem, part_of(of_mean) or "train", arm.probe.train_samples)
         self.recorder = Recorder(
             self.evaluated, Observations(self.task.name, seed), probe, scored, arm.own_measures, gap=gap_of(arm, seed)
         )
@@ -218,6 +222,8 @@ class _Trial:
         if not self.streak.length:
             self.progress.time_s = stats.time_s
             self.progress.steps = stats.gradient_steps
+        if stats.is_last:
+            self.evaluated.problem = self.evaluated.whole
         try:
             self.evaluated.is_skipped = self.column.startswith("averaged_")  # only the running average counts
             measured = self.recorder.measured_alone(rows, stats)

@@ -23,7 +23,7 @@ from ...scenario.scenario import Scenario
 from ...tables.run_directory import TRIALS, TRIALS_TABLE, RunDirectory
 from ..manifest import OtherWork, finished_results, has_all_tasks, reject_overwrite, stored_state
 from ..plan import plan_run, usable_directory
-from ..progress import NoProgress, Progress
+from ..progress import NoProgress, PlainProgress, Progress
 from ..reruns import Rerun
 from ..scheduler import AnyCluster, check_backend
 from ..task import Identity
@@ -139,7 +139,7 @@ class Stages:
         return self.directory and RunDirectory(self.directory.path / TRIALS / name)
 
     def _bars(self, scenario: Scenario) -> AbstractContextManager[Progress | None]:
-        return self.progress(scenario) if self.progress else nullcontext()
+        return self.progress(scenario) if self.progress else nullcontext(PlainProgress())
 
 
 def write_trials(directory: RunDirectory, trials: pd.DataFrame) -> None:

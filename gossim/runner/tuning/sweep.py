@@ -18,6 +18,7 @@ from typing import Any
 from ...analysis.cells import View, check_view
 from ...analysis.diagnosis import log_diagnosis
 from ...columns import TABLES
+from ...compat.defaults_0_7 import sweep_with_stored_defaults
 from ...errors import InputError, RunError, error_line
 from ...estimates.cost import cost
 from ...estimates.limits import affordable_jobs, default_sweep_jobs, likely_device
@@ -41,7 +42,7 @@ from ..backends.base import Backend
 from ..backends.processes import preload_packages
 from ..manifest import OtherWork, is_finished, stored_device, stored_state, task_errors
 from ..plan import plan_run
-from ..progress import NoProgress
+from ..progress import NoProgress, PlainProgress
 from ..reruns import replacement_note
 from ..scheduler import AnyCluster, Work, collect, open_backend, run_work
 from ..stored_cells import DEFINITION, POINTS, RUN, SEEDS_TABLE, is_tuned_sweep, write_definition
@@ -69,6 +70,7 @@ def tune_sweep(
     view: View | None = None,
 ) -> TunedSweep:
     """Tune every point, and write the figure and the tables of a `view`. See `gossim.tune` for the other arguments."""
+    sweep = sweep_with_stored_defaults(sweep, None if force else out)
     log_warnings([] if quiet else sweep.warnings)
     request.check_backend(cluster, jobs)
     for key in request.over:
@@ -268,7 +270,7 @@ class _Rounds:
         while any(each.step for each in self.tunings):
             self._race([(each, each.step) for each in self.tunings if isinstance(each.step, Race)])
             runs = [(each, each.step) for each in self.tunings if isinstance(each.step, FullRun)]
-            collect(self._stores(runs), self.backend, NoProgress(), self._ended)
+            collect(self._stores(runs), self.backend, PlainProgress(), self._ended)
 
     def _stores(self, runs: Sequence[tuple[_Tuning, FullRun]]) -> Iterator[TaskStore]:
         """Yield the store of each run that is not finished yet."""
@@ -319,7 +321,7 @@ class _Rounds:
                 except InputError as error:
                     tuning.fail(error)
 
-        run_work(works(), self.backend, NoProgress())
+        run_work(works(), self.backend, PlainProgress())
         for tuning, finished in screenings.items():
             if tuning.step is not None:
                 tuning.answer({name for screening in finished for name in screening.leaders()})
@@ -350,7 +352,7 @@ class _Rounds:
         if not screening.is_finished:
             self.say(f"{tuning.point}: screening {next(iter(screening.arms))}")
         make_folder(screening.folder.path)
-        yield from screening.works(identity, NoProgress())
+        yield from screening.works(identity, PlainProgress())
 
 
 def _state(tuning: _Tuning, folder: RunDirectory, scenario: Scenario, identity: Identity) -> str:
