@@ -4,7 +4,7 @@
 # time, and compare with the workers that never communicate, whose mean is evaluated.
 title: DiLoCo on a small GPT, with clipping and decay groups
 repeats: 3
-until: {gradient_steps: 800}
+until: {steps: 200}
 workers: 4
 problem:
   model: {name: gpt, layers: 2, width: 48, heads: 4}

@@ -18,7 +18,7 @@ network:
   latency_s: 0.001
   bandwidth_bytes_per_s: 1.25e8
   sharing: fair
-probe: {every_s: 50}
+probe: {every_s: 50, train_samples: 500}
 arms:
   gossip_p_1: {algorithm: {name: gosgd_push, push_probability: 1.0}}
   gossip_p_0.1: {algorithm: {name: gosgd_push, push_probability: 0.1}}

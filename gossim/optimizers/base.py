@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import math
 from fractions import Fraction
-from typing import Annotated, Any, ClassVar, NamedTuple, Protocol, Self
+from typing import Annotated, Any, ClassVar, Literal, NamedTuple, Protocol, Self
 
 from ..program import Program
 from ..schema.bounds import Bounds
@@ -34,6 +35,9 @@ class OptimizerSettings(Frozen):
     Attributes:
         learning_rate: The learning rate η: one number, or a list with one per worker.
         schedule: Multiplies the learning rate by a factor at each step.
+        progress: What a schedule in steps or epochs counts. With `own`, it is each worker's own steps. With `run`, the
+            run's n-th step has the position ⌊n/M⌋, whichever of the M workers takes it, so the schedule ends with the
+            run. Workers that share rounds keep the rate of their round. A PyTorch scheduler object implies `run`.
         weight_decay: The weight decay coefficient λ.
         clip_norm: The maximum norm of a gradient, over all parameters. A larger gradient is scaled down.
         accumulate: The number of minibatches whose gradients are averaged for one step. Each takes `compute.time_s`.
@@ -44,6 +48,7 @@ class OptimizerSettings(Frozen):
     name: str
     learning_rate: LearningRate
     schedule: AnySchedule = Constant()
+    progress: Literal["own", "run"] = "own"
     weight_decay: NonNegative = 0.0
     clip_norm: Positive | None = None
     accumulate: Annotated[int, Bounds("an integer in [1, 65536]", ge=1, le=2**16), AS_INTEGER] = 1
@@ -93,13 +98,18 @@ class OptimizerSettings(Frozen):
     def _schedules(self) -> list[Schedule]:
         return [self.schedule, *(group.schedule for group in self.groups if group.schedule)]
 
-    def in_steps(self, epoch: Fraction) -> Self:
-        """Return these settings with all schedules in steps, given the number of steps in an epoch."""
+    def in_steps(self, epoch: Fraction, until_epochs: bool = False) -> Self:
+        """Return these settings with all schedules in steps, given the number of steps in an epoch.
+
+        The epoch of a scheduler is rounded up, like the length of a DataLoader, unless it follows a run `until_epochs`.
+        """
+        is_rounded = isinstance(self.schedule, Scheduler) and not (until_epochs and self.progress == "run")
+        schedule = self.schedule.in_steps(Fraction(math.ceil(epoch)) if is_rounded else epoch)
         groups = [
             group.model_copy(update={"schedule": group.schedule and group.schedule.in_steps(epoch)})
             for group in self.groups
         ]
-        return self.model_copy(update={"schedule": self.schedule.in_steps(epoch), "groups": tuple(groups)})
+        return self.model_copy(update={"schedule": schedule, "groups": tuple(groups)})
 
     def by_group(self) -> list[OptimizerSettings]:
         """Return the complete settings of each group, followed by those of the tensors in no group."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from fractions import Fraction
 from typing import TYPE_CHECKING
 
 from ..errors import InputError
@@ -22,7 +23,7 @@ def template_of(name: str) -> Template:
     return template
 
 
-def history_of(name: str, factor: float, interval: float | None) -> History:
+def history_of(name: str, factor: float, interval: Fraction | int | None) -> History:
     """Return the history of a template, which all workers and tasks of a call share."""
     key = "history", name, factor, interval
     if key not in call_cache():

@@ -22,7 +22,7 @@ from ..schema.chosen import ChosenBy
 from ..schema.fields import AS_TUPLE, Count, Counts, Frozen, Index, Lasting, PositiveQuantity, Probability
 from ..schema.violations import broken_at, rule_error
 from ..units import ticks
-from .copied import history_of
+from .copied import history_of, template_of
 
 
 class Schedule(Frozen):
@@ -76,7 +76,7 @@ def _steps_in(epochs: float, epoch: Fraction) -> Fraction | int:
 class TimedSchedule(Schedule):
     """Base class of schedules that depend on the progress t/T.
 
-    With `over_steps`, t is the worker's local step count and T is `over_steps`. If a server takes the steps, t is the
+    With `over_steps`, t counts steps as `progress` says, and T is `over_steps`. If a server takes the steps, t is the
     number of gradients that it has applied, divided by the number of workers. `over_epochs` gives T in epochs,
     which need not be a whole number of steps. With `over_s`, t is the simulated time in seconds and T is `over_s`.
     """
@@ -199,10 +199,15 @@ class Scheduler(Schedule):
 
     every: Literal["step", "epoch"] = "step"
     group: Index = 0
-    _interval: int = PrivateAttr(default=1)
+    _interval: Fraction | int = PrivateAttr(default=1)
 
     @property
-    def interval(self) -> int:
+    def max_steps(self) -> float:
+        """The number of optimizer steps after which PyTorch would raise an error."""
+        return (template_of(self.name).cycle_steps + 1) * float(self._interval)
+
+    @property
+    def interval(self) -> Fraction | int:
         """The optimizer steps for each step of the scheduler."""
         return self._interval
 
@@ -213,7 +218,7 @@ class Scheduler(Schedule):
     def in_steps(self, epoch: Fraction) -> Self:
         converted = self.model_copy(update={"every": "step"})
         if self.every == "epoch":
-            converted._interval = math.ceil(epoch)  # the length of a DataLoader
+            converted._interval = epoch
         return converted
 
     def at(self, steps: float, now_s: float) -> float:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import copy
+import math
 import warnings
 from collections.abc import Mapping
+from fractions import Fraction
 from types import SimpleNamespace
 from typing import Any, NamedTuple
 
@@ -49,6 +51,12 @@ class Template:
         self.scheduler = copy.deepcopy(scheduler, copies)
         for group in self.optimizer.param_groups:
             group |= {key: False for key in ("fused", "capturable") if group.get(key)}  # they tie scalars to a device
+
+    @property
+    def cycle_steps(self) -> float:
+        """The `total_steps` of a `OneCycleLR`. Other schedulers have no end."""
+        is_cycle = isinstance(self.scheduler, torch.optim.lr_scheduler.OneCycleLR)
+        return self.scheduler.total_steps if is_cycle else math.inf
 
     def build(self, parameters: Mapping[str, torch.Tensor]) -> tuple[Any, Any]:
         """Return a new optimizer of those of its parameters that are given by name, and its scheduler."""
@@ -136,7 +144,7 @@ class History:
         interval: The optimizer steps for each step of the scheduler, or None to keep the initial rates.
     """
 
-    def __init__(self, template: Template, factor: float, interval: float | None):
+    def __init__(self, template: Template, factor: float, interval: Fraction | int | None):
         self.template = template
         self.factor = factor
         self.interval = interval
@@ -180,13 +188,14 @@ class History:
     def _step_scheduler(self) -> None:
         steps = len(self._moments)
         while self.interval and (self._scheduler_steps + 1) * self.interval <= steps:
+            if self._scheduler_steps >= self.template.cycle_steps:  # it would raise an error, so repeat its last rate
+                self.scheduler.last_epoch = self.template.cycle_steps - 2
             try:
                 with warnings.catch_warnings(action="ignore"):  # it cannot see the steps of a copied optimizer
                     self.scheduler.step()
             except Exception as error:  # a user's scheduler may raise anything
                 name = type(self.scheduler).__name__
-                when = f"after {steps:,} steps of one worker (fast workers can take more than until.steps)"
-                raise RunError(f"optimizer: {name} fails {when}: {error_line(error)}") from None
+                raise RunError(f"optimizer: {name} fails after {steps:,} steps: {error_line(error)}") from None
             self._scheduler_steps += 1
 
 

@@ -110,7 +110,7 @@ def build(
             "the file, use a custom model with a fixed number of outputs"
         ) from None
     require_start_size(settings, workers, problem.dim)
-    if settings.metrics and not problem.objective.convention.is_standard:
+    if settings.metrics and not (problem.objective.convention.is_standard and problem.loss.known):
         _require_defined_metrics(problem)
     problem.l2 = settings.l2
     problem.has_test_split = settings.data.has_test_split

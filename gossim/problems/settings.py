@@ -221,7 +221,9 @@ class ProblemSettings(Frozen):
             rule = f"{task_names[task]} needs {DEFAULT_LOSS[task]} or a custom loss, package.module:function"
             raise broken_at(("loss",), self.loss, rule)
         for place, metric in enumerate(self.metrics or ()):
-            if not self._metric_fits(metric.name, task):
+            # The labels of a custom loss may be masks. The built problem checks that its outputs are their scores.
+            may_have_masks = metric.name == "accuracy" and self._is_custom and self._has_any_shapes
+            if not (may_have_masks or self._metric_fits(metric.name, task)):
                 suited = ", ".join(name for name, entry in METRICS.items() if task in entry.tasks)
                 raise broken_at(
                     ("metrics", place), metric.name, f"is not a metric for {task_names[task]}: use {suited}"

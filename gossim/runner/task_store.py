@@ -20,7 +20,6 @@ from ..estimates.recorded_values import values_budget
 from ..execute.in_numpy.plane import NumpyFactory
 from ..execute.planes import NUMPY, TimingOnlyFactory, TrainingFactory, training_factory
 from ..files.guards import path_errors
-from ..optimizers.schedules import Scheduler
 from ..process.memory import is_out_of_memory
 from ..profiling import NullStopwatch
 from ..results import Results
@@ -321,8 +320,6 @@ def check_arms(
             recipe = Recipe(arm, arm.algorithm, scenario.seeds[0])
             if name in training:
                 recipe.check()
-                if recipe.optimizer and isinstance(recipe.optimizer.schedule, Scheduler) and arm.until.steps:
-                    recipe.optimizer.schedule.at(arm.until.steps - 1, 0)  # it may have been made for fewer steps
             recipe.algorithm.check_size(arm, message_bytes(arm))
     return ("cuda", "a GPU of the cluster") if on_gpus else (planes.device, planes.device_name)
 

@@ -50,7 +50,7 @@ def optimizer_section(
     schedule = {"name": name, **options}
     for number, group in enumerate(section["groups"], start=1):
         group["schedule"] = {"name": name, "group": number}
-    return section | {**keys, "schedule": schedule}
+    return section | {"progress": "run", **keys, "schedule": schedule}
 
 
 def _first_group(template: Template) -> dict[str, Any]:

@@ -188,6 +188,12 @@ def _scheduler_unit(arm: Arm) -> Iterator[Violation]:
         rule += f", so the learning rate is {rates[0]:.3g} in the first step and {rates[-1]:.3g} in step {steps:,}"
         if max(rates) > max(rates[0], rates[-1]):
             rule += f", with a peak of {max(rates):.3g}"
+        if collapsed := next((step for step in range(steps // 3) if rates[step] < rates[0] / 50), 0):
+            rule += f"; it is already down to {rates[collapsed]:.3g} in step {collapsed + 1:,}"
+        if isinstance(optimizer.schedule, Scheduler) and steps > optimizer.schedule.max_steps:
+            rule += "; its total_steps end before the run does"
+        if optimizer.progress == "run":
+            rule += "; fast and slow workers share these rates (`progress: run`)"
         if schedule.every == "step":
             rule += '; for once per epoch, write `{"name": (optimizer, scheduler), "schedule": {"every": "epoch"}}`'
         yield Violation(("optimizer",), None, rule)

@@ -113,6 +113,8 @@ class World:
         if settings.until.steps and gradient_steps == settings.until.steps * settings.workers and machines is None:
             self._last_round = LastRound(self.context, self.workers, self._finish)
             self.steps.at_limit = self._last_round.begin
+        elif machines is None:
+            self.steps.at_limit = LastRound(self.context, self.workers, self._finish).cut
         self._has_drained = False  # whether all workers have ended, and their last messages have arrived
         self._waits: list[Wait] | None = None  # at the end of the run
         # The first probe shows the workers' own starts, even if they exchange parameters at time 0.

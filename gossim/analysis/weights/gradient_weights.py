@@ -47,6 +47,7 @@ class Unrolled(NamedTuple):
         initial: The coefficient of x^0.
         stats: The statistics of the last probe.
         recorded: The tables that the replayed timing plane would have recorded.
+        position: The position of each gradient's step in the schedule.
     """
 
     worker: Sequence[int]
@@ -57,6 +58,7 @@ class Unrolled(NamedTuple):
     initial: float
     stats: ProbeStats
     recorded: RecordedRun
+    position: Sequence[int]
 
 
 class GradientWeights(NamedTuple):
@@ -96,6 +98,7 @@ def unroll(arm: Arm, seed: int, limit: int = TAPE_SIZE.maximum) -> Unrolled:
     world = World(arm, arm.algorithm, seed, message_bytes(arm), gradient_steps=steps_limit(arm), stepwise=True)
     tape = Tape({node.row for node in (*world.workers, *world.servers)}, limit)
     tape.record(world.program.take(), 0.0)
+    world.context.positions = {}
     while not world.finished:
         world.clock.step()
         if world.program.ops:
@@ -112,7 +115,8 @@ def unroll(arm: Arm, seed: int, limit: int = TAPE_SIZE.maximum) -> Unrolled:
     coefficients, initial = tape.coefficients(final)
     recorded = timing_tables(world, stats)
     steps = [number // arm.accumulate for number in tape.steps]
-    return Unrolled(tape.workers, steps, tape.time_s, tape.used_s, coefficients, initial, stats, recorded)
+    positions = [world.context.positions.get(key, key[1]) for key in zip(tape.workers, steps, strict=True)]
+    return Unrolled(tape.workers, steps, tape.time_s, tape.used_s, coefficients, initial, stats, recorded, positions)
 
 
 def rate(optimizer: OptimizerSettings, worker: int, step: int, used_s: float) -> float:
@@ -171,7 +175,7 @@ def _weight_tables(name: str, arm: Arm, seed: int, unrolled: Unrolled) -> Gradie
     eta_a = 0.0 - np.asarray(unrolled.coefficient)
     optimizer = Recipe(arm, arm.algorithm, seed).optimizer
     assert optimizer is not None
-    rates = (rate(optimizer, *each) for each in zip(unrolled.worker, unrolled.step, unrolled.used_s, strict=True))
+    rates = (rate(optimizer, *each) for each in zip(unrolled.worker, unrolled.position, unrolled.used_s, strict=True))
     eta = np.fromiter(rates, float, len(eta_a))
     # With a learning rate of 0 the parameters do not change, so the weight is undefined.
     a = np.divide(eta_a, eta, out=np.where(np.isnan(used_s), 0.0, math.nan), where=eta != 0)

@@ -39,6 +39,8 @@ HUGE = 1e20
 TRIED_MINIBATCHES = 4
 """The number of minibatches on which unused parameters are sought before the run. The run itself checks the others."""
 
+TRIED_TRAIN_SAMPLES = 2000
+
 STATELESS_RULE = "a gradient may depend only on the parameters, the samples, and PyTorch's generator in train mode"
 
 
@@ -53,7 +55,8 @@ def check_gradients(problem: Problem) -> None:
                 check_functions(problem)
                 _check_custom_model(problem)
                 if not (is_large(problem) and problem.loss.known and not problem.has_custom_metrics):
-                    problem.losses(problem.initial())  # so that a faulty custom metric fails before the run
+                    # So that a faulty custom loss or metric fails before the run.
+                    problem.with_train_samples(TRIED_TRAIN_SAMPLES).losses(problem.initial())
             elif isinstance(problem, SupervisedProblem) and problem.unbatched:  # there is no second method to compare
                 problem.gradient(problem.initial(), 0, 0)
             else:

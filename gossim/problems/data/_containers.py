@@ -32,7 +32,8 @@ def samples_of(split: Any, place: str) -> Any:
     stacking = [data.default_collate, getattr(sys.modules.get("transformers"), "default_data_collator", None)]
     if split.collate_fn not in stacking:
         name = getattr(split.collate_fn, "__name__", type(split.collate_fn).__name__)
-        raise InputError(f"{place}: the collate_fn {name} is not supported: gossim stacks samples of one shape")
+        remedy = "if it pads them, pad all samples to one length beforehand, and remove it"
+        raise InputError(f"{place}: the collate_fn {name} is not supported: gossim stacks equal shapes; {remedy}")
     sampler = split.batch_sampler.sampler
     indices: Any = None
     if type(sampler) is data.SequentialSampler or (type(sampler) is data.RandomSampler and not sampler.replacement):

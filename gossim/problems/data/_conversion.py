@@ -101,6 +101,8 @@ def from_samples(samples: Sequence[tuple[Any, Any]]) -> tuple[np.ndarray, np.nda
 
 def snapshot(value: Any) -> Any:
     """Copy the arrays of an input or a target, because a `Dataset` may reuse their memory for its next sample."""
+    if type(value) is int:  # the usual label
+        return np.array(value)
     if isinstance(value, Mapping):
         return {key: snapshot(value[key]) for key in value}
     return np.array(to_array(value))

@@ -63,10 +63,10 @@ class Generators:
     def seed(self, key: int, used: Container[int] | None = None) -> None:
         """Seed the i-th generator with (`key` + i · SEED_STEP) mod 2³². For GPUs, i is −1.
 
-        The global generators of Python and NumPy are slow to seed, and are skipped if `used` lacks their numbers.
+        The generators of Python and NumPy are slow to seed, and are skipped if `used` lacks their numbers.
         """
         for number, generator in enumerate(self.all):
-            if used is not None and number not in used and isinstance(generator, ModuleType):
+            if used is not None and number not in used and not hasattr(generator, "manual_seed"):
                 continue
             seed = (key + number * SEED_STEP) % 2**32
             if isinstance(generator, np.random.Generator):

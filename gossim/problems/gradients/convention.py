@@ -22,7 +22,7 @@ from ..sampling.samples import IGNORED, Inputs, Samples, main_input, map_inputs
 from ..scoring.losses import CustomLoss, Loss, Step
 from ..tolerance import is_close
 from .generators import reject_cached_draws
-from .layers import cast_floats, in_eval_mode
+from .layers import OnOneDevice, cast_floats, in_eval_mode
 from .lazy import forward_call_error
 from .objective import Convention, Objective, field_of, outputs_in
 
@@ -45,6 +45,8 @@ def find_convention(network: nn.Module, samples: Samples, loss: Loss, is_built_i
         outputs = outputs_in(returned)
         misfit = _misfit(returned, samples, len(targets))
         has_loss = convention.takes_labels and _has_loss(returned)
+        if not (misfit or has_loss or is_built_in):
+            misfit = _ambiguous_class_axis(outputs, loss)
         if misfit and not _leaves_shapes_to(loss, outputs, samples, has_loss):
             raise InputError(misfit)
         shifts = has_loss and samples.task == "tokens" and _ignores_first_label(network, convention, inputs, targets)
@@ -197,6 +199,8 @@ def _candidates(network: nn.Module, inputs: Inputs) -> list[Convention]:
     """Return the conventions that the signature of `forward` allows, the most likely one first."""
     if not isinstance(inputs, dict):
         return [Convention()]
+    if isinstance(network, OnOneDevice):
+        network = network.module
     try:
         parameters = inspect.signature(network.forward).parameters
     except (TypeError, ValueError):  # a traced module has no signature
@@ -254,6 +258,20 @@ def _misfit(returned: Any, samples: Samples, count: int) -> str:
             f"problem.model: returns {outputs.dtype} of shape {tuple(outputs.shape)} for {count} samples, "
             f"not {(*leading, least)} {'numbers' if is_regression else 'logits'}"
         )
+    return ""
+
+
+def _ambiguous_class_axis(outputs: torch.Tensor, loss: Loss) -> str:
+    """Like `_misfit`, for a sequence with as many positions as classes. Warns if the loss does not settle the axis."""
+    if outputs.dim() != 3 or outputs.shape[1] != outputs.shape[2]:
+        return ""
+    if isinstance(loss, CustomLoss) and loss.ignored is not None:
+        return "PyTorch's loss takes the classes from dimension 1"
+    readers = "the built-in metrics take" if isinstance(loss, CustomLoss) else "gossim's cross-entropy takes"
+    warn_once(
+        f"problem.model: its outputs have as many positions as classes, and {readers} the classes from the last "
+        "dimension; if they are in dimension 1, as for nn.CrossEntropyLoss, return `outputs.transpose(1, 2)`"
+    )
     return ""
 
 

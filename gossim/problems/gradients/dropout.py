@@ -12,7 +12,7 @@ from contextlib import AbstractContextManager, nullcontext
 import torch
 from torch import nn
 
-from ...process.global_rng import torch_seeded
+from ...process.global_rng import seeded, torch_seeded
 from ..counter_random import mix, uniforms
 from .layers import require_supported_layers
 from .norms import replace_layer
@@ -37,9 +37,13 @@ class Masks:
 
 
 class FromTorch:
-    """Marks a model whose layers use PyTorch's global generator, on the CPU or on `device`."""
+    """Marks a model whose layers use PyTorch's global generator, on the CPU or on `device`.
 
-    def __init__(self, device: torch.device):
+    With a step function, the generators of NumPy and Python are seeded too, because Mixup, for example, uses them.
+    """
+
+    def __init__(self, device: torch.device, has_step: bool = False):
+        self.seeded = seeded if has_step else torch_seeded
         self.device = device
 
 
@@ -50,7 +54,7 @@ Draws = Masks | FromTorch | None
 def keyed_draws(draws: Draws, key: torch.Tensor) -> AbstractContextManager[object]:
     """Within a `with` block, derive all random numbers of a forward and backward pass from the scalar `key`."""
     if isinstance(draws, FromTorch):
-        return torch_seeded(int(key), draws.device)
+        return draws.seeded(int(key), draws.device)
     if draws is not None:
         draws.begin(key)
     return nullcontext()

@@ -24,7 +24,7 @@ from ..models._fingerprint import filled_memory, tensor_digests
 from ..threads import one_thread
 from .frozen import copy_sharing_frozen, frozen_parameters, independent_copy, share_frozen
 from .generators import generator_states
-from .layers import cast_floats
+from .layers import OnOneDevice, cast_floats
 from .lazy import materialize_lazy_layers
 
 COLLECTED_BYTES = 2**24
@@ -82,6 +82,8 @@ class Blueprint:
 
     def _make(self) -> nn.Module:
         network = self.spec.network(self.shape, self.classes)
+        if type(network) is nn.DataParallel:
+            network = OnOneDevice(network.module)
         materialize_lazy_layers(network, self.shape, self.tokens)
         if self.start:
             start_from(cast_floats(network, self.start.dtype), self.start.path)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import Any
 
 import torch
 from torch import nn
@@ -20,6 +21,18 @@ HALF_PRECISION_HINT = (
     "make it float32, for example with from_pretrained(..., dtype=torch.float32), and set problem.autocast: bfloat16 "
     "for mixed precision"
 )
+
+
+class OnOneDevice(nn.Module):
+    """A replacement for `nn.DataParallel` with the same parameter names. A worker computes on one device."""
+
+    def __init__(self, module: nn.Module):
+        super().__init__()
+        self.module = module
+        self.training = module.training
+
+    def forward(self, *inputs: Any, **named: Any) -> Any:
+        return self.module(*inputs, **named)
 
 
 def has_hooks_or_custom_forward(module: nn.Module) -> bool:

@@ -105,7 +105,8 @@ class NetworkProblem(Problem):
         Its frozen parameters are shared with other modules.
         """
         network = in_train_mode(self.blueprint.shared())
-        draws: Draws = FromTorch(self.device) if self.from_torch else make_reproducible(network)
+        has_step = isinstance(self.loss, Step)
+        draws: Draws = FromTorch(self.device, has_step) if self.from_torch else make_reproducible(network)
         if self.from_torch:
             require_supported_layers(network)
         share_frozen(network, lambda p: p.to(self.device, self.dtype if p.dtype == torch.float32 else p.dtype))

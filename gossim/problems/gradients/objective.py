@@ -15,7 +15,7 @@ from torch.func import functional_call
 from torch.nn.functional import pad
 
 from ...errors import InputError
-from ...process.global_rng import torch_seeded
+from ...process.global_rng import seeded
 from ..sampling.samples import IGNORED, Inputs, main_input
 from ..scoring.arranged import as_classes, as_numbers, without_ignored
 from ..scoring.losses import CustomLoss, Loss, Step, described, scored_samples
@@ -150,7 +150,7 @@ class Objective:
         """Return a prediction for evaluation. It is detached, and its outputs are at least in float32."""
         with self._precision(targets.device), ExitStack() as stack:
             if isinstance(self.loss, Step):  # it may draw random numbers, and use autograd
-                stack.enter_context(torch_seeded(0, targets.device))
+                stack.enter_context(seeded(0, targets.device))
                 stack.enter_context(torch.enable_grad())
             outputs, targets, loss = self._predict(model, inputs, targets)
         if self.autocast and outputs.dtype == self.autocast:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -11,6 +12,7 @@ from torch.overrides import TorchFunctionMode
 
 from ...process.global_rng import seeded
 from ..sampling.samples import Inputs, map_inputs
+from ..scoring.losses import Step
 from .dropout import Draws, Masks, keyed_draws
 from .generators import generator_states, reject_cached_draws
 from .network_problem import NetworkProblem
@@ -95,8 +97,12 @@ def _try_gradient(
             kept.setdefault(_storage_id(tensor), tensor.detach())
         return tensor
 
+    def seeded_states() -> object:
+        states = generator_states()
+        return (states, random.getstate()) if isinstance(objective.loss, Step) else states["torch"]
+
     detector = _AutogradDetector()
-    before = generator_states()["torch"]
+    before = seeded_states()
     try:
         with (
             torch.enable_grad(),
@@ -110,7 +116,7 @@ def _try_gradient(
     except Exception:  # errors of the model itself are reported when its gradients are checked
         return ModelTraits(False, False, 0, failed=True)
     redrawn = isinstance(draws, Masks) and draws.drawn != drawn
-    generator_used = before != generator_states()["torch"]
+    generator_used = before != seeded_states()
     sizes = (tensor.untyped_storage().nbytes() for place, tensor in kept.items() if place not in parameters)
     return ModelTraits(redrawn or generator_used, detector.used, sum(sizes))
 

@@ -22,6 +22,7 @@ from typing import Any
 
 from ...errors import AlgorithmError, RunError, place_of
 from ...process.call_cache import cached_for_class
+from ..state.context import ROUND_METHODS
 from ..state.protocols import DistributedAlgorithm
 from ..vectors.values import Vector
 from .group import GroupOptions
@@ -77,6 +78,7 @@ class CheckedWorker(Worker):
 
     _instant = -1
     _calls = 0
+    _last_round_step = 0
     _extra_gradients = 0  # gradients beyond one for each step
 
     def count_step(self) -> None:
@@ -90,8 +92,7 @@ class CheckedWorker(Worker):
                 self._extra_gradients += extra
                 context.steps_in_epochs -= extra
                 context.steps.end_sooner(context.steps_in_epochs)
-        self.taken += 1
-        context.steps.stepped(self.index)
+        super().count_step()
 
 
 def check_yields(algorithm: DistributedAlgorithm) -> None:
@@ -109,6 +110,7 @@ def check_yields(algorithm: DistributedAlgorithm) -> None:
 def _checked_method(name: str, keyword: str | None) -> Callable[..., Any]:
     """Return the `Worker` method `name`, wrapped to check its calls. `keyword`, if any, must precede it."""
     method = getattr(Worker, name)
+    ends_round = name in ROUND_METHODS
 
     @wraps(method)
     def checked(worker: CheckedWorker, *arguments: Any, **options: Any) -> Any:
@@ -119,6 +121,9 @@ def _checked_method(name: str, keyword: str | None) -> Callable[..., Any]:
         if site not in context.checked_sites:
             _check_site(worker, name, keyword, caller, arguments, options)
             context.checked_sites.add(site)
+        if ends_round and worker.taken != worker._last_round_step:
+            worker._last_round_step = worker.taken
+            worker.round_calls += 1
         now = context.clock.now
         if now != worker._instant:
             worker._instant = now

@@ -49,6 +49,8 @@ class Computing(Recovering):
     skipped_steps = 0  # the steps of the schedule for which the worker has sat out
     _unscheduled_steps = 0  # the counted steps that the optimizer had not taken when the last gradient began
     _has_read_rate = False
+    round_calls = 0  # the number of its steps after which it has called one of the `ROUND_METHODS`
+    _pace_in_run = (1, 1)  # the steps of the run per worker, and its own, up to its latest step
     shared_mean: ref[Vector] | None = None  # the last mean over all workers, until `step` has applied it
     has_altered_mean = False  # whether it has stepped with something else in place of such a mean
     _last_gradient_row = -1
@@ -122,7 +124,20 @@ class Computing(Recovering):
     def _schedule_position(self) -> float:
         """The schedule follows the counted steps until the first `step`, and the optimizer from then on."""
         self._has_read_rate = True
-        return self.optimizer.steps + self._unscheduled_steps if self.optimizer else 0
+        return self._position_of(self.optimizer.steps + self._unscheduled_steps) if self.optimizer else 0
+
+    def _position_of(self, step: int) -> int:
+        """Return the position in the schedule of one of its own steps. They are equal if all workers keep pace."""
+        in_run, own = self._pace_in_run
+        return step if self.context.has_rounds else max(0, (step + 1) * in_run // own - 1)
+
+    def _follow_run(self) -> None:
+        """Under `optimizer.progress: run`, give the step that counts next the position ⌊n/M⌋."""
+        context = self.context
+        if self.optimizer and self.optimizer.settings.progress == "run":
+            self._pace_in_run = context.steps.taken // self.workers + 1, self.taken + 1
+            if context.positions is not None and not context.has_rounds:
+                context.positions[self.index, self.gradients - 1] = self._position_of(self.taken)
 
     def _follow_optimizer(self) -> None:
         """Let the schedule follow the optimizer from now on, and warn if that repeats rates that were read before."""
@@ -356,7 +371,7 @@ class Computing(Recovering):
             if not self._is_stepped:
                 self._follow_optimizer()
             if self.optimizer:
-                self.optimizer.step(lease.row, as_factor(scale))
+                self.optimizer.step(lease.row, as_factor(scale), self._position_of(self.optimizer.steps))
             if self.shared_mean is not None and self.shared_mean() is gradient and scale == 1:
                 self.context.observed.stepped_with_mean = True
             else:
@@ -368,8 +383,10 @@ class Computing(Recovering):
         self.context.record_step()
         if self.takes_part:  # otherwise its group is restoring it
             self.context.record_own_update()
+        if own:
+            self._follow_run()
         if self.optimizer:
-            self.optimizer.step(gradient, scale)
+            self.optimizer.step(gradient, scale, self._position_of(self.optimizer.steps))
         self.give_back(gradient)
         if own:
             self.count_step()
@@ -379,6 +396,7 @@ class Computing(Recovering):
 
     def count_step(self) -> None:
         """Count a step for this worker. Call this when one of its gradients is applied other than by `step`."""
+        self._follow_run()
         self.taken += 1
         self.context.steps.stepped(self.index)
 

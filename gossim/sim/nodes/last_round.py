@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from ..state.context import Context
+from .mistakes import NOTICEABLE_SHARE
 from .worker import Worker
 
 MAX_INSTANTS = 1000
@@ -45,6 +46,17 @@ class LastRound:
         self._last_timeout = clock.last_deadline()
         self._unfinished = list(self.workers)
         clock.after_next_instant(self._check)
+
+    def cut(self) -> None:
+        """End the run now, as the other step limits do, and warn if that loses the average of a long round."""
+        context = self.context
+        steps, rest = divmod(context.steps.taken, len(self.workers))
+        rounds = self.workers[0].round_calls
+        is_long = 0 < rounds < min(steps, 1 / NOTICEABLE_SHARE)
+        if context.with_gradients and is_long and not rest and not self.is_over():
+            remedy = f"to include it, write `until: {{steps: {steps}}}`"
+            context.mistakes[f"the run ended before the average of its last round; {remedy}"] = None
+        self.finish(context.clock.now_s)
 
     def is_over(self) -> bool:
         """Return whether the run ends at this instant, given that it has reached its step limit."""

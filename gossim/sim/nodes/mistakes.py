@@ -2,14 +2,23 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Sequence
+from fractions import Fraction
 
+from ...errors import RunError
 from ...optimizers.schedules import Scheduler
 from ..state.context import Context
 from ..state.inspection import accesses
 from .worker import Worker
 
 LIKE_X = ("X", "model", "parameters", "params", "theta", "w", "weights")
+
+FAR_APART = 1.25
+"""The ratio above which the steps and the learning rates of two workers differ enough for a warning."""
+
+NOTICEABLE_SHARE = 0.05
+"""The share of a run that is worth a warning if it is lost, or is beyond the end of a scheduler."""
 
 
 def observed_mistakes(context: Context, workers: Sequence[Worker]) -> list[str]:
@@ -20,7 +29,8 @@ def observed_mistakes(context: Context, workers: Sequence[Worker]) -> list[str]:
         *uncollected,
         *_unused_settings(context),
         *_recoveries(context, workers),
-        *_overrun_scheduler(context, workers),
+        *_uneven_schedule(context, workers),
+        *_lost_periods(context),
     ]
 
 
@@ -48,14 +58,41 @@ def _unused_settings(context: Context) -> Iterator[str]:
         yield "optimizer.clip_norm has no effect, because `clips_mean` moves it into `w.step`, which is never called"
 
 
-def _overrun_scheduler(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
-    """Say if fast workers have gone beyond the steps for which a scheduler was written. A cosine then rises again."""
-    optimizer = context.settings.optimizer
-    mean = context.settings.until.steps
-    if not (mean and optimizer and isinstance(optimizer.schedule, Scheduler)):
+def _uneven_schedule(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
+    """Say if workers have ended far apart in their schedule, or beyond a scheduler's end, where a cosine rises."""
+    optimizer = context.recipe.optimizer if context.with_gradients else None
+    if not optimizer or (optimizer.progress == "run" and not context.has_rounds):
         return
-    if any(worker.optimizer and worker.optimizer.steps > mean + 1 for worker in workers):
-        yield f"fast workers took more than {mean:,} steps, and their schedulers continued beyond that step"
+    steps = [w.optimizer.steps for w in workers if w.up and w.optimizer and w.optimizer.steps]
+    if not steps or any(worker.skipped_steps or worker.sits_out for worker in workers):
+        return
+    ends = (min(steps), sum(steps) // len(steps), max(steps)) if max(steps) - 2 > FAR_APART * min(steps) else ()
+    try:
+        factors = [optimizer.schedule.at(step - 1, context.clock.now_s) for step in ends]
+    except RunError:  # a user's schedule has failed, which the run reports
+        return
+    mean = context.steps.limit / context.settings.workers
+    if factors and max(factors) > FAR_APART * min(factors):
+        remedy = "give a schedule in seconds" if context.has_rounds else "set `optimizer.progress: run`"
+        yield f"fast and slow workers ended far apart in the learning-rate schedule; to decay together, {remedy}"
+    elif isinstance(optimizer.schedule, Scheduler) and max(steps) - 2 > (1 + NOTICEABLE_SHARE) * mean:
+        yield f"some workers took more than {math.ceil(mean):,} steps, and their schedulers continued beyond that step"
+
+
+def _lost_periods(context: Context) -> Iterator[str]:
+    """Say if `until.epochs` has allowed clearly fewer of the periods, which are rounded up, than it seems to."""
+    settings = context.settings
+    has_ended = context.steps.taken >= (settings.gradients_in_epochs() or math.inf)
+    if not (has_ended and (period := context.recipe.period_in_epochs())):
+        return
+    epochs, steps = period
+    expected = Fraction(repr(settings.until.epochs)) // epochs
+    completed = context.steps.taken // steps
+    if completed < (1 - NOTICEABLE_SHARE) * expected:
+        yield (
+            f"until.epochs allowed {completed} of {expected} periods, because each worker rounds its epoch up; "
+            f"for all of them, write `until: {{steps: {math.ceil(expected * steps / settings.workers)}}}`"
+        )
 
 
 def _recoveries(context: Context, workers: Sequence[Worker]) -> Iterator[str]:

@@ -32,6 +32,9 @@ from .restarts import Restarts
 from .step_count import Steps
 from .updates import Updates
 
+ROUND_METHODS = {"all_mean", "allreduce", "gather", "gathered", "gossip", "group", "invitation", "mix"}
+"""Workers that call these methods share rounds, and need the same learning rate in the same round."""
+
 
 class Call(NamedTuple):
     """A call of a method of a worker or a server, with the arguments that its rules depend on."""
@@ -129,6 +132,8 @@ class Context:
             if settings.restart and algorithm.uses_restart()
             else None
         )
+        self.has_rounds = self.restarts is not None  # also from the first call of one of the `ROUND_METHODS` on
+        self.positions: dict[tuple[int, int], int] | None = None  # in the schedule, by worker and gradient, if wanted
         self.stalls: Stalls | None = None
         self.updates = Updates()
         self.checked_sites: set[tuple[object, ...]] = set()  # see `gossim.sim.nodes.checked_worker`
@@ -158,6 +163,7 @@ class Context:
     def check_call(self, method: str, options: Mapping[str, Any]) -> None:
         """Record a call, and apply the rules of its method. Raises RunError."""
         self.calls.append(Call(method, options))
+        self.has_rounds |= method in ROUND_METHODS
         if not self.is_preview:
             self.cautions += self._as_given._check_calls(self.calls, self.settings)
 

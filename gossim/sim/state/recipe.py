@@ -13,6 +13,7 @@ from ...errors import InputError
 from ...optimizers import OptimizerSettings, Shapes, layout_of
 from ...optimizers.from_torch import TorchSettings
 from ...optimizers.groups import Ties, check_ties
+from ...optimizers.schedules import Scheduler
 from ...process.call_cache import call_cache, warn_once
 from ...schema.periods import periods_in_epochs
 from ...schema.violations import short
@@ -61,7 +62,15 @@ class Recipe:
             return optimizer
         workers = self.settings.workers
         stretch = workers / Fraction(self._given.training_at_once(workers))
-        return optimizer.in_steps(self._epoch("schedule") * stretch / every)
+        return optimizer.in_steps(self._epoch("schedule") * stretch / every, bool(self.settings.until.epochs))
+
+    def period_in_epochs(self) -> tuple[Fraction, int] | None:
+        """If the algorithm's period is given in epochs, return them, and the steps of all workers in one period."""
+        if not self._periods:
+            return None
+        key, epochs, steps_each = self._periods[0]
+        steps = sum(getattr(self.algorithm_of(worker), key) for worker in range(self.settings.workers))
+        return epochs, steps * (getattr(self.algorithm, steps_each) if steps_each else 1)
 
     def shapes(self) -> Shapes:
         """Return the shapes of the model's trainable tensors. A model that is a formula has one vector, `x`."""
@@ -81,6 +90,11 @@ class Recipe:
                 for caution in check_ties(optimizer.groups, *self._tensors(), path):
                     warn_once(caution)
                 layout_of(optimizer, self.shapes(), path)
+        steps = self.settings.until.steps
+        if steps and self.optimizer and isinstance(schedule := self.optimizer.schedule, Scheduler):
+            schedule.at(steps - 1, 0)  # any scheduler may have been made for fewer steps
+            if steps > schedule.max_steps:
+                raise InputError(f"optimizer: the total_steps of OneCycleLR end before until.steps = {steps}")
 
     def optimizer_of(self, name: str) -> OptimizerSettings:
         """Return the settings of the scenario's optimizer that apply to the named tensor."""
