@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 import subprocess
 import sys
@@ -76,6 +77,23 @@ def with_prefix(number: float, unit: str) -> str:
 def readable_rate(bytes_per_s: float) -> str:
     """Format a rate in both bits and bytes per second, because they are often confused."""
     return f"{with_prefix(8 * bytes_per_s, 'bit/s')} ({with_prefix(bytes_per_s, 'B/s')})"
+
+
+def without_seed(message: str) -> str:
+    """Return what the messages of an arm's seeds share if they have one cause: all but the numbers after the arm."""
+    arm, _, details = message.partition("', seed ")
+    return arm + re.sub(r"\d[\d.,e+-]*", "", details)
+
+
+def once_per_cause(messages: str) -> str:
+    """Keep the first of the lines that differ only in their seeds and numbers, and count the others."""
+    groups: dict[object, list[str]] = {}
+    for number, line in enumerate(messages.split("\n")):
+        groups.setdefault(without_seed(line) if "', seed " in line else number, []).append(line)
+    return "\n".join(
+        f"{first} (likewise in {counted(len(others), 'more seed')})" if others else first
+        for first, *others in groups.values()
+    )
 
 
 def counted(count: int, noun: str) -> str:

@@ -63,6 +63,7 @@ class Results(RunData):
         Returns:
             One row per arm. Values are means over the seeds, and columns that end in `_se` are standard errors. The
             time to the target is given only if every seed reached it. `time_to_model_s` adds the final average.
+            The printed answer has medians instead, which exist even if some seeds miss the target.
         """
         return summarise(self)
 
@@ -144,6 +145,7 @@ class Results(RunData):
         Returns:
             One row per pair and measure, with the mean difference, paired by seed, and its 95% confidence interval.
             Times to the target are compared as a ratio: how many times faster the first arm reaches the target.
+            This is a mean over seeds, and can differ from the printed answer, which divides the median times.
         """
         from .analysis.comparison import compare
 
@@ -213,7 +215,7 @@ class Results(RunData):
     def sentences(self) -> list[str]:
         """Compare the first arm with each other arm in plain sentences, with the verdicts of `standings`.
 
-        The findings of `diagnosis` follow, except errors.
+        The findings of `diagnosis` follow, except errors. The printed answer compares the best arm with the baseline.
         """
         from .analysis.verdicts.sentences import sentences
 

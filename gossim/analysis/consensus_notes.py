@@ -15,8 +15,8 @@ ROUNDING_ERROR = 1e-9
 
 def weight_note(results: RunData) -> str | None:
     """Say in which arms Σα stayed 1 at every probe. The diagnosis names the arms in which it did not."""
-    by_arm = weight_totals(results).groupby("arm").agg({"error": "max", "alpha_lost": "max"})
-    kept = by_arm[(by_arm["error"] <= ROUNDING_ERROR) & (by_arm["alpha_lost"] == 0)]
+    by_arm = weight_totals(results).groupby("arm").agg({"error": "max", "alpha_lost": "max", "is_conserved": "all"})
+    kept = by_arm[by_arm["is_conserved"] & (by_arm["alpha_lost"] == 0)]
     if kept.empty:
         return None
     arms = [arm for arm in results.scenario.arms if arm in kept.index]
@@ -27,8 +27,9 @@ def weight_note(results: RunData) -> str | None:
 
 
 def weight_totals(results: RunData) -> pd.DataFrame:
-    """Return for each task with weights the largest `error` of Σα + lost weight, and both at its last probe.
+    """Check the invariant Σα + lost weight = 1 at every probe.
 
+    Each task with weights has a row with its largest `error`, whether the sum `is_conserved`, and both final terms.
     The error is infinite if Σα is NaN. A task without weights has no lost weight either.
     """
     totals = {"error": "max", "alpha_lost": "last", "alpha_sum": "last"}
@@ -37,7 +38,8 @@ def weight_totals(results: RunData) -> pd.DataFrame:
         weighted = piece.dropna(subset=["alpha_sum", "alpha_lost"], how="all").fillna({"alpha_lost": 0.0})
         errors = (weighted["alpha_sum"] + weighted["alpha_lost"] - 1).abs().fillna(math.inf)
         parts.append(weighted.assign(error=errors).groupby(["arm", "seed"]).agg(totals))
-    return pd.concat(parts).groupby(["arm", "seed"]).agg(totals)
+    by_task = pd.concat(parts).groupby(["arm", "seed"]).agg(totals)
+    return by_task.assign(is_conserved=by_task["error"] <= ROUNDING_ERROR)
 
 
 def distance_note(results: RunData, summary: pd.DataFrame) -> str | None:

@@ -17,7 +17,7 @@ from ..scenario.warnings import log_warnings, observed_warnings
 from ..schema.violations import short
 from ..sim.core.summary import Observed
 from ..tables.run_data import RunData
-from .consensus_notes import ROUNDING_ERROR, weight_totals
+from .consensus_notes import weight_totals
 from .learning import judged_columns, target_not_held, untrained_seeds
 
 STALLED_FACTOR = 10
@@ -317,7 +317,7 @@ def _weight(totals: Mapping[Any, float]) -> Iterator[Symptom]:
     lost = totals["alpha_lost"]
     if totals["error"] == math.inf:
         yield Symptom("wrong_weight", "Σα is not finite", "Σα was not a finite number at some probes")
-    elif totals["error"] > ROUNDING_ERROR:
+    elif not totals["is_conserved"]:
         text = f"Σα, including weight in flight and lost weight, differed from 1 by up to {totals['error']:.2g}"
         yield Symptom("wrong_weight", "Σα is not 1", text)
     elif lost > 0:

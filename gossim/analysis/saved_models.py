@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, NamedTuple, Self
 from ..errors import InputError, nearest
 from ..files.trust import trusting
 from ..process.call_cache import one_call
-from ..tables.model_files import relative_path
+from ..tables.earlier_runs import earlier_runs
+from ..tables.model_files import ModelFiles, relative_path
 from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
 
@@ -23,6 +24,7 @@ class SavedModel(NamedTuple):
     arm: str
     seed: int
     relative: Path
+    files: ModelFiles
 
     @classmethod
     def of(cls, run: RunData, arm: str, seed: int | None, worker: int | None) -> Self:
@@ -45,12 +47,17 @@ class SavedModel(NamedTuple):
         if status != "complete":
             why = status if status in ("diverged", "failed") else "has not finished"
             raise InputError(f"arm '{arm}', seed {seed}: {why}, so it has no model")
-        directory = run.model_files.directory
+        files = run.model_files
+        directory = files.directory
         if directory is not None:
-            stored = RunDirectory(directory).manifest()
             fixed = ("started", "files") if run.manifest["status"] == "complete" else ("started",)
-            if any(stored.get(key) != run.manifest.get(key) for key in fixed):
-                raise InputError(f"{directory}: another run has replaced this one and its models; open it again")
+            for folder in (directory, *earlier_runs(directory)):  # an edit moves the run there
+                stored = RunDirectory(folder).begun or {}
+                if all(stored.get(key) == run.manifest.get(key) for key in fixed):
+                    files = ModelFiles(folder)
+                    break
+            else:
+                raise InputError(f"{directory}: another run has replaced this one and its models")
         if worker is not None:
             if worker not in range(arms[arm].workers):
                 raise InputError(f"worker = {worker!r}: arm '{arm}' has the workers 0 to {arms[arm].workers - 1}")
@@ -58,11 +65,11 @@ class SavedModel(NamedTuple):
             if rows[rows["worker"] == worker]["distance"].isna().iloc[-1]:
                 raise InputError(f"worker = {worker}: did not take part in the last probe, so its model was not saved")
         relative = relative_path(list(arms).index(arm), arm, int(seed), None if worker is None else int(worker))
-        return cls(run, arm, int(seed), relative)
+        return cls(run, arm, int(seed), relative, files)
 
     def path(self) -> Path:
         """Return the path of the file. Raises InputError if the run has no directory."""
-        return self.run.model_files.path(self.relative)
+        return self.files.path(self.relative)
 
     @one_call()
     def module(self) -> nn.Module:
@@ -70,7 +77,7 @@ class SavedModel(NamedTuple):
         from ..problems.trained import trained_module  # imports torch
 
         settings = self.run.scenario.arms[self.arm]
-        content = self.run.model_files.read(self.relative)
+        content = self.files.read(self.relative)
         assert settings.problem is not None
         with trusting(self.run.scenario.trust):
             return trained_module(settings.problem, self.seed, settings.number_bits, content, self.relative.as_posix())

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import html
 import math
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -40,6 +41,9 @@ _TIMING_MEASURES = {
 
 HUGE = 1e9
 """A value from this size on is written with an exponent."""
+
+WORDS = {"accur.": "accuracy", "consens.": "consensus"}
+"""The full forms of the words that table headings abbreviate to fit a terminal."""
 
 VISIBLE_CHARGE = 0.01
 """The final average is shown if it adds more than this fraction to the time, cost or energy of some arm."""
@@ -218,3 +222,20 @@ def _target_cell(row: Any, name: str) -> str:
     if row["reached"] < row["seeds"]:
         return f"{row['reached']:.0f} of {row['seeds']:.0f}\nreached it" if row["reached"] else "not\nreached"
     return _format_cell(row, name, "{:.1f}", 1)
+
+
+def html_table(table: ShownTable) -> str:
+    """Render a formatted table as an HTML `<table>`, escaping all text."""
+    headings = ["\n".join(WORDS.get(line, line) for line in heading.split("\n")) for heading in table.headings]
+    heads = "".join(f'<th scope="col">{_escape_multiline(heading)}</th>' for heading in ["arm", *headings])
+    rows = "".join(
+        f'<tr><th scope="row">{_escape_multiline(label)}</th>'
+        f"{''.join(f'<td>{_escape_multiline(cell)}</td>' for cell in cells)}</tr>"
+        for label, cells in table.rows
+    )
+    caption = html.escape(table.caption)
+    return f"<table><caption>{caption}</caption><thead><tr>{heads}</tr></thead><tbody>{rows}</tbody></table>"
+
+
+def _escape_multiline(text: str) -> str:
+    return html.escape(text).replace("\n", "<br>")

@@ -11,6 +11,7 @@ import typer
 
 from .._version import __version__
 from ..errors import InputError, RunError, printable
+from ..formatting import once_per_cause
 from ..process.call_cache import one_call
 from ..process.console import configure_streams, new_console
 from ..process.gc_control import reduce_gc_frequency
@@ -103,7 +104,8 @@ def _print_error(label: str, error: Exception | None = None) -> None:
 
     text = Text.from_markup(label)
     if error:
-        text.append(f" {printable(str(error))}")  # as markup, even escaped, a pattern would lose the backslash of `\[`
+        message = once_per_cause(printable(str(error)))
+        text.append(f" {message}")  # as markup, even escaped, a pattern would lose the backslash of `\[`
     new_console(stderr=True, soft_wrap=True, highlight=False).print(text)
 
 

@@ -246,8 +246,6 @@ def _run_with_bars(
     if isinstance(failure, KeyboardInterrupt):
         note = f"interrupted; partial results are in {store.path}, and the same command continues from there"
         notes.print(note, highlight=False, markup=False)
-    elif plan.is_stored and results.manifest["runs"]:
-        notes.print(f"{store.path}: already holds this run; --force runs it again", highlight=False, markup=False)
     return results, failure
 
 

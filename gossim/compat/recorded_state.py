@@ -16,13 +16,18 @@ from typing import Any, ParamSpec, TypeVar
 
 from ..algorithms import Algorithm
 from ..algorithms._base import HANDED_BACK
-from ..process.call_cache import call_cache
+from ..process.call_cache import call_cache, warn_once
 from ..scenario.overrides import get_path, with_named_sections
 from ..sim.state.effects import is_self_contained
 from ..sim.state.own_copy import namespaces_of, own_copy
 
 Arguments = ParamSpec("Arguments")
 Result = TypeVar("Result")
+
+LAST_TASK_ONLY = (
+    "each task runs its own copy of an algorithm, so its attributes and callbacks show only what the last task has "
+    "recorded; to keep the records of all arms and seeds, use `w.log`"
+)
 
 
 @dataclass
@@ -46,10 +51,11 @@ def objects_in(data: Any) -> dict[str, Algorithm]:
     return {name: each for name, each in algorithms.items() if isinstance(each, Algorithm)}
 
 
-def note_task(name: str, given: Algorithm, running: object) -> None:
+def note_task(name: str, seed: int, given: Algorithm, running: object) -> None:
     """Remember the copy that the latest task of an arm runs, unless it cannot change."""
     if not is_self_contained(given):
         call_cache().setdefault(note_task, {})[name] = running
+        call_cache().setdefault(LAST_TASK_ONLY, set()).add((name, seed))
 
 
 def hands_state_back(function: Callable[Arguments, Result]) -> Callable[Arguments, Result]:
@@ -102,6 +108,8 @@ def _attributes(algorithm: object) -> dict[str, Any]:
 def _hand_back(pairs: list[tuple[Algorithm, object]]) -> None:
     """Give each algorithm the state of its copy. This has three passes, because algorithms may share a container."""
     pairs = [(algorithm, last) for algorithm, last in pairs if _differ(algorithm, last)]
+    if pairs and len(call_cache().get(LAST_TASK_ONLY, ())) > 1:
+        warn_once(LAST_TASK_ONLY)
     before = [_attributes(own_copy(as_given(algorithm), {})) for algorithm, _ in pairs]
     for (algorithm, last), given in zip(pairs, before, strict=True):
         fields = type(algorithm).model_fields if algorithm.model_config.get("frozen") else {"name"}

@@ -80,6 +80,14 @@ def report_activity(text: str) -> str:
     return previous
 
 
+def tell_once(text: str) -> None:
+    """Print a line on standard error, unless the call is quiet or has already printed it."""
+    activity = _current.get()
+    if activity and not activity.quiet and (tell_once, text) not in call_cache():
+        call_cache()[tell_once, text] = True
+        print(text, file=sys.stderr, flush=True)
+
+
 @dataclass
 class ProbeTimer:
     """The wall time of this process's probes since the first one. Their `share` of it is 0 in a short run."""

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import atexit
 import dis
+import gc
 import hashlib
 import io
 import os
@@ -22,6 +24,7 @@ from .file_audit import is_users
 from .pickles import ByContent, is_users_module
 
 _COMPUTED_NAMES = {"getattr", "vars", "__dict__", "attrgetter"}
+_DISPLAYS = ("rich.", "tqdm.", "torch.utils.tensorboard.", "tensorboardX.")  # their objects only show values
 _MAX_DEPTH = 8
 _LOCKS = (type(threading.Lock()), type(threading.RLock()))
 _CACHED = type(cache(len))
@@ -180,4 +183,16 @@ class _ByValue(ByContent):
 
 
 def _is_output(value: object) -> bool:
-    return isinstance(value, io.IOBase) and (value.closed or not value.readable())
+    if isinstance(value, io.IOBase):
+        return value.closed or not value.readable()
+    return f"{type(value).__module__}.".startswith(_DISPLAYS)
+
+
+@atexit.register
+def _flush_open_files() -> None:
+    """Flush the files that Python would not close at exit, because caches keep the user's code and globals alive."""
+    for file in gc.get_objects():
+        if type(file) in (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom):
+            with suppress(OSError, ValueError):
+                if file.writable():
+                    file.flush()

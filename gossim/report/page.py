@@ -10,12 +10,11 @@ from string import Template
 
 from plotly.offline import get_plotlyjs
 
+from ..analysis.answer.screen import answer_html
 from ..analysis.diagnosis import diagnose
-from ..analysis.shown_table import ShownTable, shown_table
+from ..analysis.shown_table import html_table, shown_table
 from ..analysis.summary import summarise
 from ..analysis.verdicts.next_steps import controls_advice, tune_command
-from ..analysis.verdicts.paired import RunComparison
-from ..analysis.verdicts.sentences import paragraphs
 from ..compat.deprecated import warn_deprecated
 from ..errors import InputError
 from ..files.atomic import write_text
@@ -23,9 +22,6 @@ from ..files.guards import path_errors
 from ..tables.run_data import RunData
 from .animation import animation, script_json
 from .curves import Chart, animation_charts, arm_lines, charts
-
-WORDS = {"accur.": "accuracy", "consens.": "consensus"}
-"""The full forms of the words that table headings abbreviate to fit a terminal."""
 
 
 def write_report(results: RunData, path: Path, lead: str = "", lead_charts: Sequence[Chart] = ()) -> None:
@@ -63,7 +59,7 @@ def page(results: RunData, lead: str = "", lead_charts: Sequence[Chart] = ()) ->
         "lead": lead,
         "about": html.escape(_run_info_line(results)),
         "table": html_table(shown_table(summarise(results), results.scenario)),
-        "sentences": _verdict_items(results, offers_controls=not lead),
+        "answer": answer_html(results) + ("" if lead else _controls_hint(results)),
         "diagnosis": _diagnosis_section(results),
         "animation": asset("animation.html") if animation_data else "",
         "beside": chart_containers(side_charts),
@@ -113,12 +109,9 @@ def asset(name: str) -> str:
     return (files(__package__) / name).read_text(encoding="utf-8")
 
 
-def _verdict_items(results: RunData, offers_controls: bool) -> str:
-    """Return the verdicts that the terminal shows, as list items."""
-    items = [html.escape(paragraph) for paragraph in paragraphs(RunComparison(results))]
-    if offers_controls and (advice := controls_advice(results)):
-        items.append(f"{advice} add <code>--controls</code> to <code>gossim run</code>.")
-    return "".join(f"<li>{item}</li>" for item in items)
+def _controls_hint(results: RunData) -> str:
+    advice = controls_advice(results)
+    return f"<p>{advice} add <code>--controls</code> to <code>gossim run</code>.</p>" if advice else ""
 
 
 def _diagnosis_section(results: RunData) -> str:
@@ -141,23 +134,6 @@ def _run_info_line(results: RunData) -> str:
     status = manifest.get("status", "")
     remark = "" if status == "complete" else f" The run's status is '{status}', so the results may be partial."
     return f"gossim {version}, {seed_range}, device {manifest.get('device', 'none')}.{remark}"
-
-
-def html_table(table: ShownTable) -> str:
-    """Render a formatted table as an HTML `<table>`, escaping all text."""
-    headings = ["\n".join(WORDS.get(line, line) for line in heading.split("\n")) for heading in table.headings]
-    heads = "".join(f'<th scope="col">{_escape_multiline(heading)}</th>' for heading in ["arm", *headings])
-    rows = "".join(
-        f'<tr><th scope="row">{_escape_multiline(label)}</th>'
-        f"{''.join(f'<td>{_escape_multiline(cell)}</td>' for cell in cells)}</tr>"
-        for label, cells in table.rows
-    )
-    caption = html.escape(table.caption)
-    return f"<table><caption>{caption}</caption><thead><tr>{heads}</tr></thead><tbody>{rows}</tbody></table>"
-
-
-def _escape_multiline(text: str) -> str:
-    return html.escape(text).replace("\n", "<br>")
 
 
 def chart_containers(charts: list[Chart]) -> str:

@@ -21,7 +21,8 @@ from ..scenario.input_hashes import changed_weights, initial_weights
 from ..scenario.loaded_files import LOADED, Loaded, combined, loaded_by, own_packages
 from ..scenario.scenario import Scenario
 from ..scenario.warnings import log_warnings
-from ..tables.run_directory import SCENARIO, TRIALS, RunDirectory
+from ..tables.run_directory import SCENARIO, TRIALS, RunDirectory, digest
+from .keys import ARM_KEYS, arm_keys, changed_code
 from .recovery import has_lost_models
 from .task import Identity, list_changes, loaded_changes, versions, warn_of_another_gossim
 
@@ -60,6 +61,7 @@ def new_manifest(scenario: Scenario, identity: Identity, device_name: str) -> di
         "recorded": 0,
         "figures_drawn": False,
         "inputs": dict(identity.inputs),
+        ARM_KEYS: arm_keys(scenario),
         "versions": versions(),
         "platform": platform.platform(),
         "executor": identity.stored_executor,
@@ -70,6 +72,7 @@ def carried_over(before: Mapping[str, Any]) -> dict[str, Any]:
     """Return the manifest keys that a resumed run carries over, such as the versions that `stored_digest` needs."""
     later = {*before.get("continued_by", []), versions()["gossim"]} - {before["versions"].get("gossim")}
     kept = {key: before[key] for key in ("started", "versions", "inputs") if before.get(key)}
+    kept[ARM_KEYS] = before.get(ARM_KEYS) or {}  # stored tasks never get new keys
     kept["resumed"] = [*before.get("resumed", []), timestamp()]
     return kept | ({"continued_by": sorted(later)} if later else {})
 
@@ -84,7 +87,7 @@ def stored_state(
     finished = is_finished(manifest, scenario)
     requested = identity._replace(device=None) if finished else identity
     stored = Identity.stored(directory, manifest)
-    if changes := requested.changes(stored) or stale_dependencies(directory.path, manifest, scenario):
+    if changes := requested.changes(stored) or outdated(directory.path, manifest, scenario):
         is_complete = manifest["status"] == "complete"
         has_other_file = stored.scenario != requested.scenario and not SUFFIX.search(str(stored.scenario))
         way = _way_to_continue(directory, stored, is_complete) if has_other_file else ""
@@ -128,6 +131,14 @@ def _way_to_continue(directory: RunDirectory, stored: Identity, is_complete: boo
 def stored_record(path: Path, manifest: Mapping[str, Any]) -> Loaded:
     """Return what the run in `path` has loaded. After a kill, the files of its tasks are ahead of its manifest."""
     return combined(*RunDirectory(path).parts("").loaded(), loaded_by(manifest))
+
+
+def outdated(path: Path, manifest: Mapping[str, Any], scenario: Scenario) -> list[str]:
+    """Describe why the work in `path` cannot be continued, even if its scenario and inputs seem to be the same."""
+    written = (manifest.get("files") or {}).get(SCENARIO)
+    if written and written != digest(path / SCENARIO):
+        return [f"its {SCENARIO} was edited after the run"]
+    return stale_dependencies(path, manifest, scenario) or changed_code(manifest, scenario)
 
 
 def stale_dependencies(path: Path, manifest: Mapping[str, Any], scenario: Scenario) -> list[str]:

@@ -13,11 +13,12 @@ from ..errors import InputError, RunError
 from ..estimates.limits import affordable_jobs, default_jobs, likely_device, require_feasible
 from ..execute.planes import NUMPY
 from ..optimizers.from_torch import TorchSettings
+from ..process.activity import tell_once
 from ..profiling import NullStopwatch, Stopwatch
 from ..results import Results
 from ..scenario.scenario import Scenario
-from ..scenario.typed_code import reject_redefined_classes
-from ..tables.run_directory import RunDirectory
+from ..scenario.typed_code import require_named_classes
+from ..tables.run_directory import TRIALS, RunDirectory
 from .backends.base import Backend
 from .backends.processes import preload_packages, select_gpu
 from .lockstep import exchanges_in_lockstep
@@ -100,6 +101,8 @@ class RunPlan:
         directory = self.directory
         if directory and self.is_stored:
             directory.delete_leftovers()
+            if directory.path.parent.name != TRIALS:
+                tell_once(f"{directory.path}: already holds this run; --force runs it again")
             return Results.of(directory.read(imports=True))
         with (self.resources.stopwatch or NullStopwatch()).share("preparing"):
             store, jobs = self.prepare(progress)
@@ -135,7 +138,7 @@ class RunPlan:
         identity = self.identity
         expected_device = likely_device(scenario, identity.with_gradients)
         if self._jobs_on(expected_device)[1] > 1:  # early, so that their imports overlap with the checks
-            reject_redefined_classes(scenario)
+            require_named_classes(scenario)
             preload_packages(identity.with_gradients)
         if expected_device == "cuda":
             select_gpu()  # `gossim rank` executes whole runs in pool processes
@@ -145,8 +148,8 @@ class RunPlan:
         requested, jobs = self._jobs_on(device[0])
         if jobs < requested:
             progress.warn(f"running {jobs} at a time instead of {requested}: there is not enough memory for more")
-        if jobs > 1:
-            reject_redefined_classes(scenario)
+        if jobs > 1 or self.cluster:
+            require_named_classes(scenario)
         return TaskStore(scenario, identity, device, self.directory, self.resources), jobs
 
     def _jobs_on(self, device: str) -> tuple[int, int]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from ..process.activity import report_activity
+from ..process.activity import report_activity, tell_once
 from ..scenario.arm import Arm
 from ..scenario.derived import steps_limit
 from ..scenario.sweep import Point
@@ -69,6 +69,7 @@ class PlainProgress(NoProgress):
 
     def kept(self, name: str, seed: int) -> None:
         self.finished += 1
+        tell_once("some tasks were stored before, and are not computed again; --force repeats them")
 
     def done(self, message: str | None) -> None:
         self.finished += 1
@@ -88,7 +89,10 @@ class SweepProgress(Protocol):
 class NoSweepProgress:
     """Displays no progress for a sweep."""
 
-    def begin(self, points: int, done: int) -> None: ...
+    def begin(self, points: int, done: int) -> None:
+        if done:
+            tell_once(f"{done} of {points} points were done before")
+
     def point(self, point: Point, error: str | None) -> None: ...
 
 

@@ -13,7 +13,7 @@ from typing import Self
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TextColumn, TimeElapsedColumn, TimeRemainingColumn
 
-from ..formatting import counted
+from ..formatting import counted, without_seed
 from ..process.activity import report_activity
 from ..scenario.arm import Arm
 from ..scenario.scenario import Scenario
@@ -85,6 +85,7 @@ class LiveProgress(_Bars):
         self.due_s = 0.0
         self.line_due_s = self.begun_s + LINE_EVERY_S
         self.reused = 0
+        self.said: set[str] = set()
         self.first_report: tuple[float, float] | None = None  # its wall time, and the tasks that had run by then
         if runs >= MANY_TASKS:
             console.print(f"preparing {runs:,} runs: every arm with every seed", highlight=False)
@@ -114,16 +115,17 @@ class LiveProgress(_Bars):
         now = self.running.pop((self.now.name, self.now.seed))
         self.finished[now.name] += 1
         left = self._show()
-        if message:
+        if message and self._is_new(message):
             self.console.print(message, style="bold red", highlight=False, markup=False)
         self._print_line(left)
 
     def _print_line(self, left: str) -> None:
-        """Without a terminal, print how many tasks have finished, if all have or a line is due."""
+        """Print how many tasks have finished, if all have or a line is due. A terminal gets it only after reuse."""
         now_s = time.perf_counter()
         total = len(self.tasks) * self.repeats
         finished = self.finished.total()
-        if self.console.is_terminal or (finished < total and now_s < self.line_due_s):
+        is_reuse_news = self.reused and finished == total
+        if (self.console.is_terminal and not is_reuse_news) or (finished < total and now_s < self.line_due_s):
             return
         self.line_due_s = now_s + max(LINE_EVERY_S, (now_s - self.begun_s) / 2)
         line = f"{finished:,} of {counted(total, 'task')} finished"
@@ -132,7 +134,14 @@ class LiveProgress(_Bars):
         self.console.print(f"{line}; {left}" if left else line, highlight=False, soft_wrap=True)
 
     def warn(self, message: str) -> None:
-        self.console.print(f"warning: {message}", style="yellow", highlight=False, markup=False, soft_wrap=True)
+        if self._is_new(message):
+            self.console.print(f"warning: {message}", style="yellow", highlight=False, markup=False, soft_wrap=True)
+
+    def _is_new(self, message: str) -> bool:
+        """Return False if the same was said about another seed of an arm."""
+        is_new = without_seed(message) not in self.said
+        self.said.add(without_seed(message))
+        return is_new
 
     def _show(self) -> str:
         """Update the current arm's bar and the overall bar. Returns the remaining time at the average speed so far."""

@@ -22,12 +22,12 @@ from ..files.json_files import read_mapping
 from ..files.trust import Trust, trusting
 from ..formatting import shell_line
 from ..scenario.scenario import Scenario
-from ..scenario.value_hashes import IGNORED, ValueChange
 from ..tables.earlier_runs import earlier_runs, finish_moving, move_to_earlier
 from ..tables.run_directory import SUCCESSOR, SUPERSEDED, TRIALS, TRIALS_TABLE, RunDirectory
-from .manifest import has_results, stale_dependencies
+from .keys import ARM_KEYS, arm_keys
+from .manifest import has_results, outdated
 from .plan import model_read_from
-from .reuse import may_supply, supersede
+from .reuse import supersede
 from .task import Identity, differences, list_changes
 
 SEARCH = "search.json"
@@ -106,7 +106,7 @@ class Rerun:
             supersede(others)
             delete(*filter(os.path.isfile, [self.out / SUPERSEDED]))
         else:
-            self.sources = [RunDirectory(path) for path in others if may_supply(path)]
+            self.sources = [RunDirectory(path) for path in others]
 
     def set_aside(self, changes: list[str]) -> bool:
         """Check the request, and move the stored run into `earlier/`. Returns False if it has to stay in place."""
@@ -115,8 +115,7 @@ class Rerun:
         self._check()
         self._check = None
         kept = move_to_earlier(RunDirectory(self.out))
-        if may_supply(kept):
-            self.sources.insert(0, RunDirectory(kept))
+        self.sources.insert(0, RunDirectory(kept))
         self.tell(replacement_note(self.out, changes, kept))
         return True
 
@@ -125,7 +124,7 @@ class Rerun:
         folder = self.out / TRIALS
         if self.search is not None and (folder.is_dir() or not self.identity.with_gradients):
             request = {"scenario": self.identity.scenario, "inputs": self.identity.inputs, "options": self.search}
-            text = json.dumps(request, indent=2) + "\n"
+            text = json.dumps(request | {ARM_KEYS: arm_keys(self.scenario)}, indent=2) + "\n"
             with suppress(OSError):
                 if (folder / SEARCH).read_text(encoding="utf-8") == text:
                     return
@@ -172,11 +171,12 @@ class Rerun:
                     requested = Scenario.parse(request["scenario"])
                 stored = stored._replace(scenario=requested.to_data(), inputs=request["inputs"])
                 options = request["options"]
+                manifest = manifest | {ARM_KEYS: request.get(ARM_KEYS)}
             elif self.search is not None and "one_worker" in stored.scenario["arms"].keys() - self.scenario.arms.keys():
                 return Edit("unknown", [])  # up to 0.6, controls without gradients left no request
         except (InputError, KeyError):  # the command itself reports a damaged run
             return Edit("unknown", [])
-        stale = stale_dependencies(directory.path, manifest, self.scenario)
+        stale = outdated(directory.path, manifest, self.scenario)
         changed_options = list(differences(options, self.search)) if options else []
         if self.search and not options:
             changed_options = ["the controls are new" if self.search == CONTROLS else "the tuning is new"]
@@ -208,11 +208,7 @@ class Rerun:
 
 def replacement_note(out: Path, changes: list[str], kept: Path) -> str:
     """Return the line that says what has changed in a directory, and where its earlier work is."""
-    note = f"{out}: {list_changes(changes) or 'the request has changed'}. The earlier results are kept in {kept}."
-    labels = [change.label for change in changes if isinstance(change, ValueChange)]
-    if labels and len(labels) == len(changes):
-        note += f" If this cannot affect the results, set {IGNORED}={','.join(labels)} to reuse them."
-    return note
+    return f"{out}: {list_changes(changes) or 'the request has changed'}. The earlier results are kept in {kept}."
 
 
 def _is_usable(path: Path) -> bool:

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import json
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -13,94 +11,56 @@ from ..analysis.final_average import RECORDED
 from ..columns import TABLES
 from ..errors import InputError
 from ..files.atomic import link, write_text
-from ..files.json_files import read_mapping
-from ..scenario.input_hashes import changed_inputs, inputs
 from ..scenario.loaded_files import LOADED, combined, loaded_by, own_packages
-from ..scenario.overrides import get_path, merged_arm
 from ..scenario.scenario import Scenario
-from ..scenario.value_hashes import is_value, names_by_content, source_of
-from ..settings import Settings
 from ..tables.frames import concat_tables
 from ..tables.model_files import relative_path
 from ..tables.parts import Part, Parts, RecordedTables
 from ..tables.run_directory import SUPERSEDED, TRIALS, RunDirectory
+from .keys import ARM_KEYS, comparable, only_arm
 from .manifest import stale_dependencies
 from .recovery import lost_model, stored_parts
-from .task import Identity, Task, environment_changes, stored_digest, versions
+from .task import Task, stored_digest
+
+ENVIRONMENT = ("versions", "device", "executor")
+"""The entries of a manifest that must be equal. Another version of gossim may have computed other results."""
 
 
-def same_arms(
-    scenario: Scenario, identity: Identity, stored: Identity, header: Mapping[str, Any], path: Path
-) -> dict[str, str]:
-    """Return the name of each arm in the stored work that gives the same results, by its name in the scenario.
+def same_arms(scenario: Scenario, wanted: Mapping[str, Any], stored: Mapping[str, Any], path: Path) -> dict[str, str]:
+    """Return the stored name of each arm whose tasks the work in `path` may supply. Nothing else grants reuse.
 
     Args:
         scenario: The scenario that is to run.
-        identity: Its identity, with the device.
-        stored: The identity of the stored work.
-        header: Its manifest.
-        path: Its folder.
+        wanted: Its manifest.
+        stored: The manifest of the stored run, or the header of a screening.
+        path: The folder of the stored work.
     """
-    if identity.scenario["seed"] != stored.scenario["seed"]:  # only the first seed has a timeline
+    run = path.parents[1] if path.parent.name == TRIALS else path
+    if os.path.lexists(run / SUPERSEDED) or any(stored.get(entry) != wanted[entry] for entry in ENVIRONMENT):
         return {}
-    if identity.stored_executor != stored.stored_executor:
+    if stored.get("continued_by") or wanted.get("continued_by"):  # two versions have a part in one of them
         return {}
-    if environment_changes({"versions": stored.versions, "device": stored.device}, identity.versions, identity.device):
-        return {}
+    stored_keys = {name: comparable(key) for name, key in (stored.get(ARM_KEYS) or {}).items()}
     names = {}
-    stored = _with_names_by_content(stored)
-    stored_arms = _whole_arms(stored)
-    for name, sections in _whole_arms(_with_names_by_content(identity)).items():
-        equal = [other for other, its in stored_arms.items() if its == sections]
-        if not equal:
-            continue
-        alone = _only(scenario, name)
-        used = _with_names_by_content(identity._replace(scenario={}, inputs=inputs(alone))).inputs
-        sources = set(map(source_of, used))
-        before = {key: digest for key, digest in stored.inputs.items() if source_of(key) in sources}
-        if any(key not in identity.inputs and _is_deleted(key) for key in stored.inputs):
-            continue  # the arm may have read it from a directory
-        if not changed_inputs(before, used) and not stale_dependencies(path, header, alone):
+    for name, key in wanted[ARM_KEYS].items():
+        equal = [other for other, its_key in stored_keys.items() if its_key == comparable(key)]
+        if equal and not stale_dependencies(path, stored, only_arm(scenario, name)):
             names[name] = name if name in equal else equal[0]
     return names
-
-
-def _with_names_by_content(identity: Identity) -> Identity:
-    text = json.dumps([identity.scenario, identity.inputs])
-    for name, by_content in names_by_content(identity.inputs).items():
-        text = text.replace(name, by_content)
-    scenario, digests = json.loads(text)
-    return identity._replace(scenario=scenario, inputs=digests)
-
-
-def _whole_arms(identity: Identity) -> dict[str, dict[str, Any]]:
-    """Return each arm with the sections that it inherits. Its tables do not depend on the other keys of a scenario."""
-    shared = {key: value for key, value in identity.scenario.items() if key in Settings.model_fields}
-    return {name: merged_arm(shared, sections) for name, sections in identity.scenario["arms"].items()}
-
-
-def may_supply(path: Path) -> bool:
-    """Return whether a folder may supply tasks. Another version of gossim may have computed other results."""
-    if os.path.lexists(path / SUPERSEDED):
-        return False
-    for header in (path / "manifest.json", *sorted(path.glob(f"{TRIALS}/*/*.json"))):
-        with suppress(InputError):
-            stored = read_mapping(RunDirectory(header.parent).checked_path(header.name))
-            return bool(get_path(stored, "versions.gossim") == versions()["gossim"])
-    return False
 
 
 def supersede(paths: Iterable[Path]) -> None:
     """Keep these runs from supplying tasks, because `--force` says that something unnoticed may have changed."""
     for path in paths:
-        if may_supply(path) and os.access(path, os.W_OK):
+        has_work = os.path.isfile(path / "manifest.json") or os.path.isdir(path / TRIALS)
+        if has_work and os.access(path, os.W_OK):
             write_text(path / SUPERSEDED, "")
 
 
 def reusable_parts(
-    tasks: Sequence[Task], source: RunDirectory, target: RunDirectory, parts: Parts
+    tasks: Sequence[Task], wanted: Mapping[str, Any], source: RunDirectory, target: RunDirectory, parts: Parts
 ) -> Iterator[tuple[Task, Part]]:
-    """Yield those tasks of one run that `source` has finished, with their results.
+    """Yield those tasks of the run with the manifest `wanted` that `source` has finished, with their results.
 
     Their models are linked into `target`. The checkpoints of the other tasks are copied into its `parts`.
     """
@@ -108,22 +68,21 @@ def reusable_parts(
         manifest = source.begun
         if manifest is None or not tasks:
             return
-        stored = Identity.stored(source, manifest)
-        names = same_arms(tasks[0].scenario, tasks[0].identity, stored, manifest, source.path)
+        names = same_arms(tasks[0].scenario, wanted, manifest, source.path)
         unfinished = source.parts(stored_digest(source, manifest) if names and source.parts("").any() else "")
     except InputError:  # a damaged run is only not reused
         return
-    wanted = {(names[task.name], task.seed): task for task in tasks if task.name in names}
-    in_tables = stored_parts(source, wanted)
-    for (was, seed), task in wanted.items():
-        place = list(stored.scenario["arms"]).index(was)
+    matches = [((names[task.name], task.seed), task) for task in tasks if task.name in names]
+    in_tables = stored_parts(source, dict(matches))
+    for (was, seed), task in matches:
+        place = list(manifest[ARM_KEYS]).index(was)
         part = _in_memory(unfinished.load(place, was, seed)) or in_tables.get((was, seed))
         if part is None or part.entry["status"] not in ("complete", "diverged"):
             if was == task.name and _has_same_values(task, unfinished, place):
                 parts.take_checkpoint(task.place, seed, unfinished, place)
         elif not (task.with_values and part.recorded.frames["parameters"].empty):
             renamed = _fitted(_renamed(part, task.name), task)
-            if own_packages(_only(task.scenario, task.name)):
+            if own_packages(only_arm(task.scenario, task.name)):
                 renamed.entry[LOADED] = combined(part.entry.get(LOADED), loaded_by(manifest))
             _link_models(source.path, place, was, task, target.path)
             if not lost_model(target, task.scenario, renamed.entry, renamed.recorded.of("workers")):
@@ -141,15 +100,6 @@ def _has_same_values(task: Task, parts: Parts, place: int) -> bool:
     """Return whether a checkpoint records the workers' parameters if and only if the task does."""
     files = (parts.checkpoint(place, task.seed), parts.piece(place, task.seed, 0).path)
     return task.with_values == any(parts.read(file, "parameters.parquet") for file in files)
-
-
-def _is_deleted(name: str) -> bool:
-    """Return whether the name of an input is the path of a data file that no longer exists."""
-    return "/" in name and not is_value(name) and not name.endswith((")", ".py")) and not os.path.exists(name)
-
-
-def _only(scenario: Scenario, name: str) -> Scenario:
-    return scenario.model_copy(update={"arms": {name: scenario.arms[name]}})
 
 
 def _renamed(part: Part, name: str) -> Part:

@@ -334,7 +334,7 @@ def new_world(
         with_gradients=task.with_gradients,
         machines=machines,
     )
-    note_task(task.name, arm.algorithm, world.context.algorithm)
+    note_task(task.name, task.seed, arm.algorithm, world.context.algorithm)
     return world
 
 

@@ -26,6 +26,7 @@ from ..results import SweepResults
 from ..scenario.scenario import Scenario
 from ..scenario.sources import Source, content_of
 from ..scenario.sweep import Point, Sweep
+from ..scenario.typed_code import require_named_classes
 from ..scenario.vary import folder_name
 from ..scenario.warnings import log_warnings
 from ..tables.run_data import RunData
@@ -33,7 +34,7 @@ from ..tables.run_directory import RunDirectory
 from .backends.processes import preload_packages
 from .manifest import OtherWork, has_results, stored_device, stored_state
 from .progress import NoProgress, NoSweepProgress, PlainProgress, SweepProgress
-from .reuse import may_supply, supersede
+from .reuse import supersede
 from .scheduler import AnyCluster, check_backend, collect, open_backend
 from .sweep_directory import POINT, SweepDirectory
 from .task import Identity, Resources
@@ -93,6 +94,8 @@ def sweep(
     check_backend(cluster, jobs)
     points = _points(definition, part, limits)
     count = 1 if cluster else _start_jobs(points, jobs)
+    for point in points if cluster or count > 1 else ():
+        require_named_classes(point.scenario.trusted())
     on_gpu = any(likely_device(point.scenario) == "cuda" for point in points)
     with nullcontext(out) if out is not None else TemporaryDirectory(prefix="gossim-") as folder:
         directory = SweepDirectory(Path(folder))
@@ -211,7 +214,7 @@ class _Table:
             if obstacles := _obstacles(folder, scenario, store.identity):  # now including the device
                 self.directory.set_aside([point], obstacles)
             store.resumes = stored_state(folder, scenario, store.identity) == "unfinished"
-            store.sources = [RunDirectory(path) for path in self.directory.earlier_forms(point) if may_supply(path)]
+            store.sources = [RunDirectory(path) for path in self.directory.earlier_forms(point)]
             if not store.resumes:  # it has no finished task
                 folder.delete()
                 make_folder(folder.path)

@@ -25,22 +25,21 @@ from ..problems.data._targets import Tasks, inferred_tasks
 from ..process.call_cache import one_call
 from ..process.copies import UNKNOWN
 from ..results import SweepResults
-from ..scenario.input_hashes import changed_inputs, changed_weights, inputs
+from ..scenario.input_hashes import changed_weights
 from ..scenario.loaded_files import LOADED, portable_digests
 from ..scenario.overrides import with_named_sections
 from ..scenario.scenario import Scenario, load
 from ..scenario.sweep import Point, Sweep
-from ..scenario.value_hashes import ATTRIBUTE, is_ignored
+from ..scenario.value_hashes import ATTRIBUTE, is_ignored, is_value, label_of, source_of
 from ..scenario.vary import folder_name
 from ..scenario.warnings import log_warnings
 from ..scenario.yaml_file import read_scenario
 from ..tables.earlier_runs import earlier_runs, keep_files
 from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
-from .manifest import is_finished, stale_dependencies
-from .recovery import has_lost_models
+from .manifest import stored_state
 from .reruns import replacement_note
-from .task import differences, package_versions, versions, warn_of_another_gossim
+from .task import Identity, differences, package_versions, warn_of_another_gossim
 
 ENDED = ("complete", "failed")
 """The values of `status` in the manifest of a finished run."""
@@ -216,18 +215,9 @@ class SweepDirectory:
         manifest = self.ended(point)
         if manifest is None or {entry["status"] for entry in manifest["runs"]} - {"complete", "diverged"}:
             return False
-        if not is_finished(manifest, point.scenario):
-            return False
-        if has_lost_models(self.run_directory(point), manifest, point.scenario):
-            return False
-        if package_versions(manifest.get("versions") or {}) != package_versions(versions()):
-            return False
-        if "inputs" not in manifest or changed_inputs(manifest["inputs"] or {}, inputs(point.scenario)):
-            return False
-        if stale_dependencies(self.path, manifest, point.scenario):
-            return False
-        warn_of_another_gossim(self.path, manifest)
-        return True
+        with suppress(InputError):
+            return stored_state(self.run_directory(point), point.scenario, Identity.of(point.scenario)) == "finished"
+        return False
 
     def add(self, point: Point, results: RunData | None, error: str | None = None) -> None:
         """Add a point's rows to the table. If it could not start, `results` is None and all its rows are `failed`."""
@@ -313,6 +303,11 @@ def require_same_inputs(located: Iterable[tuple[SweepDirectory, dict[str, Any]]]
         for what, values in recorded.items():
             for name, value in values.items():
                 before, where = seen.setdefault((what, name), (value, store.path))
+                if before != value and is_value(name):
+                    raise InputError(
+                        f"{store.path} and {where}: ran with different values of `{label_of(name)}`, which "
+                        f"{source_of(name)} reads; all parts need the same value"
+                    )
                 if before != value:
                     difference = f"{name} {value}" if what == "versions" else f"a different version of {name}"
                     other = f"{before}" if what == "versions" else "the original"

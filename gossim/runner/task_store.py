@@ -115,7 +115,7 @@ class TaskStore:
             else:
                 self._resume(directory, parts, before)
             for source in self.sources:
-                for task, part in reusable_parts(list(self.todo()), source, directory, parts):
+                for task, part in reusable_parts(list(self.todo()), self.manifest, source, directory, parts):
                     self._keep(task, part, is_saved=False)
                     self.reused += 1
 

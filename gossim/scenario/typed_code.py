@@ -9,10 +9,13 @@ import pickle
 import re
 import sys
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any
 
+from ..algorithms import ALGORITHMS, Algorithm
+from ..algorithms._by_path import algorithm_class, is_path
 from ..errors import InputError, error_line
-from ..process.copies import COPIES, SUFFIX, define_copies
+from ..process.copies import COPIES, define_copies
 from .code_hashes import is_interactive
 from .scenario import Scenario
 from .warnings import log_warnings
@@ -66,10 +69,26 @@ def define_code(packed: bytes) -> None:
         vars(sys.modules["__main__"]).update(pickle.loads(typed))
 
 
-def reject_redefined_classes(scenario: Scenario) -> None:
-    """Raise InputError if an algorithm's name now refers to a different class, which other processes would use."""
-    for arm in scenario.arms.values():
-        module, _, name = SUFFIX.sub("", arm.algorithm.name).partition(":")
-        classes = type(arm.algorithm).__mro__  # a copy of a built-in algorithm runs as a subclass with another `name`
-        if module == "__main__" and getattr(sys.modules[module], name, None) not in classes:
-            raise InputError(f"{name}: was redefined after the scenario was created; create the scenario again")
+def unstored_fields(algorithm: Algorithm) -> dict[str, Any]:
+    """Return the fields that were given a value, but that no scenario holds, because they have `exclude=True`."""
+    excluded = {name for name, field in type(algorithm).model_fields.items() if field.exclude}
+    return {name: getattr(algorithm, name) for name in sorted(excluded & algorithm.model_fields_set)}
+
+
+def require_named_classes(scenario: Scenario) -> None:
+    """Raise InputError unless each arm's section recreates its algorithm, as variants and other processes do."""
+    reason = "tuning, `vary` and other processes recreate each algorithm from its name and its fields"
+    for name, arm in scenario.arms.items():
+        cls = type(arm.algorithm)
+        if cls.__module__.startswith("gossim.") or cls is ALGORITHMS.get(arm.algorithm.name):
+            continue
+        if unstored := unstored_fields(arm.algorithm):
+            raise InputError(f"arm '{name}': {', '.join(unstored)} has `exclude=True`, but {reason}; remove that")
+        named = None
+        with suppress(ValueError):
+            named = algorithm_class(arm.algorithm.name) if is_path(arm.algorithm.name) else None
+        if named is None:
+            remedy = "define it at the top level of a module, script or notebook, with a `worker` that yields"
+            raise InputError(f"arm '{name}': {cls.__name__} cannot be found, but {reason}; {remedy}")
+        if named is not cls:
+            raise InputError(f"{cls.__name__}: was redefined after the scenario was created; create the scenario again")

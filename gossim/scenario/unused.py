@@ -134,7 +134,8 @@ def empty_selections(scenario: Compared) -> list[Violation]:
     for name, arm in scenario.arms.items():
         for path, rule in rules(arm):
             written = _as_written(shared.get(path), rule)
-            if rule.selects_no_worker(arm.workers) and not written.workers:
+            is_for_others = rule.workers == () and getattr(shared.get(path), "workers", None)  # also after `vary`
+            if rule.selects_no_worker(arm.workers) and not (written.workers or is_for_others):
                 where = path if shared.get(path) == written else ("arms", name, *path)
                 arms_by_rule.setdefault((where, written), []).append(name)
     return [

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import copy
 import inspect
-from collections.abc import Mapping
+import operator
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ..algorithms import ALGORITHMS, Algorithm
@@ -14,6 +15,7 @@ from ..cluster.topology.from_python import with_plain_topologies
 from ..compat.recorded_state import as_given
 from ..errors import InputError
 from ..process.copies import named_state
+from .overrides import get_path, with_named_sections
 from .torch_objects import CONVERSIONS, copied, is_importable, note_surroundings
 
 MEASURES = "probe.measures"
@@ -39,7 +41,7 @@ def with_names(data: Any, key: str = "", depth: int = 0, is_grid: bool = False) 
     if key == "groups" and isinstance(data, list) and depth < MAX_DEPTH:
         return [with_names(group, key, depth + 1) for group in data]
     if key == "arms" and depth == 1 and isinstance(data, list | tuple):
-        return with_names(data, "algorithm", depth)
+        return _listed_arms(data, with_names(data, "algorithm", depth))
     if key == "algorithm" and isinstance(data, Algorithm):
         return _algorithm_section(as_given(data))
     if key not in SECTIONS + NAMES:
@@ -65,6 +67,18 @@ def with_names(data: Any, key: str = "", depth: int = 0, is_grid: bool = False) 
     return {"name": name} if key in SECTIONS else name
 
 
+def _listed_arms(given: Sequence[Any], converted: Sequence[Any]) -> Any:
+    """Keep the built-in algorithm's name for the arm of an object whose class derives from it."""
+    naming = list(converted)
+    for index, arm in enumerate(given):
+        algorithm = get_path(arm, "algorithm") or arm
+        if isinstance(algorithm, Algorithm) and ALGORITHMS.get(algorithm.name) in type(algorithm).__mro__[1:]:
+            naming[index] = algorithm.name
+    if all(map(operator.is_, naming, converted)):
+        return converted
+    return dict(zip(with_named_sections({"arms": naming})["arms"], converted, strict=True))
+
+
 def _converted(path: str, value: Any, is_grid: bool) -> Any:
     """Convert an object of PyTorch or SciPy at a dotted path, or each one in the list of a grid."""
     if is_grid and isinstance(value, list | tuple):
@@ -83,8 +97,6 @@ def _algorithm_section(algorithm: Algorithm) -> dict[str, Any] | Algorithm:
     if not is_importable(cls):
         return algorithm
     built_in = ALGORITHMS.get(algorithm.name)
-    if built_in and built_in is not cls and issubclass(cls, built_in):
-        return algorithm
     path = f"{cls.__module__}:{cls.__name__}"
     try:
         algorithm_class(path)  # an object may have a `worker` that a path may not

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import os
 from collections.abc import Mapping
 from contextlib import suppress
@@ -10,8 +9,9 @@ from contextlib import suppress
 from ..errors import InputError
 from ..problems.imported import import_named
 from ..process.call_cache import call_cache
-from ..process.copies import COPIES, SUFFIX, UNKNOWN, is_copy
+from ..process.copies import COPIES, SUFFIX, UNKNOWN
 from .scenario import Scenario
+from .typed_code import unstored_fields
 
 READS = " reads "
 """Separates the code from the value in the name of such an input, as in `train:Mine reads args.decay`."""
@@ -21,12 +21,6 @@ ATTRIBUTE = ":self."
 
 IGNORED = "GOSSIM_IGNORE_VALUES"
 """The environment variable that lists values whose changes are harmless, separated by commas."""
-
-
-class ValueChange(str):
-    """The description of a changed value, which the user may declare harmless by its `label`."""
-
-    label: str
 
 
 def value_inputs(scenario: Scenario) -> dict[str, str]:
@@ -43,7 +37,7 @@ def value_inputs(scenario: Scenario) -> dict[str, str]:
         if cls.__module__.startswith("gossim."):
             continue
         digests |= _read_by(f"{cls.__module__}:{cls.__name__}", cls, cls)
-        for attribute, value in (arm.algorithm.__pydantic_private__ or {}).items():
+        for attribute, value in ((arm.algorithm.__pydantic_private__ or {}) | unstored_fields(arm.algorithm)).items():
             digests |= _read_by(f"{name}{ATTRIBUTE}{attribute}", value, arm.algorithm.model_dump_json())
     return digests
 
@@ -73,7 +67,9 @@ def label_of(name: str) -> str:
 
 
 def is_ignored(name: str) -> bool:
-    return is_value(name) and label_of(name) in os.environ.get(IGNORED, "").replace(",", " ").split()
+    """Return whether a value is harmless. pydantic generates `__hash__`, with the path of its installation."""
+    harmless = os.environ.get(IGNORED, "").replace(",", " ").split()
+    return is_value(name) and (label_of(name) in harmless or name.endswith(".__hash__"))
 
 
 def without_values(inputs: Mapping[str, str]) -> dict[str, str]:
@@ -87,18 +83,7 @@ def value_changes(names: list[str], before: Mapping[str, str], now: Mapping[str,
     for name in names:
         if source_of(name) in common:
             how = "cannot be compared" if now.get(name, "").startswith(UNKNOWN) else "has changed"
-            change = ValueChange(f"`{label_of(name)}` {how}")
-            change.label = label_of(name)
-            changes[change.label] = change
+            changes[label_of(name)] = f"`{label_of(name)}` {how}"
     if names and not changes:  # such as a subclass in place of a built-in algorithm
         return ["the custom code has changed"]
     return list(changes.values())
-
-
-def names_by_content(inputs: Mapping[str, str]) -> dict[str, str]:
-    """Return another name for each copied object, which does not depend on options that its code never reads."""
-    contents: dict[str, str] = {}
-    for name, digest in sorted(inputs.items()):
-        if is_value(name) and is_copy(source_of(name)) and not is_ignored(name):
-            contents[source_of(name)] = contents.get(source_of(name), "") + label_of(name) + digest
-    return {name: SUFFIX.sub(hashlib.sha256(text.encode()).hexdigest(), name) for name, text in contents.items()}

@@ -22,6 +22,7 @@ from ..settings import Settings
 from .overrides import difference, get_path, overlapping_keys, plain_copy, split_path
 from .quoted_numbers import as_read, is_quoted_number
 from .scenario import Scenario
+from .typed_code import require_named_classes
 from .user_objects import with_names
 
 Values = Mapping[str, Sequence[Any]]
@@ -108,6 +109,7 @@ def with_arms(scenario: Scenario, arms: Iterable[Variant], source: str = "scenar
     Raises:
         ScenarioError: If an arm is invalid.
     """
+    require_named_classes(scenario)
     arms = list(arms)
     is_whole = {variant.arm for variant in arms} == set(scenario.arms)  # a rule may be for one of the other arms
     base = scenario.to_data()
@@ -180,6 +182,7 @@ def _variant_arm(scenario: Scenario, variant: Variant, base: Mapping[str, Any], 
     """Return the arm with its values, as the difference from `base`."""
     description = ", ".join(f"{key}={_describe(value)}" for key, value in variant.values.items())
     changed = scenario.override(dict(variant.values), f"{source} with {description}")
+    require_named_classes(changed)
     arm = changed.arms[variant.arm].model_dump(mode="json")
     return {"algorithm": arm.pop("algorithm"), **difference(arm, base)}
 

@@ -106,6 +106,7 @@ class Manifest(Frozen):
     inputs: StringMap | None = None
     loaded: dict[str, StringMap] | None = None
     initial_weights: StringMap | None = None
+    arm_keys: dict[str, StringMap] | None = None
     versions: StringMap | None = None
     platform: str | None = None
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
-from ...formatting import counted, listed
+from ...formatting import counted, joined, listed
 from ..diagnosis import Finding, diagnose
 from ..verdicts.causes import NOTABLE_SHARE, differing_settings, slow_single_worker, where_time_went
 from ..verdicts.pair import Pair
-from ..verdicts.sentences import best_baseline, further_sentences
-from .scores import THROUGHPUT, Scores, number, words
+from ..verdicts.sentences import further_sentences
+from .scores import THROUGHPUT, Scores, base_name, number, words
 
 WORSE_OWN_MODELS = 1.25
 """The winner's own models undermine its lead if their loss is this many times that of its rival's."""
@@ -22,14 +22,14 @@ def lead(scores: Scores) -> list[str]:
     lines = list(_premises(scores))
     if not scores.order or not math.isfinite(scores.median(scores.order[0], scores.measure)):
         return [*lines, "No arm has a usable result.", *_diagnosis(findings)]
-    pairs = _pairs(scores)
-    lines += [_verdict(scores, pair) for pair in pairs] or [f"{_result(scores, scores.order[0])}."]
-    lines += [_verdict(scores, pair) for pair in _variants(scores, pairs)]
-    doubts = [doubt for pair in pairs for doubt in _doubts(scores, pair)]
-    lines += dict.fromkeys([*_silence(scores, scores.order[0]), *doubts])
-    named = {arm for pair in pairs for arm in pair.names}
-    if pairs and not any(finding.arm in named for finding in findings):
-        lines += _reasons(scores, pairs[-1])
+    if pair := next(filter(None, map(scores.against_baseline, scores.contenders)), None):
+        lines += [_verdict(scores, pair), *_doubts(scores, pair)]
+        if not any(finding.arm in pair.names for finding in findings):
+            lines += _reasons(scores, pair)
+        lines += [_verdict(scores, variant) for variant in _variants(scores, pair)]
+        lines += _other_arms(scores, pair)
+    else:
+        lines += [f"{_result(scores, scores.order[0])}.", *_silence(scores, scores.order[0])]
     return [*lines, *_diagnosis(findings), *further_sentences(scores.comparison)]
 
 
@@ -45,34 +45,13 @@ def _premises(scores: Scores) -> Iterator[str]:
         yield f"No arm reaches {scenario.target.words}{seeds}."
 
 
-def _pairs(scores: Scores) -> list[Pair]:
-    """Compare the first arm with the best one, and with the best baseline unless the best one clearly beats it."""
-    others = [arm for arm in scores.order if arm != scores.first]
-    if not others or scores.first not in scores.order:
-        return []
-    best = scores.pair(others[0])
-    assert best is not None
-    name = best_baseline(scores.comparison)
-    baseline = scores.pair(name) if name in others else None
-    if baseline is None or baseline is best or best.verdict.outcome == "lower":
-        return [best]
-    if scores.order[0] == scores.first:
-        return [baseline]
-    return [best, baseline] if math.isfinite(best.medians[scores.first]) else [best]
-
-
-def _variants(scores: Scores, pairs: list[Pair]) -> Iterator[Pair]:
-    """Repeat the last comparison at each other value of `vary`, which names its arms `name (key=value)`."""
-    if not pairs:
-        return
-    names = [arm.partition(" (")[0] for arm in pairs[-1].names]
-    for values in dict.fromkeys(arm.partition(" (")[2] for arm in scores.arms):
-        first, second = (f"{name} ({values}" for name in names)
-        is_new = first != second and all({first, second} != {*pair.names} for pair in pairs)
-        if is_new and {first, second} <= {*scores.order} and not scores.comparison.paired(first, second)[0].empty:
-            pair = Pair(scores.comparison, first, second, scores.measure)
-            if math.isfinite(min(pair.medians.values())):
-                yield pair
+def _variants(scores: Scores, main: Pair) -> Iterator[Pair]:
+    """Repeat the comparison at each other value of `vary`."""
+    for arm in scores.arms:
+        pair = scores.against_baseline(arm) if arm in scores.order else None
+        is_variant = pair and base_name(arm) == base_name(main.names[0]) and pair.names[1] != main.names[1]
+        if pair and is_variant and math.isfinite(min(pair.medians.values())):
+            yield pair
 
 
 def _ordered(pair: Pair) -> list[str]:
@@ -90,6 +69,9 @@ def _result(scores: Scores, arm: str) -> str:
 
 def _verdict(scores: Scores, pair: Pair) -> str:
     winner, loser = _ordered(pair)
+    if not math.isfinite(pair.medians[winner]):
+        outcome = "reaches the target" if scores.is_timed else "has a result"
+        return f"Neither {winner} nor {loser} {outcome} in most seeds."
     start = _result(scores, winner)
     value = scores.median(loser, scores.measure)
     other = scores.scenario.format_time(value) if scores.is_timed and math.isfinite(value) else number(value)
@@ -122,18 +104,32 @@ def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
             f"{number(own)}, and those of {loser} at {number(rival)}."
         )
     yield from _silence(scores, winner)
-    ends_s = [scores.median(arm, "time_s") for arm in (winner, loser)]
-    if not scores.is_timed and scores.final != THROUGHPUT and all(map(math.isfinite, ends_s)):
-        ends = [scores.scenario.format_time(end_s) for end_s in ends_s]
-        if ends[0] != ends[1]:
-            yield f"Their runs last {ends[0]} and {ends[1]}."
     if not {winner, loser} & {*scores.controls} and (settings := differing_settings(arms[winner], arms[loser], False)):
         yield settings
-    silent = (arm for arm in scores.order if arm not in pair.names and scores.median(arm, "bytes_sent") == 0)
-    for arm in () if scores.controls or scores.order[0] != scores.first or scores.final == THROUGHPUT else silent:
-        against = scores.pair(arm)
+
+
+def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:
+    """Yield what the remaining arms add to the verdict. Each sentence names its arms."""
+    winner, _ = _ordered(pair)
+    best = scores.order[0]
+    if best not in pair.names and scores.median(best, scores.measure) != scores.median(winner, scores.measure):
+        yield f"The best median is another arm's: {_result(scores, best)}."
+        yield from _silence(scores, best)
+    if not scores.is_timed and scores.final != THROUGHPUT:
+        first = min(scores.order, key=lambda arm: scores.median(arm, "time_s"))
+        ends_s = {arm: scores.median(arm, "time_s") for arm in (*_ordered(pair), first)}
+        ends = {arm: scores.scenario.format_time(end_s) for arm, end_s in ends_s.items() if math.isfinite(end_s)}
+        if len(set(ends.values())) > 1:
+            yield f"The runs last {joined([f'{end} for {arm}' for arm, end in ends.items()])}."
+    for arm in scores.order:
+        if slow := slow_single_worker(scores.comparison, arm, pair.names[0]):
+            yield slow
+            break
+    silent = (arm for arm in scores.order[1:] if arm not in pair.names and scores.median(arm, "bytes_sent") == 0)
+    for arm in () if scores.controls or scores.final == THROUGHPUT else silent:
+        against = scores.pair(winner, arm)
         if against and against.verdict.outcome == "unresolved" and not against.verdict.seeds_needed:
-            yield f"{scores.first} has no significant lead over {arm}, which sends nothing."
+            yield f"{winner} has no significant lead over {arm}, which sends nothing."
             return
 
 
@@ -148,8 +144,7 @@ def _reasons(scores: Scores, pair: Pair) -> Iterator[str]:
     if scores.is_timed and pair.slower:
         yield Pair(comparison, winner, loser, scores.measure).factors(winner)
     is_idler = scores.median(loser, "idle_share") > scores.median(winner, "idle_share") + NOTABLE_SHARE
-    reason = where_time_went(comparison, loser) if is_idler else slow_single_worker(comparison, loser, winner)
-    if reason:
+    if is_idler and (reason := where_time_went(comparison, loser)):
         yield reason
 
 

@@ -12,10 +12,11 @@ import pandas as pd
 from ...formatting import format_3_digits
 from ...problems.scoring.metrics import of_mean_model
 from ...tables.run_data import RunData
-from ..controls.arms import controls_in
+from ..controls.arms import WITHOUT_COMMUNICATION, controls_in, unequal_sections
 from ..scored_model import arms_with_output
 from ..significance import median
 from ..summary import TIME_TO_TARGET
+from ..verdicts.baselines import synchronous_arms
 from ..verdicts.factors import lacks
 from ..verdicts.pair import Pair
 from ..verdicts.paired import RunComparison
@@ -24,13 +25,15 @@ THROUGHPUT = "steps_per_s"
 
 
 class Scores:
-    """The finished tasks of a run, compared with its first arm.
+    """The finished tasks of a run, and the baseline with which its arms are compared.
 
     Attributes:
         arms: The arms that have a finished task.
         final: The column that compares the arms at the end: a loss, an error, or the `THROUGHPUT` without gradients.
         measure: The column that decides. It is the time to the target if some arm has one, and otherwise `final`.
-        order: The arms that have learned and can be compared with the first, best first.
+        order: The arms that have learned and can be compared with each other, best first.
+        baseline: The best control that communicates, or else the best synchronous arm, or else the runner-up.
+        contenders: The arms that may be compared with it in the first line, in order of preference.
     """
 
     def __init__(self, results: RunData):
@@ -53,8 +56,31 @@ class Scores:
             self.final = target.measure  # the user has asked about another model
         self.measure = self.comparison.time if self.is_timed else self.final
         self.pair = cache(self._pair)
-        comparable = [arm for arm in trained if arm == self.first or self.pair(arm)]
-        self.order = sorted(comparable, key=lambda arm: self.comparison.place(arm, self.measure))
+        comparable = [arm for arm in trained if arm == self.first or self.pair(self.first, arm)]
+        self.order = sorted(comparable, key=lambda arm: (self.comparison.place(arm, self.measure), arm))
+        synchronous = set(synchronous_arms(results))
+        self.contenders = sorted(
+            self.order, key=lambda arm: (arm in self.controls, self.scenario.arms[arm].workers == 1, arm in synchronous)
+        )
+        controls = [arm for arm in self.order if arm in self.controls and arm not in WITHOUT_COMMUNICATION]
+        others = self.contenders[1:]
+        other_names = [arm for arm in others if base_name(arm) != base_name(self.contenders[0])]
+        baselines = [*controls, *(arm for arm in other_names if arm in synchronous), *other_names, *others]
+        self.baseline = baselines[0] if baselines else self.first
+
+    def reference(self, arm: str) -> str | None:
+        """Return the baseline for an arm. If `vary` has made several, it is the best one on the arm's cluster."""
+        variants = [other for other in self.order if base_name(other) == base_name(self.baseline)]
+        if len(variants) in (0, 1, len(self.order)):
+            return self.baseline
+        arms = self.scenario.arms
+        with_same_values = [other for other in variants if _varied_values(other) <= _varied_values(arm)]
+        on_same_cluster = [other for other in variants if not unequal_sections(arms[arm], arms[other])]
+        return next(iter(with_same_values or on_same_cluster), None)
+
+    def against_baseline(self, arm: str) -> Pair | None:
+        reference = self.reference(arm)
+        return self.pair(arm, reference) if reference and reference != arm else None
 
     def _final_measure(self) -> str:
         if self.results.manifest.get("device") == "none":
@@ -64,15 +90,15 @@ class Scores:
         measures = (self.comparison.final_measure(self.first, arm) for arm in [*self.arms[1:], self.first])
         return next(filter(None, measures), "train_loss")
 
-    def _pair(self, arm: str) -> Pair | None:
-        """Return the comparison of the first arm with another, or None if their measures mean different things."""
+    def _pair(self, arm: str, other: str) -> Pair | None:
+        """Return the comparison of two arms, or None if their measures mean different things."""
         target = self.scenario.target
         column = target.measure if target and self.is_timed else self.final
-        if self.comparison.paired(self.first, arm)[0].empty or self.scenario.unlike(column, (self.first, arm)):
+        if self.comparison.paired(arm, other)[0].empty or self.scenario.unlike(column, (arm, other)):
             return None
-        if any(column in self.runs and lacks(self.rows(name), column) for name in (self.first, arm)):
+        if any(column in self.runs and lacks(self.rows(name), column) for name in (arm, other)):
             return None
-        return Pair(self.comparison, self.first, arm, self.measure)
+        return Pair(self.comparison, arm, other, self.measure)
 
     def rows(self, arm: str) -> pd.DataFrame:
         return self.runs[self.runs["arm"] == arm]
@@ -105,6 +131,15 @@ class Scores:
 
     def entries(self, arm: str) -> list[dict[str, Any]]:
         return [entry for entry in self.results.manifest["runs"] if entry["arm"] == arm]
+
+
+def base_name(arm: str) -> str:
+    """Return the name of an arm without the values that `vary` appends, as in `name (key=value)`."""
+    return arm.partition(" (")[0] if "=" in arm else arm
+
+
+def _varied_values(arm: str) -> set[str]:
+    return set(arm.partition(" (")[2].removesuffix(")").split(", "))
 
 
 def words(column: str) -> str:

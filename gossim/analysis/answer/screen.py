@@ -9,7 +9,7 @@ import textwrap
 from ...errors import printable
 from ...process.console import new_console, show_table
 from ...tables.run_data import RunData
-from ..shown_table import ShownTable, terminal_table
+from ..shown_table import ShownTable, html_table, terminal_table
 from .lead import lead
 from .scores import Scores
 from .table import table_of
@@ -39,16 +39,18 @@ def answer_html(results: RunData) -> str:
     if not scores.arms:
         return text
     table = table_of(scores, 2 * WIDTH)
-    return f"{text}{title}{table.frame().to_html()}<p>{html.escape(table.caption)}</p>"
+    return f"{text}{title}{html_table(table)}"
 
 
 def wrapped(text: str, width: int) -> str:
     return "\n".join(textwrap.fill(line, width, break_on_hyphens=False) for line in printable(text).splitlines())
 
 
-def table_text(table: ShownTable, width: int) -> str:
+def table_text(table: ShownTable, width: int, label: str = "arm") -> str:
     """Return a table without rules and without its caption."""
     text = io.StringIO()
     console = new_console(file=text, width=width, color_system=None, force_jupyter=False)
-    show_table(console, terminal_table(table._replace(caption=""), has_rules=False))
+    shown = terminal_table(table._replace(caption=""), has_rules=False)
+    shown.columns[0].header = label
+    show_table(console, shown)
     return "\n".join(line.rstrip() for line in text.getvalue().splitlines())

@@ -6,28 +6,30 @@ import math
 from collections.abc import Callable, Iterator
 
 from ...formatting import byte_unit, counted, listed
+from ...optimizers.schedules import Scheduler
 from ...problems.scoring.metrics import of_mean_model
 from ...scenario.defaults import NO_CLUSTER_NOTE
 from ...schema.violations import short
-from ..consensus_notes import ROUNDING_ERROR, weight_totals
+from ..consensus_notes import weight_totals
 from ..controls.arms import MEANINGS
 from ..logged import logged_name
 from ..shown_table import VISIBLE_CHARGE, ShownTable
 from ..summary import TIME_TO_TARGET
 from ..verdicts.pair import Pair, format_ratio
-from .scores import THROUGHPUT, Scores, number, words
+from .scores import THROUGHPUT, Scores, base_name, number, words
 
 Columns = dict[str, list[str]]
 """The cells of each column, by heading."""
 
 DISTANCE = "consensus\ndistance"
 OWN = "own\nmodels"
-LONGEST_REFERENCE = 16
+LONGEST_REFERENCE = 18
+BASELINE = "baseline"
 
 
 def table_of(scores: Scores, width: int) -> ShownTable:
     """Return the columns that carry the answer, and as many others as fit into `width` characters."""
-    columns = {heading: cells for heading, cells in _main_columns(scores).items() if set(cells) - {"", "–"}}
+    columns = {heading: cells for heading, cells in _main_columns(scores).items() if set(cells) - {BASELINE, "–"}}
     for heading, cells in _further_columns(scores).items():
         is_informative = len(set(cells)) > 1 or (len(cells) == 1 and cells != ["–"])
         if is_informative and _width({"arm": scores.arms, **columns, heading: cells}) <= width:
@@ -53,9 +55,12 @@ def _main_columns(scores: Scores) -> Columns:
     columns = {}
     if scores.is_timed:
         columns["time to\ntarget"] = [_time(scores, arm) for arm in scores.arms]
-    reference = scores.first if len(scores.first) <= LONGEST_REFERENCE else "the first arm"
+    references = set(filter(None, map(scores.reference, scores.arms)))
+    reference = base_name(scores.baseline) if len(references) > 1 else scores.baseline
     interval = "95% CI" if scores.is_timed else "difference, 95% CI"
-    columns[f"{reference} is\n({interval})"] = [_versus(scores, arm) for arm in scores.arms]
+    columns[f"vs {reference if len(reference) <= LONGEST_REFERENCE else 'the baseline'}\n({interval})"] = [
+        _versus(scores, arm) for arm in scores.arms
+    ]
     columns[_heading(scores.final)] = _medians(scores, scores.final)
     differing = [arm for arm in scores.arms if 0 < scores.median(arm, "consensus_distance") < math.inf]
     for column in dict.fromkeys([scores.final, "test_loss", "train_loss"]):
@@ -95,18 +100,19 @@ def _further_columns(scores: Scores) -> Columns:
 
 
 def _time(scores: Scores, arm: str) -> str:
-    """Format the median time, and the share of the seeds that have reached the target if some have not."""
+    """Format the median time, and how many seeds have reached the target or, without a median, have not."""
     times_s = scores.rows(arm)[scores.measure]
     median_s = scores.median(arm, scores.measure)
     time = scores.scenario.format_time(median_s) if math.isfinite(median_s) else scores.error(arm) or "missed"
-    return f"{time} {times_s.count()}/{len(times_s)}" if 0 < times_s.count() < len(times_s) else time
+    count = times_s.count() if math.isfinite(median_s) else times_s.isna().sum()
+    return f"{time} {count}/{len(times_s)}" if 0 < count < len(times_s) else time
 
 
 def _versus(scores: Scores, arm: str) -> str:
-    """Say how the first arm compares with this one."""
-    if arm == scores.first:
-        return ""
-    pair = scores.pair(arm)
+    """Say how an arm compares with its baseline."""
+    if scores.reference(arm) in (arm, None):
+        return BASELINE if scores.reference(arm) else "–"
+    pair = scores.against_baseline(arm)
     if pair is None:
         return "not comparable"
     if pair.verdict.seeds_needed or scores.comparison.untrained.keys() & pair.names:
@@ -130,8 +136,12 @@ def _versus(scores: Scores, arm: str) -> str:
     factor = pair.factor(*(pair.names if is_faster else reversed(pair.names)))
     size = "" if factor in (None, "inf") else f"{factor}× ".replace("at least ", "≥")
     if is_faster:
-        return f"{size}faster{_interval(pair, float, format_ratio)}"
-    return f"{size}slower{_interval(pair, lambda end: 1 / end if end else math.inf, format_ratio)}"
+        return f"{size}faster{_interval(pair, float, _ratio)}"
+    return f"{size}slower{_interval(pair, lambda end: 1 / end if end else math.inf, _ratio)}"
+
+
+def _ratio(ratio: float) -> str:
+    return "1.00" if format_ratio(ratio) == "1" else format_ratio(ratio)
 
 
 def _two_digits(value: float) -> str:
@@ -161,7 +171,7 @@ def _about_consensus(scores: Scores, columns: Columns) -> Iterator[str]:
         yield "Consensus distance: the mean of ‖x_m − x̄‖."
     weights = weight_totals(scores.results)
     is_diagnosed = any(finding.kind == "lost_weight" for finding in scores.comparison.findings)
-    if len(weights) and weights["error"].max() <= ROUNDING_ERROR and not is_diagnosed:
+    if len(weights) and weights["is_conserved"].all() and not is_diagnosed:
         yield f"Σα stayed 1 (error {weights['error'].max():.1g})."
 
 
@@ -172,13 +182,13 @@ def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
         seeds = "Medians of the finished seeds"
     time = scores.results.time_words
     yield f"{seeds}. {NO_CLUSTER_NOTE}" if time == "steps" else f"{seeds}, in {time}."
-    pairs = filter(None, map(scores.pair, scores.arms[1:]))
+    pairs = filter(None, map(scores.against_baseline, scores.arms))
     if needed := max((pair.verdict.seeds_needed or 0 for pair in pairs), default=0):
         yield f"Testing every difference needs {counted(needed, 'seed')} (repeats={needed})."
     cells = [cell for column in columns.values() for cell in column]
     if any(cell.startswith("n.s.") for cell in cells):
         yield "n.s.: not significant."
-    if share := next((cell.split()[-1] for cell in cells if "/" in cell), None):
+    if share := next((cell.split()[-1] for cell in cells if "/" in cell and cell[0].isdigit()), None):
         yield f"{share}: seeds that reached the target."
     if scenario.target and scores.is_timed and scenario.target.hold_probes > 1:
         yield f"The target must hold for {scenario.target.hold_probes} probes."
@@ -207,4 +217,8 @@ def _about_rates(scores: Scores) -> Iterator[str]:
         yield "The learning rates differ."
     elif rates and len({arm.algorithm.name for arm in arms}) > 1:
         subject = "Your arms" if scores.controls else "All arms"
-        yield f"{subject} have the learning rate {short(rates.pop())}, which may favor some of them."
+        schedules = [arm.optimizer.schedule for arm in arms if arm.optimizer]
+        shared = f"the learning rate {short(rates.pop())}"
+        if any(isinstance(schedule, Scheduler) for schedule in schedules):  # its first rate need not be its peak
+            shared = "the same schedule" if len(set(map(repr, schedules))) == 1 else "different schedules"
+        yield f"{subject} have {shared}, which may favor some of them."

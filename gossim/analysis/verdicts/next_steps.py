@@ -7,9 +7,8 @@ from collections.abc import Sequence
 import numpy as np
 
 from ...errors import InputError
-from ...formatting import round_significant, shell_line
+from ...formatting import shell_line
 from ...process.copies import SUFFIX
-from ...scenario.overrides import LEARNING_RATE
 from ...scenario.scenario import Scenario
 from ...tables.run_data import RunData
 from ..controls.arms import CONTROLS, ControlRules
@@ -17,37 +16,21 @@ from ..diagnosis import Finding
 from .baselines import synchronous_baseline
 from .causes import time_shares
 
-RATE_FACTORS = {
-    "target_not_held": (0.25, 0.5, 1.0),
-    "collapsed": (0.01, 0.03, 0.1, 0.3),
-    "learned_nothing": (0.001, 0.01, 0.1),
-    "diverged": (0.001, 0.01, 0.1),
-}
-"""The learning rates to try after each kind of finding, relative to the arm's own."""
-
-HOLD_PROBES = 5
-"""Tuning favours a rate that meets the target by luck, unless the target must hold for about this many probes."""
+ABOUT_THE_RATE = ("target_not_held", "collapsed", "learned_nothing", "diverged")
+"""The kinds of findings that another learning rate may cure."""
 
 LONG_WAITING = 1 / 3
 """From this share of its time on, the waiting of synchronous SGD is named as the reason for controls."""
 
 
 def tune_command(scenario: Scenario, findings: Sequence[Finding], directory: str) -> str | None:
-    """Return the command that tunes the arms whose loss was diagnosed, in the run with this `directory`."""
-    grids = {}
-    for finding in findings:
-        optimizer = scenario.arms[finding.arm].optimizer
-        if optimizer and finding.kind in RATE_FACTORS:
-            rate = float(np.mean(optimizer.learning_rate)) or 1.0
-            grids[finding.arm] = [round_significant(rate * factor, 2) for factor in RATE_FACTORS[finding.kind]]
-    if not grids or any(map(SUFFIX.search, scenario.own_code())):  # only the script has its objects
+    """Return the command that tunes the run in `directory`, if the loss of one of its arms was diagnosed."""
+    if not any(finding.kind in ABOUT_THE_RATE for finding in findings):
         return None
-    words = ["gossim", "tune", f"{directory}/scenario.yaml", "--widen"]
-    for arm, rates in grids.items():
-        words += ["--over", f"arms.{arm}.{LEARNING_RATE}={','.join(map(str, rates))}"]
-    if scenario.target and any(finding.kind == "target_not_held" for finding in findings):
-        words += ["--set", f"target.hold_probes={max(HOLD_PROBES, 2 * scenario.target.hold_probes)}"]
-    return shell_line([*words, "--out", f"{directory},tuned"])
+    has_rates = all(arm.optimizer and np.any(arm.optimizer.learning_rate) for arm in scenario.arms.values())
+    if not has_rates or any(map(SUFFIX.search, scenario.own_code())):  # only the script has its objects
+        return None
+    return shell_line(["gossim", "tune", f"{directory}/scenario.yaml", "--out", f"{directory},tuned"])
 
 
 def controls_advice(results: RunData) -> str | None:

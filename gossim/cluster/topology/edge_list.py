@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Literal, Self
 
@@ -15,7 +16,7 @@ from ...readers.matrices.edges import Edge, read_edges
 from ...readers.matrices.entries import Entries
 from ...readers.matrices.graph_files import is_graph_file, read_graph
 from ...schema.fields import FileName
-from ...schema.violations import broken_at, rule_error
+from ...schema.violations import broken_at, rule_error, short
 from ..selection import one_based_hint
 from .base import MaybeDirected, parts
 from .given_weights import GivenWeights
@@ -121,6 +122,10 @@ class EdgeList(MaybeDirected, FromFile):
 
     def describe_out_of_range(self, workers: int) -> str | None:
         link = next((link for link in self.read().content if not _fits(link, workers)), None)
+        if link and (labels := self.labelled_inputs().get(self.file or "")):
+            degrees = Counter(labels[node] for edge in self.read().content for node in (edge.i, edge.j))
+            rarest = short(sorted(degrees, key=degrees.__getitem__))
+            return f"has {len(labels)} nodes (rarest first: {rarest}), so {labels[workers]!r} is worker {workers}"
         return None if link is None else f"{link.place}: links {link.i} and {link.j}{self._one_based_hint(workers)}"
 
     def _one_based_hint(self, workers: int) -> str:

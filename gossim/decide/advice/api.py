@@ -26,7 +26,7 @@ def advise(
     seeds: int | None = None,
     minutes: float = 10.0,
     out: str | os.PathLike[str] | None = None,
-    jobs: int | None = None,
+    jobs: int | None = 1,
     force: bool = False,
     quiet: bool = False,
     dry_run: bool = False,
@@ -41,7 +41,7 @@ def advise(
         seeds: The number of seeds of the final runs, at least 3. By default 10, or fewer where they add little.
         minutes: The time budget. If training would take longer, only times are simulated.
         out: The output directory; by default a temporary one, which lasts as long as the answer.
-        jobs: The number of parallel runs; by default one per core.
+        jobs: The number of processes, as in `gossim.run`.
         force: Whether to overwrite different advice in `out`.
         quiet: Whether to print nothing. Otherwise, what was understood and the progress go to standard error.
         dry_run: Whether to stop after reading the input.

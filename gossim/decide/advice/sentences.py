@@ -37,7 +37,7 @@ def _best_synchronous(now: Outcome) -> str:
     step = duration(now.time_s(reference))
     if reference == baseline:
         return (
-            f"Keep {now.label(baseline)}, the baseline: a step takes {step}, and no other synchronous method is "
+            f"Keep {now.label(baseline)}, the baseline: a step takes {step}, and no synchronous method tried is "
             f"faster by {MARGIN} in every seed."
         )
     speedup = format_3_digits(now.time_s(baseline) / now.time_s(reference))

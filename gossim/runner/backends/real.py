@@ -35,7 +35,7 @@ from ...real.launch import Launched, local_members, report_ready
 from ...real.member import Member
 from ...real.wire import SWITCH_INTERVAL_S, RendezvousInfo, require_tcp_transport
 from ...scenario.scenario import Scenario
-from ...scenario.typed_code import define_code, packed_code, reject_redefined_classes
+from ...scenario.typed_code import define_code, packed_code, require_named_classes
 from ...tables.frames import concat_tables, table
 from ...tables.manifest import WarningKind, add_warnings
 from ...tables.pieces import PIECE_ROWS
@@ -77,7 +77,7 @@ class RealProcesses(ThisProcess):
             sums_factors = any(group.sums_factors for group in groups_of(arm.algorithm, arm))
             if arm.workers > 1 and getattr(arm.algorithm, "sums_factors", sums_factors):  # a family class states it
                 raise InputError(f"arm '{name}': --real cannot all-reduce the factors of the compression low_rank")
-        reject_redefined_classes(scenario)
+        require_named_classes(scenario)
 
     def start(self, task: Task, resources: Resources, progress: Progress) -> Future[Outcome]:
         announce(progress, task.name, task.seed, task.arm)

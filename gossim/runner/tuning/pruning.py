@@ -23,7 +23,8 @@ from ...files.json_files import damaged, read_mapping
 from ...scenario.loaded_files import LOADED, Loaded, checked_record, combined, loaded_by
 from ...scenario.vary import Variant
 from ...tables.run_directory import SCENARIO, RunDirectory
-from ..manifest import OtherWork, stale_dependencies
+from ..keys import ARM_KEYS
+from ..manifest import OtherWork, outdated
 from ..plan import RunPlan
 from ..progress import Progress, announce
 from ..reuse import same_arms
@@ -35,7 +36,7 @@ from .search import Search, SortKey
 STATE = "screening.json"
 """The file next to the scenario of a screening. It has `IDENTITY_KEYS`, `loaded`, `bounds`, and the `keys` so far."""
 
-IDENTITY_KEYS = ("schema_version", "device", "executor", "inputs", "initial_weights", "versions")
+IDENTITY_KEYS = ("schema_version", "device", "executor", "inputs", "initial_weights", "versions", ARM_KEYS)
 """The keys of a run's manifest that a screening also stores."""
 
 
@@ -100,6 +101,7 @@ class Screening:
     def prepare(self, progress: Progress) -> tuple[Identity, int]:
         """Check the trials. Returns their identity with its device, and the number of processes to use."""
         store, jobs = self.plan.prepare(progress)
+        self._manifest = store.manifest
         if self.header.get("device") != store.identity.device:
             self.keys = {}
             self.header = {key: store.manifest[key] for key in IDENTITY_KEYS if key in store.manifest}
@@ -112,7 +114,7 @@ class Screening:
         with suppress(InputError):  # a damaged screening is only not reused
             header, keys, bounds = _read_state(other)
             stored = Identity.stored(other, header)
-            names = same_arms(self.plan.scenario, identity, stored, header, other.path)
+            names = same_arms(self.plan.scenario, self._manifest, header, other.path)
             is_part = (
                 len(names) == len(stored.scenario["arms"]) and stored.scenario["repeats"] == self.plan.scenario.repeats
             )
@@ -168,7 +170,7 @@ class Screening:
             return
         identity = self.plan.identity
         scenario = self.plan.scenario
-        changes = identity.changes(Identity.stored(folder, stored)) or stale_dependencies(folder.path, stored, scenario)
+        changes = identity.changes(Identity.stored(folder, stored)) or outdated(folder.path, stored, scenario)
         if changes:
             raise OtherWork(
                 f"{folder.path}: holds the trials of another search; replace it with --force or choose another with "

@@ -27,13 +27,13 @@ from ...files.atomic import delete, delete_drafts, make_folder, rename
 from ...files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
 from ...files.lock import locked
 from ...formatting import counted, duration
+from ...process.activity import tell_once
 from ...process.console import new_console, show_warnings
 from ...report.paper import comparison_files
 from ...results import Results
 from ...scenario.overrides import overlapping_keys
 from ...scenario.scenario import Scenario
 from ...scenario.sweep import Point, Sweep
-from ...scenario.typed_code import reject_redefined_classes
 from ...scenario.vary import folder_name
 from ...scenario.warnings import log_warnings
 from ...tables.earlier_runs import keep_files, next_earlier
@@ -144,8 +144,6 @@ def _processes(sweep: Sweep, searches: Sequence[Prepared], jobs: int | None, lim
     for search in (prepared.search for prepared in searches):
         if limits and count > 1:
             count = affordable_jobs(search.trial(search.first), True, count)
-        if count > 1:
-            reject_redefined_classes(search.scenario)
     if count > 1:
         preload_packages(with_gradients=True)
     return count
@@ -282,6 +280,7 @@ class _Rounds:
                 state = _state(tuning, folder, scenario, identity)
                 if state == "finished":
                     folder.delete_leftovers()
+                    tell_once("some runs were stored before, and are not computed again; --force repeats them")
                     tuning.answer(Results.of(folder.read(imports=True)))
                     continue
                 device = check_arms(scenario, identity, self.limits, True, self.is_remote, stored_device(folder))

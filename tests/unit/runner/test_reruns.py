@@ -28,8 +28,6 @@ def computed(monkeypatch, tmp_path):
     tasks = []
     add = TaskStore.add
     monkeypatch.setattr(TaskStore, "add", lambda store, task, outcome: (tasks.append(task), add(store, task, outcome)))
-    monkeypatch.setattr("gossim.runner.figures.draw_run", lambda *_: None)
-    monkeypatch.setattr("gossim.runner.tune.draw_run", lambda *_: None)
     monkeypatch.chdir(tmp_path)
     return tasks
 

@@ -1,0 +1,68 @@
+"""The key of an arm. With the same versions, device and executor, arms with equal keys give equal tables."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Mapping
+from typing import Any
+
+from ..process.copies import COPIES, SUFFIX
+from ..scenario.input_hashes import inputs
+from ..scenario.scenario import Scenario
+from ..scenario.value_hashes import ATTRIBUTE, is_ignored, is_value, source_of, without_values
+
+ARM_KEYS = "arm_keys"
+"""The entry of a manifest with the key of each arm. Work that gossim 0.7 or earlier began has none."""
+
+Key = dict[str, str]
+"""The digests of an arm's `settings`, of its `files` and data, and of each value that its code reads.
+
+The values have separate entries, because the user may declare one of them harmless after the run.
+"""
+
+
+def only_arm(scenario: Scenario, name: str) -> Scenario:
+    return scenario.model_copy(update={"arms": {name: scenario.arms[name]}})
+
+
+def arm_keys(scenario: Scenario) -> dict[str, Key]:
+    """Return the key of each arm, which depends neither on its name nor on the other arms."""
+    return {name: _key(scenario, name) for name in scenario.arms}
+
+
+def _key(scenario: Scenario, name: str) -> Key:
+    named = inputs(only_arm(scenario, name))
+    used = {label.replace(name + ATTRIBUTE, ATTRIBUTE): digest for label, digest in named.items()}
+    text = json.dumps([scenario.arms[name].model_dump(mode="json"), used])
+    # The name of a copy also depends on options that it never reads, so its values identify it instead.
+    copies = {source_of(label) for label in used if is_value(label)} & COPIES.keys()
+    for number, copy in enumerate(sorted(copies, key=text.find)):
+        text = text.replace(copy, SUFFIX.sub(f"__{number}", copy))
+    settings, used = json.loads(text)
+    key = {label: digest for label, digest in used.items() if is_value(label)}
+    key["settings"] = _digest([settings, scenario.seed])  # only the first seed has a timeline
+    key["files"] = _digest(sorted(without_values(used).items()))
+    return key
+
+
+def comparable(key: Key) -> frozenset[tuple[str, str]]:
+    """Return the entries of a key without the values that the user has declared harmless."""
+    return frozenset((label, digest) for label, digest in key.items() if not is_ignored(label))
+
+
+def changed_code(manifest: Mapping[str, Any], scenario: Scenario) -> list[str]:
+    """Name the stored arms that now have other code or values. Settings are left out, as later versions have more."""
+    stored = manifest.get(ARM_KEYS) or {}
+    classes = {type(arm.algorithm) for arm in scenario.arms.values()}
+    if not stored and len({(cls.__module__, cls.__name__) for cls in classes}) < len(classes):
+        return ["two classes have the same name, and the stored run cannot tell them apart"]
+    changes = []
+    for name in filter(stored.get, scenario.arms):
+        if any(is_value(label) for label, _ in comparable(_key(scenario, name)) ^ comparable(stored[name])):
+            changes.append(f"the code of arm '{name}' has changed")
+    return changes
+
+
+def _digest(data: object) -> str:
+    return hashlib.sha256(json.dumps(data).encode()).hexdigest()
