@@ -57,7 +57,7 @@ def clock_alone(arm: Arm) -> int:
     plane = TimingOnlyFactory().plane(arm, 0, Observations("gossip", 0))
     with plane.run_context():
         world = World(arm, arm.algorithm, 0, 2600, with_gradients=False)
-        for window in world.windows(*window_size(arm.workers, 1)):
+        for window in world.event_loop(*window_size(arm.workers, 1)):
             plane.run(window)
     return world.gradient_steps
 
@@ -95,7 +95,7 @@ def resident_growth(whose: str) -> int:
     if whose == "clock":
         many = timing(MANY, 2)
         kept: Any = World(many, many.algorithm, 0, 2600, with_gradients=False)
-        for window in kept.windows(*window_size(MANY, 1)):
+        for window in kept.event_loop(*window_size(MANY, 1)):
             window.clear()  # as in the simulator
     else:
         kept = simpy.Environment()

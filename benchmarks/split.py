@@ -46,7 +46,7 @@ def arm_with(arm: dict[str, Any], steps: int) -> Arm:
 
 def windows(arm: Arm) -> Any:
     world = World(arm, arm.algorithm, 0, message_bytes(arm), steps_limit(arm))
-    return world.windows(*window_size(arm.workers, parameter_bytes(arm)))
+    return world.event_loop(*window_size(arm.workers, parameter_bytes(arm)))
 
 
 def counted(arm: Arm, ranks: int) -> tuple[float, float, int]:

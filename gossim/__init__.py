@@ -3,6 +3,18 @@
 Example:
     results = gossim.run("straggler")
     results.summary()
+
+A run has these stages. A task is one arm with one seed.
+
+1. `scenario/scenario.py`: `Scenario.parse` validates the input, and resolves its defaults.
+2. `runner/run.py`: `run` plans the tasks, and `run_tasks` in `runner/scheduler.py` hands them to processes.
+3. `runner/simulate.py`: `simulate` alternates the next two stages for one task, and `simulate_group` for several.
+4. `sim/world.py`: `World.event_loop` is the SimPy event loop. Each worker runs the method `worker` of its algorithm,
+   such as `algorithms/gosgd_pull.py`. Its calls take simulated time, and emit operations, but touch no tensor.
+5. `execute/`: an executor carries out the operations with PyTorch; read `reference.py` first. A gradient step is
+   `SupervisedProblem.gradient` in `problems/gradients/supervised.py`, and then an update from `optimizers/sgd.py`.
+6. `execute/recorder.py`: each probe measures the losses and the consensus distance ‖x_m − x̄‖.
+7. `analysis/consensus_notes.py`: `weight_totals` checks that Σα = 1. `analysis/answer/` compares the arms.
 """
 
 from __future__ import annotations

@@ -306,7 +306,7 @@ def trajectory(
 
     world = World(arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm), **more)
     numeric = (executor or partial(batched_executor, reads=arm.algorithm.reads_values()))(problem, measure)
-    for ops in world.windows(window, 10**9, partial(read, problem, numeric)):
+    for ops in world.event_loop(window, 10**9, partial(read, problem, numeric)):
         numeric.run(ops)
     return world, stats, rows
 

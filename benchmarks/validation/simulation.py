@@ -43,7 +43,7 @@ def ran(arm: Arm, seed: int, timeline: bool) -> World:
     assert arm.network.message_bytes is not None
     limit = KEPT if timeline else 0
     world = World(arm, arm.algorithm, seed, arm.network.message_bytes, timeline_limit=limit, with_gradients=False)
-    for _ in world.windows(10**9, 10**9):
+    for _ in world.event_loop(10**9, 10**9):
         pass
     return world
 

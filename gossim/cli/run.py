@@ -42,7 +42,6 @@ if TYPE_CHECKING:
 
     from ..results import Results
     from ..runner.plan import RunPlan
-    from ..scenario.scenario import Scenario
     from ..tables.run_directory import RunDirectory
 
 
@@ -115,7 +114,12 @@ def run_command(
         flags = {"real": real, "times_of": times_of, "controls": controls}
         out = out or Path("runs") / default_name(scenario, [*changes, *vary, *filter(flags.get, flags)])
         load = partial(load_with_changes, scenario, changes, on_device, parse_vary_option(vary))
-        loaded = load() if force else _in_stored_form(scenario, load, out, times_of, controls)
+        form = None
+        if os.path.isdir(out) and not force:  # otherwise bad input is reported before the slow imports
+            from ..runner.run import stored_form
+
+            form = stored_form(scenario, out, load, controls, times_of)
+        loaded = load(form)
         if split is None:
             reads = any(arm.algorithm.reads_values() for arm in loaded.arms.values())
             split = not (no_gradients or real or reads) and len(loaded.arms) * loaded.repeats < world_size()
@@ -123,36 +127,22 @@ def run_command(
         show_warnings(loaded.warnings, quiet)
         if not no_limits:
             require_memory_for_ranks(loaded, not no_gradients, split or real)
-        from ..runner.plan import check_run, checked_directory, plan_run, with_times_of
-        from ..runner.reruns import CONTROLS, Rerun
+        from ..runner.progress_bars import LiveProgress
+        from ..runner.run import prepare_run
 
         options: dict[str, Any] = {"force": force, "limits": not no_limits, "jobs": jobs, "gradients": not no_gradients}
-        rerun = Rerun(loaded, out, repeated["--out"] is None, CONTROLS if controls else None, not no_gradients)
-        rerun.tell = new_console(quiet=quiet, highlight=False, markup=False, soft_wrap=True).print
-        if not real:
-            rerun.scenario = with_times_of(loaded, times_of, checked_directory(out, log, checkpoint_every))
-            rerun.settle(force, partial(check_run, rerun.scenario, cluster=backend, verify=verify, **options))
-            out = rerun.out
-        if controls:
-            plan_run(loaded, None, **options, checkpoint_every_s=checkpoint_every)  # bad input, before any trial
-            loaded = _with_tuned_controls(loaded, out, log, options | {"rerun": rerun}, quiet)
-        plan = plan_run(
-            loaded.trusted(),
-            out,
-            force=force,
-            executor="batched",
-            gradients=not no_gradients,
-            stopwatch=stopwatch,
-            limits=not no_limits,
-            jobs=jobs,
-            checkpoint_every_s=checkpoint_every,
-            log=log,
-            cluster=backend,
-            real=real,
-            verify=verify,
-            times_of=times_of,
-        )
-    rerun.record_search()
+        options |= {"executor": "batched", "stopwatch": stopwatch, "checkpoint_every_s": checkpoint_every}
+        options |= {"log": log, "cluster": backend, "real": real, "verify": verify, "times_of": times_of}
+        warn = partial(show_warnings, quiet=quiet)
+        tell = new_console(quiet=quiet, highlight=False, markup=False, soft_wrap=True).print
+        bars = partial(LiveProgress, console=notes)
+        try:
+            plan, sources = prepare_run(loaded, out, options, controls, warn, tell, repeated["--out"] is None, bars)
+        except KeyboardInterrupt:
+            if not controls:
+                raise
+            notes.print("interrupted; the same command continues from the trials that have finished")
+            raise typer.Exit(INTERRUPTED) from None
     if real or times_of:
         notes.print(preface(loaded, times_of), highlight=False, markup=False)
     if plan.estimate:
@@ -160,7 +150,7 @@ def run_command(
     store = plan.directory
     assert store is not None
     with _errors_prefixed_with_path(scenario):
-        results, failure = _run_with_bars(plan, store, rerun.sources, notes)
+        results, failure = _run_with_bars(plan, store, sources, notes)
     console = new_console(quiet=quiet)
     show_answer(console, results, details)
     if controls and plan.identity.with_gradients:
@@ -181,39 +171,6 @@ def run_command(
     show_next_step(console, results, store.path, with_controls)
     if failure:
         raise failure
-
-
-def _in_stored_form(
-    path: Path, load: Callable[..., Scenario], out: Path, times_of: Path | None, controls: bool
-) -> Scenario:
-    """Load the scenario, or the earlier form of it with which the run in `out` began."""
-    if not os.path.isdir(out):  # bad input is then reported before the slow imports
-        return load()
-    from ..compat.stored_form import form_of_run, form_of_trials
-    from ..runner.plan import with_times_of
-
-    if controls:
-        return load(form_of_trials(path, out, load))
-    return load(form_of_run(path, out, lambda form: with_times_of(load(form), times_of)))
-
-
-def _with_tuned_controls(
-    scenario: Scenario, out: Path, log: list[str], options: dict[str, Any], quiet: bool
-) -> Scenario:
-    """Add and tune the controls with progress bars."""
-    from ..analysis.export.trackers import require_trackers
-    from ..runner.progress_bars import LiveProgress
-    from ..runner.tuning.stages import tune_controls
-
-    require_trackers(log)
-    notes = new_console(stderr=True, quiet=quiet)
-    try:
-        controlled, warnings = tune_controls(scenario, out, progress=partial(LiveProgress, console=notes), **options)
-    except KeyboardInterrupt:
-        notes.print(f"interrupted; the same command continues from the trials in {out}", highlight=False, markup=False)
-        raise typer.Exit(INTERRUPTED) from None
-    show_warnings(warnings, quiet)
-    return controlled
 
 
 @contextmanager

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
@@ -37,7 +36,7 @@ from .show_results import computed_on, show_answer, show_next_step, show_overvie
 
 if TYPE_CHECKING:
     from ..analysis.cells import View
-    from ..runner.tuning.request import Request
+    from ..runner.tuning.request import TuneOptions
     from ..runner.tuning.tuned_sweep import TunedSweep
     from ..scenario.sweep import Sweep
 
@@ -91,6 +90,9 @@ def tune_command(
     """
     permit_imports()
     backend = join_cluster(cluster, context)
+    from ..compat.stored_form import form_of_search
+    from ..runner.tune import run_search
+    from ..runner.tuning.request import TuneOptions, fewest_comparisons, too_few_seeds
     from ..scenario.vary import variants
 
     grid = parse_vary_option(over, "--over")
@@ -99,35 +101,20 @@ def tune_command(
     name = default_name(scenario, [*changes, "controls"] if controls else changes)
     store = out or Path("runs") / f"{name},tuned"
     view = requested_view(y, x, columns)
+    request = TuneOptions(grid, seeds, metric, widen, prune, controls, not no_limits)
     if sweep := _sweep_in(scenario, changes):
-        from ..runner.tuning.request import Request
-
-        request = Request(grid, seeds, metric, widen, prune, controls, not no_limits)
         _tune_sweep(sweep, request, store, view, quiet, force=force, jobs=jobs, cluster=backend)
         return
     if view is not None:
         raise InputError(f"--y, --x and --columns: need a `sweep:`; for one run, pass them to `gossim plot {store}`")
     load = partial(load_with_changes, scenario, changes, {}, {})
-    form: Any = None
-    if os.path.isdir(store) and not force:
-        from ..compat.stored_form import form_of_search, form_of_trials
-        from ..runner.tuning.search import Search
-
-        if controls or prune:
-            form = form_of_trials(scenario, store, load)
-        else:
-            form = form_of_search(scenario, store, load, lambda loaded: Search(loaded, grid, seeds, metric))
-    loaded = load(form)
+    loaded = load(form_of_search(scenario, None if force else store, load, request))
     from_file = {key: values for key, values in grid.items() if not (controls and key.startswith("arms."))}
     variants(loaded, from_file, str(scenario))  # raises the errors that name the file
     show_warnings(loaded.warnings, quiet)
     if not no_limits:
         require_memory_for_ranks(loaded, True)
-    from ..runner.tune import run_search
-    from ..runner.tuning.request import Request, fewest_comparisons, too_few_seeds
-
     show_warnings(too_few_seeds(loaded.repeats, fewest_comparisons(loaded, controls)), quiet)
-    request = Request(grid, seeds, metric, widen, prune, controls, not no_limits)
     options: dict[str, Any] = {"force": force, "jobs": jobs, "cluster": backend}
     console = new_console(quiet=quiet, highlight=False, markup=False, soft_wrap=True)
     rerun = request.settled(loaded, store, out is None, console.print, **options)
@@ -147,7 +134,9 @@ def _sweep_in(scenario: Path, changes: list[str]) -> Sweep | None:
     return Sweep.parse(override_sweep(data, overrides, source), source)
 
 
-def _tune_sweep(sweep: Sweep, request: Request, store: Path, view: View | None, quiet: bool, **options: Any) -> None:
+def _tune_sweep(
+    sweep: Sweep, request: TuneOptions, store: Path, view: View | None, quiet: bool, **options: Any
+) -> None:
     """Tune every point, and print the table, also if some runs have failed."""
     from ..runner.tuning.sweep import tune_sweep
     from ..runner.tuning.tuned_sweep import TunedSweep

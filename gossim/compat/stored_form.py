@@ -35,14 +35,14 @@ def form_of_run(source: Source, out: str | Path | None, build: Callable[[Source]
     return _stored_form(source, out, lambda form, path: _stored_scenario(path) == build(form))
 
 
-def form_of_search(
-    source: Source, out: str | Path | None, build: Callable[[Source], Scenario], search_of: Callable[[Scenario], Search]
-) -> Source:
-    """Like `form_of_run`, for the first trials of `tune`."""
+def form_of_search(source: Source, out: str | Path | None, build: Callable[[Source], Scenario], options: Any) -> Source:
+    """Like `form_of_run`, for the first trials of `tune` with these `TuneOptions`."""
+    if options.controls or options.prune:
+        return form_of_trials(source, out, build)
 
     def is_stored(form: Source, path: Path) -> bool:
         stored = _stored_scenario(path / TRIALS / "1")
-        search = search_of(build(form))
+        search = Search(build(form), options.over, options.seeds, options.metric)
         return stored == search.trial(search.first)
 
     return _stored_form(with_stored_defaults(source, out, lambda form: [build(form)]), out, is_stored)

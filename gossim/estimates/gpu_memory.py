@@ -88,7 +88,7 @@ def _count(arm: Arm, row_bytes: int) -> tuple[int, int]:
     with suppress(Exception):
         world = World(arm, arm.algorithm, 0, message_bytes(arm), min(steps, steps_limit(arm) or steps))
         holders = world.program.rows.holders
-        for window in world.windows(*window_size(arm.workers, row_bytes), lambda requests: [1.0] * len(requests)):
+        for window in world.event_loop(*window_size(arm.workers, row_bytes), lambda requests: [1.0] * len(requests)):
             for op in window:
                 if isinstance(op, Combine) and len(op.terms) == 1 and op.terms[0][0] == 1:
                     values[op.out] = values[op.terms[0][1]]

@@ -138,7 +138,7 @@ class Program:
         """Emit a `LocalSteps` operation.
 
         These steps do not count towards the gradients of the window, because planned steps may be emitted in several
-        parts; see `World.windows`.
+        parts; see `World.event_loop`.
         """
         self.rows.require_readable(row)
         self.ops.append(LocalSteps(row, worker, first, steps, keep, rate))

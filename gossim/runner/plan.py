@@ -24,7 +24,7 @@ from .backends.processes import preload_packages, select_gpu
 from .lockstep import exchanges_in_lockstep
 from .manifest import stored_device, stored_state, task_errors
 from .progress import NoProgress, Progress
-from .scheduler import AnyCluster, check_backend, collect, open_backend
+from .scheduler import AnyCluster, check_backend, open_backend, run_tasks
 from .task import CHECKPOINT_EVERY_S, REAL, Identity, Resources, Task, parse_executor
 from .task_store import TaskStore, check_arms, reject_reads
 
@@ -115,7 +115,7 @@ class RunPlan:
                     return Results.of(directory.read(imports=True))
                 store.resumes = state == "unfinished"
             try:
-                collect([store], backend, progress, _raise_error)
+                run_tasks([store], backend, progress, _raise_error)
             except (RunError, KeyboardInterrupt) as error:
                 vars(error)["results"] = store.results()
                 raise

@@ -54,11 +54,11 @@ class Rerun:
 
     Attributes:
         scenario: The scenario as the user gave it.
-        out: The directory. `settle` may replace it with a numbered one.
+        out: The directory. `choose_directory` may replace it with a numbered one.
         is_default: Whether gossim has chosen that directory, so that it may choose another.
         search: The options of the search that precedes the run, if there is one.
         tell: Receives a line for the user that says what has changed, and where the earlier run is.
-        sources: The runs whose tasks may be reused, which `settle` finds.
+        sources: The runs whose tasks may be reused, which `choose_directory` finds.
     """
 
     scenario: Scenario
@@ -75,7 +75,7 @@ class Rerun:
     def identity(self) -> Identity:
         return Identity.of(self.scenario, self.gradients, self.executor)
 
-    def settle(self, force: bool, check: Callable[[], object]) -> None:
+    def choose_directory(self, force: bool, check: Callable[[], object]) -> None:
         """Choose the directory, and make room in it. `check` raises InputError before anything moves."""
         existing = self._existing()
         for path in existing:

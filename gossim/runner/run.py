@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -21,13 +21,14 @@ from ..scenario.scenario import Scenario
 from ..scenario.sources import Source, scenario_of
 from ..scenario.vary import vary_arms
 from ..scenario.warnings import log_warnings, real_run_warnings
+from ..tables.run_directory import RunDirectory
 from .figures import draw_run
-from .plan import check_run, checked_directory, plan_run, with_times_of
+from .plan import RunPlan, check_run, checked_directory, plan_run, with_times_of
 from .progress import PlainProgress, Progress
 from .reruns import CONTROLS, Rerun
 from .scheduler import AnyCluster
 from .task import CHECKPOINT_EVERY_S, REAL
-from .tuning.stages import tune_controls
+from .tuning.stages import Bars, tune_controls
 
 
 @one_call()
@@ -104,49 +105,20 @@ def run(
     """
     watch = stopwatch or NullStopwatch()
     with watch.share("preparing"):
-        if controls and not force:
-            scenario = form_of_trials(scenario, out, lambda form: _load(form, vary, device, True))
-        elif not force:
-            scenario = form_of_run(scenario, out, lambda form: with_times_of(_load(form, vary, device, True), times_of))
+        if not force:
+            scenario = stored_form(scenario, out, lambda form: _load(form, vary, device, True), controls, times_of)
         loaded = _load(scenario, vary, device, quiet)
         is_real = real or executor == REAL
         if controls:
             reject_with_controls(vary=vary, real=is_real, times_of=times_of, cluster=cluster)
-        directory = checked_directory(out, log, checkpoint_every_s)
         options: dict[str, Any] = {"force": force, "limits": limits, "jobs": jobs, "gradients": gradients}
-        rerun = None
-        if out is not None and not is_real:
-            timed = with_times_of(loaded, times_of, directory)
-            rerun = Rerun(timed, Path(out), False, CONTROLS if controls else None, gradients, executor)
-            rerun.tell = lambda note: log_warnings([] if quiet else [note])
-            rerun.settle(force, partial(check_run, timed, executor=executor, cluster=cluster, verify=verify, **options))
-        if controls:
-            loaded, warnings = tune_controls(loaded, out, rerun=rerun, **options)
-            log_warnings([] if quiet else warnings)
-        plan = plan_run(
-            loaded,
-            out,
-            force=force,
-            executor=executor,
-            gradients=gradients,
-            stopwatch=stopwatch,
-            limits=limits,
-            jobs=jobs,
-            checkpoint_every_s=checkpoint_every_s,
-            log=log,
-            cluster=cluster,
-            real=real,
-            verify=verify,
-            times_of=times_of,
-        )
-    if rerun:
-        rerun.record_search()
+        options |= {"executor": executor, "stopwatch": stopwatch, "checkpoint_every_s": checkpoint_every_s}
+        options |= {"log": log, "cluster": cluster, "real": is_real, "verify": verify, "times_of": times_of}
+        plan, sources = prepare_run(loaded, out, options, controls, lambda notes: log_warnings([] if quiet else notes))
     if plan.identity.real and not quiet:
         log_warnings(real_run_warnings(plan.scenario.arms))
     try:
-        results = plan.execute(
-            progress or PlainProgress(len(loaded.arms) * loaded.repeats), rerun.sources if rerun else ()
-        )
+        results = plan.execute(progress or PlainProgress(len(plan.scenario.arms) * loaded.repeats), sources)
     except RunError as error:
         if error.results is not None and not quiet:  # a finding may name the cause
             log_diagnosis(error.results)
@@ -159,6 +131,49 @@ def run(
     if plan.directory and log:
         write_logs(results, log, plan.directory)
     return plan.require_success(results)
+
+
+def stored_form(
+    source: Source, out: str | Path | None, load: Callable[[Source], Scenario], controls: bool, times_of: Any
+) -> Source:
+    """Return `source`, or the earlier form of it with which the run in `out` began."""
+    if controls:
+        return form_of_trials(source, out, load)
+    return form_of_run(source, out, lambda form: with_times_of(load(form), times_of))
+
+
+def prepare_run(
+    scenario: Scenario,
+    out: str | Path | None,
+    options: Mapping[str, Any],
+    controls: bool,
+    warn: Callable[[list[str]], None],
+    tell: Callable[[str], None] | None = None,
+    is_default: bool = False,
+    bars: Bars | None = None,
+) -> tuple[RunPlan, list[RunDirectory]]:
+    """Choose the directory, tune the controls, and return the plan with the stored runs that may supply tasks.
+
+    `options` are those of `plan_run`. `tell` and `is_default` are as in `Rerun`. Raises InputError.
+    """
+    directory = checked_directory(out, options["log"], options["checkpoint_every_s"])
+    rerun = None
+    if out is not None and not options["real"]:
+        timed = with_times_of(scenario, options["times_of"], directory)
+        search = CONTROLS if controls else None
+        rerun = Rerun(timed, Path(out), is_default, search, options["gradients"], options["executor"])
+        rerun.tell = tell or (lambda note: warn([note]))
+        rerun.choose_directory(options["force"], partial(check_run, timed, **{**options, "log": (), "times_of": None}))
+        out = rerun.out
+    if controls:
+        of_trials = {name: options[name] for name in ("force", "limits", "jobs", "gradients")}
+        plan_run(scenario, None, **of_trials)  # reports bad input before any trial
+        scenario, warnings = tune_controls(scenario, out, progress=bars, rerun=rerun, **of_trials)
+        warn(warnings)
+    plan = plan_run(scenario.trusted(), out, **options)
+    if rerun:
+        rerun.record_search()
+    return plan, rerun.sources if rerun else []
 
 
 def _load(source: Any, vary: Mapping[str, Sequence[Any]] | None, device: str | None, quiet: bool) -> Scenario:

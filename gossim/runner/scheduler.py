@@ -70,7 +70,7 @@ def open_backend(cluster: AnyCluster, jobs: int, on_gpu: bool) -> AbstractContex
     return nullcontext(cluster) if isinstance(cluster, Backend) else CustomCluster(cluster)
 
 
-def _finished(starts: Iterator[Future[Any]], backend: Backend, at_once: int) -> Iterator[Future[Any] | None]:
+def run_as_completed(starts: Iterator[Future[Any]], backend: Backend, at_once: int) -> Iterator[Future[Any] | None]:
     """Keep `at_once` of these futures running, and yield each when it is done, or None after a while without one."""
     # Not `concurrent.futures.wait`: a signal could leave one of the locks that it takes locked forever.
     done = SimpleQueue[Future[Any]]()
@@ -116,7 +116,7 @@ def run_work(todo: Iterable[Work], backend: Backend, progress: Progress) -> None
         return future
 
     try:
-        for future in filter(None, _finished(map(start, todo), backend, backend.processes)):
+        for future in filter(None, run_as_completed(map(start, todo), backend, backend.processes)):
             result = future.result()
             if result.raised:
                 raise result.raised
@@ -128,7 +128,7 @@ def run_work(todo: Iterable[Work], backend: Backend, progress: Progress) -> None
         raise
 
 
-def collect(
+def run_tasks(
     stores: Iterable[TaskStore], backend: Backend, progress: Progress, ended: Callable[[TaskStore], None]
 ) -> None:
     """Run the tasks of the stores. Even after an exception, each started store has written its tables and status.
@@ -164,7 +164,7 @@ class _Loop:
 
     def run(self, stores: Iterable[TaskStore]) -> None:
         starts = map(self._start, self._grouped(self._todo(stores)))
-        for future in _finished(starts, self.backend, self.backend.slots):
+        for future in run_as_completed(starts, self.backend, self.backend.slots):
             if future is not None:
                 self._take(future)
             for store in self.begun:

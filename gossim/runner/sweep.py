@@ -35,7 +35,7 @@ from .backends.processes import preload_packages
 from .manifest import OtherWork, has_results, stored_device, stored_state
 from .progress import NoProgress, NoSweepProgress, PlainProgress, SweepProgress
 from .reuse import supersede
-from .scheduler import AnyCluster, check_backend, collect, open_backend
+from .scheduler import AnyCluster, check_backend, open_backend, run_tasks
 from .sweep_directory import POINT, SweepDirectory
 from .task import Identity, Resources
 from .task_store import WRITE_PAUSE_FACTOR, TaskStore, check_arms, require_any_to_start
@@ -106,7 +106,7 @@ def sweep(
         ):
             table.begin(points)
             try:
-                collect(table.stores(), backend, NoProgress() if progress else PlainProgress(), table.add)
+                run_tasks(table.stores(), backend, NoProgress() if progress else PlainProgress(), table.add)
             finally:
                 with signals_deferred():
                     results = directory.write(definition)

@@ -11,7 +11,7 @@ from typing import Any
 
 from ..analysis.diagnosis import log_diagnosis
 from ..compat.recorded_state import hands_state_back
-from ..compat.stored_form import form_of_search, form_of_trials
+from ..compat.stored_form import form_of_search
 from ..errors import InputError, RunError
 from ..estimates.limits import likely_device
 from ..process.activity import shows_activity
@@ -28,9 +28,8 @@ from .plan import usable_directory
 from .progress_bars import LiveProgress
 from .reruns import Rerun
 from .scheduler import AnyCluster, open_backend
-from .tuning.request import Request, fewest_comparisons, too_few_seeds
 from .tuning.request import Tuned as Tuned
-from .tuning.search import Search
+from .tuning.request import TuneOptions, fewest_comparisons, too_few_seeds
 from .tuning.stages import Bars, Stages
 from .tuning.sweep import tune_sweep
 
@@ -103,18 +102,14 @@ def tune(
         InputError: If the scenario, `over`, `out` or an option is invalid.
         RunError: If a run cannot finish or, with `strict`, a task of the final run diverges or fails.
     """
-    request = Request(over or {}, seeds, metric, widen, prune, controls, limits)
+    request = TuneOptions(over or {}, seeds, metric, widen, prune, controls, limits)
     if sweep := _sweep_in(scenario):
         if progress is not None:
             raise InputError("progress: follows the runs of one scenario, so it cannot be combined with a sweep")
         options: dict[str, Any] = {"force": force, "jobs": jobs, "cluster": cluster, "quiet": quiet}
         return tune_sweep(sweep, request, out, figures=figures, strict=strict, **options)
     assert not isinstance(scenario, Sweep)
-    if (controls or prune) and not force:
-        scenario = form_of_trials(scenario, out, scenario_of)
-    elif not force:
-        scenario = form_of_search(scenario, out, scenario_of, lambda loaded: Search(loaded, over or {}, seeds, metric))
-    base = scenario_of(scenario)
+    base = scenario_of(form_of_search(scenario, None if force else out, scenario_of, request))
     log_warnings([] if quiet else base.warnings)
     options = {"force": force, "jobs": jobs, "cluster": cluster}
     rerun = None
@@ -125,7 +120,7 @@ def tune(
 
 def run_search(
     base: Scenario,
-    request: Request,
+    request: TuneOptions,
     rerun: Rerun | None,
     *,
     force: bool,

@@ -146,7 +146,7 @@ class World:
         servers = algorithm.servers_among(settings.workers)
         self.servers += [Server(context, settings.workers + number, peers) for number in range(servers)]
 
-    def windows(self, gradients: int, freed_rows: int, evaluate: Evaluate | None = None) -> Iterator[list[Op]]:
+    def event_loop(self, gradients: int, freed_rows: int, evaluate: Evaluate | None = None) -> Iterator[list[Op]]:
         """Run the simulation, and yield the operations emitted so far whenever they fill a window, or a node reads.
 
         `gradients` and `freed_rows` are the limits of `Program.is_full`. Rows freed in a window are not reused before
@@ -191,15 +191,17 @@ class World:
         yield program.take()
         readings.resolve()
 
+    windows = event_loop  # its former name, on the worlds that `gossim.testing` returns
+
     def checked_windows(self, gradients: int, freed_rows: int, evaluate: Evaluate | None = None) -> Iterator[list[Op]]:
-        """Yield the `windows` for a caller that restarts the task after a SharedStateError."""
-        windows = self.windows(gradients, freed_rows, evaluate)
+        """Run the `event_loop` for a caller that restarts the task after a SharedStateError."""
+        windows = self.event_loop(gradients, freed_rows, evaluate)
         return self._watch.checked(windows) if self._watch else windows
 
     def events(self, execute: Callable[[list[Op]], None], evaluate: Evaluate | None = None) -> Iterator[None]:
         """Run the simulation, and yield before its first event and after every event.
 
-        `execute` receives the operations of each event before the yield. `evaluate` is the same as in `windows`.
+        `execute` receives the operations of each event before the yield. `evaluate` is the same as in `event_loop`.
         """
         self.readings.evaluate = evaluate
         while True:

@@ -73,7 +73,7 @@ def by_the_batched(arm, seed, window, timeline_limit):
     batched = batched_executor(problem, measure, reads=arm.algorithm.reads_values())
     error = None
     try:
-        for ops in world.windows(window, 10**9, reader_of(problem, batched)):
+        for ops in world.event_loop(window, 10**9, reader_of(problem, batched)):
             batched.run(ops)
     except RunError as broken:
         error = str(broken)
@@ -87,7 +87,7 @@ def by_the_clock(arm, seed, timeline_limit):
     stats: list[Any] = []
     error = None
     try:
-        for ops in world.windows(10**9, 10**9):
+        for ops in world.event_loop(10**9, 10**9):
             stats += [op.stats for op in ops if isinstance(op, Probe)]
     except RunError as broken:
         error = str(broken)

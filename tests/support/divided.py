@@ -109,7 +109,7 @@ def probed(arm, window, exchange=None, seed=0):
     executor = Divided(Batched, recorder, arm.workers, exchange) if exchange else Batched(seen.problem, seen.measure)
     world = World(arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm))
     try:
-        for ops in world.windows(window, 10**9):
+        for ops in world.event_loop(window, 10**9):
             executor.run(ops)
     except RunError as error:
         seen.probes.append((str(error), torch.zeros(0)))

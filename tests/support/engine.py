@@ -91,7 +91,7 @@ def _follower(world):
 def windows_of(world, gradients=100, freed_rows=10**9):
     """Run a world, and yield its windows. They are executed only if the algorithm reads values."""
     execute, evaluate = _follower(world)
-    for ops in world.windows(gradients, freed_rows, evaluate):
+    for ops in world.event_loop(gradients, freed_rows, evaluate):
         execute(ops)
         yield ops
 

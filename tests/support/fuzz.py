@@ -239,7 +239,7 @@ def _trajectory(
     numeric = executor(problem, measure)
     try:
         world = World(arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm), stepwise=stepwise)
-        for ops in world.windows(window, 10**9, reader_of(problem, numeric)):
+        for ops in world.event_loop(window, 10**9, reader_of(problem, numeric)):
             numeric.run(ops)
     except RunError as error:
         return str(error), stats, rows

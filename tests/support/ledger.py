@@ -21,7 +21,7 @@ def ledger(arm: Arm, seed: int, with_gradients: bool, window: int) -> Any:
     stats: list[Any] = []
     error = None
     try:
-        for ops in world.windows(window, 10**9):
+        for ops in world.event_loop(window, 10**9):
             # The weight of each worker in x̄ is not a timing result.
             stats += [op.stats._replace(counts_for=None) for op in ops if isinstance(op, Probe)]
     except RunError as broken:

@@ -174,15 +174,15 @@ class Pretend:
 
     def the_cluster_was_called_from(self, device, **versions):
         """Let the machine of the command differ from those of the cluster."""
-        from gossim.runner.backends.base import Order
+        from gossim.runner.backends.base import SerializedTask
 
-        real = Order.of
+        real = SerializedTask.of
 
         def order(own):
             identity = own.identity._replace(device=device, versions={**own.identity.versions, **versions})
             return real(own._replace(identity=identity))
 
-        self._set(Order, "of", order)
+        self._set(SerializedTask, "of", order)
 
     def gradients_are_counted(self, counts=None):
         """Return a list that gets the number of gradients of a quadratic whenever some are computed."""

@@ -18,7 +18,7 @@ from support.optimizers import OPTIMIZERS
 def rates_of(world):
     """Run a world without momentum, and return the learning rate of each step by the row that it moves."""
     rates: dict[int, list[float]] = {node.row: [] for node in (*world.workers, *world.servers)}
-    for window in world.windows(10**6, 10**9):
+    for window in world.event_loop(10**6, 10**9):
         for op in window:
             if isinstance(op, Combine) and op.out in rates and len(op.terms) == 2:
                 rates[op.out].append(-op.terms[1][0])

@@ -158,7 +158,7 @@ def test_d2_checks_the_sampled_graph() -> None:
         if np.linalg.eigvalsh(matrix)[0] < -1 / 3 - 1e-9:
             world = world_of(arm, seed, 40)
             with pytest.raises(RunError, match="λ_min"):
-                list(world.windows(10, 10**9))
+                list(world.event_loop(10, 10**9))
             assert world.gradient_steps == 0
             return
     pytest.fail("no graph was drawn on which d2 is refused")

@@ -218,7 +218,7 @@ def goodput(algorithm: dict[str, Any]) -> list[int]:
         faults=[{"name": "churn", "mean_up_s": 2.0, "mean_down_s": 1.0, "parameters": "kept"}],
     )  # fmt: skip
     world = world_of(arm, with_gradients=False)
-    list(world.windows(10**9, 10**9))
+    list(world.event_loop(10**9, 10**9))
     return [worker.steps for worker in world.workers]
 
 

@@ -121,7 +121,7 @@ def versions(algorithm: dict[str, Any], workers: int, time_s: Any, end_s: float)
         probe={"every_s": 1e6},
     )  # fmt: skip
     world = world_of(arm, with_gradients=False)
-    for _ in world.windows(10**6, 10**9):
+    for _ in world.event_loop(10**6, 10**9):
         pass
     return world.servers[0].version
 
@@ -145,7 +145,7 @@ def test_with_constant_times_ringmaster_of_one_is_the_fastest_worker_alone() -> 
         algorithm={"name": "ringmaster", "delay_bound": 1}, compute=compute, network=IMMEDIATE, until={"time_s": 5.05}
     )
     world = world_of(arm, with_gradients=False)
-    for _ in world.windows(10**6, 10**9):
+    for _ in world.event_loop(10**6, 10**9):
         pass
     assert [worker.steps for worker in world.workers] == [50, 0, 0, 0]
 
@@ -242,7 +242,7 @@ def changes_sent(time_s: float, end_s: float, factors: list[float], **sections: 
         compute={"time_s": time_s, "stragglers": slower}, until={"time_s": end_s}, **{"network": IMMEDIATE, **sections},
     )  # fmt: skip
     world = world_of(arm, with_gradients=False)
-    for _ in world.windows(10**6, 10**9):
+    for _ in world.event_loop(10**6, 10**9):
         pass
     sent = {row["sender"]: row["messages"] for row in table_rows(world, "exchanges") if row["receiver"] == len(factors)}
     return [sent[m] for m in range(len(factors))]

@@ -25,7 +25,7 @@ DISTRIBUTIONS = {
 def finished(arm: Any, seed: int) -> Any:
     """Return the world after a run of the timing plane alone."""
     world = world_of(arm, seed)
-    for _ in world.windows(10_000, 10**9):
+    for _ in world.event_loop(10_000, 10**9):
         pass
     return world
 
@@ -54,7 +54,7 @@ def test_a_synchronous_round_lasts_as_long_as_its_slowest_gradient(distribution:
         probe={"every_s": 1e6},
     )
     world = world_of(arm, seed, message_bytes=size_bytes)
-    for _ in world.windows(10_000, 10**9):
+    for _ in world.event_loop(10_000, 10**9):
         pass
     parameters = {key: value for key, value in DISTRIBUTIONS[distribution].items() if key != "distribution"}
     slowest, deviation = theory.maximum_moments(getattr(scipy.stats, distribution)(**parameters), workers)
@@ -189,7 +189,7 @@ def rate_of(algorithm: dict[str, Any], factors: list[float], seed: int, time_s: 
         probe={"every_s": 1e6},
     )
     world = world_of(arm, seed, message_bytes=800)
-    for _ in world.windows(10_000, 10**9):
+    for _ in world.event_loop(10_000, 10**9):
         pass
     return world.gradient_steps / time_s
 

@@ -276,7 +276,7 @@ def allreduce_steps_per_s(arm: Arm, algorithm: dict[str, Any], steps: int, timeo
     )
     parsed = AllReduce.model_validate(algorithm | {"timeout_s": timeout_s})
     world = World(quiet, parsed, 0, message_bytes(arm), steps, with_gradients=False)
-    deque(world.windows(*window_size(arm.workers, 1)), maxlen=0)
+    deque(world.event_loop(*window_size(arm.workers, 1)), maxlen=0)
     return world.gradient_steps / world.clock.now_s
 
 

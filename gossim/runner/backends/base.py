@@ -34,7 +34,7 @@ class Backend(Executor):
 
     def start(self, task: Task, resources: Resources, progress: Progress) -> Future[Outcome]:
         """Start a task. An exception in the future means that no further task can run."""
-        return self.submit(simulate_remotely, Order.of(task))
+        return self.submit(simulate_remotely, SerializedTask.of(task))
 
     def start_group(
         self, jobs: Sequence[tuple[Task, Resources]], lanes: int, progress: Progress
@@ -115,12 +115,12 @@ class CustomCluster(Backend):
 
     def __init__(self, cluster: Cluster):
         self.cluster = cluster
-        self.orders: list[Order] = []
+        self.orders: list[SerializedTask] = []
         self.futures: dict[int, Future[Outcome]] = {}
         self.batches: Generator[dict[int, Outcome], None, None] | None = None
 
     def start(self, task: Task, resources: Resources, progress: Progress) -> Future[Outcome]:
-        self.orders.append(Order.of(task))
+        self.orders.append(SerializedTask.of(task))
         return self.futures.setdefault(len(self.futures), Future())
 
     def poll(self) -> None:
@@ -142,7 +142,7 @@ class CustomCluster(Backend):
             self.batches.close()
 
 
-class Order(NamedTuple):
+class SerializedTask(NamedTuple):
     """A task as plain data, with the working directory and the module search path of the sending process."""
 
     identity: Identity
@@ -199,7 +199,7 @@ class Order(NamedTuple):
 
 
 @one_call()
-def simulate_remotely(order: Order) -> Outcome:
+def simulate_remotely(order: SerializedTask) -> Outcome:
     """Run a task on a machine without the run directory. Exceptions are returned as gossim's error types."""
     try:
         outcome = simulate(order.same_task(), Resources(threads=1), NoProgress())

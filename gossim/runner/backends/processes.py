@@ -31,7 +31,7 @@ from ...scenario.typed_code import define_code, packed_code
 from ..progress import NoProgress, Progress, announce
 from ..simulate import Job, simulate, simulate_group
 from ..task import Outcome, Resources, Task, list_changes
-from .base import Backend, Order
+from .base import Backend, SerializedTask
 
 FIELDS = 4
 """Counters per task in shared memory: time, steps, the wall time up to its checkpoint, and the probes' share."""
@@ -130,7 +130,9 @@ class Processes(Pool, Backend):
             self.counters[slot][:] = NOT_STARTED
             if self.code[0] is not task.scenario:
                 self.code = task.scenario, packed_code(task.identity.scenario)
-            sent.append((Order.of(task), self.code[1], resources._replace(stopwatch=None, threads=self.threads), slot))
+            sent.append(
+                (SerializedTask.of(task), self.code[1], resources._replace(stopwatch=None, threads=self.threads), slot)
+            )
         future = self.submit(_profiled, work, *sent) if stopwatch else self.submit(work, *sent)
         self.started |= {slot: (future, task, progress) for (task, _), slot in zip(jobs, free, strict=False)}
         return future
@@ -214,7 +216,7 @@ def _work(work: Callable[[Job], Any], sent: tuple[Any, ...]) -> Any:
     return _portable(work(_job(*sent)))
 
 
-def _job(order: Order, code: bytes, resources: Resources, slot: int) -> Job:
+def _job(order: SerializedTask, code: bytes, resources: Resources, slot: int) -> Job:
     if call_cache().get("identity") != order.identity:
         with (resources.stopwatch or NullStopwatch()).share("preparing"):
             if order.identity.device == "cuda":
@@ -237,7 +239,7 @@ def _portable(outcome: Outcome) -> Outcome:
     return outcome._replace(raised=raised)
 
 
-def same_task_here(order: Order) -> Task:
+def same_task_here(order: SerializedTask) -> Task:
     """Rebuild the task in a child process. Raises InputError if user code behaves differently than in the parent."""
     task, typed = order.task(), {"__main__": ""}  # code from a script or notebook has no digest, but was sent along
     local, parent = (task.identity._replace(inputs={**side.identity.inputs, **typed}) for side in (task, order))

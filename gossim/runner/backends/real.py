@@ -43,7 +43,7 @@ from ...tables.recording import Recording
 from ..progress import Progress, announce
 from ..simulate import add_totals, new_world, simulate
 from ..task import Identity, Outcome, Resources, Task
-from .base import Order, ThisProcess
+from .base import SerializedTask, ThisProcess
 from .processes import begin_process, preload_packages, process_context, same_task_here, starting_processes
 
 
@@ -114,7 +114,9 @@ class RealProcesses(ThisProcess):
             else partial(local_members, partial(start_member, code=packed_code(task.identity.scenario)))
         )
         with ExitStack() as ends:
-            rendezvous, gradient_s = ends.enter_context(members(Order.of(task), task.arm.processes, self.patience_s))
+            rendezvous, gradient_s = ends.enter_context(
+                members(SerializedTask.of(task), task.arm.processes, self.patience_s)
+            )
             try:
                 contacts = ends.enter_context(closing(Contacts(rendezvous, rendezvous.open_store(), journal.keep)))
             except (RuntimeError, OSError) as error:
@@ -197,7 +199,7 @@ def start_member(order: Any, rendezvous: RendezvousInfo, node: int, code: bytes 
 
 def _run_member(plain: Any, rendezvous: RendezvousInfo, node: int, code: bytes | None) -> None:
     begin_process(list(sys.path), None)
-    order = Order(Identity(*plain[0]), *plain[1:])
+    order = SerializedTask(Identity(*plain[0]), *plain[1:])
     store = rendezvous.open_store()
     torch.set_num_threads(1)
     try:

@@ -18,7 +18,7 @@ from ...errors import InputError, ProcessLost, error_line
 from ..progress import NoProgress, Progress
 from ..simulate import simulate
 from ..task import Outcome, Resources, Task
-from .base import Backend, Order, ThisProcess
+from .base import Backend, SerializedTask, ThisProcess
 from .processes import Pool, process_context
 
 PIECE_BYTES = 2**22
@@ -78,11 +78,11 @@ class Ranks(Backend):
         self.send("end", None)
 
     def follow(self) -> None:
-        """Run the work that rank 0 sends, until it shuts down. A bare `Order` is a task split among all ranks."""
+        """Run the work that rank 0 sends, until it shuts down. A bare `SerializedTask` is a task split among all ranks."""
         while not self._has("end"):
             if not self._has(f"to/{self.rank}"):
                 time.sleep(PAUSE_S)
-            elif isinstance(work := self._receive(f"to/{self.rank}"), Order):
+            elif isinstance(work := self._receive(f"to/{self.rank}"), SerializedTask):
                 _take_part(work, self.group)
             else:
                 self.send(f"from/{self.rank}", work())
@@ -121,14 +121,14 @@ class Split(ThisProcess):
     def start(self, task: Task, resources: Resources, progress: Progress) -> Future[Outcome]:
         if task.with_gradients and task.arm.workers > 1:
             for rank in range(1, self.ranks.slots):
-                self.ranks.send(f"to/{rank}", Order.of(task))
+                self.ranks.send(f"to/{rank}", SerializedTask.of(task))
             if rejection := next(filter(None, self.ranks.group.all(None)), None):
                 raise InputError(rejection)
             resources = resources._replace(threads=1, exchange=self.ranks.group)
         return super().start(task, resources, progress)
 
 
-def _take_part(order: Order, group: ProcessGroup) -> None:
+def _take_part(order: SerializedTask, group: ProcessGroup) -> None:
     """Run this process's part of a task, unless one of the processes rejects it. Rank 0 records and reports."""
     try:
         task = order.same_task()

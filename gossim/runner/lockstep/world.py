@@ -125,9 +125,9 @@ class LockstepWorld(World):
         self.finished = True
         raise OutOfStep(self._reason)
 
-    def windows(self, gradients: int, freed_rows: int, evaluate: Evaluate | None = None) -> Iterator[list[Op]]:
+    def event_loop(self, gradients: int, freed_rows: int, evaluate: Evaluate | None = None) -> Iterator[list[Op]]:
         try:
-            yield from super().windows(max(1, gradients // self.count), max(1, freed_rows // self.count))
+            yield from super().event_loop(max(1, gradients // self.count), max(1, freed_rows // self.count))
         except Exception as error:  # the event loop reports it, with the worker that fails first
             self.leave(error_line(error))
         (worker,) = self.workers

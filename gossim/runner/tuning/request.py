@@ -87,7 +87,7 @@ class Prepared(NamedTuple):
         return Tuned(results, self.marked(trials, best), chosen, warnings, self.search.criterion)
 
 
-class Request(NamedTuple):
+class TuneOptions(NamedTuple):
     """The options of `gossim.tune` that determine the search."""
 
     over: Values
@@ -111,7 +111,7 @@ class Request(NamedTuple):
         search = self._asdict() | {"over": plain_copy(with_names(self.over, is_grid=True))}
         del search["limits"], search["prune"]  # neither changes the choice
         rerun = Rerun(scenario, out, is_default, json.loads(json.dumps(search, default=repr)), tell=tell)
-        rerun.settle(options["force"], check)
+        rerun.choose_directory(options["force"], check)
         return rerun
 
     def check_backend(self, cluster: AnyCluster, jobs: int | None) -> None:

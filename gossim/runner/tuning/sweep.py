@@ -44,13 +44,13 @@ from ..manifest import OtherWork, is_finished, stored_device, stored_state, task
 from ..plan import plan_run
 from ..progress import NoProgress, PlainProgress
 from ..reruns import replacement_note
-from ..scheduler import AnyCluster, Work, collect, open_backend, run_work
+from ..scheduler import AnyCluster, Work, open_backend, run_tasks, run_work
 from ..stored_cells import DEFINITION, POINTS, RUN, SEEDS_TABLE, is_tuned_sweep, write_definition
 from ..sweep_directory import point_rows, write_table
 from ..task import Identity, Resources
 from ..task_store import TaskStore, check_arms, require_any_to_start
 from .pruning import Screening
-from .request import Prepared, Request, Tuned, too_few_seeds
+from .request import Prepared, Tuned, TuneOptions, too_few_seeds
 from .rounds import FullRun, Race, Step, trial_rounds
 from .stages import write_trials
 from .tuned_sweep import TunedPoint, TunedSweep
@@ -58,7 +58,7 @@ from .tuned_sweep import TunedPoint, TunedSweep
 
 def tune_sweep(
     sweep: Sweep,
-    request: Request,
+    request: TuneOptions,
     out: str | Path | None,
     *,
     force: bool,
@@ -112,7 +112,7 @@ def tune_sweep(
     return tuned
 
 
-def _prepared(request: Request, point: Point, out: str | Path | None) -> Prepared:
+def _prepared(request: TuneOptions, point: Point, out: str | Path | None) -> Prepared:
     stored_in = None if out is None else Path(out, POINTS, folder_name(point.values))
     try:
         return request.prepare(point.scenario.trusted(), stored_in, is_stored=True)
@@ -268,7 +268,7 @@ class _Rounds:
         while any(each.step for each in self.tunings):
             self._race([(each, each.step) for each in self.tunings if isinstance(each.step, Race)])
             runs = [(each, each.step) for each in self.tunings if isinstance(each.step, FullRun)]
-            collect(self._stores(runs), self.backend, PlainProgress(), self._ended)
+            run_tasks(self._stores(runs), self.backend, PlainProgress(), self._ended)
 
     def _stores(self, runs: Sequence[tuple[_Tuning, FullRun]]) -> Iterator[TaskStore]:
         """Yield the store of each run that is not finished yet."""

@@ -110,7 +110,7 @@ def test_a_users_algorithm_is_read_written_and_changed_as_a_built_in_one(path: s
 def test_a_users_algorithm_sends_messages() -> None:
     arm = scenario(algorithm={"name": "my_algorithms:Shift", "push_probability": 0.5}).arms["arm"]
     world = world_of(arm)
-    for _ in world.windows(100, 10**9):
+    for _ in world.event_loop(100, 10**9):
         pass
     assert world.network.messages_sent > 5
     assert sum(worker.alpha for worker in world.workers) + world.alpha_in_flight() == pytest.approx(1)

@@ -32,7 +32,7 @@ def run(steps, **algorithm):
         optimizer=None,
     )
     world = world_of(arm, message_bytes=384, with_gradients=False, timeline_limit=10**4)
-    list(world.windows(10**6, 10**9))
+    list(world.event_loop(10**6, 10**9))
     return world
 
 
@@ -82,7 +82,7 @@ def test_workers_wait_for_communication_longer_than_the_overlap() -> None:
         compute={"time_s": 1.0}, until={"gradient_steps": 4 * 6}, network=slow, problem="none", optimizer=None,
     )  # fmt: skip
     world = world_of(arm, message_bytes=384, with_gradients=False, timeline_limit=10**4)
-    list(world.windows(10**6, 10**9))
+    list(world.event_loop(10**6, 10**9))
     own = [(i.activity, i.start_s, i.end_s) for i in world.timeline.intervals if i.worker == 0]
     assert ("message", 4.0, 5.0) in own
     assert ("sending", 5.0, pytest.approx(5.2)) in own

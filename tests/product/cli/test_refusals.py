@@ -170,7 +170,7 @@ def test_waiting_with_a_timeout_for_workers_that_are_up_costs_no_events() -> Non
         step()
 
     world.clock.step = counted
-    for _ in world.windows(10**9, 10**9):
+    for _ in world.event_loop(10**9, 10**9):
         pass
     assert world.gradient_steps == 4
     assert events < 1000

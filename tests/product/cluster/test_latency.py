@@ -22,7 +22,7 @@ def test_a_matrix_gives_each_directed_link_its_latency(tmp_path: Path) -> None:
     arm = only_arm(algorithm={"name": "gosgd_push", "push_probability": 1.0}, network=network({"matrix": str(path)}))
     world = world_of(arm, timeline_limit=10**6)
     assert [world.network.latency_s(1, r) for r in (0, 2, 3)] == [0.4, 0.5, 0.6]
-    for _ in world.windows(1000, 10**9):
+    for _ in world.event_loop(1000, 10**9):
         pass
     flights = {round(i.end_s - i.start_s - 0.08, 9) for i in world.timeline.intervals if i.activity == "message"}
     assert flights <= {n / 10 for n in range(1, 13)}

@@ -118,7 +118,7 @@ def test_executors_and_the_weights_of_gradients_agree(name: str) -> None:
     assert alone.workers.drop(columns="distance").equals(batched.workers.drop(columns="distance"))
     stepwise, fast = (world_of(described.arms["arm"], stepwise=flag) for flag in (True, False))
     for world in (stepwise, fast):
-        for _ in world.windows(100, 10**9):
+        for _ in world.event_loop(100, 10**9):
             pass
     assert [w.steps for w in stepwise.workers] == [w.steps for w in fast.workers]
 

@@ -98,7 +98,7 @@ def test_staleness_agrees_with_hand_arithmetic(name: str) -> None:
         network={"latency_s": 0.03, "bandwidth_bytes_per_s": None},
     ).arms["arm"]  # fmt: skip
     world = world_of(arm, with_gradients=False)
-    for _ in world.windows(10_000, 10**9):
+    for _ in world.event_loop(10_000, 10**9):
         pass
     steps, seconds = world.staleness()
     if name == "gosgd_push":
@@ -144,7 +144,7 @@ def test_timing_only_is_fast_enough_for_many_workers() -> None:
         workers=5_000, until={"time_s": 0.3}, compute={"time_s": 0.1}, probe={"every_s": 10.0}
     ).arms["arm"]  # fmt: skip
     world = world_of(arm, with_gradients=False)
-    for _ in world.windows(10**6, 10**9):
+    for _ in world.event_loop(10**6, 10**9):
         pass
     assert world.gradient_steps == 15_000
     assert sum(worker.alpha for worker in world.workers) + world.alpha_in_flight() == pytest.approx(1)

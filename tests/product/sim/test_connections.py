@@ -145,7 +145,7 @@ def test_a_message_pays_for_headers_overhead_and_an_idle_connection() -> None:
             workers=2, network=network, compute={"time_s": compute_s}, until={"time_s": 30.0},
         )  # fmt: skip
         world = world_of(arm)
-        list(world.windows(100, 100))
+        list(world.event_loop(100, 100))
         # The first step takes compute_s + first_s, and each of the others compute_s + later_s.
         assert world.workers[0].taken == pytest.approx(1 + (30.0 - compute_s - first_s) / (compute_s + later_s), abs=1)
 
@@ -162,7 +162,7 @@ def test_collectives_by_formula_pay_for_overhead_efficiency_and_idle_connections
             network={"latency_s": 0.01, "bandwidth_bytes_per_s": 4e4, "sharing": "none", **network},
         )  # fmt: skip
         world = world_of(arm)
-        list(world.windows(100, 100))
+        list(world.event_loop(100, 100))
         return 100.0 / world.workers[0].taken
 
     plain = round_s(latency_s=0.013, bandwidth_bytes_per_s=2e4)

@@ -342,9 +342,9 @@ def test_a_quorum_that_is_out_of_reach_stops_the_run() -> None:
     lost = [{"name": "crash", "workers": [2, 3], "at_s": 1.0}]
     world = world_of(only_arm(algorithm=algorithm, faults=lost, until={"time_s": 4.0}))
     with pytest.raises(RunError, match=r"with workers 2, 3 down permanently, a quorum of 3 is out of reach"):
-        list(world.windows(10**9, 10**9))
+        list(world.event_loop(10**9, 10**9))
     world = world_of(only_arm(algorithm=algorithm | {"quorum": 2}, faults=lost, until={"time_s": 4.0}))
-    assert list(world.windows(10**9, 10**9))
+    assert list(world.event_loop(10**9, 10**9))
 
 
 def test_the_remaining_workers_of_a_ring_form_a_smaller_ring() -> None:

@@ -48,7 +48,7 @@ def run(collective, workers=4, compute_s=0.1, rounds=3, **sections):
         **{"network": NETWORK, "problem": "none", "optimizer": None, **sections},
     )
     world = world_of(arm, message_bytes=present(arm.network).message_bytes or 800, with_gradients=False)
-    list(world.windows(10**6, 10**9))
+    list(world.event_loop(10**6, 10**9))
     return world
 
 
@@ -153,7 +153,7 @@ def seconds(made: Any) -> float:
         problem="none", optimizer=None,
     )  # fmt: skip
     world = world_of(arm, message_bytes=14 * 10**9, with_gradients=False)
-    list(world.windows(10**6, 10**9))
+    list(world.event_loop(10**6, 10**9))
     return world.clock.now_s - 1
 
 

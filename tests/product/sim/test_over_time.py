@@ -129,7 +129,7 @@ def rounds(section: dict[str, Any], collective: Any, until_s: float, **more: Any
         **more,
     )  # fmt: skip
     world = world_of(arm, message_bytes=100)
-    list(world.windows(100, 100))
+    list(world.event_loop(100, 100))
     return world.workers[0].taken
 
 

@@ -29,7 +29,7 @@ def run(algorithm, rounds=1, stragglers=(), workers=4, faults=(), **network):
         optimizer=None,
     )
     world = world_of(arm, message_bytes=400, with_gradients=False, timeline_limit=10**4)
-    list(world.windows(10**6, 10**9))
+    list(world.event_loop(10**6, 10**9))
     return world
 
 
@@ -226,7 +226,7 @@ def test_every_collective_runs_without_a_barrier(name: str) -> None:
         with_barrier = only_arm(algorithm={**algorithm, "collective": made | {"barrier": True}})
         ends = [world_of(each) for each in (arm, with_barrier)]
         for world in ends:
-            list(world.windows(100, 100))
+            list(world.event_loop(100, 100))
         assert ends[0].clock.now_s <= ends[1].clock.now_s or algorithm["name"] == "hierarchical"
 
 

@@ -113,7 +113,7 @@ def test_times_beyond_the_range_of_an_integer_array_are_exact() -> None:
     for time_s, end_s, steps in ((1e4, 9e6, 900), (1e5, 2e8, 2000), (900.0, 9e6, 10_000)):
         arm = only_arm(workers=1, compute={"time_s": time_s}, until={"time_s": end_s}, probe={"every_s": 1e9})
         world = world_of(arm)
-        for _ in world.windows(100, 10**9):
+        for _ in world.event_loop(100, 10**9):
             """The clock runs."""
         assert (world.gradient_steps, world.clock.now_s) == (steps, end_s)
 
@@ -123,7 +123,7 @@ def test_staleness_of_a_failed_run_covers_only_processed_messages() -> None:
         faults = [{"name": "crash", "workers": [0, 1, 2, 3], "at_s": 20.0}]
         world = world_of(only_arm(until={"time_s": 50}, faults=faults, probe={"every_s": every_s}))
         with pytest.raises(RunError, match="every worker is down"):
-            for _ in world.windows(100, 10**9):
+            for _ in world.event_loop(100, 10**9):
                 """The clock runs."""
         return world.staleness()
 

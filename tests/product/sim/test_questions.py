@@ -43,7 +43,7 @@ EVEN: dict[str, Any] = {"compute": {"time_s": 0.1}, "network": {"latency_s": 0.2
 
 def run(question: str) -> Any:
     world = world_of(only_arm(**EVEN, algorithm=Meets(question=question), until={"time_s": 1.0}))
-    for window in world.windows(10, 10):
+    for window in world.event_loop(10, 10):
         window.clear()
     return world
 

@@ -14,7 +14,7 @@ def test_the_first_message_of_each_worker_carries_half_of_its_weight() -> None:
     push = {"name": "gosgd_push", "push_probability": 1.0}
     arm = only_arm(algorithm=push, network=slow, compute={"time_s": 0.1}, until={"time_s": 1.0})
     world = world_of(arm, timeline_limit=1000)
-    list(world.windows(1000, 10**9))
+    list(world.event_loop(1000, 10**9))
     for worker in range(arm.workers):
         own = [each for each in world.timeline.intervals if (each.worker, each.activity) == (worker, "message")]
         early = [each.alpha for each in own if each.start_s < 0.45]
@@ -34,5 +34,5 @@ def test_the_weights_in_flight_at_a_probe_are_those_of_the_timeline() -> None:
 
 def test_messages_of_algorithms_without_weights_have_no_alpha() -> None:
     world = world_of(only_arm(algorithm={"name": "adpsgd"}), timeline_limit=10_000)
-    list(world.windows(1000, 10**9))
+    list(world.event_loop(1000, 10**9))
     assert {each.alpha for each in world.timeline.intervals} == {None}

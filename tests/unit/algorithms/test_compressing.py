@@ -144,7 +144,7 @@ def sent(name: str, seconds: float, **keys: Any) -> int:
         until={"time_s": seconds}, dtype="float32",
     )  # fmt: skip
     world = world_of(arm)
-    list(world.windows(100, 10**9))
+    list(world.event_loop(100, 10**9))
     return world.network.bytes_sent
 
 
@@ -194,7 +194,7 @@ def test_all_gather_of_compressed_vectors_takes_the_expected_time() -> None:
             compute={"time_s": 1.0}, until={"gradient_steps": 8}, dtype="float32",
         )  # fmt: skip
         world = world_of(arm, message_bytes=4000)
-        list(world.windows(100, 10**9))
+        list(world.event_loop(100, 10**9))
         assert world.clock.now_s == pytest.approx(1 + 7 * (0.01 + 0.08))
 
 

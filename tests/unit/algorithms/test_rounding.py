@@ -66,7 +66,7 @@ def test_messages_have_the_size_of_their_numbers(name: str) -> None:
         for algorithm in (ALGORITHMS[name], rounded(name))
     ]
     for world in worlds:
-        list(world.windows(100, 10**9))
+        list(world.event_loop(100, 10**9))
     whole, small = (world.network.bytes_sent for world in worlds)
     assert whole > 0
     assert small * 2 * WHOLE == whole * (WHOLE + SMALL if name in ANSWERED_WHOLE else 2 * SMALL)
@@ -79,7 +79,7 @@ def test_averages_over_all_and_rounds_with_neighbours_have_their_own_sizes() -> 
             algorithm=rounded(name), topology="ring", compute={"time_s": 0.1}, network=IMMEDIATE, until={"time_s": 1.05}
         )  # fmt: skip
         world = world_of(arm)
-        list(world.windows(100, 10**9))
+        list(world.event_loop(100, 10**9))
         assert world.network.bytes_sent == (3 * 4 * 3 + 7 * 4 * 2) * SMALL
 
 
@@ -88,14 +88,14 @@ def test_a_fragment_is_quantized_separately() -> None:
     world = world_of(
         only_arm(algorithm=rounded("sparta"), compute={"time_s": 0.1}, network=IMMEDIATE, until={"time_s": 1.05})
     )
-    list(world.windows(100, 10**9))
+    list(world.event_loop(100, 10**9))
     assert world.network.bytes_sent == 10 * 4 * 3 * 23
 
 
 def test_only_messages_between_groups_are_quantized() -> None:
     algorithm = rounded("hierarchical", push_probability=1.0)
     world = world_of(only_arm(algorithm=algorithm, compute={"time_s": 0.1}, network=IMMEDIATE, until={"time_s": 1.05}))
-    list(world.windows(100, 10**9))
+    list(world.event_loop(100, 10**9))
     assert world.network.bytes_sent == 10 * 4 * (WHOLE + SMALL)
 
 

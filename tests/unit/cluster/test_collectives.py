@@ -119,7 +119,7 @@ def test_a_round_with_backup_lasts_as_long_as_the_last_gradient_needed(backup: i
         probe={"every_s": 1e6},
     )
     world = world_of(arm, seed)
-    for _ in world.windows(10_000, 10**9):
+    for _ in world.event_loop(10_000, 10**9):
         pass
     needed = workers - backup
     expected = 0.3 + theory.expected_order_statistic_exponential(0.2, workers, needed)
@@ -208,7 +208,7 @@ def test_where_links_differ_a_formula_takes_the_time_of_its_messages(name: str, 
             compute={"time_s": 0.1}, network={**network, "sharing": "fair"}, until={"gradient_steps": 15},
         )  # fmt: skip
         world = world_of(arm, message_bytes=4000)
-        list(world.windows(100, 10**9))
+        list(world.event_loop(100, 10**9))
         ends.append(world.clock.now_s)
         assert link_warnings(world) == []
     assert ends[0] > 0.3
@@ -236,7 +236,7 @@ def test_measured_times_need_no_bandwidth() -> None:
         network={"latency_s": 0.0, "bandwidth_bytes_per_s": 10.0, "sharing": "fair"},
     )  # fmt: skip
     world = world_of(arm, message_bytes=1000)
-    list(world.windows(100, 10**9))
+    list(world.event_loop(100, 10**9))
     assert link_warnings(world) == []
 
 

@@ -78,7 +78,7 @@ def test_planned_steps_match_individual_steps(tmp_path: Path, at_end: str) -> No
     sections = {"workers": 2, "compute": {"time_s": replay(tmp_path, at_end=at_end)}, "until": {"time_s": 9.0}}
     worlds = [world_of(only_arm(**sections), stepwise=stepwise) for stepwise in (False, True)]
     for world in worlds:
-        for _ in world.windows(1000, 10**9):
+        for _ in world.event_loop(1000, 10**9):
             pass
     apart, together = worlds
     assert apart.clock.now == together.clock.now

@@ -104,7 +104,7 @@ def test_synchronous_rounds_of_shifted_exponentials_and_paretos_have_their_mean(
             probe={"every_s": 1e6},
         )
         world = world_of(arm, seed)
-        for _ in world.windows(10_000, 10**9):
+        for _ in world.event_loop(10_000, 10**9):
             pass
         assert world.clock.now_s / rounds == pytest.approx(expected, abs=5 * deviation / math.sqrt(rounds))
 

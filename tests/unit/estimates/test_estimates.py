@@ -89,7 +89,7 @@ def test_slow_intervals_change_the_step_count_by_their_duration(factor: float) -
     compute = {"time_s": 0.1, "stragglers": [intervals]}
     arm = only_arm(**{**SOME_TIME, "compute": compute})
     world = world_of(arm, with_gradients=False)
-    for _ in world.windows(10**9, 10**9):
+    for _ in world.event_loop(10**9, 10**9):
         pass
     assert world.gradient_steps / 2 < cost(arm).steps < 2 * world.gradient_steps
 

@@ -144,7 +144,7 @@ def test_combining_long_rows_in_turn_gives_the_same_bytes(threads):
 def test_the_parameter_buffer_holds_only_live_rows():
     arm = only_arm(algorithm={"name": "dpsgd"}, topology="ring", until={"gradient_steps": 400})
     world, executor = world_of(arm), Batched(gradients_of(arm), lambda *_: None)
-    for window in world.windows(200, 10**9):
+    for window in world.event_loop(200, 10**9):
         executor.run(window, np.flatnonzero(world.program.rows.written).tolist())
     assert executor.buffer.used < 8 * arm.workers < len(world.program.rows) / 10
 

@@ -76,7 +76,7 @@ def test_a_run_resumes_with_a_different_number_of_processes(executor: Any) -> No
     def run(exchange: ThreadExchange, goes_on: bool) -> list[Any]:
         seen: Any = Seen(gradients_of(arm))
         world, numeric = world_of(arm, 0, 40), Divided(executor, seen, arm.workers, exchange)
-        for place, ops in enumerate(world.windows(6, 10**9)):
+        for place, ops in enumerate(world.event_loop(6, 10**9)):
             if not goes_on or place >= stop:
                 numeric.run(ops)
             if place == stop - 1:

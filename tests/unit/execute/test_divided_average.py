@@ -21,7 +21,7 @@ def test_a_divided_run_records_the_same_tables() -> None:
         record, problem = Recording("arm", 0, with_values=True), gradients_of(arm)
         recorder = Recorder.of(problem, record.observed, arm, 0)
         executor = Divided(Batched, recorder, arm.workers, exchange) if exchange else Batched(problem, recorder.measure)
-        for ops in world_of(arm).windows(20, 10**9):
+        for ops in world_of(arm).event_loop(20, 10**9):
             executor.run(ops)
         return record.probed().frames
 

@@ -47,7 +47,7 @@ def all_models_are_large(pretend, monkeypatch):
 def executed(arm, gradients=16, freed_rows=3):
     """Run an arm in short windows, as for a very large model, and return the executor."""
     world, executor = world_of(arm), LargeRows(gradients_of(arm), lambda *_: None)
-    for window in world.windows(gradients, freed_rows):
+    for window in world.event_loop(gradients, freed_rows):
         executor.run(window, np.flatnonzero(world.program.rows.written).tolist())
     return executor
 

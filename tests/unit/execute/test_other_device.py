@@ -58,7 +58,7 @@ def run_on(gpu, arm):
     probed = []
     executor = Batched(problem, lambda rows, stats: probed.append(rows.device))
     gpu.synchronizations.clear()
-    for window in world_of(arm).windows(200, 50):
+    for window in world_of(arm).event_loop(200, 50):
         executor.run(window)
     assert gpu.synchronizations == []
     assert executor.buffer.slots.device == GPU

@@ -209,7 +209,7 @@ def test_the_state_of_an_optimizer_stays_with_its_worker(name: str, optimizer: s
 
 def bytes_sent_by_plain_sgd(algorithm: dict[str, Any]) -> int:
     world = world_of(only_arm(algorithm=algorithm, until={"gradient_steps": 100}))
-    for _ in world.windows(50, 10**9):
+    for _ in world.event_loop(50, 10**9):
         pass
     return world.network.bytes_sent
 

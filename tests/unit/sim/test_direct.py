@@ -19,7 +19,7 @@ DIRECT = {"name": "allreduce", "collective": "direct"}
 
 def simulate(arm):
     world = world_of(arm, message_bytes=10**7 + 1, with_gradients=False)
-    list(world.windows(10**9, 10**9))
+    list(world.event_loop(10**9, 10**9))
     return world
 
 

@@ -120,7 +120,7 @@ def test_no_worker_stalls_under_loss_partitions_and_crashes(name):
         until={"time_s": 10},
     )
     world = World(arm, arm.algorithm, 0, 8, None)
-    for _ in world.windows(50, 10**9):
+    for _ in world.event_loop(50, 10**9):
         pass
     assert min(w.round for w in world.workers) >= 10 / (0.1 + 0.2 + 0.05) / 2
 

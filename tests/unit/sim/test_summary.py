@@ -20,7 +20,7 @@ def test_a_summary_is_plain_data_that_does_not_change_with_the_simulation() -> N
         world.clock.step()
     halfway = world.summary()
     serialized = json.dumps(halfway)  # fails for anything but numbers, strings and containers
-    for _ in world.windows(1000, 10**9):
+    for _ in world.event_loop(1000, 10**9):
         pass
     final = world.summary()
     assert json.dumps(halfway) == serialized

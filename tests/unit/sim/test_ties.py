@@ -22,7 +22,7 @@ SLOW_LINKS = {"network": {"latency_s": 0.25, "bandwidth_bytes_per_s": None}}
 
 
 def run(world):
-    for _ in world.windows(1000, 10**9):
+    for _ in world.event_loop(1000, 10**9):
         pass
     return world
 

@@ -125,7 +125,7 @@ def test_staleness_of_exchanges_agrees_with_hand_arithmetic() -> None:
         algorithm={"name": "gosgd_push", "push_probability": 1.0},
     )
     world = world_of(arm)
-    for _ in world.windows(1000, 10**9):
+    for _ in world.event_loop(1000, 10**9):
         pass
     assert world.network.exchanges[0, 1].staleness() == (2.0, 1.0)
     assert world.network.exchanges[1, 0].staleness() == (2.0, 1.0)
@@ -260,7 +260,7 @@ def test_staleness_counts_the_steps_between_sending_and_merging(
 
     monkeypatch.setattr(world.network, "send", sending)
     monkeypatch.setattr(world.network, "merged", merging)
-    for _ in world.windows(10**9, 10**9):
+    for _ in world.event_loop(10**9, 10**9):
         pass
     steps, _ = world.staleness()
     assert len(ages) > 50
