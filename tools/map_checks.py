@@ -13,12 +13,12 @@ from gossim.decide.map.contest import TRIAL_OFFSET
 from gossim.decide.map.decision import column_of
 from gossim.decide.map.entrants import FAMILIES, SYNC, entrants_of
 from gossim.decide.map.grid import Cell, cell_scenario
+from gossim.decide.study.axes import Grid
+from gossim.decide.study.candidate import Candidate
+from gossim.decide.study.score import SCORE, Score
+from gossim.decide.study.trials import evaluate
 from gossim.files.atomic import write_text
 from gossim.scenario.scenario import Scenario
-from gossim.study.axes import Grid
-from gossim.study.candidate import Candidate
-from gossim.study.score import SCORE, Score
-from gossim.study.trials import evaluate
 
 Row = dict[str, Any]
 

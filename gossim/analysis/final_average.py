@@ -26,7 +26,7 @@ from ..problems.scoring.metrics import SUBOPTIMALITY, part_of
 from ..readers.from_file import FromFile
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes
-from ..scenario.input_hashes import changed_inputs, inputs
+from ..scenario.inputs.input_hashes import changed_inputs, inputs
 from ..scenario.scenario import Scenario
 from ..settings import AGREEMENT, Until
 from ..sim.collectives.timing import CollectiveRun

@@ -24,8 +24,8 @@ def doctor_command(
     from rich import box
     from rich.table import Table
 
-    from ..doctor import MODELS, TOLERANCES, WORKERS, describe_machine, diagnose
     from ..problems.device import device_named
+    from .device_checks import MODELS, TOLERANCES, WORKERS, describe_machine, diagnose
 
     selected = device_named(device)
     console = new_console(highlight=False, markup=False)

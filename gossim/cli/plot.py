@@ -130,7 +130,7 @@ def plot_command(
     from ..analysis.cells import View
     from ..plots.style import SLIDE_INCHES
     from ..results import Results
-    from ..runner.stored_cells import is_tuned_sweep
+    from ..runner.stored.stored_cells import is_tuned_sweep
     from ..tables.run_directory import RunDirectory
 
     if len(compare) > 1:
@@ -189,7 +189,7 @@ def _report_failed_runs(results: RunData) -> None:
 
 def _recorded_cells(directory: Path, imports: bool) -> list[Cell]:
     """Return the cells of a directory, and print why some have no results. Raises InputError if none has."""
-    from ..runner.stored_cells import stored_cells
+    from ..runner.stored.stored_cells import stored_cells
 
     cells = stored_cells(directory, imports)
     if not any(cell.results for cell in cells):
@@ -209,7 +209,7 @@ def _plot_cells(
     from ..files.atomic import delete
     from ..report.paper import comparison_files, write_comparison
     from ..report.paper_tables import arms_of
-    from ..runner.stored_cells import tuned_metric
+    from ..runner.stored.stored_cells import tuned_metric
     from ..tables.run_directory import RunDirectory
 
     if out is not None:

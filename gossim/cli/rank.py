@@ -48,8 +48,8 @@ def rank_command(
     from ..decide.ranking.findings import format_screening, format_time, summary
     from ..decide.ranking.page import PAGE
     from ..decide.ranking.rules import Rules
-    from ..study.score import SCREENING, Score
-    from ..study.store import Request
+    from ..decide.study.score import SCREENING, Score
+    from ..decide.study.store import Request
 
     permit_imports()
     out = out or Path("runs/ranking_small" if small else "runs/ranking")

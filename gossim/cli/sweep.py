@@ -130,7 +130,7 @@ def show_sweep(results: SweepResults, store: Path, quiet: bool) -> None:
     Raises:
         RunError: If points failed, with the error of each.
     """
-    from ..runner.sweep_directory import SweepDirectory
+    from ..runner.stored.sweep_directory import SweepDirectory
 
     if not quiet:
         _show_points(results)

@@ -180,8 +180,8 @@ def _interrupted(store: Path, quiet: bool) -> NoReturn:
 
 def _show(tuning: Callable[..., Any], store: Path, quiet: bool, details: bool) -> None:
     """Tune with progress bars, and print the result."""
-    from ..runner.manifest import task_errors
     from ..runner.progress_bars import LiveProgress
+    from ..runner.stored.manifest import task_errors
     from ..tables.run_directory import RunDirectory
 
     console = new_console(quiet=quiet)

@@ -8,10 +8,10 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+from ..decide.study.store import EARLIER
 from ..files.atomic import make_folder, rename
 from ..files.guards import reject_symlinks
 from ..files.lock import LOCK, locked
-from ..study.store import EARLIER
 
 MOVING = ".moving_to_"
 """The prefix of the folder that receives the earlier work, until it is complete."""

@@ -26,7 +26,7 @@ from ..files.guards import path_errors
 from ..files.json_files import damaged, read_mapping
 from ..files.lock import locked
 from ..results import Results
-from ..runner.manifest import is_finished, stale_dependencies
+from ..runner.stored.manifest import is_finished, stale_dependencies
 from ..runner.task import Identity, list_changes
 from ..scenario.scenario import Scenario
 from ..tables.run_directory import TRIALS, RunDirectory

@@ -16,14 +16,14 @@ from ..decide.ranking.directory import RULES, named_entrants, other_rules, resul
 from ..decide.ranking.findings import format_time, places
 from ..decide.ranking.page import PAGE, format_chosen, write_page
 from ..decide.ranking.rules import Rules
+from ..decide.study.score import SCORE, SCREENING, Score, Scores, order
+from ..decide.study.store import Store
 from ..errors import InputError
 from ..files.json_files import damaged, read_mapping
-from ..scenario.input_hashes import changed_inputs, inputs
+from ..scenario.inputs.input_hashes import changed_inputs, inputs
 from ..scenario.overrides import Sections, plain_copy
 from ..scenario.scenario import Scenario
 from ..scenario.yaml_file import read_scenario
-from ..study.score import SCORE, SCREENING, Score, Scores, order
-from ..study.store import Store
 from .earlier_work import set_aside, shown_as_decided
 
 ALGORITHMS_0_3 = (

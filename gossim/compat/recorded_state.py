@@ -156,6 +156,6 @@ def _refill(target: Any, value: Any) -> bool:
 
 
 def _fingerprint(value: object) -> object:
-    from ..process.read_values import content_digest  # imports cloudpickle
+    from ..scenario.inputs.read_values import content_digest  # imports cloudpickle
 
     return content_digest(value) or id(value)  # a list of vectors has no digest

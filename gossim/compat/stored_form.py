@@ -10,12 +10,13 @@ import re
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 from ..analysis.controls.arms import CONDITIONS
 from ..errors import InputError
 from ..files.json_files import read_mapping
 from ..files.trust import Trust, trusting
-from ..runner.sweep_directory import SweepDirectory
+from ..runner.stored.sweep_directory import SweepDirectory
 from ..runner.tuning.search import Search
 from ..scenario.overrides import get_path
 from ..scenario.scenario import Scenario, load

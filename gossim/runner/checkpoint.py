@@ -20,7 +20,7 @@ from ..errors import InputError
 from ..execute.plane_protocol import Plane
 from ..program import Apply, Combine, Op, Probe
 from ..program.expressions import Request
-from ..scenario.loaded_files import LOADED, Loaded
+from ..scenario.inputs.loaded_files import LOADED, Loaded
 from ..scenario.warnings import log_warnings
 from ..sim.world import World
 from ..tables.parts import ABOUT, PROBED, Parts, frames_in, put_frames

@@ -13,7 +13,7 @@ from ..files.trust import IMPORT_HINT, Trust, trusting
 from ..results import SweepResults
 from ..scenario.sweep import Point, Sweep
 from ..schema.violations import short
-from .sweep_directory import SweepDirectory, require_same_inputs
+from .stored.sweep_directory import SweepDirectory, require_same_inputs
 
 
 def merge(directories: Sequence[str | Path], out: str | Path, imports: bool = False) -> SweepResults:

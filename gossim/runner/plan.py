@@ -22,11 +22,11 @@ from ..tables.run_directory import TRIALS, RunDirectory
 from .backends.base import Backend
 from .backends.processes import preload_packages, select_gpu
 from .lockstep import exchanges_in_lockstep
-from .manifest import stored_device, stored_state, task_errors
 from .progress import NoProgress, Progress
 from .scheduler import AnyCluster, check_backend, open_backend, run_tasks
+from .stored.manifest import stored_device, stored_state, task_errors
+from .stored.task_store import TaskStore, check_arms, reject_reads
 from .task import CHECKPOINT_EVERY_S, REAL, Identity, Resources, Task, parse_executor
-from .task_store import TaskStore, check_arms, reject_reads
 
 
 def plan_run(

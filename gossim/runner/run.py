@@ -25,8 +25,8 @@ from ..tables.run_directory import RunDirectory
 from .figures import draw_run
 from .plan import RunPlan, check_run, checked_directory, plan_run, with_times_of
 from .progress import PlainProgress, Progress
-from .reruns import CONTROLS, Rerun
 from .scheduler import AnyCluster
+from .stored.reruns import CONTROLS, Rerun
 from .task import CHECKPOINT_EVERY_S, REAL
 from .tuning.stages import Bars, tune_controls
 

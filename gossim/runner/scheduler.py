@@ -21,8 +21,8 @@ from .backends.processes import Processes
 from .lockstep import LOCKSTEP, exchanges_in_lockstep
 from .progress import Progress, announce
 from .simulate import Job
+from .stored.task_store import TaskStore
 from .task import Outcome, OutOfMemory, Resources, Task
-from .task_store import TaskStore
 
 POLL_S = 0.05
 """Seconds between polls of the running tasks."""

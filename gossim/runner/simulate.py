@@ -21,7 +21,7 @@ from ..program import Op
 from ..program.lanes import ByLane, ops_in_lane
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, parameter_bytes, steps_limit, window_size
-from ..scenario.loaded_files import LOADED
+from ..scenario.inputs.loaded_files import LOADED
 from ..sim.core.summary import Summary
 from ..sim.core.timeline import TIMELINE_INTERVALS
 from ..sim.network.transport import Machines

@@ -32,13 +32,13 @@ from ..scenario.warnings import log_warnings
 from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
 from .backends.processes import preload_packages
-from .manifest import OtherWork, has_results, stored_device, stored_state
 from .progress import NoProgress, NoSweepProgress, PlainProgress, SweepProgress
-from .reuse import supersede
 from .scheduler import AnyCluster, check_backend, open_backend, run_tasks
-from .sweep_directory import POINT, SweepDirectory
+from .stored.manifest import OtherWork, has_results, stored_device, stored_state
+from .stored.reuse import supersede
+from .stored.sweep_directory import POINT, SweepDirectory
+from .stored.task_store import WRITE_PAUSE_FACTOR, TaskStore, check_arms, require_any_to_start
 from .task import Identity, Resources
-from .task_store import WRITE_PAUSE_FACTOR, TaskStore, check_arms, require_any_to_start
 
 
 @one_call()

@@ -21,11 +21,11 @@ from ..process.copies import SUFFIX
 from ..process.file_audit import EDITED
 from ..profiling import Stopwatch
 from ..scenario.arm import Arm
-from ..scenario.code_hashes import NO_SOURCE_FILE
-from ..scenario.input_hashes import KEPT_LABELS, changed_inputs, changed_weights, initial_weights, inputs
-from ..scenario.loaded_files import Loaded, combined, current_digests, files_of, loaded_now, own_packages
+from ..scenario.inputs.code_hashes import NO_SOURCE_FILE
+from ..scenario.inputs.input_hashes import KEPT_LABELS, changed_inputs, changed_weights, initial_weights, inputs
+from ..scenario.inputs.loaded_files import Loaded, combined, current_digests, files_of, loaded_now, own_packages
+from ..scenario.inputs.value_hashes import is_value, value_changes
 from ..scenario.scenario import Scenario, load
-from ..scenario.value_hashes import is_value, value_changes
 from ..scenario.warnings import log_warnings
 from ..scenario.yaml_file import read_scenario
 from ..schema.violations import short

@@ -23,11 +23,11 @@ from ..scenario.sweep import Sweep
 from ..scenario.vary import Values
 from ..scenario.warnings import log_warnings
 from .figures import draw_run
-from .manifest import task_errors
 from .plan import usable_directory
 from .progress_bars import LiveProgress
-from .reruns import Rerun
 from .scheduler import AnyCluster, open_backend
+from .stored.manifest import task_errors
+from .stored.reruns import Rerun
 from .tuning.request import Tuned as Tuned
 from .tuning.request import TuneOptions, fewest_comparisons, too_few_seeds
 from .tuning.stages import Bars, Stages

@@ -16,7 +16,7 @@ from ..algorithms import ALGORITHMS, Algorithm
 from ..algorithms._by_path import algorithm_class, is_path
 from ..errors import InputError, error_line
 from ..process.copies import COPIES, define_copies
-from .code_hashes import is_interactive
+from .inputs.code_hashes import is_interactive
 from .scenario import Scenario
 from .warnings import log_warnings
 

@@ -21,7 +21,7 @@ from pydantic import ValidationError
 from ..columns import OPTIONAL, TABLES
 from ..errors import InputError, RunError
 from ..files.atomic import atomic_path, delete, make_folder
-from ..scenario.loaded_files import LOADED, Loaded, checked_record
+from ..scenario.inputs.loaded_files import LOADED, Loaded, checked_record
 from .frames import table
 from .manifest import Entry
 from .model_files import ModelFiles, Models

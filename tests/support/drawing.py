@@ -15,7 +15,7 @@ from gossim.plots.drawing import layout as panel_layout
 from gossim.plots.figure_files import save
 from gossim.results import Results, ResultsSideBySide, SweepResults
 from gossim.runner import figures
-from gossim.runner.sweep_directory import SweepDirectory
+from gossim.runner.stored.sweep_directory import SweepDirectory
 
 
 @contextmanager

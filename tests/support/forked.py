@@ -15,7 +15,7 @@ from gossim.cli.main import main
 from gossim.process.signals import STOP_SIGNALS
 from gossim.runner import figures
 from gossim.runner.backends import preload, processes
-from gossim.runner.sweep_directory import SweepDirectory
+from gossim.runner.stored.sweep_directory import SweepDirectory
 from support.commands import gossim_command
 from support.speed import LONGEST_S
 

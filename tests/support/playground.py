@@ -9,11 +9,11 @@ from typing import Any
 import numpy as np
 
 import gossim
+from gossim.decide.study.trials import evaluate
 from gossim.files import yaml12
 from gossim.interactive.browser import respond
 from gossim.interactive.lessons import course, starter_code
 from gossim.plots.timeline import ACTIVITIES
-from gossim.study.trials import evaluate
 
 LESSONS = {lesson.name: lesson for lesson in course()}
 WITH_QUESTIONS = [name for name, lesson in LESSONS.items() if "questions" in lesson.definition]

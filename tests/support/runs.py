@@ -15,7 +15,7 @@ from gossim.files.trust import Trust, trusting
 from gossim.runner import merge as merging
 from gossim.runner import tune as tuning
 from gossim.runner.plan import plan_run
-from gossim.scenario import input_hashes
+from gossim.scenario.inputs import input_hashes
 from gossim.tables.frames import table
 from support.registry import TABLES
 

@@ -6,8 +6,8 @@ from typing import Any
 
 from gossim.analysis.some_arms import combine_runs
 from gossim.results import SweepResults
-from gossim.runner.stored_cells import stored_cells
-from gossim.runner.sweep_directory import sweep_table
+from gossim.runner.stored.stored_cells import stored_cells
+from gossim.runner.stored.sweep_directory import sweep_table
 from gossim.scenario.sweep import Point, Sweep, override_sweep
 from support.scenarios import BASE
 

@@ -12,11 +12,11 @@ import typer
 
 from gossim.analysis.controls.arms import WITHOUT_COMMUNICATION
 from gossim.decide.map.entrants import GOSSIP, SYNC
+from gossim.decide.study.score import Score
 from gossim.files.atomic import write_text
 from gossim.plots.figure_files import write_figures
 from gossim.scenario.key_labels import PARTITION
 from gossim.scenario.overrides import Sections
-from gossim.study.score import Score
 
 from ..map_checks import CHANGES
 from ..maps import PARTITIONS, write_csv

@@ -14,14 +14,14 @@ from gossim.analysis.significance import compare_times, median, verdict
 from gossim.decide.map.contest import TRIAL_OFFSET, TRIAL_SEEDS, TUNED
 from gossim.decide.map.entrants import GOSSIP, Entrant, entrants_of
 from gossim.decide.map.grid import ALONE
+from gossim.decide.study.axes import MOMENTUM, Axis, Grid
+from gossim.decide.study.score import Score, search_order
+from gossim.decide.study.search import screen, tune
+from gossim.decide.study.trials import Trials, evaluate, with_values
 from gossim.formatting import round_significant
 from gossim.process.call_cache import one_call
 from gossim.scenario.overrides import LEARNING_RATE, Sections
 from gossim.scenario.scenario import Scenario
-from gossim.study.axes import MOMENTUM, Axis, Grid
-from gossim.study.score import Score, search_order
-from gossim.study.search import screen, tune
-from gossim.study.trials import Trials, evaluate, with_values
 
 PLAIN = "plain all-reduce"
 DELAYED = "delayed averaging"

@@ -13,7 +13,7 @@ from ...files.trust import Trust, trusting
 from ...program import Op, Probe
 from ...scenario.arm import Arm
 from ...scenario.derived import message_bytes, steps_limit
-from ...scenario.input_hashes import strings_in
+from ...scenario.inputs.input_hashes import strings_in
 from ...sim.network.message import Message
 from ...sim.state.probe_stats import ProbeStats
 from ...sim.world import World

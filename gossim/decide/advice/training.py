@@ -18,8 +18,8 @@ from ...estimates.recorded_values import values_budget_of
 from ...formatting import round_significant
 from ...problems.scoring.metrics import on_part, part_of
 from ...results import Results
-from ...runner.manifest import finished_results
 from ...runner.run import run
+from ...runner.stored.manifest import finished_results
 from ...runner.tune import tune
 from ...scenario.derived import parameter_bytes
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path

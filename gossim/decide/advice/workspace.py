@@ -12,9 +12,9 @@ from ...estimates.recorded_values import values_budget_of
 from ...files import yaml12
 from ...files.atomic import delete, write_text
 from ...results import Results
-from ...runner.manifest import stored_state
-from ...runner.reruns import Rerun
 from ...runner.run import run
+from ...runner.stored.manifest import stored_state
+from ...runner.stored.reruns import Rerun
 from ...runner.tuning.stages import Bars
 from ...scenario.overrides import Sections, plain_copy
 from ...scenario.scenario import Scenario

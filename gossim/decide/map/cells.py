@@ -21,17 +21,17 @@ from ...files.atomic import delete, delete_drafts, make_folder, write_text
 from ...files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
 from ...formatting import listed
 from ...process.call_cache import one_call
-from ...runner.manifest import finished_results, stale_dependencies
 from ...runner.plan import plan_run
 from ...runner.progress import NoProgress
 from ...runner.run import run
+from ...runner.stored.manifest import finished_results, stale_dependencies
 from ...runner.task import Identity
 from ...scenario.scenario import Scenario
-from ...study.score import SCREENING, TUNING, Score
-from ...study.store import Cell as Place
-from ...study.store import Request, Store, incomparable, is_earlier_work
 from ...tables.frames import escape_formulas
 from ...tables.run_directory import SCENARIO, TRIALS, RunDirectory
+from ..study.score import SCREENING, TUNING, Score
+from ..study.store import Cell as Place
+from ..study.store import Request, Store, incomparable, is_earlier_work
 from .contest import Contest
 from .decision import column_of
 from .entrants import GOSSIP, LOCAL, SYNC, Entrants, entrants_of
@@ -73,7 +73,7 @@ def map_of_grid(
         jobs: The number of processes. Each computes one entrant at a time.
         on_cell: Receives a line of text for each result that is computed.
         on_table: Receives the table before it is written, for example to draw it in the folder `figures`.
-        set_aside: As for `gossim.study.store.Store`.
+        set_aside: As for `gossim.decide.study.store.Store`.
 
     Returns:
         The table, with one row per cell, and warnings.

@@ -18,12 +18,12 @@ from ...optimizers.schedules import Constant
 from ...problems.scoring.metrics import part_of
 from ...runner.task import Identity, list_changes
 from ...runner.tuning.search import trial_criteria
-from ...scenario.loaded_files import own_packages
+from ...scenario.inputs.loaded_files import own_packages
 from ...scenario.overrides import Sections
 from ...scenario.scenario import Scenario
-from ...study.candidate import Candidate
-from ...study.score import SCORE, SCREENING, TUNING, Score, search_key, search_order
-from ...study.store import Entry, Request, Store
+from ..study.candidate import Candidate
+from ..study.score import SCORE, SCREENING, TUNING, Score, search_key, search_order
+from ..study.store import Entry, Request, Store
 from .decision import column_of, decided_row, looks
 from .entrants import FAMILIES, LEFT_OUT, WITHOUT_SLOW, Entrants
 

@@ -25,8 +25,8 @@ from ...optimizers.sgd import SGDSettings
 from ...scenario.arm import Arm
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
 from ...scenario.scenario import Scenario
-from ...study.axes import BACKUP, TIMEOUT, Axis, Grid, accumulation_axis, backup_axis
-from ...study.trials import rejection, with_values
+from ..study.axes import BACKUP, TIMEOUT, Axis, Grid, accumulation_axis, backup_axis
+from ..study.trials import rejection, with_values
 from .grid import ALONE
 
 GOSSIP = "gossip"

@@ -19,8 +19,8 @@ from ...formatting import format_3_digits
 from ...plots.drawing.layout import finish_figure
 from ...plots.names import as_text
 from ...plots.style import inches, points, style
-from ...study.score import Scores, order
 from ..family_colours import GOSSIP_COLOUR, LOCAL_COLOUR, SYNCHRONOUS_COLOUR
+from ..study.score import Scores, order
 from .leads import leads
 from .rules import Rules
 

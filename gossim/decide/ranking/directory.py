@@ -1,4 +1,4 @@
-"""The directory of a ranking: `rules.json`, the page, and a `gossim.study.store` with a cell for each benchmark."""
+"""The directory of a ranking: `rules.json`, the page, and a `decide.study.store` with a cell for each benchmark."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from ...files.atomic import delete, write_text
 from ...files.guards import path_errors
 from ...files.json_files import read_mapping
 from ...runner.task import list_changes
-from ...scenario.input_hashes import inputs
-from ...scenario.loaded_files import own_packages
+from ...scenario.inputs.input_hashes import inputs
+from ...scenario.inputs.loaded_files import own_packages
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
 from ...scenario.scenario import Scenario
-from ...study.score import KEYS, SCORE, SCREENING, Score
-from ...study.store import Cell, Entry, OnResult, Request, Store, incomparable, is_earlier_work
-from ...study.trials import rejection
+from ..study.score import KEYS, SCORE, SCREENING, Score
+from ..study.store import Cell, Entry, OnResult, Request, Store, incomparable, is_earlier_work
+from ..study.trials import rejection
 from .benchmarks import alone
 from .entrants import TUNE, read_entrants
 from .page import CHART, PAGE, write_page

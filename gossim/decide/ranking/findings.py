@@ -14,7 +14,7 @@ from ...analysis.controls.arms import SYNCHRONOUS, WITHOUT_COMMUNICATION
 from ...analysis.significance import MAX_SEEDS, Standing, Verdict, compare_times, median, seeds_range, spread
 from ...analysis.verdicts.communication import against_controls
 from ...formatting import format_3_digits, round_significant
-from ...study.score import FINAL_LOSS, SCORE, SCREENING, Score, Scores, order, search_key, search_order
+from ..study.score import FINAL_LOSS, SCORE, SCREENING, Score, Scores, order, search_key, search_order
 from .leads import attribution, leads
 from .rules import Rules, Stored
 

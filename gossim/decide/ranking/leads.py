@@ -9,7 +9,7 @@ import numpy as np
 
 from ...analysis.controls.arms import CONTROLS, SYNCHRONOUS
 from ...analysis.significance import Verdict, compare_times, median, verdict
-from ...study.score import Score, Scores, order
+from ..study.score import Score, Scores, order
 
 
 class Leads(NamedTuple):

@@ -19,7 +19,7 @@ from ...report.page import asset
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path
 from ...scenario.vary import format_values
 from ...settings import Target
-from ...study.score import SCORE, SCREENING, Score, Scores, order, search_order
+from ..study.score import SCORE, SCREENING, Score, Scores, order, search_order
 from .chart import draw_chart
 from .findings import format_screening, format_time, further, places, screening_quality, summary
 from .leads import Leads, leads

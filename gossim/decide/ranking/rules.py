@@ -21,11 +21,11 @@ from ...scenario.arm import Arm
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
 from ...scenario.scenario import Scenario
 from ...settings import Target
-from ...study.axes import BACKUP, MOMENTUM, TIMEOUT, Axis, Grid, accumulation_axis, backup_axis
-from ...study.candidate import Candidate
-from ...study.score import SCORE, SCREENING, Scores, order, search_order
-from ...study.store import Entry
-from ...study.trials import incompatibility, rejection, with_values
+from ..study.axes import BACKUP, MOMENTUM, TIMEOUT, Axis, Grid, accumulation_axis, backup_axis
+from ..study.candidate import Candidate
+from ..study.score import SCORE, SCREENING, Scores, order, search_order
+from ..study.store import Entry
+from ..study.trials import incompatibility, rejection, with_values
 from .baseline import trivial_baseline
 from .benchmarks import alone, benchmark_scenarios, benchmarks_file, step_time_s
 from .entrants import TUNE, built_in

@@ -15,8 +15,8 @@ from ...estimates.limits import ScenarioRejected
 from ...execute.planes import TrainingFactory
 from ...process.call_cache import one_call, warn_once
 from ...process.copies import UNKNOWN
+from ...scenario.inputs.value_hashes import is_ignored, is_value, label_of, source_of, without_values
 from ...scenario.scenario import Scenario
-from ...scenario.value_hashes import is_ignored, is_value, label_of, source_of, without_values
 from ...tables.recording import Recording
 from ..progress import NoProgress, Progress, announce
 from ..simulate import Job, simulate, simulate_group

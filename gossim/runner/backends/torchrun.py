@@ -78,7 +78,7 @@ class Ranks(Backend):
         self.send("end", None)
 
     def follow(self) -> None:
-        """Run the work that rank 0 sends, until it shuts down. A bare `SerializedTask` is a task split among all ranks."""
+        """Run the work that rank 0 sends, until it shuts down. A bare `SerializedTask` is split among all ranks."""
         while not self._has("end"):
             if not self._has(f"to/{self.rank}"):
                 time.sleep(PAUSE_S)

@@ -29,7 +29,7 @@ from ...process.global_rng import GLOBAL_RNG_LOCK
 from ...process.memory import is_out_of_memory, release_memory
 from ...program import Op
 from ...scenario.derived import parameter_bytes, window_size
-from ...scenario.loaded_files import Loaded
+from ...scenario.inputs.loaded_files import Loaded
 from ...scenario.scenario import Scenario
 from ...settings import Target
 from ...sim.core.summary import Observed

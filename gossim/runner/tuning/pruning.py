@@ -20,15 +20,15 @@ from typing import Any
 from ...errors import InputError
 from ...files.atomic import delete_drafts, write_text
 from ...files.json_files import damaged, read_mapping
-from ...scenario.loaded_files import LOADED, Loaded, checked_record, combined, loaded_by
+from ...scenario.inputs.loaded_files import LOADED, Loaded, checked_record, combined, loaded_by
 from ...scenario.vary import Variant
 from ...tables.run_directory import SCENARIO, RunDirectory
-from ..keys import ARM_KEYS
-from ..manifest import OtherWork, outdated
 from ..plan import RunPlan
 from ..progress import Progress, announce
-from ..reuse import same_arms
 from ..scheduler import Work, open_backend, run_work
+from ..stored.keys import ARM_KEYS
+from ..stored.manifest import OtherWork, outdated
+from ..stored.reuse import same_arms
 from ..task import Identity, Task, list_changes, warn_of_another_gossim
 from .early_stopping import UNBOUNDED, BatchResult, TrialBatch, batch_capacity, run_batch
 from .search import Search, SortKey

@@ -23,8 +23,8 @@ from ...scenario.scenario import Scenario
 from ...scenario.user_objects import with_names
 from ...scenario.vary import Values, Variant
 from ..plan import check_run
-from ..reruns import Rerun
 from ..scheduler import AnyCluster, check_backend
+from ..stored.reruns import Rerun
 from .search import Search
 from .stages import require_feasible_trials, with_feasible_controls
 

@@ -21,11 +21,11 @@ from ...process.call_cache import one_call
 from ...results import Results
 from ...scenario.scenario import Scenario
 from ...tables.run_directory import TRIALS, TRIALS_TABLE, RunDirectory
-from ..manifest import OtherWork, finished_results, has_all_tasks, reject_overwrite, stored_state
 from ..plan import plan_run, usable_directory
 from ..progress import NoProgress, PlainProgress, Progress
-from ..reruns import Rerun
 from ..scheduler import AnyCluster, check_backend
+from ..stored.manifest import OtherWork, finished_results, has_all_tasks, reject_overwrite, stored_state
+from ..stored.reruns import Rerun
 from ..task import Identity
 from .pruning import Screening
 from .rounds import LEADERS, SCREENING, Choice, Race, Step, trial_rounds

@@ -40,15 +40,15 @@ from ...tables.earlier_runs import keep_files, next_earlier
 from ...tables.run_directory import EARLIER, TRIALS, RunDirectory, digest
 from ..backends.base import Backend
 from ..backends.processes import preload_packages
-from ..manifest import OtherWork, is_finished, stored_device, stored_state, task_errors
 from ..plan import plan_run
 from ..progress import NoProgress, PlainProgress
-from ..reruns import replacement_note
 from ..scheduler import AnyCluster, Work, open_backend, run_tasks, run_work
-from ..stored_cells import DEFINITION, POINTS, RUN, SEEDS_TABLE, is_tuned_sweep, write_definition
-from ..sweep_directory import point_rows, write_table
+from ..stored.manifest import OtherWork, is_finished, stored_device, stored_state, task_errors
+from ..stored.reruns import replacement_note
+from ..stored.stored_cells import DEFINITION, POINTS, RUN, SEEDS_TABLE, is_tuned_sweep, write_definition
+from ..stored.sweep_directory import point_rows, write_table
+from ..stored.task_store import TaskStore, check_arms, require_any_to_start
 from ..task import Identity, Resources
-from ..task_store import TaskStore, check_arms, require_any_to_start
 from .pruning import Screening
 from .request import Prepared, Tuned, TuneOptions, too_few_seeds
 from .rounds import FullRun, Race, Step, trial_rounds

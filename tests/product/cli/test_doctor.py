@@ -11,7 +11,7 @@ from support.commands import gossim_command
 @pytest.fixture
 def only_the_mlp(monkeypatch):
     problem = {"model": {"name": "mlp", "hidden": [8]}, "data": {"name": "digits"}, "batch_size": 4}
-    monkeypatch.setattr("gossim.doctor.MODELS", {"MLP": (problem, 16)})
+    monkeypatch.setattr("gossim.cli.device_checks.MODELS", {"MLP": (problem, 16)})
 
 
 @pytest.mark.slow

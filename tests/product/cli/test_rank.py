@@ -45,7 +45,7 @@ class Idle(gossim.Algorithm):
 def fewer_runs(monkeypatch):
     """Keep two benchmarks, and shorten the searches."""
     keep_benchmarks(monkeypatch, "slow_worker", "failures", "two_regions", trial_seeds=1)
-    monkeypatch.setattr("gossim.study.search.MAX_ROUNDS", 0)
+    monkeypatch.setattr("gossim.decide.study.search.MAX_ROUNDS", 0)
 
 
 @pytest.mark.system

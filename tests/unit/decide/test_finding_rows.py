@@ -4,7 +4,7 @@ from math import isnan, nan
 
 import pytest
 
-from gossim.study.score import Score
+from gossim.decide.study.score import Score
 from support.commands import ROOT
 
 

@@ -20,11 +20,11 @@ from gossim.decide.ranking.chart import draw_chart
 from gossim.decide.ranking.entrants import built_in
 from gossim.decide.ranking.leads import attribution, leads
 from gossim.decide.ranking.rules import Rules, Stage
+from gossim.decide.study import trials
+from gossim.decide.study.score import AT_TARGET, FINAL_LOSS, KEYS, SCORE, SCREENING, Score, order
+from gossim.decide.study.trials import rejection
 from gossim.problems.data import Dataset
 from gossim.runner.tuning.early_stopping import BatchResult
-from gossim.study import trials
-from gossim.study.score import AT_TARGET, FINAL_LOSS, KEYS, SCORE, SCREENING, Score, order
-from gossim.study.trials import rejection
 from support.commands import ROOT
 from support.rankings import MOMENTUM, PERIOD, QUADRATIC, keep_benchmarks
 
@@ -39,7 +39,7 @@ def test_no_trial_sees_test_data_or_an_evaluation_seed(monkeypatch):
         return BatchResult(dict.fromkeys(scenario.arms, (0, 1.0, 0)), {})
 
     monkeypatch.setattr(trials, "run_batch_locally", race)
-    monkeypatch.setattr("gossim.study.candidate.evaluate", lambda data, limits: Score(data, {}, [], []))
+    monkeypatch.setattr("gossim.decide.study.candidate.evaluate", lambda data, limits: Score(data, {}, [], []))
     score = rules.candidate("even", "sync_best", rules.controls["even"]["sync_best"]).results(SCORE, {}, True)[SCORE]
     final = gossim.load(score.scenario)
     assert final.target.words == "test accuracy 0.9 for 3 probes"

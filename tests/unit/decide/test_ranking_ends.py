@@ -7,7 +7,7 @@ import math
 import numpy as np
 import pytest
 
-from gossim.study.score import AT_TARGET, Score, order
+from gossim.decide.study.score import AT_TARGET, Score, order
 
 SEEDS = 12
 

@@ -12,7 +12,7 @@ from pandas.testing import assert_frame_equal
 
 import gossim
 from gossim.columns import TABLES
-from gossim.runner.task_store import TaskStore
+from gossim.runner.stored.task_store import TaskStore
 from gossim.tables import earlier_runs
 from support.commands import gossim_command
 from support.scenarios import BASE

@@ -9,13 +9,13 @@ import pytest
 
 import gossim
 from gossim.analysis import per_seed
+from gossim.decide.study import trials
+from gossim.decide.study.axes import Axis, Grid
+from gossim.decide.study.candidate import Candidate
+from gossim.decide.study.score import SCORE, TUNING
+from gossim.decide.study.search import RATE_STEP
+from gossim.decide.study.trials import evaluate, with_values
 from gossim.runner.tuning.early_stopping import BatchResult
-from gossim.study import trials
-from gossim.study.axes import Axis, Grid
-from gossim.study.candidate import Candidate
-from gossim.study.score import SCORE, TUNING
-from gossim.study.search import RATE_STEP
-from gossim.study.trials import evaluate, with_values
 from support.rankings import MOMENTUM, PERIOD, QUADRATIC, RATE, bowl
 
 GRID = Grid(0.1, [Axis.extended(PERIOD, [2, 4, 8])], [Axis.of(MOMENTUM, [0.0, 0.5, 0.8, 0.9, 0.95])])

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from ..analysis.controls.batches import MAX_ACCUMULATION, accumulating
-from ..runner.tuning.widening import beyond
-from ..scenario.arm import Arm
-from ..scenario.overrides import Sections
+from ...analysis.controls.batches import MAX_ACCUMULATION, accumulating
+from ...runner.tuning.widening import beyond
+from ...scenario.arm import Arm
+from ...scenario.overrides import Sections
 
 EXTENSIONS = 4
 """The number of values by which a list of numbers is continued at each end."""

@@ -11,14 +11,14 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from ..errors import InputError
-from ..problems import DataSpec, ModelSpec, ProblemSettings
-from ..problems.data import load_data, outputs_of
-from ..process.call_cache import call_cache
-from ..process.file_audit import file_digest
-from .arm import Arm
+from ...errors import InputError
+from ...problems import DataSpec, ModelSpec, ProblemSettings
+from ...problems.data import load_data, outputs_of
+from ...process.call_cache import call_cache
+from ...process.file_audit import file_digest
+from ..arm import Arm
+from ..scenario import Scenario
 from .code_hashes import code_digests, source_file
-from .scenario import Scenario
 from .value_hashes import is_ignored, is_value, value_inputs, without_values
 
 PARTIAL = "partial "
@@ -107,7 +107,7 @@ def initial_weights(scenario: Scenario, seeds: Sequence[int]) -> dict[str, str]:
     for arm in scenario.arms.values():
         problem = arm.problem
         if problem and (data := problem.data) and ":" in problem.model.name:
-            from ..problems.models._fingerprint import fingerprint  # imports torch
+            from ...problems.models._fingerprint import fingerprint  # imports torch
 
             for seed in seeds:
                 with suppress(InputError):
@@ -123,7 +123,7 @@ def changed_weights(before: Mapping[str, str], now: Mapping[str, str]) -> list[s
     """Describe the first model whose fingerprints in two results of `initial_weights` do not match, if any."""
     for name, current in now.items():
         if before.get(name, current) != current:
-            from ..problems.models._fingerprint import same_weights  # imports torch
+            from ...problems.models._fingerprint import same_weights  # imports torch
 
             if not same_weights(before[name], current):
                 return [f"the initial weights of {name} have changed"]
@@ -158,7 +158,7 @@ def _is_large_and_unfit(problem: ProblemSettings, path: str) -> bool:
     """Return whether a start file would take long to hash, although its header shows that the run will reject it."""
     if not os.path.isfile(path) or os.path.getsize(path) < LARGE_START_BYTES:
         return False
-    from ..problems.model_file import check_start  # imports torch
+    from ...problems.model_file import check_start  # imports torch
 
     try:
         check_start(problem.built(), path)

@@ -19,9 +19,9 @@ from types import CodeType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any
 from uuid import uuid4
 
-from .copies import UNKNOWN
-from .file_audit import is_users
-from .pickles import ByContent, is_users_module
+from ...process.copies import UNKNOWN
+from ...process.file_audit import is_users
+from ...process.pickles import ByContent, is_users_module
 
 _COMPUTED_NAMES = {"getattr", "vars", "__dict__", "attrgetter"}
 _DISPLAYS = ("rich.", "tqdm.", "torch.utils.tensorboard.", "tensorboardX.")  # their objects only show values

@@ -11,20 +11,20 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Literal
 
-from ..errors import InputError, RunError
-from ..files.atomic import WriteFailed
-from ..files.schema_version import SCHEMA_VERSION
-from ..process.call_cache import call_cache
-from ..process.copies import SUFFIX
-from ..results import Results
-from ..scenario.input_hashes import changed_weights, initial_weights
-from ..scenario.loaded_files import LOADED, Loaded, combined, loaded_by, own_packages
-from ..scenario.scenario import Scenario
-from ..scenario.warnings import log_warnings
-from ..tables.run_directory import SCENARIO, TRIALS, RunDirectory, digest
+from ...errors import InputError, RunError
+from ...files.atomic import WriteFailed
+from ...files.schema_version import SCHEMA_VERSION
+from ...process.call_cache import call_cache
+from ...process.copies import SUFFIX
+from ...results import Results
+from ...scenario.inputs.input_hashes import changed_weights, initial_weights
+from ...scenario.inputs.loaded_files import LOADED, Loaded, combined, loaded_by, own_packages
+from ...scenario.scenario import Scenario
+from ...scenario.warnings import log_warnings
+from ...tables.run_directory import SCENARIO, TRIALS, RunDirectory, digest
+from ..task import Identity, list_changes, loaded_changes, versions, warn_of_another_gossim
 from .keys import ARM_KEYS, arm_keys, changed_code
 from .recovery import has_lost_models
-from .task import Identity, list_changes, loaded_changes, versions, warn_of_another_gossim
 
 
 class OtherWork(InputError):

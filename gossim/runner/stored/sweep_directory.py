@@ -13,33 +13,33 @@ from typing import Any
 import pandas as pd
 from pydantic import TypeAdapter
 
-from ..analysis.logged import logged_name
-from ..analysis.summary import final_columns, per_seed, spent_columns
-from ..errors import InputError, RunError
-from ..files import yaml12
-from ..files.atomic import atomic_path, delete, delete_drafts, drafts, make_folder, rename, write_text
-from ..files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
-from ..files.lock import LOCK, locked
-from ..files.trust import Trust, current_trust, trusting
-from ..problems.data._targets import Tasks, inferred_tasks
-from ..process.call_cache import one_call
-from ..process.copies import UNKNOWN
-from ..results import SweepResults
-from ..scenario.input_hashes import changed_weights
-from ..scenario.loaded_files import LOADED, portable_digests
-from ..scenario.overrides import with_named_sections
-from ..scenario.scenario import Scenario, load
-from ..scenario.sweep import Point, Sweep
-from ..scenario.value_hashes import ATTRIBUTE, is_ignored, is_value, label_of, source_of
-from ..scenario.vary import folder_name
-from ..scenario.warnings import log_warnings
-from ..scenario.yaml_file import read_scenario
-from ..tables.earlier_runs import earlier_runs, keep_files
-from ..tables.run_data import RunData
-from ..tables.run_directory import RunDirectory
+from ...analysis.logged import logged_name
+from ...analysis.summary import final_columns, per_seed, spent_columns
+from ...errors import InputError, RunError
+from ...files import yaml12
+from ...files.atomic import atomic_path, delete, delete_drafts, drafts, make_folder, rename, write_text
+from ...files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
+from ...files.lock import LOCK, locked
+from ...files.trust import Trust, current_trust, trusting
+from ...problems.data._targets import Tasks, inferred_tasks
+from ...process.call_cache import one_call
+from ...process.copies import UNKNOWN
+from ...results import SweepResults
+from ...scenario.inputs.input_hashes import changed_weights
+from ...scenario.inputs.loaded_files import LOADED, portable_digests
+from ...scenario.inputs.value_hashes import ATTRIBUTE, is_ignored, is_value, label_of, source_of
+from ...scenario.overrides import with_named_sections
+from ...scenario.scenario import Scenario, load
+from ...scenario.sweep import Point, Sweep
+from ...scenario.vary import folder_name
+from ...scenario.warnings import log_warnings
+from ...scenario.yaml_file import read_scenario
+from ...tables.earlier_runs import earlier_runs, keep_files
+from ...tables.run_data import RunData
+from ...tables.run_directory import RunDirectory
+from ..task import Identity, differences, package_versions, warn_of_another_gossim
 from .manifest import stored_state
 from .reruns import replacement_note
-from .task import Identity, differences, package_versions, warn_of_another_gossim
 
 ENDED = ("complete", "failed")
 """The values of `status` in the manifest of a finished run."""
@@ -232,7 +232,7 @@ class SweepDirectory:
 
     def draw(self, results: SweepResults) -> None:
         """Write the figures. Raises RunError if they cannot be written."""
-        from ..plots.figure_files import write_figures
+        from ...plots.figure_files import write_figures
 
         try:
             write_figures(results.plot(), self.figures, home=self.figures)

@@ -7,10 +7,10 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from ..process.copies import COPIES, SUFFIX
-from ..scenario.input_hashes import inputs
-from ..scenario.scenario import Scenario
-from ..scenario.value_hashes import ATTRIBUTE, is_ignored, is_value, source_of, without_values
+from ...process.copies import COPIES, SUFFIX
+from ...scenario.inputs.input_hashes import inputs
+from ...scenario.inputs.value_hashes import ATTRIBUTE, is_ignored, is_value, source_of, without_values
+from ...scenario.scenario import Scenario
 
 ARM_KEYS = "arm_keys"
 """The entry of a manifest with the key of each arm. Work that gossim 0.7 or earlier began has none."""

@@ -16,18 +16,18 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ..errors import InputError
-from ..files.atomic import delete_drafts, make_folder, write_text
-from ..files.guards import path_errors, reject_symlinks, require_replaceable
-from ..files.json_files import damaged, read_mapping
-from ..files.lock import locked
-from ..files.trust import Trust, trusting
-from ..runner.backends.base import Backend
-from ..runner.backends.processes import preload_packages
-from ..runner.progress import NoProgress
-from ..runner.scheduler import Work, open_backend, run_work
-from ..runner.simulate import Job
-from ..runner.task import (
+from ...errors import InputError
+from ...files.atomic import delete_drafts, make_folder, write_text
+from ...files.guards import path_errors, reject_symlinks, require_replaceable
+from ...files.json_files import damaged, read_mapping
+from ...files.lock import locked
+from ...files.trust import Trust, trusting
+from ...runner.backends.base import Backend
+from ...runner.backends.processes import preload_packages
+from ...runner.progress import NoProgress
+from ...runner.scheduler import Work, open_backend, run_work
+from ...runner.simulate import Job
+from ...runner.task import (
     Identity,
     Task,
     differences,
@@ -38,10 +38,10 @@ from ..runner.task import (
     versions,
     warn_of_another_gossim,
 )
-from ..scenario.input_hashes import changed_weights
-from ..scenario.loaded_files import LOADED, Loaded, checked_record, combined, loaded_now
-from ..scenario.overrides import Sections, get_path
-from ..scenario.scenario import Scenario
+from ...scenario.inputs.input_hashes import changed_weights
+from ...scenario.inputs.loaded_files import LOADED, Loaded, checked_record, combined, loaded_now
+from ...scenario.overrides import Sections, get_path
+from ...scenario.scenario import Scenario
 from .candidate import Candidate
 from .score import KEYS, Score
 

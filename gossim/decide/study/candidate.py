@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from ..errors import InputError, RunError, located_error
-from ..scenario.overrides import Sections
+from ...errors import InputError, RunError, located_error
+from ...scenario.overrides import Sections
 from .axes import Grid
 from .score import SCORE, SCREENING, TUNING, Score
 from .search import screen, tune

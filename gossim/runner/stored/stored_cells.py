@@ -9,17 +9,17 @@ from typing import Any
 
 import pandas as pd
 
-from ..analysis.cells import Cell
-from ..errors import InputError
-from ..files import yaml12
-from ..files.atomic import write_text
-from ..files.guards import path_errors
-from ..files.json_files import damaged
-from ..files.trust import Trust, trusting
-from ..scenario.vary import folder_name
-from ..scenario.yaml_file import read_scenario
-from ..tables.run_directory import TRIALS_TABLE, RunDirectory
-from .grid_edges import choices
+from ...analysis.cells import Cell
+from ...errors import InputError
+from ...files import yaml12
+from ...files.atomic import write_text
+from ...files.guards import path_errors
+from ...files.json_files import damaged
+from ...files.trust import Trust, trusting
+from ...scenario.vary import folder_name
+from ...scenario.yaml_file import read_scenario
+from ...tables.run_directory import TRIALS_TABLE, RunDirectory
+from ..grid_edges import choices
 from .sweep_directory import SweepDirectory
 
 DEFINITION = "tuned_sweep.yaml"

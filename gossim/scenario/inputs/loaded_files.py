@@ -9,9 +9,9 @@ from typing import Any
 
 from pydantic import TypeAdapter
 
-from ..process.file_audit import file_digest, imported_files, observed_files
+from ...process.file_audit import file_digest, imported_files, observed_files
+from ..scenario import Scenario
 from .code_hashes import locate, source_file
-from .scenario import Scenario
 
 LOADED = "loaded"
 """The key of the record in stored work."""

@@ -16,19 +16,19 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
-from ..errors import InputError
-from ..files.atomic import delete, delete_drafts, make_folder, write_text
-from ..files.json_files import read_mapping
-from ..files.trust import Trust, trusting
-from ..formatting import shell_line
-from ..scenario.scenario import Scenario
-from ..tables.earlier_runs import earlier_runs, finish_moving, move_to_earlier
-from ..tables.run_directory import SUCCESSOR, SUPERSEDED, TRIALS, TRIALS_TABLE, RunDirectory
+from ...errors import InputError
+from ...files.atomic import delete, delete_drafts, make_folder, write_text
+from ...files.json_files import read_mapping
+from ...files.trust import Trust, trusting
+from ...formatting import shell_line
+from ...scenario.scenario import Scenario
+from ...tables.earlier_runs import earlier_runs, finish_moving, move_to_earlier
+from ...tables.run_directory import SUCCESSOR, SUPERSEDED, TRIALS, TRIALS_TABLE, RunDirectory
+from ..plan import model_read_from
+from ..task import Identity, differences, list_changes
 from .keys import ARM_KEYS, arm_keys
 from .manifest import has_results, outdated
-from .plan import model_read_from
 from .reuse import supersede
-from .task import Identity, differences, list_changes
 
 SEARCH = "search.json"
 """The file among the trials with what was requested, because the scenario of the run has the chosen values."""

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ..formatting import round_significant
-from ..runner.tuning.widening import MAX_ROUNDS
-from ..scenario.overrides import LEARNING_RATE, Sections
+from ...formatting import round_significant
+from ...runner.tuning.widening import MAX_ROUNDS
+from ...scenario.overrides import LEARNING_RATE, Sections
 from .axes import MOMENTUM, Axis, Grid
 from .score import Score
 from .trials import Trials, rejection

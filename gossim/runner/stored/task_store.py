@@ -10,34 +10,34 @@ from typing import Any
 
 import pandas as pd
 
-from ..algorithms._base import is_expected_to_read
-from ..analysis.target import final_average_entry
-from ..columns import OPTIONAL, TABLES
-from ..errors import InputError, NeedsTorch, RunError, error_line
-from ..estimates.device_choice import device_of_run
-from ..estimates.limits import ScenarioRejected, require_feasible
-from ..estimates.recorded_values import values_budget
-from ..execute.in_numpy.plane import NumpyFactory
-from ..execute.planes import NUMPY, TimingOnlyFactory, TrainingFactory, training_factory
-from ..files.guards import path_errors
-from ..process.memory import is_out_of_memory
-from ..profiling import NullStopwatch
-from ..results import Results
-from ..scenario.arm import Arm
-from ..scenario.derived import message_bytes, parameter_bytes
-from ..scenario.loaded_files import LOADED, Loaded, combined
-from ..scenario.scenario import Scenario
-from ..scenario.warnings import log_warnings
-from ..sim.state.recipe import Recipe
-from ..tables.frames import concat_tables, table, with_metrics
-from ..tables.model_files import ModelFiles
-from ..tables.parts import Part, Parts, RecordedTables
-from ..tables.pieces import PIECE_ROWS
-from ..tables.run_directory import RunDirectory
+from ...algorithms._base import is_expected_to_read
+from ...analysis.target import final_average_entry
+from ...columns import OPTIONAL, TABLES
+from ...errors import InputError, NeedsTorch, RunError, error_line
+from ...estimates.device_choice import device_of_run
+from ...estimates.limits import ScenarioRejected, require_feasible
+from ...estimates.recorded_values import values_budget
+from ...execute.in_numpy.plane import NumpyFactory
+from ...execute.planes import NUMPY, TimingOnlyFactory, TrainingFactory, training_factory
+from ...files.guards import path_errors
+from ...process.memory import is_out_of_memory
+from ...profiling import NullStopwatch
+from ...results import Results
+from ...scenario.arm import Arm
+from ...scenario.derived import message_bytes, parameter_bytes
+from ...scenario.inputs.loaded_files import LOADED, Loaded, combined
+from ...scenario.scenario import Scenario
+from ...scenario.warnings import log_warnings
+from ...sim.state.recipe import Recipe
+from ...tables.frames import concat_tables, table, with_metrics
+from ...tables.model_files import ModelFiles
+from ...tables.parts import Part, Parts, RecordedTables
+from ...tables.pieces import PIECE_ROWS
+from ...tables.run_directory import RunDirectory
+from ..task import Identity, Outcome, OutOfMemory, Resources, Task, stored_digest
 from .manifest import carried_over, has_all_tasks, is_finished, new_manifest, stored_record, task_errors, timestamp
 from .recovery import lost_model, restore_parts
 from .reuse import reusable_parts
-from .task import Identity, Outcome, OutOfMemory, Resources, Task, stored_digest
 
 IN_MEMORY_ROWS = 4 * PIECE_ROWS
 """The maximum number of table rows of finished tasks that stay in memory although they are also on disk."""

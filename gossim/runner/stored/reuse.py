@@ -7,20 +7,20 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from ..analysis.final_average import RECORDED
-from ..columns import TABLES
-from ..errors import InputError
-from ..files.atomic import link, write_text
-from ..scenario.loaded_files import LOADED, combined, loaded_by, own_packages
-from ..scenario.scenario import Scenario
-from ..tables.frames import concat_tables
-from ..tables.model_files import relative_path
-from ..tables.parts import Part, Parts, RecordedTables
-from ..tables.run_directory import SUPERSEDED, TRIALS, RunDirectory
+from ...analysis.final_average import RECORDED
+from ...columns import TABLES
+from ...errors import InputError
+from ...files.atomic import link, write_text
+from ...scenario.inputs.loaded_files import LOADED, combined, loaded_by, own_packages
+from ...scenario.scenario import Scenario
+from ...tables.frames import concat_tables
+from ...tables.model_files import relative_path
+from ...tables.parts import Part, Parts, RecordedTables
+from ...tables.run_directory import SUPERSEDED, TRIALS, RunDirectory
+from ..task import Task, stored_digest
 from .keys import ARM_KEYS, comparable, only_arm
 from .manifest import stale_dependencies
 from .recovery import lost_model, stored_parts
-from .task import Task, stored_digest
 
 ENVIRONMENT = ("versions", "device", "executor")
 """The entries of a manifest that must be equal. Another version of gossim may have computed other results."""

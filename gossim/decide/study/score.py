@@ -8,11 +8,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ..analysis.significance import Standing, Times, median, standings
-from ..analysis.summary import TIME_TO_MODEL
-from ..analysis.target import missed_until_s
-from ..scenario.overrides import Sections
-from ..settings import Target
+from ...analysis.significance import Standing, Times, median, standings
+from ...analysis.summary import TIME_TO_MODEL
+from ...analysis.target import missed_until_s
+from ...scenario.overrides import Sections
+from ...settings import Target
 
 AT_TARGET = ("time_s", "gradient_steps", "bytes_sent")
 """The columns of `probes` whose values at the target a score holds."""

@@ -10,14 +10,14 @@ from typing import Any
 
 import pandas as pd
 
-from ..columns import TABLES
-from ..errors import InputError
-from ..scenario.scenario import Scenario
-from ..tables.frames import table
-from ..tables.model_files import relative_path
-from ..tables.parts import Part, Parts, RecordedTables
-from ..tables.run_directory import RunDirectory, digest
-from .task import Task
+from ...columns import TABLES
+from ...errors import InputError
+from ...scenario.scenario import Scenario
+from ...tables.frames import table
+from ...tables.model_files import relative_path
+from ...tables.parts import Part, Parts, RecordedTables
+from ...tables.run_directory import RunDirectory, digest
+from ..task import Task
 
 
 def lost_model(

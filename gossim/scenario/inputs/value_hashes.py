@@ -6,12 +6,12 @@ import os
 from collections.abc import Mapping
 from contextlib import suppress
 
-from ..errors import InputError
-from ..problems.imported import import_named
-from ..process.call_cache import call_cache
-from ..process.copies import COPIES, SUFFIX, UNKNOWN
-from .scenario import Scenario
-from .typed_code import unstored_fields
+from ...errors import InputError
+from ...problems.imported import import_named
+from ...process.call_cache import call_cache
+from ...process.copies import COPIES, SUFFIX, UNKNOWN
+from ..scenario import Scenario
+from ..typed_code import unstored_fields
 
 READS = " reads "
 """Separates the code from the value in the name of such an input, as in `train:Mine reads args.decay`."""
@@ -43,7 +43,7 @@ def value_inputs(scenario: Scenario) -> dict[str, str]:
 
 
 def _read_by(code: str, value: object, variant: object) -> dict[str, str]:
-    from ..process.read_values import value_digests  # imports cloudpickle
+    from .read_values import value_digests  # imports cloudpickle
 
     key = READS, code, variant
     if key not in call_cache():

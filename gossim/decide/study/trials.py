@@ -8,17 +8,17 @@ from typing import Any
 
 import numpy as np
 
-from ..analysis.final_average import Charge, average_over_links, is_held
-from ..analysis.summary import TIME_TO_MODEL
-from ..errors import InputError
-from ..runner.tuning.early_stopping import UNBOUNDED, TrialBatch, TrialProgress, run_batch_locally
-from ..runner.tuning.search import SortKey, trial_criteria
-from ..scenario.arm import Arm
-from ..scenario.overrides import Sections, merged_arm, plain_copy, set_path
-from ..scenario.scenario import Scenario
-from ..scenario.warnings import scenario_warnings
-from ..schema.violations import violations
-from ..settings import Settings
+from ...analysis.final_average import Charge, average_over_links, is_held
+from ...analysis.summary import TIME_TO_MODEL
+from ...errors import InputError
+from ...runner.tuning.early_stopping import UNBOUNDED, TrialBatch, TrialProgress, run_batch_locally
+from ...runner.tuning.search import SortKey, trial_criteria
+from ...scenario.arm import Arm
+from ...scenario.overrides import Sections, merged_arm, plain_copy, set_path
+from ...scenario.scenario import Scenario
+from ...scenario.warnings import scenario_warnings
+from ...schema.violations import violations
+from ...settings import Settings
 from .score import AT_TARGET, BYTES_TO_MODEL, FINAL_LOSS, Score
 
 CLUSTER_SECTIONS = ("compute", "network", "faults")
