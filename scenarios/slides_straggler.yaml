@@ -1,0 +1,27 @@
+# `slides_experiment` with one worker that is five times slower, and a synchronous arm that does not wait for it. The
+# learning rate decays to 0, so that no arm wins only because averaging removes the noise of its last steps. Look at the
+# final losses. Choose each arm's rate on the validation data first, which takes about 70 minutes on one core in all:
+# gossim tune slides_straggler --over optimizer.learning_rate=0.05,0.1,0.2 --widen --seeds 1
+title: GoSGD's network on CIFAR-10, with one slow worker
+repeats: 5
+until: {time_s: 80}
+workers: 8
+problem:
+  model: {name: gosgd_cnn}
+  data: {name: cifar10, partition: iid, validation: 2000}
+  batch_size: 20
+  evaluate: {train_samples: 500, test_samples: 2000}
+optimizer: {learning_rate: 0.1, schedule: {name: cosine, over_s: 80}}
+compute:
+  time_s: {distribution: lognorm, s: 0.25, scale: 0.1}
+  stragglers: [{workers: [0], factor: 5}]
+network:
+  latency_s: 0.001
+  bandwidth_bytes_per_s: 1.25e8
+  sharing: fair
+probe: {every_s: 16}
+arms:
+  pull: {algorithm: {name: gosgd_pull, pull_probability: 0.1}}
+  synchronous: {algorithm: {name: allreduce, collective: ring}}
+  backup: {algorithm: {name: allreduce, collective: ring, backup: 1}}
+  single: {algorithm: {name: sgd}, workers: 1, compute: {stragglers: []}}
