@@ -17,7 +17,7 @@ import torch
 import typer
 from rich.console import Console
 
-from benchmarks import languages, models, own_module, rounds, work
+from benchmarks import languages, models, own_module, rounds, whole_job, work
 from benchmarks.by_hand import along_columns, along_rows, torch_loop
 from benchmarks.clock import arm_of
 from benchmarks.scaling import exponents
@@ -35,6 +35,7 @@ def main(before: Path | None = None, turns: int = 5, growth: bool = True) -> Non
     """Print the tables of docs/findings/performance.md, and how cost grows."""
     torch.set_num_threads(1)
     logging.disable()
+    whole_job.print_table()
     models.print_table([], before)
     own_module.print_table([])
     languages.print_table(before, turns)

@@ -18,6 +18,7 @@ LEVELS = {
     "official code read": "The authors' code was compared by reading only.",
     "independent implementation run": "Third-party code was executed, and its iterates were compared with gossim's.",
     "independent implementation read": "Third-party code was compared by reading only.",
+    "pseudo-code run": "The authors' pseudo-code was written out literally, and its result was compared with gossim's.",
     "unchecked against a source": "No code from outside this project was compared, or none that can be cited.",
 }
 SECTIONS = re.compile(rf"Evidence: ({'|'.join(LEVELS)})\. (?!Differences:)(.+?)(?: Differences: (.+?))? Source: ")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from pathlib import Path
 from typing import Annotated
@@ -16,6 +17,9 @@ from nbclient.exceptions import CellExecutionError
 NOTEBOOKS = Path(__file__).resolve().parents[1] / "analysis"
 
 CELL_TIMEOUT_S = 600
+
+PROGRESS = re.compile(r"(\[\d+:\d\d:\d\d\] .*\n)+")
+"""The lines that a long call prints, which depend on the speed of the machine."""
 
 
 def execute(path: Path) -> nbformat.NotebookNode:
@@ -37,6 +41,9 @@ def execute(path: Path) -> nbformat.NotebookNode:
     )
     client.execute()
     notebook.metadata = metadata
+    for cell in notebook.cells:
+        if cell.cell_type == "code":
+            cell.outputs = [output for output in cell.outputs if not PROGRESS.fullmatch(output.get("text", ""))]
     return notebook
 
 

@@ -28,8 +28,8 @@ class GoSGDPull(Algorithm):
     Invariant: Σα = 1, and communication preserves Σ α_m x_m, both including messages in flight. With `compression`, the
     latter holds only in expectation.
     Cost per step: on average p parameter vectors. For each, the worker waits for one round trip and the transfer.
-    Evidence: unchecked against a source. The rule comes from the authors' slides, but was not compared with any other
-    implementation.
+    Evidence: pseudo-code run. Given the same gradients, peers and order, a literal NumPy loop of the slides'
+    pseudo-code ends with the same x and α. Differences: the slides do not say whether j may be i; here it never is.
     Source: Blot, Picard, Cord, Thome, slides of March 2017.
     """
 

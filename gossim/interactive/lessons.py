@@ -22,7 +22,7 @@ OWN_SCENARIO = "scenario"
 
 SHOWN_KEYS = ("name", "tab", "title", "text", "summary", "earlier", "explore", "axes")
 
-STARTERS = ("gosgd_push", "dpsgd", "allreduce")
+STARTERS = ("gosgd_push", "gosgd_pull", "dpsgd", "allreduce")
 """The algorithms that the editor offers, written with vectors. The first stands in for all others."""
 
 CALLS = (

@@ -209,12 +209,10 @@
       task: Click worker 7 once, and watch the bar of α.
       change: {clicks: [{kind: slow, workers: [7], from_s: 0}]}
       click_by_s: 20
-      explore: [arm]
       shows: [cluster, alpha]
       answer: >-
         It receives as often as before, but gives weight away five times less often. It soon holds the largest share, and
-        more waits in its mailbox. Now switch to pull, the form of GoSGD's slides: a worker asks a neighbour for half of
-        its weight. The slow worker asks rarely, so its α shrinks, and its outdated x counts little. Both forms find 35.
+        more waits in its mailbox. The workers still find 35.
     - text: >-
         This is push-sum as code. Suppose that the sender does not halve its α, but still sends it. What happens to Σα?
       choices: [It stays 1, It grows without bound, It falls to 0]
@@ -242,6 +240,19 @@
       answer: >-
         Σα stays 1 and the workers agree, but Σαx drifts. They end at a value that depends on the seed. Agreement does
         not show that the result is right.
+    - text: >-
+        GoSGD's slides use pull: after each step, a worker asks a neighbour for its value and half of its weight.
+        Worker 7 again becomes five times slower. What happens to its weight α now?
+      choices: [It grows, It stays near 1/8, It shrinks]
+      correct: 2
+      start: {arm: pull}
+      task: Click worker 7 once, and watch the bar of α.
+      change: {clicks: [{kind: slow, workers: [7], from_s: 0}]}
+      click_by_s: 20
+      shows: [cluster, alpha]
+      answer: >-
+        It is asked as often as before, but it asks rarely. So its α shrinks, and its outdated x counts little. Both
+        forms find 35.
 
 - name: faults
   tab: Breaking it

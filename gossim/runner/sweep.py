@@ -18,6 +18,7 @@ from ..compat.stored_form import form_of_sweep
 from ..errors import InputError, RunError, error_line
 from ..estimates.limits import default_sweep_jobs, likely_device, require_feasible_points
 from ..estimates.recorded_values import DEFAULT_BYTES, values_budget_of
+from ..files import yaml12
 from ..files.atomic import make_folder
 from ..process.activity import shows_activity
 from ..process.call_cache import one_call
@@ -26,7 +27,6 @@ from ..results import SweepResults
 from ..scenario.scenario import Scenario
 from ..scenario.sources import Source, content_of
 from ..scenario.sweep import Point, Sweep
-from ..scenario.typed_code import require_named_classes
 from ..scenario.vary import folder_name
 from ..scenario.warnings import log_warnings
 from ..tables.run_data import RunData
@@ -92,10 +92,9 @@ def sweep(
         definition = sweep_with_stored_defaults(_sweep_of(source, over), None if force else out)
         log_warnings([] if quiet else definition.warnings)
     check_backend(cluster, jobs)
+    yaml12.write(dict(definition.data))  # rejects an object without a name before any stored work moves
     points = _points(definition, part, limits)
     count = 1 if cluster else _start_jobs(points, jobs)
-    for point in points if cluster or count > 1 else ():
-        require_named_classes(point.scenario.trusted())
     on_gpu = any(likely_device(point.scenario) == "cuda" for point in points)
     with nullcontext(out) if out is not None else TemporaryDirectory(prefix="gossim-") as folder:
         directory = SweepDirectory(Path(folder))

@@ -22,7 +22,6 @@ from support.playground import (
     question_run,
     spent_at_target,
     states,
-    traced,
 )
 
 SEEDS = range(20)
@@ -212,10 +211,10 @@ class TestPushSum:
         says("push_sum", 2, "It grows")
 
     def test_under_pull_a_slow_worker_loses_weight(self, seed: int) -> None:
-        trace = traced("push_sum", arm="pull", seed=seed, clicks=question("push_sum", 2)["change"]["clicks"])
+        trace = question_run("push_sum", 5, seed=seed)
         assert states(trace, "alpha").mean(axis=0).argmin() == 7
         np.testing.assert_allclose(states(trace, "x")[-1], 35, atol=0.5)
-        says("push_sum", 2, "It grows", "its α shrinks")
+        says("push_sum", 5, "It shrinks", "its α shrinks")
 
     def test_without_halving_the_sum_explodes(self, seed: int) -> None:
         trace = question_run("push_sum", 3, seed=seed)

@@ -94,3 +94,27 @@ class Curved:
 
     def gradients(self, x: torch.Tensor, workers: Any, steps: Any) -> torch.Tensor:
         return torch.sin(x) + torch.tensor([workers, steps], dtype=x.dtype).T
+
+
+def recorded_steps_and_pulls(arm):
+    """Return an arm's problem, and `[worker, its step, the peer that it then pulls from]` for each step, in order."""
+    from unittest.mock import patch
+
+    from gossim.sim.nodes.checked_worker import CheckedWorker
+    from gossim.testing import _problem_of, trajectory
+
+    turns = []
+    count_step = CheckedWorker.count_step
+    random_peer = CheckedWorker.random_peer
+
+    def counted(w):
+        turns.append([w.index, w.taken, None])
+        count_step(w)
+
+    def drawn(w, **options):
+        turns[-1][2] = random_peer(w, **options)
+        return turns[-1][2]
+
+    with patch.object(CheckedWorker, "count_step", counted), patch.object(CheckedWorker, "random_peer", drawn):
+        trajectory(arm, stepwise=True)
+    return _problem_of(arm, 0), turns
