@@ -29,6 +29,10 @@ def call_cache() -> Cache:
     return _last if cache is None else cache
 
 
+def is_in_call() -> bool:
+    return _current.get() is not None
+
+
 def cache_for_class(kind: type) -> Cache:
     """Return the cache for facts about a class. It outlasts the call only for the classes of gossim.
 

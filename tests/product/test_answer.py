@@ -2,6 +2,7 @@
 
 import re
 import shlex
+from functools import cache
 
 import numpy as np
 import pytest
@@ -29,7 +30,12 @@ SCENARIO = {
 
 
 def run(controls=False, **changes):
-    return gossim.run(SCENARIO | changes, controls=controls, jobs=1)
+    return gossim.run(SCENARIO | changes, controls=controls, jobs=1) if controls or changes else unchanged_run()
+
+
+@cache
+def unchanged_run():
+    return gossim.run(SCENARIO)
 
 
 def lead(results):
@@ -143,8 +149,10 @@ def test_an_arm_that_ended_too_early_has_not_lost():
 
 
 def test_each_varied_value_has_its_verdict():
-    text = lead(gossim.run(SCENARIO | {"repeats": 5}, vary={"compute.stragglers.0.factor": [1, 5]}, jobs=1))
-    assert re.search(r"pull \(factor=5\) reaches [^,]*, \S+ faster than allreduce \(factor=5\)", text)
+    results = gossim.run(SCENARIO | {"repeats": 5}, vary={"compute.stragglers.0.factor": [1, 5]}, jobs=1)
+    found = re.search(r"pull \(factor=5\) reaches [^,]*, (\S+) faster than allreduce \(factor=5\)", lead(results))
+    assert f"{found[1]} faster" in row(results, "pull (factor=5)")
+    assert all("baseline" in row(results, f"allreduce (factor={factor})") for factor in (1, 5))
 
 
 def test_a_missed_target_on_the_own_models_compares_the_own_models():
@@ -156,3 +164,50 @@ def test_an_arm_does_not_lose_by_a_measure_that_it_lacks():
     bowl = PULL | {"problem": {"model": {"name": "quadratic", "dim": 2, "condition_number": 1}, "data": None}}
     results = run(arms={"pull": PULL, "bowl": bowl}, target=None)
     assert "not comparable" in str(results)
+
+
+def row(results, arm):
+    return re.search(rf"(?m)^{re.escape(arm)}  .*", str(results))[0]
+
+
+def test_the_best_arm_meets_the_baseline_in_any_order_and_a_cell_describes_its_row():
+    arms = {"local": {"name": "local_sgd", "period": 4}, **SCENARIO["arms"]}
+    forward, backward = (run(arms=dict(order(arms.items())), repeats=5) for order in (list, reversed))
+    assert lead(forward) == lead(backward)
+    assert re.match(r"pull reaches .* faster than allreduce", lead(forward))
+    assert all(row(forward, arm) == row(backward, arm) for arm in arms)
+    assert "× faster" in row(forward, "pull")
+    assert "baseline" in row(forward, "allreduce")
+
+
+def test_the_arm_that_ended_first_and_a_slow_single_worker_are_named():
+    arms = SCENARIO["arms"] | {"alone": {"algorithm": "sgd", "workers": 1, "until": {"steps": 6}}}
+    compute = {"time_s": 0.1, "stragglers": [{"workers": [0], "factor": 2}]}
+    text = lead(run(arms=arms, compute=compute, target=None, until={"steps": 20}, repeats=1))
+    assert "1.2 s for alone" in text
+    assert "alone runs on a slow worker" in text
+
+
+def test_a_count_after_missed_counts_the_misses():
+    best = sorted(run().probes.query("arm == 'allreduce'").groupby("seed")["test_loss"].min())
+    assert "missed 2/3" in row(run(target={"test_loss": (best[0] + best[1]) / 2}), "allreduce")
+
+
+def test_after_a_crash_the_report_has_the_same_answer_and_no_error_is_repeated_per_seed(tmp_path):
+    faults = [{"name": "crash", "workers": [1], "at_s": 1}]
+    arms = {"push": {"name": "gosgd_push", "push_probability": 0.5}, "allreduce": "allreduce"}
+    (tmp_path / "s.yaml").write_text(yaml.safe_dump(SCENARIO | {"faults": faults, "arms": arms}))
+    done = gossim_command("run", "s.yaml", "--report", "--jobs", "1", cwd=tmp_path)
+    assert done.stderr.count("timeout_s") == 2
+    assert "likewise in 2 more seeds" in done.stderr
+    page = (tmp_path / "runs/s/report.html").read_text(encoding="utf-8")
+    assert "allreduce failed in 3 of 3 seeds" in done.stdout.splitlines()[0]
+    assert done.stdout.splitlines()[0] in page
+    assert "faster than allreduce" not in page
+
+
+def test_a_sweep_ends_with_the_medians_of_its_points(tmp_path):
+    (tmp_path / "s.yaml").write_text(yaml.safe_dump(SCENARIO | {"sweep": {"workers": [2, 4]}}, sort_keys=False))
+    printed = gossim_command("sweep", "s.yaml", "--jobs", "1", cwd=tmp_path).stdout
+    cells = re.search(r"workers=4 (.*)", printed)[1].split()
+    assert list(map(float, cells)) == pytest.approx(list(run().standings()["median"]), rel=0.01)

@@ -112,7 +112,8 @@ def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:
     """Yield what the remaining arms add to the verdict. Each sentence names its arms."""
     winner, _ = _ordered(pair)
     best = scores.order[0]
-    if best not in pair.names and scores.median(best, scores.measure) != scores.median(winner, scores.measure):
+    shown = {number(scores.median(arm, scores.measure)) for arm in (best, winner)}
+    if best not in pair.names and len(shown) > 1:
         yield f"The best median is another arm's: {_result(scores, best)}."
         yield from _silence(scores, best)
     if not scores.is_timed and scores.final != THROUGHPUT:

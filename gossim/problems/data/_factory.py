@@ -13,7 +13,7 @@ import numpy as np
 from pydantic import ConfigDict, PrivateAttr, model_serializer
 
 from ...errors import InputError, error_line
-from ...process.call_cache import call_cache
+from ...process.call_cache import call_cache, is_in_call
 from ...process.global_rng import UNSEEDED, seeded
 from ..imported import import_named
 from ..task import Task
@@ -114,9 +114,11 @@ class DataFactory(ReadSpec):
     def load(self) -> Dataset:
         if self.validates and not is_validation(self.validation):
             raise InputError(f"problem.data.validation = {self.validation!r}: {RULE}")
-        parts = call_cache().pop(("parts", self._call_string), None) or self._seeded_parts()
+        key = "parts", self._call_string
+        shared = call_cache().setdefault(OnDemand, {}) if is_in_call() else {}
+        parts = call_cache().pop(key, None) or shared.get(key) or self._seeded_parts()
         if isinstance(parts.train[0], OnDemand):  # arms with another partition share the samples that were read
-            call_cache()["parts", self._call_string] = parts
+            shared[key] = parts
         train, validation, test = map(self._marked, parts[:3])
         ignores = self._reading.ignored_label != IGNORED
         data = from_arrays(self._error_prefix, train, test, self.task, ignores=ignores)

@@ -103,6 +103,8 @@ def _has_same_values(task: Task, parts: Parts, place: int) -> bool:
 
 
 def _renamed(part: Part, name: str) -> Part:
+    if part.entry["arm"] == name:
+        return part
     entry = part.entry | {"arm": name}
     if entry.get("error"):
         entry["error"] = entry["error"].replace(f"arm '{part.entry['arm']}'", f"arm '{name}'", 1)

@@ -92,6 +92,8 @@ def _on_one_drive(file: str, root: str) -> bool:
 
 def _moved(file: str, moves: Mapping[str, str]) -> str:
     """Return the path of a file after its nearest root has moved. A file outside that root may have stayed behind."""
+    if all(before == now for before, now in moves.items()):
+        return file
     roots = [root for root in moves if _on_one_drive(file, root)]
     if not roots:
         return file

@@ -430,9 +430,12 @@ def test_fast_workers_that_outrun_their_scheduler_are_reported(caplog):
     described = scenario(model, (optimizer, lr_scheduler.CosineAnnealingLR(optimizer, STEPS)))
     described["compute"] = {"time_s": 1, "stragglers": [{"workers": [0], "factor": 5}]}
     described["network"] = {"latency_s": 0, "bandwidth_bytes_per_s": None}
-    for algorithm in ("allreduce", "sgd"):
-        gossim.run(described | {"arms": [algorithm]})
-        assert ("took more than 8 steps" in caplog.text) == (algorithm == "sgd")
+    for progress in ("run", "own"):
+        section = {"name": described["optimizer"], "progress": progress}
+        gossim.run(described | {"optimizer": section, "arms": ["allreduce", "sgd"]})
+        assert ("far apart in the learning-rate schedule" in caplog.text) == (progress == "own")
+    gossim.run(described | {"arms": [{"name": "allreduce", "backup": 2}]})
+    assert "took more than 8 steps" in caplog.text
 
 
 def test_a_step_gets_dictionaries_by_key_and_never_a_single_sample():

@@ -172,7 +172,8 @@ def test_a_harmless_change_can_be_ignored_after_it_has_replaced_the_run(notebook
         notebook.STARTED += 1
         with pytest.raises(KeyboardInterrupt):
             gossim.run(data, "out", checkpoint_every_s=0, progress=progress)
-    assert "set GOSSIM_IGNORE_VALUES=STARTED " in caplog.text
+    assert "`STARTED` has changed" in caplog.text
+    assert "GOSSIM_IGNORE_VALUES" not in caplog.text
     monkeypatch.setenv("GOSSIM_IGNORE_VALUES", "STARTED")
     progress = Stopped(NEVER)
     gossim.run(data, "out", progress=progress)

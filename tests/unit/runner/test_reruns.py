@@ -19,7 +19,7 @@ from support.scenarios import BASE
 from support.stored import delete_final_run
 
 ARMS = {"shared": "dpsgd", "own": {"algorithm": "allreduce", "optimizer": {"learning_rate": 0.2}}}
-FIRST = BASE | {"arms": ARMS, "repeats": 2, "save_models": "mean"}
+FIRST = BASE | {"arms": ARMS, "repeats": 2, "save_models": "mean", "until": {"steps": 10}}
 THIRD = {"algorithm": "sgd", "probe": {"running_average": True}}
 
 
@@ -34,7 +34,7 @@ def computed(monkeypatch, tmp_path):
 
 def assert_fresh(path, data):
     stored = gossim.Results.open(path)
-    fresh = gossim.run(data, "fresh", force=True, figures=False, quiet=True)
+    fresh = gossim.run(data, quiet=True)
     for name in TABLES:
         assert_frame_equal(getattr(stored, name), getattr(fresh, name), check_exact=True)
     assert_frame_equal(stored.summary(), fresh.summary())
@@ -46,7 +46,7 @@ def command(data, *words):
     assert done.returncode == 0, done.stderr
 
 
-@pytest.mark.parametrize("out", [[], ["--out", "out"]])
+@pytest.mark.parametrize("out", [pytest.param([], marks=pytest.mark.system), ["--out", "out"]])
 def test_edits_in_a_row(out, computed):
     edits = [
         ({}, "s", 4),
