@@ -85,6 +85,7 @@ kill: $(READY)
 
 docs: $(READY)
 	$(BIN)/python tools/manual/members.py
+	$(BIN)/python tools/manual/listings.py
 	NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build --strict
 
 playground: $(RUNS)
@@ -101,7 +102,6 @@ gallery: $(READY)
 	$(BIN)/gossim rank
 	cp runs/ranking/ranking.html runs/ranking/ranking.png docs/findings/gallery/
 	$(BIN)/python -m tools.maps runs/maps
-	cp runs/maps/figures/maps.png docs/findings/gallery/map.png
 	cp runs/maps/maps.csv docs/findings/gallery/map.csv
 	cp runs/maps/map_checks.csv docs/findings/gallery/
 

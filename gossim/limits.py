@@ -1,6 +1,6 @@
 """The limits on the size and nesting of input.
 
-Input beyond a limit is rejected before the work that it would cause. `docs/reference/limits.md` lists
+Input beyond a limit is rejected before the work that it would cause. `docs/reference/api/limits.md` lists
 these constants, and a test keeps it complete.
 """
 

@@ -1,4 +1,4 @@
-"""Write the results in docs/findings/published.md from run directories.
+"""Write the results in docs/reference/api/published.md from run directories.
 
     gossim reproduce all --out runs/published
     python -m tools.published_page runs/published/*
@@ -21,7 +21,7 @@ from gossim.errors import InputError
 from gossim.published.catalogue import RESULTS
 from gossim.published.comparison import HEADINGS, Row, compare
 
-PAGE = Path(__file__).resolve().parents[1] / "docs" / "findings" / "published.md"
+PAGE = Path(__file__).resolve().parents[1] / "docs" / "reference" / "api" / "published.md"
 MARK = "<!-- tools/published_page.py writes the rest of this page -->\n"
 
 
@@ -68,7 +68,7 @@ def tally(page: str) -> str:
     """Return a sentence with the number of values that have each verdict."""
     cells = re.findall(r"(?m)^\|.*\| ([^|:]+?)(?::[^|]*)? \|$", page)
     counts = Counter(cell for cell in cells if cell not in (HEADINGS[-1], "---"))
-    listed = ", ".join(f"*{verdict}* for {count}" for verdict, count in counts.most_common())
+    listed = ", ".join(f"**{verdict}** for {count}" for verdict, count in counts.most_common())
     return f"Of the {counts.total()} values below, the verdict is {listed}.\n"
 
 

@@ -33,7 +33,7 @@ class RunData:
 
     The tables are `probes`, `workers`, `timeline`, `exchanges`, `activities`, `gaps`, `layers`, `own_models`,
     `class_counts`, `times`, `pairwise`, `modes`, `parameters` and `logs`, as in the run directory.
-    docs/reference/results.md describes their columns. Tables that the scenario does not enable are empty.
+    docs/reference/api/columns.md describes their columns. Tables that the scenario does not enable are empty.
     """
 
     scenario: Scenario

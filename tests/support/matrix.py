@@ -1,6 +1,6 @@
 """Every built-in algorithm on ordinary clusters: whether it trains, and what gossim says beforehand.
 
-python tests/support/matrix.py [NAME…]   # writes these rows, or all, of the table in docs/reference/algorithms.md
+python tests/support/matrix.py [NAME…]   # writes these rows, or all, of the table in docs/reference/api/tolerance.md
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ import yaml
 import gossim
 from gossim.algorithms import ALGORITHMS
 
-PAGE = Path(__file__).parents[2] / "docs" / "reference" / "algorithms.md"
+PAGE = Path(__file__).parents[2] / "docs" / "reference" / "api" / "tolerance.md"
 BEGIN = "<!-- written by tests/support/matrix.py -->"
 END = "<!-- end of the table -->"
 

@@ -11,7 +11,7 @@ from ..state.context import Context
 from ..vectors.values import Vector, as_vector
 
 OWN_STATE = "if the algorithm keeps its own state there, rename that attribute, for example to `w.my_state`"
-"""Up to version 0.6, workers had no `optimizer_state`, so `hasattr` told an algorithm whether it had set one."""
+"""Up to version 0.6, workers had no `optimizer_state`, so `hasattr` showed whether an algorithm had set one."""
 
 
 class OptimizerState(Mapping[str, Vector]):
