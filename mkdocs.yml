@@ -34,8 +34,8 @@ nav:
   - Overview: index.md
   - Tutorials:
       - First run: tutorials/first_run.md
-      - The playground: tutorials/playground.md
-      - Exercises: tutorials/exercises.md
+      - Write an algorithm: tutorials/write_your_own_algorithm.md
+      - Train your model: tutorials/your_own_problem.md
       - Notebooks:
           - Overview: tutorials/notebooks/index.md
           - 0. Analysing a run: tutorials/notebooks/0_analysing_a_run.md
@@ -46,51 +46,24 @@ nav:
           - 5. Choosing an algorithm for your cluster: tutorials/notebooks/5_choosing_for_a_cluster.md
           - 6. Writing a custom algorithm: tutorials/notebooks/6_your_own_algorithm.md
           - 7. A small language model: tutorials/notebooks/7_a_small_language_model.md
-      - Write an algorithm: tutorials/write_your_own_algorithm.md
-      - Algorithm examples: tutorials/algorithm_examples.md
-      - Train your model: tutorials/your_own_problem.md
   - Guides:
       - Installation: guides/install.md
+      - Learn and teach: guides/teaching.md
+      - Your data: guides/custom_data.md
+      - Compare and tune: guides/comparing.md
+      - Your cluster: guides/your_cluster.md
+      - Averaging and graphs: guides/averaging.md
+      - Long runs: guides/resuming.md
+      - GPUs: guides/gpu.md
+      - Real machines: guides/real.md
       - Coming from another tool: guides/coming_from.md
-      - Compare algorithms:
-          - Compare fairly: guides/comparing.md
-          - Vary and tune: guides/tuning.md
-          - Run a study for a paper: guides/sweeps.md
-          - Draw a map: guides/map.md
-          - Rank your algorithm: guides/ranking.md
-          - Plot and export: guides/figures.md
-      - Train your problem:
-          - Custom data: guides/custom_data.md
-          - Custom models: guides/custom_models.md
-          - Pretrained models: guides/pretrained_models.md
-      - Study consensus:
-          - Averaging: guides/averaging.md
-          - Use your own graph: guides/graphs.md
-          - Teach a class: guides/teaching.md
-      - Simulate your cluster:
-          - Your cluster: guides/your_cluster.md
-          - Getting advice: guides/advice.md
-          - Step times: guides/step_times.md
-          - Links: guides/links.md
-          - Real machines: guides/real.md
-      - Run long jobs:
-          - Stop and resume: guides/resuming.md
-          - More cores and machines: guides/scaling_out.md
-          - GPUs: guides/gpu.md
   - Reference:
-      - Commands: reference/commands.md
-      - Scenario file: reference/scenario.md
+      - Commands and limits: reference/commands.md
+      - Scenarios: reference/scenario.md
       - Input files: reference/input_files.md
       - Results: reference/results.md
       - Algorithms: reference/algorithms.md
       - Worker methods: reference/worker_methods.md
-      - Low-level interface: reference/low_level.md
-      - Data: reference/data.md
-      - Models: reference/models.md
-      - Optimizers: reference/optimizers.md
-      - Published recipes: reference/recipes.md
-      - Objectives, noise, faulty workers: reference/consensus.md
-      - Graphs and mixing matrices: reference/graphs.md
       - Python API:
           - Run, load, results: reference/api/index.md
           - Scenario: reference/api/scenario.md
@@ -104,28 +77,26 @@ nav:
           - Testing an algorithm: reference/api/testing.md
           - Custom analyses and figures: reference/api/analysis.md
           - Theory: reference/api/theory.md
-      - Glossary: reference/glossary.md
-      - FAQ and limits: reference/faq.md
-      - Size limits: reference/limits.md
+      - Tables:
+          - Options: reference/api/options.md
+          - Columns: reference/api/columns.md
+          - Size limits: reference/api/limits.md
+          - What algorithms tolerate: reference/api/tolerance.md
+          - Evidence: reference/api/evidence.md
+          - Published results: reference/api/published.md
+          - Packages: reference/api/packages.md
       - Compatibility: reference/compatibility.md
       - Changes: reference/changes.md
   - Findings:
       - When gossip wins: findings/when_gossip_wins.md
-      - The map: findings/map.md
-      - The ranking: findings/ranking.md
+      - GoSGD's slides: findings/slides.md
       - Gallery: findings/gallery.md
-      - Validation of the clock: findings/validation.md
-      - Evidence for the algorithms: findings/evidence.md
-      - Published results: findings/published.md
+      - Validation: findings/validation.md
       - Performance: findings/performance.md
   - Internals:
-      - Statistics and controls: internals/statistics.md
-      - Hyperparameter search: internals/search.md
-      - How the advice is made: internals/advice.md
+      - Statistics and baselines: internals/statistics.md
       - Architecture: internals/architecture.md
-      - Storage: internals/storage.md
-      - Real runs: internals/real_runs.md
-      - The GPU path: internals/gpu.md
+      - Contributing: internals/contributing.md
 
 validation:
   nav: {omitted_files: warn, not_found: warn, absolute_links: warn}
@@ -142,6 +113,7 @@ markdown_extensions:
 hooks:
   - tools/manual/repository.py
   - tools/manual/members.py
+  - tools/manual/listings.py
   - tools/manual/docstrings.py
   - tools/manual/json_schema.py
   - tools/manual/formulas.py

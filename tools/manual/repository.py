@@ -1,4 +1,4 @@
-"""Add the changelog and the notebooks to the site, convert the links to and from them, and embed the animation.
+"""Add the top-level pages and the notebooks to the site, convert their links, and embed the animation.
 
 Links are written for readers of the repository, where these files lie outside docs/.
 """
@@ -16,13 +16,17 @@ ROOT = Path(__file__).parents[2]
 NOTEBOOKS = "tutorials/notebooks"
 
 PAGES = {
+    "README.md": "index.md",
+    "LICENSE": "LICENSE.txt",
+    "CITATION.cff": "CITATION.cff",
+    "CONTRIBUTING.md": "internals/contributing.md",
     "CHANGELOG.md": "reference/changes.md",
     "analysis/README.md": f"{NOTEBOOKS}/index.md",
     **{f"analysis/{path.name}": f"{NOTEBOOKS}/{path.stem}.md" for path in sorted(ROOT.glob("analysis/*.ipynb"))},
 }
 """The page of each file outside docs/."""
 
-LINK = re.compile(r"(?<=\]\()[\w./-]+\.(?:md|ipynb)(?=[#)])")
+LINK = re.compile(r"(?<=\]\()(?:[\w./-]+\.(?:md|ipynb)|docs/[\w./-]+|LICENSE)(?=[#)])")
 
 PICTURE_OF_A_PAGE = re.compile(r"\[!\[(.+)\]\(\S+\)\]\((\S+\.html)\)")
 FRAME = r"""<iframe id="film" title="\1" src="\2" style="width: 100%; height: 600px; border: 0"></iframe>
