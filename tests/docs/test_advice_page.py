@@ -1,4 +1,4 @@
-"""The answer that docs/guides/advice.md shows is the one that its command gives."""
+"""The answer that docs/guides/your_cluster.md shows is the one that its command gives."""
 
 import re
 
@@ -9,8 +9,8 @@ from support.commands import ROOT, gossim_command
 
 @pytest.mark.slow
 def test_the_command_gives_the_answer_of_the_page(tmp_path):
-    page = (ROOT / "docs" / "guides" / "advice.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "guides" / "your_cluster.md").read_text(encoding="utf-8")
     command = re.findall(r"^    gossim (advise .*)", page, re.MULTILINE)[0]
-    (shown,) = re.findall(r"```text\n(.*?)```", page, re.DOTALL)
+    shown, _ = re.findall(r"```text\n(.*?)```", page, re.DOTALL)
     done = gossim_command(*command.split(), "--jobs=1", cwd=tmp_path)
     assert " ".join(shown.split()) in " ".join(done.stdout.split())

@@ -1,4 +1,4 @@
-"""The examples of docs/tutorials/algorithm_examples.md give the parameters, messages and times of plain torch loops."""
+"""The example algorithms in docs/examples/ give the parameters, messages and times of plain torch loops."""
 
 import ast
 import inspect
@@ -22,8 +22,11 @@ from support.engine import by_the_reference, gradients_of, random_stream
 from support.on_vectors import run
 from support.scenarios import only_arm, scenario
 
-PAGE = (ROOT / "docs" / "tutorials" / "algorithm_examples.md").read_text(encoding="utf-8")
-BLOCKS = dict(re.findall(r"```python\n# (\w+)\.py\n(.*?)```", PAGE, re.DOTALL))
+PAGE = (ROOT / "docs" / "tutorials" / "write_your_own_algorithm.md").read_text(encoding="utf-8")
+SOURCES = {
+    name: (ROOT / "docs" / "examples" / f"{name}.py").read_text(encoding="utf-8")
+    for name in re.findall(r"examples/(\w+)\.py", PAGE)
+}
 
 DIGITS = load_digits()
 X = torch.tensor(DIGITS.data[:100] / 16)
@@ -62,9 +65,9 @@ SECTIONS = {
 
 @pytest.fixture(scope="module", autouse=True)
 def examples():
-    """Make each block of the page a module."""
+    """Make each example that the tutorial links to a module."""
     with pytest.MonkeyPatch.context() as patch:
-        for name, code in BLOCKS.items():
+        for name, code in SOURCES.items():
             patch.setitem(sys.modules, name, types.ModuleType(name))
             exec(code, vars(sys.modules[name]))
         yield
@@ -236,8 +239,8 @@ EXAMPLES = {
 }
 
 
-def test_every_block_of_the_page_is_tested():
-    assert [*(name.partition(":")[0] for name in EXAMPLES), "served"] == list(BLOCKS)
+def test_every_example_of_the_page_is_tested():
+    assert [*(name.partition(":")[0] for name in EXAMPLES), "served"] == list(SOURCES)
 
 
 @pytest.mark.parametrize("execute", [trajectory, pytest.param(by_the_reference, marks=pytest.mark.slow)])
@@ -264,7 +267,7 @@ def lines_of(source, name):
 def test_an_example_has_at_most_twice_the_lines_of_its_loop(name):
     loop = EXAMPLES[name][2]
     loop_lines = lines_of(inspect.getsource(loop), loop.__name__) - 1  # without `return`
-    assert lines_of(BLOCKS[name.partition(":")[0]], "worker") <= 2 * loop_lines
+    assert lines_of(SOURCES[name.partition(":")[0]], "worker") <= 2 * loop_lines
 
 
 def test_probes_score_the_walking_model_and_only_its_holder_is_busy(problem):

@@ -1,4 +1,4 @@
-"""The study in the guide to sweeps runs as it is written."""
+"""The study in the guide to comparisons runs as it is written."""
 
 from __future__ import annotations
 
@@ -9,13 +9,14 @@ import pandas as pd
 import pytest
 
 from support.commands import ROOT, gossim_command
+from support.examples import copy_examples
 
 
 @pytest.mark.slow
 def test_the_study_ends_in_the_files_that_the_page_names(tmp_path):
-    page = (ROOT / "docs" / "guides" / "sweeps.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "guides" / "comparing.md").read_text(encoding="utf-8")
     blocks = dict(re.findall(r"```(\w+)\n(.*?)```", page, re.DOTALL))
-    (tmp_path / "study.yaml").write_text(blocks["yaml"])
+    copy_examples(tmp_path, "study.yaml")
     for line in blocks["sh"].splitlines():
         done = gossim_command(*shlex.split(line)[1:], cwd=tmp_path)
         assert done.returncode == 0, done.stderr

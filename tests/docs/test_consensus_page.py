@@ -1,4 +1,4 @@
-"""Runs the examples of the pages on averaging and on objectives."""
+"""Runs the examples of the page on averaging."""
 
 from __future__ import annotations
 
@@ -9,9 +9,10 @@ import yaml
 
 import gossim
 from support.commands import ROOT, gossim_command
+from support.examples import copy_examples
 from support.scenarios import scenario
 
-PAGE = "".join((ROOT / "docs" / name).read_text("utf-8") for name in ("guides/averaging.md", "reference/consensus.md"))
+PAGE = (ROOT / "docs" / "guides" / "averaging.md").read_text(encoding="utf-8")
 BLOCKS = re.findall(r"```(\w+)\n(.*?)```", PAGE, re.DOTALL)
 
 
@@ -31,5 +32,7 @@ def test_the_examples_run_and_do_what_the_page_says(tmp_path):
     last = gossim.Results.open(tmp_path / "averaging").probes.groupby("arm", observed=True).last()
     assert last["mean_error"]["rounds"] == pytest.approx(last["consensus_variance"]["rounds"], abs=1e-9)
     assert last["mean_error"]["stuck"] > 100 * last["consensus_variance"]["stuck"]
+    copy_examples(tmp_path, "bowl.py", "bowl.yaml")
+    assert gossim_command("run", "bowl.yaml", "--out", "bowl", cwd=tmp_path).returncode == 0
     losses = gossim.Results.open(tmp_path / "bowl").probes["train_loss"]
     assert losses.iloc[-1] < losses.iloc[0] / 10

@@ -1,4 +1,4 @@
-"""The examples of the pages on data work."""
+"""The examples of the page on data work."""
 
 import re
 import sys
@@ -11,7 +11,7 @@ import yaml
 from support.scenarios import scenario
 
 DOCS = Path(__file__).parents[2] / "docs"
-PAGE = "".join((DOCS / name).read_text("utf-8") for name in ("guides/custom_data.md", "reference/data.md"))
+PAGE = (DOCS / "guides" / "custom_data.md").read_text(encoding="utf-8")
 BLOCKS = dict(re.findall(r"```(\w+)\n(.*?)```", PAGE, re.DOTALL))
 
 

@@ -1,4 +1,4 @@
-"""The example of docs/guides/custom_models.md saves a model and continues from it."""
+"""The last example of docs/tutorials/your_own_problem.md saves a model and continues from it."""
 
 import re
 
@@ -9,8 +9,8 @@ from support.commands import ROOT
 
 @pytest.mark.slow
 def test_a_run_continues_from_the_saved_model(tmp_path, monkeypatch):
-    page = (ROOT / "docs" / "guides" / "custom_models.md").read_text(encoding="utf-8")
-    (code,) = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
+    page = (ROOT / "docs" / "tutorials" / "your_own_problem.md").read_text(encoding="utf-8")
+    _, code = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     monkeypatch.chdir(tmp_path)
     names = {}
     exec(code, names)

@@ -1,4 +1,4 @@
-"""Every algorithm states how it was checked, and docs/findings/evidence.md shows it."""
+"""Every algorithm states how it was checked, and docs/reference/api/evidence.md shows it."""
 
 import re
 import runpy
@@ -14,7 +14,7 @@ GENERATOR = runpy.run_path(str(ROOT / "tools" / "evidence_page.py"))
 def test_the_evidence_table_is_current_and_complete():
     page = GENERATOR["PAGE"].read_text(encoding="utf-8")
     assert page == GENERATOR["with_table"](page), "run: python -m tools.evidence_page"
-    assert sorted(re.findall(r"\[`(\w+)`\]\(../reference/api/algorithms", page)) == sorted(ALGORITHMS)
+    assert sorted(re.findall(r"\[`(\w+)`\]\(algorithms", page)) == sorted(ALGORITHMS)
 
 
 @pytest.mark.parametrize(

@@ -35,6 +35,7 @@ RELEASES = tuple(COMMITS)
 EXAMPLES = ("README.md", "docs/*.md", "analysis/*.ipynb", "analysis/*.py", "scenarios/**/*.py")
 EXAMPLES += tuple(f"docs/{folder}/*.md" for folder in ("tutorials", "guides", "reference", "findings", "internals"))
 
+EXAMPLES += ("docs/examples/**/*.py",)
 IMPORT = re.compile(r"\bfrom (gossim[\w.]*) import (\([^)]*\)|[\w, ]+)|(?<![\w`] )\bimport (gossim[\w.]*\w)")
 DOTTED_NAME = re.compile(r"(?<![\w./-])gossim(?:\.[A-Za-z_]\w*)+")
 FILE_SUFFIXES = (".json", ".git")

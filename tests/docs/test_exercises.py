@@ -1,4 +1,4 @@
-"""Runs the commands of docs/tutorials/exercises.md, and checks the answers against them and against NumPy."""
+"""Runs the commands of docs/guides/teaching.md, and checks the answers against them and against NumPy."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ import gossim
 from support.averaging import ring
 from support.commands import ROOT, gossim_command
 
-PAGE = (ROOT / "docs" / "tutorials" / "exercises.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "guides" / "teaching.md").read_text(encoding="utf-8")
 
 
 def exercise(title: str, folder: Path) -> tuple[list[gossim.Results], str]:

@@ -26,11 +26,6 @@ def test_the_gallery_has_every_scenario_once() -> None:
     ]
 
 
-def test_the_readme_of_the_scenarios_names_each_once() -> None:
-    named = re.findall(r"\]\((\w+)\.yaml\)", (ROOT / "scenarios" / "README.md").read_text(encoding="utf-8"))
-    assert sorted(named) == sorted(path.stem for path in (ROOT / "scenarios").glob("*.yaml"))
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name, entry in ENTRIES.items() if "better" in entry])
 def test_a_scenario_shows_what_the_gallery_says(name: str, tmp_path: Path) -> None:

@@ -19,15 +19,21 @@ from gossim import schema
 from gossim.algorithms import Capability, Vector
 from support.commands import ENVIRONMENT, ROOT, gossim_command
 from support.drawing import no_figures
+from support.examples import copy_examples
 from support.processes import ran
 from support.scenarios import needs_yield_from, only_arm, world_of
 
 PAGES = {
     Path(name).stem: (ROOT / "docs" / name).read_text(encoding="utf-8")
-    for name in ("tutorials/write_your_own_algorithm.md", "reference/worker_methods.md", "reference/low_level.md")
+    for name in ("tutorials/write_your_own_algorithm.md", "reference/worker_methods.md")
 }
 GUIDE = "\n".join(PAGES.values())
-TABLE_CALLS = "\n".join(re.findall(r"^\| (`.+?) \|", GUIDE, re.MULTILINE))
+CALLS = {
+    name: column
+    for cells in re.findall(r"^\| [a-z ]+ \|(.*)\|(.*)\|(.*)\|$", GUIDE, re.MULTILINE)
+    for column, cell in zip(("plain call", "yield from", "yield"), cells, strict=True)
+    for name in re.findall(r"`w\.(\w+)", cell)
+}
 BLOCKS = re.findall(r"```(\w+)\n(.*?)```", GUIDE, re.DOTALL)
 # Like the command `pytest`, this does not put the current directory on Python's path.
 PYTEST = [sys.executable, "-P", "-m", "pytest", "-q", "-p", "no:cacheprovider"]
@@ -44,7 +50,8 @@ def printed_by(directory: Path, script: str) -> str:
 @pytest.fixture(scope="module")
 def reader(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, list[str]]:
     """Save the blocks that start with a file name, and run the commands. Returns the directory and the output."""
-    directory, outputs, tested = tmp_path_factory.mktemp("reader"), [], []
+    directory, outputs, tested = tmp_path_factory.mktemp("reader"), [], ["test_low_level.py"]
+    copy_examples(directory, "clipped.py", "growing.py", *tested)
     for language, block in BLOCKS:
         if language == "sh":
             for line in block.splitlines():
@@ -86,10 +93,12 @@ def test_the_guides_algorithm_runs_and_its_tests_pass(
 
 
 def test_the_pages_for_newcomers_use_no_rows() -> None:
-    low_level = set(re.findall(r"^\| `w\.(\w+)", PAGES["low_level"], re.MULTILINE))
-    low_level -= set(re.findall(r"`w\.(\w+)", PAGES["worker_methods"]))
+    on_vectors, _, on_rows = PAGES["worker_methods"].partition("## Rows")
+    low_level = set(re.findall(r"`w\.(\w+)", on_rows))
+    low_level -= set(re.findall(r"`w\.(\w+)", on_vectors))
     assert {"gradient", "compute", "combine", "draft", "row"} <= low_level
-    for path in [*ROOT.glob("docs/tutorials/*.md"), *ROOT.glob("analysis/*.ipynb")]:
+    examples = [ROOT / "docs" / name for name in re.findall(r"examples/\w+\.py", PAGES["write_your_own_algorithm"])]
+    for path in [*examples, *ROOT.glob("docs/tutorials/*.md"), *ROOT.glob("analysis/*.ipynb")]:
         assert low_level & set(re.findall(r"\bw\.(\w+)", path.read_text(encoding="utf-8"))) == set(), path
 
 
@@ -104,8 +113,9 @@ def test_every_method_in_the_guide_exists() -> None:
         assert method in dir(worker), method
     for method in re.findall(r"`v\.(\w+)", GUIDE):
         assert method in dir(Vector), method
-    table = {line.split("`w.")[1].split("(")[0] for line in GUIDE.splitlines() if line.startswith("| `w.")}
-    assert {"gradient", "compute", "step", "push", "pull", "merge", "mix", "ask", "draft", "combine", "drop"} <= table
+    assert {"gradient", "compute", "step", "push", "pull", "merge", "mix", "ask", "draft", "combine", "drop"} <= set(
+        CALLS
+    )
     for part in ("sender", "vectors", "row", "rows", "alpha", "round", "version", "note"):
         assert part in dir(worker.pack(1, worker.row))
     for kind in ("Probability", "Count", "Index", "Positive", "NonNegative"):
@@ -136,6 +146,9 @@ def test_the_tables_say_which_methods_need_yield_from() -> None:
     for name, keyword in re.findall(r"^\| `w\.(\w+)\(.*?` \| ?(\w*) \|", GUIDE, re.MULTILINE):
         assert hasattr(worker, name)
         assert (keyword == "from") == needs_yield_from(name), name
+    assert len(CALLS) > 60
+    for name, column in CALLS.items():
+        assert (column == "yield from") == needs_yield_from(name), name
 
 
 def test_every_capability_is_documented() -> None:

@@ -11,10 +11,11 @@ import pytest
 
 import gossim
 from support.commands import ENVIRONMENT, ROOT
+from support.examples import copy_examples
 from support.processes import ran
 
 PAGE = (ROOT / "docs" / "tutorials" / "your_own_problem.md").read_text(encoding="utf-8")
-BLOCKS = re.findall(r"```(\w+)\n(.*?)```", PAGE, re.DOTALL)
+BLOCKS = re.findall(r"```(\w+)\n(.*?)```", PAGE.partition("## Trained models")[0], re.DOTALL)
 
 # A reader's commands, each a process that imports torch.
 pytestmark = pytest.mark.slow
@@ -24,6 +25,7 @@ pytestmark = pytest.mark.slow
 def reader(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, dict[str, str]]:
     """Save the blocks that start with a file name, and run the commands. Returns the directory and the output."""
     directory, said = tmp_path_factory.mktemp("reader"), {}
+    copy_examples(directory, "wines.py", "wine.py", "wine.yaml")
     for language, block in BLOCKS:
         if language != "sh":
             name = block.splitlines()[0].removeprefix("# ")

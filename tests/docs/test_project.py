@@ -161,9 +161,9 @@ def test_every_public_name_is_documented(module: str) -> None:
 
 def test_the_layers_in_the_docs_are_those_of_the_contract() -> None:
     page = text("docs/internals/architecture.md")
-    written = re.findall(r"^    (?:→ )?([\w, ]+)$", page.partition("## Layers")[2].partition("## ")[0], re.MULTILINE)
+    written = re.findall(r"^    ([\w, ]+)$", page.partition("## Layers")[2].partition("## ")[0], re.MULTILINE)
     assert [set(line.split(", ")) for line in written] == LAYERS[::-1]
-    rows = re.findall(r"^\| `(\w+)(?:/|\.py)` \|", page.partition("## Packages")[2], re.MULTILINE)
+    rows = re.findall(r"^\| `(\w+)(?:/|\.py)` \|", text("docs/reference/api/packages.md"), re.MULTILINE)
     assert len(rows) == len(set(rows))
     assert set(rows) == {name for name in set().union(*LAYERS) if (ROOT / "gossim" / name).is_dir()}
 

@@ -50,9 +50,8 @@ def straggler(tmp_path_factory: pytest.TempPathFactory) -> tuple[gossim.Results,
 
 
 def test_the_sections_that_are_shown_are_valid(tmp_path: Path) -> None:
-    stragglers, network, pairs, faults, collective = blocks(page("reference/scenario"), "yaml")
-    mine, recorded, trace = blocks(page("guides/your_cluster") + page("guides/step_times"), "yaml")
-    window, over_time = blocks(page("guides/links"), "yaml")
+    _, stragglers, network, pairs, faults, collective = blocks(page("reference/scenario"), "yaml")
+    mine, recorded, trace, window, over_time = blocks(page("guides/your_cluster"), "yaml")
     limited = load(ROOT / "scenarios" / "straggler.yaml").override(read_yaml(window))
     assert present(limited.arms["allreduce"].network).tcp_window_bytes == 4 * 2**20
     two_level = load(ROOT / "scenarios" / "straggler.yaml").override(read_yaml(pairs))
@@ -137,7 +136,7 @@ def test_the_straggler_scenario_ends_with_a_table_and_figures(straggler: tuple[g
         assert f"\n{arm} " in printed
         assert f"`{arm}`" in page("tutorials/first_run")
     shown, found = (
-        re.findall(r"gosgd_pull +(\d.*)", text)[0].replace(" s", "").split()
+        re.findall(r"\d[\d.]*", re.findall(r"gosgd_pull +(\d.*)", text)[0])
         for text in (page("tutorials/first_run"), printed)
     )
     assert [*map(float, shown)] == pytest.approx([*map(float, found)], rel=0.1)
@@ -156,10 +155,31 @@ def without_numbers(text):
 
 @pytest.mark.system
 def test_the_python_examples_run(tmp_path):
-    (tmp_path / "example.py").write_text("".join(blocks(page("reference/commands"), "python")))
+    (tmp_path / "example.py").write_text(
+        "".join(blocks(page("reference/commands") + page("reference/results"), "python"))
+    )
     done = ran([sys.executable, "example.py"], tmp_path, {**ENVIRONMENT, "PYTHONPATH": str(ROOT)})
     assert done.returncode == 0, done.stderr
     assert "gosgd_push (factor=20)" in done.stdout
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "guides/coming_from",
+        "reference/algorithms",
+        *(
+            pytest.param(name, marks=pytest.mark.slow)
+            for name in ("guides/comparing", "guides/resuming", "internals/statistics")
+        ),
+    ],
+)
+def test_the_first_command_of_a_page_runs(name, tmp_path):
+    arguments = shlex.split(re.findall(r"^    gossim (.*)", page(name), re.MULTILINE)[0])
+    if arguments[0] in ("run", "tune"):
+        arguments += ["--set=until.time_s=2", "--set=repeats=1", "--jobs=1"]
+    done = gossim_command(*arguments, cwd=tmp_path)
+    assert done.returncode == 0, done.stderr
 
 
 def command_of_the_readme(name):
@@ -190,23 +210,23 @@ def test_the_script_of_the_readme_runs_as_pasted(tmp_path, monkeypatch):
 
 
 def test_the_readme_asks_for_the_advice_that_its_page_shows():
-    assert "gossim " + " ".join(command_of_the_readme("advise")).partition(" --out")[0] in page("guides/advice")
+    assert "gossim " + " ".join(command_of_the_readme("advise")).partition(" --out")[0] in page("guides/your_cluster")
 
 
 @pytest.mark.parametrize("table", sorted(ALL_TABLES))
 def test_every_column_is_explained(table: str) -> None:
     for column in ALL_TABLES[table]:
-        assert f"`{column.name}`" in page("reference/results")
+        assert f"`{column.name}`" in page("reference/api/columns")
         assert column.meaning
 
 
 def test_the_page_of_the_commands_begins_with_a_link_for_each() -> None:
     table = page("reference/commands").partition("\n## ")[0]
-    assert re.findall(r"\| \[`(\w+)[^`]*`\]\(", table) == list(options_by_command())
+    assert re.findall(r"\[`(\w+)`\]\(", table) == list(options_by_command())
 
 
 def test_the_sweep_that_is_shown_is_one() -> None:
-    (grid,) = re.findall(r"`sweep: ({.*?})`", page("guides/sweeps"))
+    (grid,) = re.findall(r"`sweep: ({.*?})`", page("guides/comparing"))
     data = {**load(ROOT / "scenarios" / "straggler.yaml").written(), "sweep": read_yaml(grid)}
     data["compute"] = {**data["compute"], "stragglers": []}
     assert len(sweep_of(data).points) == 4

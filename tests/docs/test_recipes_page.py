@@ -1,4 +1,4 @@
-"""The recipes of docs/reference/recipes.md are valid scenarios with the authors' learning rates."""
+"""The recipes in docs/examples/recipes/ are valid scenarios with the authors' learning rates."""
 
 import math
 import re
@@ -9,28 +9,27 @@ import pytest
 
 import gossim
 from support.commands import ROOT, gossim_command
+from support.examples import EXAMPLES
 from support.files import read_yaml
 
-PAGE = (ROOT / "docs" / "reference" / "recipes.md").read_text(encoding="utf-8")
-CLUSTER, *RECIPES = map(read_yaml, re.findall(r"```yaml\n(.*?)```", PAGE, re.DOTALL))
-TITLES = re.findall(r"^\| \[([^`\]]+)\]\(#", PAGE, re.MULTILINE)
+PAGE = (ROOT / "docs" / "guides" / "coming_from.md").read_text(encoding="utf-8")
+FILES = {title: EXAMPLES / name for title, name in re.findall(r"\[([^]]+)\]\(../examples/(recipes/\w+\.yaml)\)", PAGE)}
 
 
 @pytest.fixture
 def recipes(monkeypatch):
     """Return the only arm of each recipe. Its factories are not called."""
     mine = ModuleType("mine")
-    for code in re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL):
-        exec(code, vars(mine))
+    exec((EXAMPLES / "recipes" / "mine.py").read_text(encoding="utf-8"), vars(mine))
     monkeypatch.setitem(sys.modules, "mine", mine)
-    scenarios = (gossim.Scenario.parse(CLUSTER | recipe) for recipe in RECIPES)
-    return {title: arm for title, each in zip(TITLES, scenarios, strict=True) for arm in each.arms.values()}
+    scenarios = (gossim.Scenario.parse(read_yaml(file.read_text(encoding="utf-8"))) for file in FILES.values())
+    return {title: arm for title, each in zip(FILES, scenarios, strict=True) for arm in each.arms.values()}
 
 
 def test_all_eight_are_valid_and_take_the_published_number_of_steps(recipes):
-    assert re.findall(r"^## (.*)", PAGE, re.MULTILINE)[1:] == TITLES
-    steps = [(arm.until.gradient_steps or 0) / arm.workers for arm in recipes.values()]
-    assert steps == [200 * 97, 90 * 1252, 80 * 3, 5000, 88_000, 8160, 300 * 25, 0]
+    assert set(FILES.values()) == set(EXAMPLES.glob("recipes/*.yaml"))
+    steps = [arm.until.steps or arm.until.gradient_steps / arm.workers for arm in recipes.values()]
+    assert steps == [200 * 97, 90 * 1252, 80 * 3, 5000, 88_000, 8160, 300 * 25, 100 * 400]
     assert math.ceil(math.ceil(1_281_167 / 4) / 256) == recipes["SGP"].problem.reshuffle_every
 
 

@@ -14,6 +14,7 @@ from typing import Any
 from urllib.parse import unquote, urlsplit
 
 import pytest
+from markdown.extensions.toc import slugify
 
 import gossim
 from gossim import theory
@@ -184,11 +185,9 @@ def test_every_public_name_is_explained(pages: dict[str, Page]) -> None:
 
 @pytest.mark.system
 def test_every_verb_of_the_guide_is_in_the_reference(pages: dict[str, Page]) -> None:
-    guide = "".join(
-        (ROOT / "docs" / name).read_text("utf-8") for name in ("reference/worker_methods.md", "reference/low_level.md")
-    )
-    rows = re.findall(r"^\| (.+?) \|", guide, re.MULTILINE)
-    verbs = {verb for row in rows for verb in re.findall(r"w\.(\w+)\(", row)}
+    guide = (ROOT / "docs" / "reference" / "worker_methods.md").read_text("utf-8")
+    rows = re.findall(r"^\| .+", guide, re.MULTILINE)
+    verbs = {verb for row in rows for verb in re.findall(r"`w\.(\w+)", row)}
     explained = {place.rpartition(".")[2] for place in pages["reference/api/worker.html"].ids}
     assert len(verbs) > 20
     assert verbs <= explained
@@ -205,7 +204,7 @@ def test_mathematics_in_docstrings_is_not_taken_for_markdown(site: Path) -> None
 def test_names_that_python_hides_are_not_in_the_reference(pages: dict[str, Page]) -> None:
     for name, page in pages.items():
         # Files beside algorithms, models and data sets have hidden names if they are none; what they hold has not.
-        places = [re.sub(r"\._(aggregation|compression|factory)\.", ".", place) for place in page.ids]
+        places = [re.sub(r"\._(aggregation|augment|compression|factory)\.", ".", place) for place in page.ids]
         hidden = [place for place in places if re.match(r"gossim\.(.*\.)?_", place)]
         assert not hidden, f"{name}: {hidden}"
 
@@ -244,3 +243,22 @@ def test_every_link_leads_to_a_file_without_a_build():
     for path in [*ROOT.glob("*.md"), *ROOT.glob("*/README.md"), *(ROOT / "docs").rglob("*.md")]:
         for link in re.findall(r"\]\(([\w./-]+\.\w+)(?:#[^)]*)?\)", path.read_text("utf-8")):
             assert (path.parent / link).is_file(), (path, link)
+
+
+def test_the_generated_tables_are_current():
+    for path, text in runpy.run_path(str(ROOT / "tools" / "manual" / "listings.py"))["pages"]().items():
+        assert path.read_text("utf-8") == text, "`make docs` writes the tables"
+
+
+def test_every_page_that_the_product_names_exists():
+    suffixes = (".py", ".yaml", ".ipynb", ".md", ".js", ".html")
+    files = [file for folder in ("gossim", "scenarios", "analysis") for file in (ROOT / folder).rglob("*")]
+    text = "\n".join(file.read_text("utf-8") for file in files if file.suffix in suffixes)
+    text += (ROOT / "Makefile").read_text("utf-8")
+    named = set(re.findall(r"(?<!\w/)\b(docs/[\w/]+(?:\.\w+)?)(?:#([\w-]+))?", text))
+    assert len(named) > 10
+    assert [path for path, _ in named if not (ROOT / path).exists()] == []
+    for path, anchor in named:
+        if anchor:
+            headings = re.findall(r"^#+ (.+)", (ROOT / path).read_text("utf-8"), re.MULTILINE)
+            assert anchor in [slugify(heading, "-") for heading in headings], path

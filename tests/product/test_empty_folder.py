@@ -37,7 +37,7 @@ def test_a_scenario_is_found_by_its_name_and_a_local_copy_takes_precedence(folde
 def test_the_course_and_the_notebooks_are_copied_and_never_overwritten(folder):
     assert "next: gossim run course.yaml" in gossim_command("new", "course", cwd=folder).stdout
     shown = (
-        (ROOT / "docs" / "tutorials" / "exercises.md")
+        (ROOT / "docs" / "guides" / "teaching.md")
         .read_text(encoding="utf-8")
         .split("# course.yaml\n")[1]
         .split("```")[0]

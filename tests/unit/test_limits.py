@@ -9,7 +9,7 @@ from support.commands import ROOT
 
 
 def test_the_manual_lists_every_limit():
-    section = (ROOT / "docs" / "reference" / "limits.md").read_text(encoding="utf-8")
+    section = (ROOT / "docs" / "reference" / "api" / "limits.md").read_text(encoding="utf-8")
     table = [limit for limit in vars(limits).values() if isinstance(limit, limits.Limit)]
     expected = [(limit.subject, f"{limit.maximum:,} {limit.unit}") for limit in table]
     assert re.findall(r"^\| (.+) \| (\d.+) \|$", section, re.MULTILINE) == expected

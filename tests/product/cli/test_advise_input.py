@@ -297,7 +297,7 @@ def test_the_documented_dry_run_prints_what_the_page_shows(folder):
     Path("train.log").write_text(logs.megatron([9000, *[800, 810, 830] * 33], interval=1))
     Path("ping.txt").write_text(logs.ping(0.4))
     Path("iperf.txt").write_text(logs.iperf("9.41 Gbits/sec"))
-    done = gossim_command(*re.search("gossim (advise .*)", page)[1].split(), cwd=folder)
+    done = gossim_command(*re.search("gossim (advise .*--dry-run)", page)[1].split(), cwd=folder)
     assert f"```text\n{done.stdout.strip()}\n```" in page
 
 

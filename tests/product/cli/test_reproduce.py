@@ -10,7 +10,7 @@ import gossim
 from support.commands import ROOT, TERMINAL, gossim_command
 
 NAMES = sorted(path.stem for path in (ROOT / "scenarios" / "published").glob("*.yaml"))
-PAGE = (ROOT / "docs" / "findings" / "published.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "reference" / "api" / "published.md").read_text(encoding="utf-8")
 
 
 @pytest.fixture(autouse=True)

@@ -62,6 +62,6 @@ def test_ten_times_as_long_takes_no_more_memory(jobs: int, more: dict[str, Any],
 
 
 def test_the_manual_says_that_recorded_values_take_memory() -> None:
-    page = (ROOT / "docs" / "internals" / "storage.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "guides" / "resuming.md").read_text(encoding="utf-8")
     (promise,) = [line for line in page.splitlines() if "memory use does not grow" in line]
     assert "recorded values" in promise

@@ -124,7 +124,7 @@ def test_more_parts_than_points_leave_some_empty(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_the_page_s_slurm_script_runs_as_a_shell_script(tmp_path: Path) -> None:
     """As Slurm runs it: each number of the array as a submission of its own, then the command that joins the parts."""
-    blocks = re.findall(r"```bash\n(.*?)```", (ROOT / "docs" / "guides" / "scaling_out.md").read_text(), re.DOTALL)
+    blocks = re.findall(r"```bash\n(.*?)```", (ROOT / "docs" / "guides" / "resuming.md").read_text(), re.DOTALL)
     script, joined = next(block for block in blocks if "#SBATCH" in block), next(b for b in blocks if "merge" in b)
     (tmp_path / "straggler_sweep.yaml").write_text(yaml.safe_dump(SWEPT))
     (tmp_path / "sweep.sbatch").write_text(script)

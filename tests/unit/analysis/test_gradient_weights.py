@@ -475,7 +475,7 @@ def test_gradient_weights_import_no_torch(run: Path) -> None:
 
 @pytest.mark.parametrize("table", sorted(DERIVED))
 def test_every_column_of_gradient_weights_is_explained(table: str) -> None:
-    page = (ROOT / "docs" / "reference" / "results.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "reference" / "api" / "columns.md").read_text(encoding="utf-8")
     for column in DERIVED[table]:
         assert f"`{column.name}`" in page
         assert column.meaning
