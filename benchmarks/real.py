@@ -1,4 +1,4 @@
-"""Compare `--real` with its simulation, DDP and the processes of the validation, for docs/internals/real_runs.md.
+"""Compare `--real` with its simulation, DDP and the processes of the validation, for docs/findings/validation.md.
 
 python -m benchmarks.real [simulation] [speed] [independent]
 """

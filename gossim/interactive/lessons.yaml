@@ -544,8 +544,8 @@
     - Gossip waits less, but learns less from each gradient. It wins where the first effect is larger.
     - >-
       It beats an all-reduce that waits long for slow workers or links. In the race, it wins at a slowdown of 5, but
-      loses at 2 and 3. Backup workers, larger batches, fewer hops and
-      averaging in the background avoid much of that waiting, so compare with them too.
+      loses at 2 and 3. Backup workers, larger batches, fewer hops and averaging in the background avoid much of that
+      waiting, so compare with them too.
     - >-
       The consensus distance shows whether the workers agree, and Σα = 1 shows that no weight was lost. Neither shows that
       the result is right.

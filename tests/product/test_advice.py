@@ -32,6 +32,7 @@ def write_log(*seconds):
     return "steps.csv"
 
 
+@pytest.mark.system
 def test_a_slow_first_machine_is_dropped_or_gets_a_smaller_batch(advise):
     advice = advise(write_log(5, 1, 1), **FAST, price=3600)
     frame, fastest_s = advice.frame(), 3 / (2 + 1 / 5)
@@ -169,6 +170,7 @@ def drawn_cluster(number):
     }
 
 
+@pytest.mark.system
 @pytest.mark.sample(0)
 @pytest.mark.parametrize("number", range(20))
 def test_no_synchronous_control_is_clearly_faster_than_the_reference(advise, number, monkeypatch):

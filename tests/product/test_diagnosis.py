@@ -187,6 +187,7 @@ class Fails(gossim.Algorithm):
 ARMS = {"dpsgd": {"algorithm": "dpsgd"}, "mine": {"algorithm": {"name": Stalls}}, "bad": {"algorithm": {"name": Fails}}}
 
 
+@pytest.mark.system
 def test_findings_are_in_the_log_the_verdicts_the_report_and_the_figures(tmp_path, caplog):
     with suppress(gossim.RunError):
         gossim.run(scenario(**CLUSTER, arms=ARMS, repeats=2), tmp_path / "run")

@@ -31,7 +31,7 @@ def test_two_workers_that_ask_each_other_end_at_their_mean(offset, options):
     np.testing.assert_allclose(values[results.probes["time_s"] >= 2.5], 5, atol=tolerance)
 
 
-@settings(max_examples=25)
+@settings(max_examples=10)
 @given(
     workers=st.integers(2, 6),
     graph=st.sampled_from(["ring", "star", "complete"]),

@@ -112,6 +112,7 @@ DEMANDING = {
 }
 
 
+@pytest.mark.system
 @pytest.mark.sample("custom algorithm-batched", "probes-batched")
 @pytest.mark.parametrize("rows", ["batched", "large"])
 @pytest.mark.parametrize("case", DEMANDING)

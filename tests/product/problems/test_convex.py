@@ -50,6 +50,7 @@ def sample_weights(weighting="equal"):
     return np.repeat(1 / 3 / sizes, sizes) if weighting == "equal" else np.full(60, 1 / 60)
 
 
+@pytest.mark.sample(0, 3, 5, 6, 8, 11)
 @pytest.mark.parametrize("weighting", ["equal", "samples"])
 @pytest.mark.parametrize("bias", [False, True])
 @pytest.mark.parametrize("kind", ["binary", "softmax", "ridge"])

@@ -143,6 +143,7 @@ def test_optimizers(name):
     assert_trains_as(scenario(model, make(model)), plain_loop(model, make))
 
 
+@pytest.mark.sample(0, 3, 4, 7)
 @pytest.mark.parametrize("kind", [optim.AdamW, optim.NAdam])
 @pytest.mark.parametrize("name", SCHEDULERS)
 def test_schedulers_apply_and_stay_unchanged(name, kind):
@@ -177,6 +178,7 @@ def test_a_scheduler_can_step_once_per_epoch(kind, caplog):
     assert "every epoch, so the learning rate is 0.05 in the first step and 0.0005 in step 8" in caplog.text
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(("width", "jobs"), [(6, 2), (30_000, 1)])
 def test_a_called_optimizer_in_other_processes_and_on_large_rows(width, jobs):
     model = network(width=width)

@@ -49,6 +49,7 @@ def test_the_record_of_the_shipped_scenarios_is_up_to_date() -> None:
     assert RECORD.read_text(encoding="utf-8") == recorded(), "run `python tests/support/record_forms.py`"
 
 
+@pytest.mark.system
 def test_every_released_form_is_still_valid() -> None:
     for entry in json.loads(RECORD.read_text(encoding="utf-8")).values():
         for form in entry["released"].values():

@@ -47,6 +47,7 @@ def files_in(directory):
     return {path.relative_to(directory): path.read_bytes() for path in paths}
 
 
+@pytest.mark.system
 @pytest.mark.usefixtures("stored")
 @pytest.mark.parametrize("release", RANKINGS)
 def test_a_finished_ranking_is_shown_with_its_release(release):
@@ -61,6 +62,7 @@ def test_a_finished_ranking_is_shown_with_its_release(release):
         assert f'id="{path.parent.name}-{path.stem}"' in page
 
 
+@pytest.mark.system
 @pytest.mark.usefixtures("stored", "cheap")
 @pytest.mark.sample("0.3")
 @pytest.mark.parametrize("release", RANKINGS)
@@ -115,6 +117,7 @@ def test_the_stored_verdict_of_a_map_counts_even_if_the_tests_have_changed(relea
     assert "are slow: synchronous 1.07× faster" in output
 
 
+@pytest.mark.system
 @pytest.mark.usefixtures("stored", "cheap")
 @pytest.mark.sample("0.4")
 @pytest.mark.parametrize("release", MAPS)

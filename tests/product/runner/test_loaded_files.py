@@ -156,6 +156,7 @@ def test_work_without_custom_code_records_nothing():
     assert '"loaded"' not in json.dumps(gossim.run(scenario(), "out").manifest)
 
 
+@pytest.mark.system
 @pytest.mark.sample(0, 3)
 @pytest.mark.parametrize(
     ("command", "sections"),

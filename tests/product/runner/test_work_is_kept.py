@@ -62,6 +62,7 @@ def stored_results():
     return {path.read_bytes() for path in files}
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("line", COMMANDS)
 def test_a_mistake_loses_nothing(line, folder):
     def status(code):

@@ -248,6 +248,7 @@ def test_a_worker_with_a_slow_link_is_left_out():
     assert timed(**ONE_SLOW_LINK).summary().loc["sync_without_slow", "gradient_steps"] == 3 * 199
 
 
+@pytest.mark.system
 @pytest.mark.sample(0)
 @pytest.mark.parametrize(
     ("command", "sections"),

@@ -86,6 +86,7 @@ def conclusions(rule, folder):
     }
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     "selection",
     [

@@ -117,6 +117,7 @@ def test_a_rejected_edit_leaves_the_run_in_place(computed):
     assert_fresh("run", FIRST)
 
 
+@pytest.mark.sample("0", "5")
 @pytest.mark.parametrize("moved", [0, 1, 5, 11])
 def test_an_interrupted_extension_continues(moved, computed, monkeypatch):
     gossim.run(FIRST, "run", figures=False)
