@@ -100,7 +100,9 @@ def parse_algorithm(value: Any) -> Algorithm:
     if is_gone or not trust.current_trust().imports:
         return Unimported.model_validate(value)
     algorithm = algorithm_class(name).model_validate(value)
-    if name in COPIES and algorithm.__pydantic_private__ is not None:
+    if name in COPIES:
         _, state = COPIES[name]()
-        algorithm.__pydantic_private__.update(copy.deepcopy(state))
+        for attribute, assigned in copy.deepcopy(state).items():
+            assign = setattr if attribute in algorithm.__private_attributes__ else object.__setattr__
+            assign(algorithm, attribute, assigned)
     return algorithm

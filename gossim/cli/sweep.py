@@ -157,6 +157,7 @@ def _show_points(results: SweepResults) -> None:
         return
     keys = short_keys(results.sweep.keys)
     sign = -1 if measure == THROUGHPUT else 1
+    table = table.assign(**{measure: table[measure].where(table["status"] == "complete")})
     points = table.groupby(list(keys), sort=False, dropna=False)
     rows = []
     for _, point in itertools.islice(points, MAX_SHOWN_POINTS):

@@ -130,7 +130,7 @@ def _hand_back(pairs: list[tuple[Algorithm, object]]) -> None:
 
 
 def _differ(algorithm: object, last: object) -> bool:
-    own = _attributes(algorithm)
+    own = _attributes(algorithm) | {"name": _attributes(last).get("name")}  # a copy is named by its path
     return any(_fingerprint(own.get(name)) != _fingerprint(value) for name, value in _attributes(last).items())
 
 

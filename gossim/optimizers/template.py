@@ -188,7 +188,7 @@ class History:
     def _step_scheduler(self) -> None:
         steps = len(self._moments)
         while self.interval and (self._scheduler_steps + 1) * self.interval <= steps:
-            if self._scheduler_steps >= self.template.cycle_steps:  # it would raise an error, so repeat its last rate
+            if self._scheduler_steps >= self.template.cycle_steps - 1:  # it has ended, so repeat its last rate
                 self.scheduler.last_epoch = self.template.cycle_steps - 2
             try:
                 with warnings.catch_warnings(action="ignore"):  # it cannot see the steps of a copied optimizer

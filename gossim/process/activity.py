@@ -26,8 +26,8 @@ MIN_TIMED_PROBES = 4
 """The wall time and the number of probes after which their share of that time is meaningful."""
 
 SLOW_PROBES = (
-    "probes have taken over half of the wall time so far; to measure less, raise probe.every_s, or set "
-    "probe.train_samples or problem.evaluate.test_samples"
+    "probes have taken over half of the wall time so far; to measure less, set probe.train_samples, and raise "
+    "probe.every_s or set problem.evaluate.test_samples"
 )
 
 

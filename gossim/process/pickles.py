@@ -14,6 +14,7 @@ from types import CodeType, FunctionType, ModuleType, SimpleNamespace
 from typing import IO, Any
 
 import cloudpickle
+import numpy as np
 
 from .file_audit import is_users
 
@@ -59,6 +60,8 @@ class Snapshot:
                 if is_tensor and item.nbytes >= MAPPED_BYTES:
                     with suppress(TypeError, RuntimeError):  # NumPy cannot represent every tensor
                         return sys.modules["torch"].from_numpy, (item.numpy(),)
+                if is_data and type(item) is np.ndarray and item.nbytes >= MAPPED_BYTES and not item.flags.forc:
+                    return item.copy(order="K").__reduce_ex__(pickle.HIGHEST_PROTOCOL)  # a view has no buffer
                 if is_tensor and item.nbytes < item.untyped_storage().nbytes():
                     return item.detach().clone().__reduce_ex__(pickle.HIGHEST_PROTOCOL)
                 return super().reducer_override(item)

@@ -102,26 +102,33 @@ def _algorithm_section(algorithm: Algorithm) -> dict[str, Any] | Algorithm:
         algorithm_class(path)  # an object may have a `worker` that a path may not
         section = algorithm.model_dump(mode="json", include=algorithm.model_fields_set)
         recreated = cls.model_validate(section)
-        if vars(recreated) != vars(algorithm):
+        if any(getattr(recreated, name) != getattr(algorithm, name) for name in cls.model_fields):
             return algorithm
-        state = _assigned_state(algorithm, recreated)
+        if state := _assigned_state(algorithm, recreated):  # no section can hold it, but tuning needs it
+            path = named_state(cls, state)
     except Exception:  # a user's object may raise anything
         return algorithm
-    if state:  # no section can hold it, but tuning and other processes need it
-        path = named_state(cls, state)
     return section | {"name": algorithm.name if cls is built_in else path}
 
 
 def _assigned_state(algorithm: Algorithm, recreated: Algorithm) -> dict[str, Any]:
-    """Return copies of the private attributes that the program has changed since it created the algorithm."""
+    """Return copies of the attributes that the fields do not determine, such as further arguments of `__init__`."""
     from ..process.pickles import describe_content  # imports cloudpickle
 
-    defaults = recreated.__pydantic_private__ or {}
+    defaults = attributes_of(recreated)
     state = {}
-    for name, value in (algorithm.__pydantic_private__ or {}).items():
+    for name, value in attributes_of(algorithm).items():
+        if name in defaults and value is defaults[name]:  # it need not be picklable
+            continue
         if name not in defaults or describe_content(value) != describe_content(defaults[name]):
             state[name] = copy.deepcopy(value)
     return state
+
+
+def attributes_of(algorithm: Algorithm) -> dict[str, Any]:
+    """Return the attributes that are not fields, whether or not the class declares them."""
+    undeclared = {name: value for name, value in vars(algorithm).items() if name not in type(algorithm).model_fields}
+    return (algorithm.__pydantic_private__ or {}) | undeclared
 
 
 def _inner_key(outer: str, inner: object) -> str:

@@ -64,7 +64,7 @@ def second_modulus(matrix):
 
 def test_each_question_has_its_check() -> None:
     counts = {name: len(LESSONS[name].definition["questions"]) for name in WITH_QUESTIONS}
-    assert counts == {"pair": 2, "rounds": 4, "push_sum": 4, "faults": 5, "sgd": 3, "straggler": 4, "winner": 4}
+    assert counts == {"pair": 2, "rounds": 4, "push_sum": 5, "faults": 5, "sgd": 3, "straggler": 4, "winner": 4}
 
 
 @cache

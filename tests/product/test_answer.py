@@ -158,6 +158,20 @@ def test_each_varied_value_has_its_verdict():
     assert all("baseline" in row(results, f"allreduce (factor={factor})") for factor in (1, 5))
 
 
+def test_a_varied_learning_rate_never_passes_over_the_best_baseline():
+    fast = {"algorithm": "allreduce", "optimizer": {"learning_rate": 1.5}}
+    results = run(arms={"pull (lr=0.5)": PULL, "sync (lr=0.5)": "allreduce", "sync (lr=1.5)": fast}, repeats=1)
+    assert "sync (lr=1.5)" in lead(results)
+    assert "sync (lr=0.5)" not in lead(results)
+
+
+def test_the_table_of_a_sweep_has_no_score_for_a_failed_arm(tmp_path):
+    crash = {"faults": [{"name": "crash", "workers": [1], "at_s": 1}], "sweep": {"workers": [4]}}
+    scenario = SCENARIO | crash | {"arms": ["sgd", "allreduce"], "target": None, "repeats": 1}
+    (tmp_path / "s.yaml").write_text(yaml.safe_dump(scenario))
+    assert re.search(r"workers=4 +[\d.]+ +–", gossim_command("sweep", "s.yaml", "--jobs=1", cwd=tmp_path).stdout)
+
+
 def test_a_missed_target_on_the_own_models_compares_the_own_models():
     results = run(target={"own_test_loss": 0.001}, probe={"every_s": 5, "own_models": True})
     assert "pull ends at own test loss" in lead(results)

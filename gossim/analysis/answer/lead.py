@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from ...formatting import counted, joined, listed
 from ..diagnosis import Finding, diagnose
 from ..verdicts.causes import NOTABLE_SHARE, differing_settings, slow_single_worker, where_time_went
-from ..verdicts.pair import Pair
+from ..verdicts.pair import COARSE_RESOLUTION, Pair
 from ..verdicts.sentences import further_sentences
 from .scores import THROUGHPUT, Scores, base_name, number, words
 
@@ -102,6 +102,13 @@ def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
         yield (
             f"This is for the mean model of {winner}. Its workers' own models end at {words(scores.final)} "
             f"{number(own)}, and those of {loser} at {number(rival)}."
+        )
+    fine_s, coarse_s = (arms[arm].probe.every_s for arm in (winner, loser))
+    if scores.is_timed and coarse_s > max(fine_s, COARSE_RESOLUTION * pair.medians[loser]):
+        fine, coarse = map(scores.scenario.format_time, (fine_s, coarse_s))
+        yield (
+            f"Times are rounded up to the next probe, which favors {winner}: it has one every {fine}, and {loser} "
+            f"every {coarse}. For a fair comparison, set one probe.every_s for both."
         )
     yield from _silence(scores, winner)
     if not {winner, loser} & {*scores.controls} and (settings := differing_settings(arms[winner], arms[loser], False)):

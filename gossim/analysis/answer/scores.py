@@ -11,6 +11,7 @@ import pandas as pd
 
 from ...formatting import format_3_digits
 from ...problems.scoring.metrics import of_mean_model
+from ...scenario.arm import Arm
 from ...tables.run_data import RunData
 from ..controls.arms import WITHOUT_COMMUNICATION, controls_in, unequal_sections
 from ..scored_model import arms_with_output
@@ -56,6 +57,7 @@ class Scores:
             self.final = target.measure  # the user has asked about another model
         self.measure = self.comparison.time if self.is_timed else self.final
         self.pair = cache(self._pair)
+        self.reference = cache(self._reference)
         comparable = [arm for arm in trained if arm == self.first or self.pair(self.first, arm)]
         self.order = sorted(comparable, key=lambda arm: (self.comparison.place(arm, self.measure), arm))
         synchronous = set(synchronous_arms(results))
@@ -68,7 +70,7 @@ class Scores:
         baselines = [*controls, *(arm for arm in other_names if arm in synchronous), *other_names, *others]
         self.baseline = baselines[0] if baselines else self.first
 
-    def reference(self, arm: str) -> str | None:
+    def _reference(self, arm: str) -> str | None:
         """Return the baseline for an arm. If `vary` has made several, it is the best one on the arm's cluster."""
         variants = [other for other in self.order if base_name(other) == base_name(self.baseline)]
         if len(variants) in (0, 1, len(self.order)):
@@ -76,7 +78,9 @@ class Scores:
         arms = self.scenario.arms
         with_same_values = [other for other in variants if _varied_values(other) <= _varied_values(arm)]
         on_same_cluster = [other for other in variants if not unequal_sections(arms[arm], arms[other])]
-        return next(iter(with_same_values or on_same_cluster), None)
+        if not with_same_values:
+            return next(iter(on_same_cluster), None)
+        return next(other for other in variants if _conditions(arms[other]) == _conditions(arms[with_same_values[0]]))
 
     def against_baseline(self, arm: str) -> Pair | None:
         reference = self.reference(arm)
@@ -136,6 +140,10 @@ class Scores:
 def base_name(arm: str) -> str:
     """Return the name of an arm without the values that `vary` appends, as in `name (key=value)`."""
     return arm.partition(" (")[0] if "=" in arm else arm
+
+
+def _conditions(arm: Arm) -> dict[str, Any]:
+    return arm.model_dump(exclude={"algorithm": True, "probe": True, "optimizer": {"learning_rate"}})
 
 
 def _varied_values(arm: str) -> set[str]:

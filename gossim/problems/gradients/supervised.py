@@ -209,6 +209,7 @@ class SupervisedProblem(SampledProblem):
         return (Prediction(dense.logits(x, main_input(inputs)), targets) for inputs, targets in chunks)
 
     def gradient(self, x: torch.Tensor, worker: int, step: int) -> torch.Tensor:
+        """Return the gradient of the loss at `x`, on the minibatch of that worker and step."""
         return self._gradient_on(x, self.minibatch(worker, step))
 
     def selected_gradient(self, x: torch.Tensor, worker: int, selection: Selection) -> torch.Tensor:

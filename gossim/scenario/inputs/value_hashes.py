@@ -12,6 +12,7 @@ from ...process.call_cache import call_cache
 from ...process.copies import COPIES, SUFFIX, UNKNOWN
 from ..scenario import Scenario
 from ..typed_code import unstored_fields
+from ..user_objects import attributes_of
 
 READS = " reads "
 """Separates the code from the value in the name of such an input, as in `train:Mine reads args.decay`."""
@@ -37,7 +38,8 @@ def value_inputs(scenario: Scenario) -> dict[str, str]:
         if cls.__module__.startswith("gossim."):
             continue
         digests |= _read_by(f"{cls.__module__}:{cls.__name__}", cls, cls)
-        for attribute, value in ((arm.algorithm.__pydantic_private__ or {}) | unstored_fields(arm.algorithm)).items():
+        state = attributes_of(arm.algorithm) if name in scenario._objects else arm.algorithm.__pydantic_private__ or {}
+        for attribute, value in (state | unstored_fields(arm.algorithm)).items():
             digests |= _read_by(f"{name}{ATTRIBUTE}{attribute}", value, arm.algorithm.model_dump_json())
     return digests
 

@@ -47,6 +47,14 @@ class Sub(ALGORITHMS["dpsgd"]):
     def worker(self, w):
         yield from scaled(w, FACTOR)
 
+class Init(gossim.Algorithm):
+    def __init__(self, factor=1, **fields):
+        super().__init__(**fields)
+        self._factor = factor
+
+    def worker(self, w):
+        yield from scaled(w, self._factor)
+
 def with_global(algorithm, factor):
     global FACTOR
     FACTOR = factor
@@ -68,6 +76,7 @@ WAYS = {
     "path": lambda code, factor: {"name": "ways:Fields", "factor": factor},
     "object": lambda code, factor: code.Fields(factor=factor),
     "private": lambda code, factor: code.with_private(factor),
+    "undeclared": lambda code, factor: code.Init(factor),
     "class": lambda code, factor: code.with_global(code.Global, factor),
     "subclass": lambda code, factor: code.with_global(code.Sub(), factor),
     "excluded": lambda code, factor: code.Fields(hidden=factor),
@@ -109,7 +118,7 @@ def code(folder):
     return __import__("ways")
 
 
-@pytest.mark.sample("subclass-tune", "private-sweep", "local-run", "excluded-tuned_sweep", "local_subclass-tune")
+@pytest.mark.sample("subclass-tune", "undeclared-sweep", "local-run", "excluded-tuned_sweep", "local_subclass-tune")
 @pytest.mark.parametrize("command", COMMANDS)
 @pytest.mark.parametrize("way", WAYS)
 def test_each_edit_gives_the_tables_of_a_fresh_run(way, command, code):

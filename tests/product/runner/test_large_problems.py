@@ -43,6 +43,16 @@ def test_waiting_does_not_multiply_the_probes(large, target, expected, caplog):
     assert "probe.train_samples = 1200" in caplog.text
 
 
+def test_a_late_straggler_does_not_multiply_the_probes(large):
+    late = {"name": "temporary", "workers": [0], "factor": 100, "from_s": 12}
+    assert len(gossim.run(large.override({"compute.stragglers": [late]})).probes.query("arm == 'sync'")) <= 12
+
+
+def test_the_answer_says_that_finer_probes_favor_the_winner(large):
+    answer = " ".join(str(gossim.run(large.override({"target.test_loss": 1.0}))).split())
+    assert "rounded up to the next probe, which favors pull" in answer
+
+
 def test_the_last_probe_and_the_parameters_are_those_of_the_whole_table(large):
     default, whole = (gossim.run(large.override(changes)) for changes in ({}, {"probe.every_s": 5}))
     pd.testing.assert_frame_equal(*(each.probes.groupby("arm").last() for each in (default, whole)), check_exact=True)

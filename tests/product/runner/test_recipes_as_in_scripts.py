@@ -133,3 +133,19 @@ def test_a_step_may_draw_from_numpy():
     first, second = (trained(model, torch.zeros(4, 1), torch.arange(4) % 2, step=mixup).values() for _ in range(2))
     np.testing.assert_array_equal(first, second)
     assert len(set(np.diff(first[:, 0, 1]).round(4))) == 3
+
+
+def test_a_linear_cycle_keeps_its_last_rate_instead_of_a_negative_one():
+    class Logging(gossim.Algorithm):
+        def worker(self, w):
+            while True:
+                w.log("rate", w.learning_rate)
+                w.step((yield from w.compute_gradient()))
+
+    model = nn.Linear(64, 10)
+    optimizer = SGD(model.parameters(), 0.1)
+    scheduler = lr_scheduler.OneCycleLR(optimizer, 0.5, 10, anneal_strategy="linear")
+    problem = {"model": model, "data": ((torch.eye(64), torch.arange(64) % 10), None), "batch_size": 2}
+    scenario = {"workers": 1, "until": {"time_s": 14}, "problem": problem, "optimizer": (optimizer, scheduler)}
+    rates = gossim.run(scenario | {"arms": {"a": Logging()}}).logs["value"]
+    assert rates[9:14].tolist() == pytest.approx([0.5 / 25 / 1e4] * 5)

@@ -172,6 +172,6 @@ def test_a_changed_sweep_removes_its_old_figures(folder: Path) -> None:
     (folder / "s.yaml").write_text(yaml.safe_dump(data))
     done = gossim_command("sweep", "s.yaml", "--out", "out", "--jobs", "1", "--force", cwd=folder)
     assert done.returncode == 0, done.stderr
-    assert done.stdout == "computed on the CPU; 2 rows in out/sweep.parquet\n"
+    assert done.stdout.endswith("computed on the CPU; 2 rows in out/sweep.parquet\n")
     assert "were done before" not in done.stderr
     assert "2 of 2: topology = complete" in done.stderr

@@ -18,7 +18,7 @@ def test_each_copy_is_independent_of_the_original_and_of_other_copies(has_room, 
     data = [grid, grid.T, grid[:, ::2], grid[2:], grid.bfloat16(), np.arange(9)]
     digest = pickles.describe_content(data)
     snapshot = pickles.Snapshot(data, is_data=True)
-    assert bool(snapshot.files) == has_room
+    assert len(snapshot.files) == (5 if has_room else 0)  # NumPy has no bfloat16
     for array in (*data, *snapshot.load()):
         array += 1
     assert pickles.describe_content(snapshot.load()) == digest
