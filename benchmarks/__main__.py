@@ -32,7 +32,7 @@ def looped_per_s(loop: Callable[..., int], scenario: dict[str, Any], workers: in
 
 
 def main(before: Path | None = None, turns: int = 5, growth: bool = True) -> None:
-    """Print the tables of docs/findings/performance.md, and how cost grows."""
+    """Print the tables of benchmarks/README.md, and how cost grows."""
     torch.set_num_threads(1)
     logging.disable()
     whole_job.print_table()

@@ -25,7 +25,7 @@ def ratio(turns: int, measured: tuple[Any, str], baseline: tuple[Any, str]) -> s
 
 
 def print_table(before: Path | None = None, turns: int = 5) -> None:
-    """Print the table of docs/findings/performance.md."""
+    """Print the table of benchmarks/README.md."""
     with ExitStack() as stack:
         ours = stack.enter_context(serving(Path(__file__).parents[1]))
         earlier = None if before is None else stack.enter_context(serving(before))

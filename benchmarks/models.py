@@ -163,7 +163,7 @@ def measured_in(checkout: Path, name: str) -> dict[str, float]:
 
 
 def print_table(words: list[str], before: Path | None = None) -> None:
-    """Print the first table of docs/findings/performance.md, and that of the checkout `before` if given."""
+    """Print the first table of benchmarks/README.md, and that of the checkout `before` if given."""
     headings = ["ms per step", "× loop", "gradients", "start-up, s", "peak, GB", "estimate, GB"]
     print("| case |", *(f"{heading} |" for heading in headings + ["before: × loop", "peak, GB"] * bool(before)))
     for name in CASES:

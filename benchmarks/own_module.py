@@ -111,7 +111,7 @@ def ratio(width: int, kind: str, is_section: bool) -> float:
 
 
 def print_table(widths: list[int]) -> None:
-    """Print the table of docs/findings/performance.md."""
+    """Print the table of benchmarks/README.md."""
     print("| parameters | × script |")
     for width in widths or [32, 128, 256, 1024]:
         parameters = sum(parameter.numel() for parameter in Net(width).parameters())

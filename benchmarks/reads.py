@@ -81,7 +81,7 @@ def step_s(algorithm: gossim.Algorithm, name: str, workers: int, time_s: Any) ->
 
 
 def print_table() -> None:
-    """Print the table of docs/findings/performance.md."""
+    """Print the table of benchmarks/README.md."""
     torch.set_num_threads(1)
     print("| model | step times | workers | µs per step with reads | times as long as without |")
     for name, (_, _, threshold, _) in MODELS.items():

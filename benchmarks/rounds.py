@@ -150,7 +150,7 @@ def seconds(process: Any, number: int) -> list[float]:
 
 
 def print_table(before: Path | None = None, turns: int = 5) -> None:
-    """Print the table of docs/findings/performance.md."""
+    """Print the table of benchmarks/README.md."""
     from benchmarks.turns import serving  # the serving processes may have another checkout
 
     print("| algorithm | problem | workers | rounds | probe every | time / NumPy |", "speedup |" if before else "")

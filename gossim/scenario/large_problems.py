@@ -115,7 +115,8 @@ def _simulated_steps_per_s(arm: Arm) -> float:
         unprobed, arm.algorithm, 0, message_bytes(arm), limit, with_gradients=False, stepwise=True, is_preview=True
     )
     enough = max(MIN_TIMED_STEPS * arm.workers, (limit or math.inf) / 4)
-    if arm.faults or arm.network.partitions or any(rule.name == "temporary" for rule in arm.compute.stragglers):
+    has_outages = arm.faults or (arm.network and arm.network.partitions)
+    if has_outages or any(rule.name == "temporary" for rule in arm.compute.stragglers):
         enough = math.inf  # the start does not represent the run
     for _ in range(MAX_TIMED_EVENTS):
         if not world.network.messages_sent:  # a long period may precede the first exchange

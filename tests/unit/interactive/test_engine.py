@@ -88,7 +88,7 @@ def test_the_terms_of_an_event_give_its_result(arm: str) -> None:
     ("lesson", "arm", "starter", "values"),
     [
         ("straggler", "gossip", "gosgd_push", {"duration": "15", "p": "0.5"}),
-        ("push_sum", "pull", "gosgd_pull", {"duration": "15", "p": "0.5"}),
+        ("push_sum", "pull", "gosgd_pull", {"duration": "10", "p": "0.5"}),
         ("straggler", "allreduce", "allreduce", {"duration": "15"}),
         ("rounds", "rounds", "dpsgd", SHORT),  # it sends after its step, so random step times would differ
     ],

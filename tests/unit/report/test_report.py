@@ -37,9 +37,8 @@ def text(results: Results) -> str:
     return page(results)
 
 
-def test_table_sentences_and_scenario_are_in_the_page(results: Results, text: str) -> None:
-    for sentence in results.sentences():
-        assert html.escape(sentence) in text
+def test_answer_table_and_scenario_are_in_the_page(results: Results, text: str) -> None:
+    assert text.index(results._repr_html_()) < text.index("Final results")
     for steps in results.summary()["gradient_steps"]:
         assert f"<td>{steps:,.0f}" in text
     assert html.escape(results.scenario.to_yaml()) in text
