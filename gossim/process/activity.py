@@ -60,14 +60,17 @@ def shows_activity(function: Callable[Arguments, Result]) -> Callable[Arguments,
         has_own_display = options.get("progress") or options.get("context")  # the latter is that of a command
         activity = _Activity(bool(options.get("quiet")), "" if has_own_display else "preparing")
         ended = threading.Event()
+        printer = threading.Thread(target=activity.print_until, args=(ended,), daemon=True)
         token = _current.set(activity)
         try:
             if not activity.quiet:
-                threading.Thread(target=activity.print_until, args=(ended,), daemon=True).start()
+                printer.start()
             return function(*arguments, **options)
         finally:
             ended.set()
             _current.reset(token)
+            if printer.is_alive():
+                printer.join()
 
     return decorated
 

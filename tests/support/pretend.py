@@ -29,7 +29,7 @@ LIMITS = {
     "checkpoint_share": ["runner.checkpoint.SHARE"],
     "uncut_work_s": ["runner.checkpoint.QUICK_S"],
     "window_bytes": ["scenario.derived.WINDOW_BYTES"],
-    "rows_in_memory": ["runner.task_store.IN_MEMORY_ROWS"],
+    "rows_in_memory": ["runner.stored.task_store.IN_MEMORY_ROWS"],
     "rows_of_a_piece": [
         f"{module}.PIECE_ROWS"
         for module in ("tables.pieces", "tables.parquet", "tables.stored_table", "tables.recording")

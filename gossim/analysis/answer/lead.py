@@ -64,6 +64,8 @@ def _result(scores: Scores, arm: str) -> str:
         return f"{arm} reaches {scores.scenario.target.goal_words} in {scores.scenario.format_time(value)}"
     if scores.final == THROUGHPUT:
         return f"{arm} takes {number(value)} {words(THROUGHPUT)}"
+    if scores.scenario.target and number(value) == number(scores.scenario.target.goal):  # it would seem to be reached
+        return f"{arm} ends at {words(scores.final)} {value:.6g}"
     return f"{arm} ends at {words(scores.final)} {number(value)}"
 
 
