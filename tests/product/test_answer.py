@@ -173,9 +173,9 @@ def test_the_table_of_a_sweep_has_no_score_for_a_failed_arm(tmp_path):
 
 
 def test_a_narrowly_missed_target_does_not_look_reached():
-    bowl = {"model": {"name": "quadratic", "dim": 1, "condition_number": 1, "start": 2.001}}
+    bowl = {"model": {"name": "quadratic", "dim": 1, "condition_number": 1, "start": 2.0004, "optimum": 0}}
     scenario = {"workers": 1, "until": {"steps": 1}, "problem": bowl, "optimizer": {"learning_rate": 0.5}}
-    assert "loss 0.5005" in lead(gossim.run(scenario | {"arms": ["sgd"], "target": {"train_loss": 0.5}}))
+    assert "loss 0.5002" in lead(gossim.run(scenario | {"arms": ["sgd"], "target": {"train_loss": 0.5}}))
 
 
 def test_a_missed_target_on_the_own_models_compares_the_own_models():
