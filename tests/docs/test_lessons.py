@@ -94,6 +94,13 @@ def test_gossip_beats_waiting_one_worker_and_workers_that_never_communicate(seed
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("slowdown", "wins"), [("2", False), ("3", False), ("5", True)])
+def test_gossip_wins_the_race_only_beside_a_very_slow_worker(slowdown, wins):
+    gossip_s, allreduce_s = (raced(lane("start", arm, slowdown=slowdown), [0])[0] for arm in ("gossip", "allreduce"))
+    assert (gossip_s[0] < allreduce_s[0]) == wins
+
+
+@pytest.mark.slow
 def test_one_hop_usually_beats_gossip_on_slow_links():
     gossip_s, _ = raced(lane("winner", "gossip", setting="slow_links"))
     one_hop_s, _ = raced(lane("winner", "allreduce", setting="slow_links", sync="one_hop"))

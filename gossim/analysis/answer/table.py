@@ -189,7 +189,7 @@ def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
     if any(cell.startswith("n.s.") for cell in cells):
         yield "n.s.: not significant."
     if share := next((cell.split()[-1] for cell in cells if "/" in cell and cell[0].isdigit()), None):
-        yield f"{share}: seeds that reached the target."
+        yield f"{share} after a time: seeds that reached the target."
     if scenario.target and scores.is_timed and scenario.target.hold_probes > 1:
         yield f"The target must hold for {scenario.target.hold_probes} probes."
     if scores.is_timed and (scores.runs[scores.measure] > (1 + VISIBLE_CHARGE) * scores.runs[TIME_TO_TARGET]).any():
