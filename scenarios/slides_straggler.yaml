@@ -1,7 +1,8 @@
 # `slides_experiment` with one worker that is five times slower, and a synchronous arm that does not wait for it. The
 # learning rate decays to 0, so that no arm wins only because averaging removes the noise of its last steps. Look at the
-# final losses. Choose each arm's rate on the validation data first, which takes about 70 minutes on one core in all:
-# gossim tune slides_straggler --over optimizer.learning_rate=0.05,0.1,0.2 --widen --seeds 1
+# final losses. This takes about half an hour on one core. The learning rates were chosen on the validation data:
+# gossim tune slides_straggler --widen --seeds 1 --over optimizer.learning_rate=0.05,0.1,0.2 \
+#   --over arms.synchronous.optimizer.learning_rate=0.05,0.1,0.2 --over arms.backup.optimizer.learning_rate=0.05,0.1,0.2
 title: GoSGD's network on CIFAR-10, with one slow worker
 repeats: 5
 until: {time_s: 80}
@@ -22,6 +23,6 @@ network:
 probe: {every_s: 16}
 arms:
   pull: {algorithm: {name: gosgd_pull, pull_probability: 0.1}}
-  synchronous: {algorithm: {name: allreduce, collective: ring}}
-  backup: {algorithm: {name: allreduce, collective: ring, backup: 1}}
+  synchronous: {algorithm: {name: allreduce, collective: ring}, optimizer: {learning_rate: 0.2}}
+  backup: {algorithm: {name: allreduce, collective: ring, backup: 1}, optimizer: {learning_rate: 0.2}}
   single: {algorithm: {name: sgd}, workers: 1, compute: {stragglers: []}}
