@@ -30,6 +30,7 @@ COMMITS = {
     "0.5": "86cb90ae",
     "0.6": "1103f748",
     "0.7": "b0ca0c8f",
+    "0.8": "38172275",
 }
 RELEASES = tuple(COMMITS)
 EXAMPLES = ("README.md", "docs/*.md", "analysis/*.ipynb", "analysis/*.py", "scenarios/**/*.py")
@@ -179,7 +180,9 @@ def test_the_stored_imports_are_those_of_the_release(release: str, tmp_path: Pat
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("release", "number"), [*itertools.product(RELEASES, range(1, 8)), ("0.6", 0), ("0.7", 0)])
+@pytest.mark.parametrize(
+    ("release", "number"), [*itertools.product(RELEASES, range(1, 8)), *itertools.product(RELEASES[5:], [0])]
+)
 def test_a_released_notebook_runs(release: str, number: int, tmp_path: Path) -> None:
     """The notebooks check their own results with assertions."""
     if number == 7:
