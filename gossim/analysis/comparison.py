@@ -28,7 +28,7 @@ from ..tables.run_data import RunData
 from .diagnosis import diagnose, untrained_arms
 from .significance import paired_mean
 from .summary import TIME_TO_TARGET, is_higher_better, per_seed, time_to_target
-from .target import missed_until_s
+from .target import missed_until_s, resolution_s
 
 CONFIDENCE = 0.95
 
@@ -132,9 +132,11 @@ def compare(results: RunData, arms: Sequence[str] = ()) -> pd.DataFrame:
                 rows.append({**label, "measure": measure, "kind": "difference", "pairs": len(differences), **estimate})
         target = results.scenario.target
         if target and not both.empty and not results.scenario.unlike(target.measure, (first, second)):
-            every_s = [results.scenario.arms[name].probe.every_s for name in (first, second)]
-            for end, step_s in zip(("time_s_1", "time_s_2"), every_s, strict=True):
-                both[end] = missed_until_s(both[end], target, step_s)
+            every_s = []
+            for number, name in enumerate((first, second), start=1):
+                grid = results.scenario.arms[name].probe.grid
+                every_s.append(resolution_s(grid, both[f"{TIME_TO_TARGET}_{number}"]))
+                both[f"time_s_{number}"] = missed_until_s(both[f"time_s_{number}"], target, grid)
             ratio = _time_ratio(both, target.measure, every_s)
             if untrained.keys() & {first, second}:
                 ratio |= dict.fromkeys(["estimate", "low", "high", "at_least", "at_most"], math.nan)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Mapping
+from statistics import median_high
 from typing import Any
 
 import numpy as np
@@ -11,6 +12,7 @@ import pandas as pd
 
 from ..scenario.scenario import Scenario
 from ..settings import Target
+from ..settings.probe_grid import ProbeGrid
 from .final_average import NEVER, RECORDED, Pieces, charge_at
 
 
@@ -23,7 +25,7 @@ def is_higher_better(scenario: Scenario, measure: str) -> bool:
     return known.better == "higher" if known else measure == "test_accuracy"
 
 
-def missed_until_s(ends_s: Any, target: Target, every_s: float) -> Any:
+def missed_until_s(ends_s: Any, target: Target, grid: ProbeGrid) -> Any:
     """Return the time before which a task that ends without the target is known not to reach it.
 
     A target that must hold may already be met in the last probes.
@@ -31,9 +33,16 @@ def missed_until_s(ends_s: Any, target: Target, every_s: float) -> Any:
     Args:
         ends_s: The time at which the task ended, or a series of such times.
         target: The target that it missed.
-        every_s: The interval between its probes.
+        grid: The times of its probes.
     """
-    return np.maximum(ends_s - (target.hold_probes - 1) * every_s, 0)
+    intervals_s = np.vectorize(grid.interval_s, otypes=[float])(np.nan_to_num(ends_s, posinf=0))
+    return np.maximum(ends_s - (target.hold_probes - 1) * intervals_s, 0)
+
+
+def resolution_s(grid: ProbeGrid, times_s: Iterable[float]) -> float:
+    """Return the resolution of an arm's times to the target: the interval at the median of those that it reached."""
+    reached_s = [time_s for time_s in times_s if math.isfinite(time_s)]
+    return grid.interval_s(median_high(reached_s or [0.0]))
 
 
 def is_met(values: Any, goal: float, higher: bool) -> Any:

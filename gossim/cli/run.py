@@ -29,11 +29,12 @@ from .options import (
     ScenarioFile,
     Varied,
     announce_reading,
+    parse_set_option,
     parse_vary_option,
     permit_imports,
     quantity_parser,
 )
-from .overrides import default_name, load_with_changes
+from .overrides import default_name, load_with_changes, reject_set_and_varied
 from .real import Patience, Real, TimesOf, Verify, preface, real_processes
 from .show_results import computed_on, show_answer, show_next_step, show_overview, write_files
 
@@ -113,13 +114,15 @@ def run_command(
         on_device = {} if device is None else {"device": device}
         flags = {"real": real, "times_of": times_of, "controls": controls}
         out = out or Path("runs") / default_name(scenario, [*changes, *vary, *filter(flags.get, flags)])
-        load = partial(load_with_changes, scenario, changes, on_device, parse_vary_option(vary))
-        form = None
-        if os.path.isdir(out) and not force:  # otherwise bad input is reported before the slow imports
-            from ..runner.run import stored_form
+        grid = parse_vary_option(vary)
+        if os.path.isdir(out) and not force:
+            from ..runner.run import requested_scenario
 
-            form = stored_form(scenario, out, load, controls, times_of)
-        loaded = load(form)
+            reject_set_and_varied(grid, parse_set_option(changes) | on_device)
+            load = partial(load_with_changes, scenario, changes, on_device, {})
+            loaded = requested_scenario(scenario, out, load, grid, controls, times_of, str(scenario))
+        else:  # bad input is reported before the slow imports
+            loaded = load_with_changes(scenario, changes, on_device, grid)
         if split is None:
             reads = any(arm.algorithm.reads_values() for arm in loaded.arms.values())
             split = not (no_gradients or real or reads) and len(loaded.arms) * loaded.repeats < world_size()

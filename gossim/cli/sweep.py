@@ -87,8 +87,8 @@ def sweep_command(
         return Sweep.parse(override_sweep(data, overrides, source), source)
 
     if os.path.isdir(store) and not force:
-        from ..compat.defaults_0_7 import sweep_with_stored_defaults
         from ..compat.stored_form import form_of_sweep
+        from ..runner.stored.defaults import sweep_with_stored_defaults
 
         definition = sweep_with_stored_defaults(load(form_of_sweep(scenario, store, load)), store)
     else:

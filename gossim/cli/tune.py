@@ -90,7 +90,6 @@ def tune_command(
     """
     permit_imports()
     backend = join_cluster(cluster, context)
-    from ..compat.stored_form import form_of_search
     from ..runner.tune import run_search
     from ..runner.tuning.request import TuneOptions, fewest_comparisons, too_few_seeds
     from ..scenario.vary import variants
@@ -108,7 +107,7 @@ def tune_command(
     if view is not None:
         raise InputError(f"--y, --x and --columns: need a `sweep:`; for one run, pass them to `gossim plot {store}`")
     load = partial(load_with_changes, scenario, changes, {}, {})
-    loaded = load(form_of_search(scenario, None if force else store, load, request))
+    loaded = request.scenario(scenario, None if force else store, load)
     from_file = {key: values for key, values in grid.items() if not (controls and key.startswith("arms."))}
     variants(loaded, from_file, str(scenario))  # raises the errors that name the file
     show_warnings(loaded.warnings, quiet)

@@ -11,7 +11,6 @@ Programs:
 Stored work:
 
 - `forms` and `stored_form`: continue a run whose shipped scenario has changed since.
-- `defaults_0_7`: continues work with the default probes and schedules of 0.7.
-- `advice_0_2`, `advice_0_3` and `controls`: continue advice and comparisons under the rules of their release.
+- `advice_0_2` to `advice_0_8`, and `controls`: continue advice and comparisons under the rules of their release.
 - `maps`, `rankings` and `earlier_work`: show what earlier searches have stored, and keep it beside new work.
 """

@@ -16,11 +16,12 @@ from ..decide.advice.outcome import Outcome
 from ..decide.advice.selection import CandidateSelector, Named, algorithm_candidate
 from ..decide.advice.short_runs import ShortRuns
 from ..decide.advice.timing import Timing, cover_log, min_rounds, stated_rounds
-from ..decide.advice.training import SearchRules, Training
+from ..decide.advice.training import SearchRules
 from ..decide.advice.workspace import PILOT
 from ..formatting import format_3_digits
 from ..scenario.overrides import Sections
 from .advice_0_3 import Selector03
+from .advice_0_8 import Training08
 
 RATE_FACTORS = (1 / 16, 1 / 8, 1 / 4, 1 / 2, 1, 2, 4)
 
@@ -61,12 +62,14 @@ class Timing02(Timing):
         return 50
 
 
-class Training02(Training):
+class Training02(Training08):
     """Has a fixed grid of learning rates."""
+
+    PROBES = 150
 
     @property
     def rules(self) -> SearchRules:
-        return SearchRules(RATE_FACTORS, widens=False, probes=150, min_steps_factor=0)
+        return SearchRules(RATE_FACTORS, widens=False, min_steps_factor=0)
 
     def outcome(self, name: str, sections: Sections, candidates: Candidates, tuned: Outcome | None = None) -> Outcome:
         """Also relate the times to those that gossim 0.2.0 printed for the same runs."""

@@ -7,13 +7,13 @@ from typing import Any
 import numpy as np
 
 from ..analysis.controls.subcluster import relative_step_times, subcluster
-from ..decide.advice.advisor import Advisor
 from ..decide.advice.candidates import BASELINE, MIN_GAIN, Candidates, Change
 from ..decide.advice.selection import BACKUP, Named, Part, algorithm_candidate
 from ..formatting import format_workers
 from ..scenario.arm import Arm
 from ..scenario.overrides import Sections
 from .advice_0_5 import Selector05
+from .advice_0_8 import Advisor08
 
 
 class Selector03(Selector05):
@@ -63,7 +63,7 @@ class Selector03(Selector05):
         return Part([fastest], f"worker {fastest} alone", subcluster)
 
 
-class Advisor03(Advisor):
+class Advisor03(Advisor08):
     SELECTOR = Selector03
     USUAL_CANDIDATES = 12
     CAVEATS = (

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ..decide.advice.advisor import Advisor
 from ..decide.advice.selection import CandidateSelector
 from ..scenario.arm import Arm
+from .advice_0_8 import Advisor08
 
 
 class Selector05(CandidateSelector):
@@ -18,5 +18,5 @@ class Selector05(CandidateSelector):
             )
 
 
-class Advisor05(Advisor):
+class Advisor05(Advisor08):
     SELECTOR = Selector05

@@ -24,7 +24,6 @@ from ..scenario.sources import Source
 from ..scenario.sweep import Sweep
 from ..scenario.warnings import log_warnings
 from ..tables.run_directory import SCENARIO, TRIALS, RunDirectory
-from .defaults_0_7 import with_stored_defaults
 from .forms import earlier_forms
 
 UNTRUSTED = Trust(imports=False, files=False)
@@ -32,7 +31,6 @@ UNTRUSTED = Trust(imports=False, files=False)
 
 def form_of_run(source: Source, out: str | Path | None, build: Callable[[Source], Scenario]) -> Source:
     """Return the earlier form of `source` from which `build` makes the run in `out`, or else `source` itself."""
-    source = with_stored_defaults(source, out, lambda form: [build(form)])
     return _stored_form(source, out, lambda form, path: _stored_scenario(path) == build(form))
 
 
@@ -46,7 +44,7 @@ def form_of_search(source: Source, out: str | Path | None, build: Callable[[Sour
         search = Search(build(form), options.over, options.seeds, options.metric)
         return stored == search.trial(search.first)
 
-    return _stored_form(with_stored_defaults(source, out, lambda form: [build(form)]), out, is_stored)
+    return _stored_form(source, out, is_stored)
 
 
 def form_of_trials(source: Source, out: str | Path | None, build: Callable[[Source], Scenario]) -> Source:
@@ -61,7 +59,7 @@ def form_of_trials(source: Source, out: str | Path | None, build: Callable[[Sour
         tried = {name for name, _ in algorithms} & scenario.arms.keys()
         return all((name, scenario.arms[name].algorithm.model_dump()) in algorithms for name in tried)
 
-    return _stored_form(with_stored_defaults(source, out, lambda form: [build(form)]), out, is_stored)
+    return _stored_form(source, out, is_stored)
 
 
 def form_of_sweep(source: Source, out: str | Path | None, build: Callable[[Source], Sweep]) -> Source:

@@ -101,7 +101,7 @@ def cost(
     dim = dim or (arm.problem and arm.problem.parameters()) or 0
     size_bytes = (arm.network and arm.network.message_bytes) or dim * arm.number_bits // 8
     steps, end_s = run_length(arm, size_bytes)
-    probes = end_s / arm.probe.every_s + 2
+    probes = arm.probe.grid.intervals_until(end_s) + 2
     peers = arm.algorithm.peers_each(arm) if arm.workers > 1 else 0
     events = {
         "gradient steps (until, workers, compute.time_s)": steps * arm.accumulate + arm.workers,
@@ -159,7 +159,7 @@ def values_bytes(arm: Arm, dim: int) -> float:
     steps, shortest_s = run_length(arm, size_bytes)
     waiting_s = steps / arm.algorithm.training_at_once(arm.workers) * _waiting_s(arm, size_bytes)
     end_s = min(shortest_s + waiting_s, arm.until.time_s or math.inf, arm.budget_s())
-    return (end_s / arm.probe.every_s + 1) * arm.workers * row_bytes
+    return (arm.probe.grid.intervals_until(end_s) + 1) * arm.workers * row_bytes
 
 
 def _graph_degree(arm: Arm) -> float:

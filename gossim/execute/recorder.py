@@ -181,7 +181,7 @@ class Recorder:
         if not local:
             count = MAX_FINAL_MODELS
             if self.problem.dim > CHEAP_PARAMETERS or getattr(self.problem, "large_operations", False):
-                probes = 1 + math.ceil(stats.time_s / self.probe.every_s)
+                probes = 1 + math.ceil(self.probe.grid.intervals_until(stats.time_s))
                 count = min(count, max(1, probes // 2))
             workers = stream(self.seed, Purpose.SCORED).permutation(sorted(set(stats.participants)))[:count]
             local = [self.problem.local_losses(stacked(rows[m]), m, part).columns() for m in sorted(workers.tolist())]

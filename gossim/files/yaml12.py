@@ -159,12 +159,17 @@ class _Dumper(yaml.SafeDumper):
     yaml_implicit_resolvers = _Loader.yaml_implicit_resolvers
 
 
+class Implied(str):
+    """A value that the conversion of a user's object has supplied. It counts as a default, and is written as text."""
+
+
 def _represent_string(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
     # PyYAML writes some Unicode line breaks unchanged, but reads them as spaces. In double quotes, it escapes them.
     return dumper.represent_scalar("tag:yaml.org,2002:str", text, style=None if text.isprintable() else '"')
 
 
 _Dumper.add_representer(str, _represent_string)
+_Dumper.add_representer(Implied, _represent_string)
 
 
 def _error(message: str, node: yaml.Node | yaml.Event) -> yaml.MarkedYAMLError:

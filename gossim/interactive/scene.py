@@ -135,4 +135,5 @@ def _target(scenario: Scenario, arm: Arm, probes: dict[str, list[Any]]) -> Recor
     starts = range(len(meets) - target.hold_probes + 1)
     first = next((start for start in starts if all(meets[start : start + target.hold_probes])), None)
     reached_s = None if first is None else probes["time_s"][first]
-    return {"goal": target.goal, "reached_s": reached_s, "hold_s": (target.hold_probes - 1) * arm.probe.every_s}
+    hold_s = arm.probe.grid.span_s(reached_s or 0.0, target.hold_probes)
+    return {"goal": target.goal, "reached_s": reached_s, "hold_s": hold_s}

@@ -170,7 +170,7 @@ def _rows(name: str, published: Published, results: Results, shipped: dict[str, 
 
 def _experiment(arm: Arm) -> object:
     """Return the settings that decide an arm's measures."""
-    return arm.model_dump(mode="json", exclude={"probe", "device", "save_models"}), arm.probe.every_s
+    return arm.model_dump(mode="json", exclude={"probe", "device", "save_models"}), arm.probe.grid
 
 
 def _mean_and_error(samples: Sequence[float]) -> str:

@@ -169,7 +169,8 @@ def result_table(cells: Sequence[Cell], view: View) -> Table:
             if _keys_at_edge(cell, arm):
                 marks.append(EDGE)
             if is_to_target:
-                resolution_s = scenario.arms[arm].probe.every_s if view.x == "time" else None
+                interval_s = scenario.arms[arm].probe.grid.interval_s(median(by_arm[arm].values))
+                resolution_s = interval_s if view.x == "time" else None
                 entry = _to_target(by_arm[arm], factor, BEST in marks, resolution_s)
             else:
                 entry = _final(by_arm[arm], BEST in marks)

@@ -74,7 +74,7 @@ def _common_sweep(stores: Sequence[SweepDirectory]) -> Sweep:
     first, *others = [(store, store.sweep()) for store in stores]
     for store, sweep in others:
         differing = [key for key in {**first[1].data, **sweep.data} if first[1].data.get(key) != sweep.data.get(key)]
-        if differing:
+        if differing and first[1].points != sweep.points:  # earlier versions wrote some defaults into the file
             rule = f"holds a different sweep than {first[0].path}: they differ in {', '.join(differing)}"
             raise InputError(f"{store.path}: {rule}")
     return first[1]

@@ -197,7 +197,7 @@ def with_times_of(scenario: Scenario, times_of: str | Path | None, out: RunDirec
         name: {**arm, "times_of": {"file": str(source / "times.parquet"), "arm": name}}
         for name, arm in data["arms"].items()
     }
-    return Scenario.parse({**data, "arms": arms}, f"--times-of {source}")
+    return scenario._with_sections({"arms": arms}, f"--times-of {source}")
 
 
 def _reject_indivisible_arms(scenario: Scenario, option: str) -> None:

@@ -19,13 +19,14 @@ from ..profiling import NullStopwatch, Stopwatch
 from ..results import Results
 from ..scenario.scenario import Scenario
 from ..scenario.sources import Source, scenario_of
-from ..scenario.vary import vary_arms
+from ..scenario.vary import Values, vary_arms
 from ..scenario.warnings import log_warnings, real_run_warnings
 from ..tables.run_directory import RunDirectory
 from .figures import draw_run
 from .plan import RunPlan, check_run, checked_directory, plan_run, with_times_of
 from .progress import PlainProgress, Progress
 from .scheduler import AnyCluster
+from .stored.defaults import with_stored_defaults
 from .stored.reruns import CONTROLS, Rerun
 from .task import CHECKPOINT_EVERY_S, REAL
 from .tuning.stages import Bars, tune_controls
@@ -105,9 +106,9 @@ def run(
     """
     watch = stopwatch or NullStopwatch()
     with watch.share("preparing"):
-        if not force:
-            scenario = stored_form(scenario, out, lambda form: _load(form, vary, device, True), controls, times_of)
-        loaded = _load(scenario, vary, device, quiet)
+        load = partial(_load, device=device)
+        loaded = requested_scenario(scenario, None if force else out, load, vary or {}, controls, times_of)
+        log_warnings([] if quiet else loaded.warnings)
         is_real = real or executor == REAL
         if controls:
             reject_with_controls(vary=vary, real=is_real, times_of=times_of, cluster=cluster)
@@ -133,13 +134,27 @@ def run(
     return plan.require_success(results)
 
 
-def stored_form(
-    source: Source, out: str | Path | None, load: Callable[[Source], Scenario], controls: bool, times_of: Any
-) -> Source:
-    """Return `source`, or the earlier form of it with which the run in `out` began."""
+def requested_scenario(
+    source: Source,
+    out: str | Path | None,
+    load: Callable[[Source], Scenario],
+    vary: Values,
+    controls: bool,
+    times_of: str | Path | None,
+    name: str = "scenario",
+) -> Scenario:
+    """Load and vary a scenario, in the form and with the defaults with which the run in `out` began.
+
+    `name` is that of the scenario in error messages. Raises InputError.
+    """
+
+    def build(form: Source) -> Scenario:
+        (scenario,) = with_stored_defaults([load(form)], out, vary, CONTROLS if controls else None)
+        return vary_arms(scenario, vary, name) if vary else scenario
+
     if controls:
-        return form_of_trials(source, out, load)
-    return form_of_run(source, out, lambda form: with_times_of(load(form), times_of))
+        return build(form_of_trials(source, out, build))
+    return build(form_of_run(source, out, lambda form: with_times_of(build(form), times_of)))
 
 
 def prepare_run(
@@ -176,9 +191,7 @@ def prepare_run(
     return plan, rerun.sources if rerun else []
 
 
-def _load(source: Any, vary: Mapping[str, Sequence[Any]] | None, device: str | None, quiet: bool) -> Scenario:
+def _load(source: Source, device: str | None) -> Scenario:
     """Return the scenario to run. Running a scenario implies trusting the code and files that it names."""
     scenario = scenario_of(source)
-    scenario = vary_arms(scenario, vary) if vary else scenario
-    log_warnings([] if quiet else scenario.warnings)
     return scenario if device is None else scenario.override({"device": device})

@@ -12,7 +12,6 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from ..analysis.diagnosis import log_diagnosis
-from ..compat.defaults_0_7 import sweep_with_stored_defaults
 from ..compat.recorded_state import hands_state_back
 from ..compat.stored_form import form_of_sweep
 from ..errors import InputError, RunError, error_line
@@ -34,6 +33,7 @@ from ..tables.run_directory import RunDirectory
 from .backends.processes import preload_packages
 from .progress import NoProgress, NoSweepProgress, PlainProgress, SweepProgress
 from .scheduler import AnyCluster, check_backend, open_backend, run_tasks
+from .stored.defaults import sweep_with_stored_defaults
 from .stored.manifest import OtherWork, has_results, stored_device, stored_state
 from .stored.reuse import supersede
 from .stored.sweep_directory import POINT, SweepDirectory

@@ -11,7 +11,6 @@ from typing import Any
 
 from ..analysis.diagnosis import log_diagnosis
 from ..compat.recorded_state import hands_state_back
-from ..compat.stored_form import form_of_search
 from ..errors import InputError, RunError
 from ..estimates.limits import likely_device
 from ..process.activity import shows_activity
@@ -109,7 +108,7 @@ def tune(
         options: dict[str, Any] = {"force": force, "jobs": jobs, "cluster": cluster, "quiet": quiet}
         return tune_sweep(sweep, request, out, figures=figures, strict=strict, **options)
     assert not isinstance(scenario, Sweep)
-    base = scenario_of(form_of_search(scenario, None if force else out, scenario_of, request))
+    base = request.scenario(scenario, None if force else out, scenario_of)
     log_warnings([] if quiet else base.warnings)
     options = {"force": force, "jobs": jobs, "cluster": cluster}
     rerun = None

@@ -29,7 +29,7 @@ class Compared(Shared):
     arms: dict[str, Arm]
     _trust: Trust = PrivateAttr(default=OWN)
     _written: dict[str, Any] = PrivateAttr(default_factory=dict)
-    _large_arms: tuple[str, ...] = PrivateAttr(default=())  # those with the probes of `large_problems`
+    _defaults: dict[str, Any] = PrivateAttr(default_factory=dict)  # the result of `derived_defaults`
 
     def written(self) -> dict[str, Any]:
         """Return the mapping from which this scenario was parsed. Its only defaults are the cluster and the probes."""

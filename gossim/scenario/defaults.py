@@ -1,31 +1,38 @@
-"""The sections that a scenario may leave out: the cluster, and the interval between probes."""
+"""The defaults that depend on the rest of a scenario: its cluster, its probes, and what its PyTorch objects imply."""
 
 from __future__ import annotations
 
-import math
+import json
 from collections.abc import Mapping
-from contextlib import suppress
-from statistics import fmean
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..cluster.compute.compute_time import ComputeSettings
 from ..cluster.network.section import NetworkSettings
-from ..errors import InputError
-from ..files.trust import current_trust
+from ..files.yaml12 import Implied
 from ..settings import Settings
-from .derived import steps_limit
-from .overrides import Sections, plain_copy
+from .compared import Compared
+from .default_probes import EVERY, FINAL_TRAIN_SAMPLES, PROBE_KEYS, default_probes, even_interval_s
+from .overrides import LEARNING_RATE, Sections, get_path, plain_copy, set_path
 
 NO_CLUSTER: Sections = {"compute": {"time_s": 1.0}, "network": {"latency_s": 0.0, "bandwidth_bytes_per_s": None}}
 
 NO_CLUSTER_NOTE = "No cluster: a step takes one second and messages are free, so time counts steps."
 
-PROBES = 50
-TIMED_WORKERS = 64
-"""The default number of probes, and the number of workers whose first steps give the duration of a run."""
+IMPLIED_KEYS = ("optimizer.progress",)
+DERIVED_KEYS = (*PROBE_KEYS, *IMPLIED_KEYS)
+"""The keys whose defaults are derived, and may differ between versions. A directory keeps those with which it began."""
 
-AS_IN_0_7 = "the default of gossim 0.7"
-"""The `probe.every_s` with which `gossim.compat.defaults_0_7` gives a large problem the probes of a small one."""
+
+class FixedDefaults(NamedTuple):
+    """Values of `DERIVED_KEYS` that replace the derived ones, in a scenario and in all that are made from it.
+
+    Attributes:
+        shared: The values by dotted key.
+        arms: The values of stored arms, by `arm_label`. Earlier versions derived them for each arm.
+    """
+
+    shared: Mapping[str, Any] = {}
+    arms: Mapping[tuple[str, str], Mapping[str, Any]] = {}
 
 
 def with_defaults(written: Mapping[str, Any], every_s: float = 1.0) -> Sections:
@@ -34,13 +41,13 @@ def with_defaults(written: Mapping[str, Any], every_s: float = 1.0) -> Sections:
     if not NO_CLUSTER.keys() & data.keys():
         data |= plain_copy(NO_CLUSTER)
     if lacks_interval(data):
-        data["probe"] = {"every_s": None, **data.get("probe", {})} | {"every_s": every_s}
+        data["probe"] = {"every_s": every_s, **data.get("probe", {})}
     return data
 
 
 def lacks_interval(written: Mapping[str, Any]) -> bool:
     probe = written.get("probe", {})
-    return isinstance(probe, Mapping) and str(probe.get("every_s", AS_IN_0_7)) == AS_IN_0_7
+    return isinstance(probe, Mapping) and "every_s" not in probe
 
 
 def has_no_cluster(settings: Settings) -> bool:
@@ -52,23 +59,64 @@ def has_no_cluster(settings: Settings) -> bool:
     return settings.network.model_dump() == NetworkSettings.model_validate(NO_CLUSTER["network"]).model_dump()
 
 
-def mean_step_s(settings: Settings) -> float:
-    """Return the mean time of the workers' first steps, or 0 if it is unknown."""
-    if current_trust().files and settings.compute.time_s != "measured":
-        with suppress(InputError):  # the run reports data or a model that cannot be loaded
-            return fmean(settings.gradient_s(0, worker)(0.0) for worker in range(min(settings.workers, TIMED_WORKERS)))
-    return 0.0
+def derived_defaults(draft: Compared, given: Mapping[str, Any], merged: Sections, fixed: FixedDefaults) -> Sections:
+    """Return the values of the `DERIVED_KEYS` that a scenario does not state, by dotted key, also for each arm.
+
+    Args:
+        draft: The scenario without these values.
+        given: The mapping from which it was parsed.
+        merged: The same, with the sections that each arm inherits.
+        fixed: The values that replace the derived ones.
+    """
+    probes = {}
+    unspaced = {name: draft.arms[name] for name, arm in given["arms"].items() if lacks_interval(arm)}
+    if lacks_interval(given):
+        probes = default_probes(draft, unspaced.values()) if unspaced else {EVERY: even_interval_s(draft)}
+        if EVERY in fixed.shared:
+            probes = {key: fixed.shared.get(key) for key in PROBE_KEYS if key in probes or key in fixed.shared}
+    defaults = _unstated(draft, merged, probes, fixed.shared)
+
+    # An arm with its own interval still needs the same final samples, or its loss could not be compared.
+    final_samples = {key: value for key, value in probes.items() if key == FINAL_TRAIN_SAMPLES}
+    for name, arm in draft.arms.items():
+        stored = fixed.arms.get(arm_label(name, arm), fixed.shared) if fixed.arms else fixed.shared
+        own = _unstated(arm, merged["arms"][name], probes if name in unspaced else final_samples, stored)
+        defaults |= {f"arms.{name}.{key}": value for key, value in own.items()}
+    return defaults
 
 
-def default_interval_s(settings: Settings) -> float:
-    """Return 1, 2 or 5 times a power of ten that gives about `PROBES` probes if no worker waits."""
-    end_s = min(settings.until.time_s or math.inf, settings.budget_s())
-    if step_s := mean_step_s(settings):
-        with suppress(InputError):  # the run reports data that cannot be loaded
-            end_s = min(end_s, (steps_limit(settings) or math.inf) / settings.workers * step_s)
-    if not math.isfinite(end_s):
-        return 1.0
-    wanted = max(end_s / PROBES, min(step_s, end_s), 1e-9)
-    exponent = math.floor(math.log10(wanted))
-    intervals = [float(f"{digit}e{exponent}") for digit in (1, 2, 5, 10)]
-    return min(intervals, key=lambda interval: abs(math.log(interval / wanted)))
+def _unstated(settings: Settings, sections: Sections, probes: Sections, fixed: Mapping[str, Any]) -> Sections:
+    """Return the defaults that apply to the shared sections, or to one arm."""
+    defaults = {key: value for key, value in probes.items() if key == EVERY or not _is_stated(sections, key)}
+    if not (settings.problem and settings.problem.data):
+        defaults.pop(FINAL_TRAIN_SAMPLES, None)
+    for key in IMPLIED_KEYS:
+        if isinstance(value := get_path(sections, key), Implied):
+            defaults[key] = str(value)
+    return {key: fixed.get(key, value) for key, value in defaults.items()}
+
+
+def _is_stated(sections: Sections, key: str) -> bool:
+    parent, _, name = key.rpartition(".")
+    return name in (get_path(sections, parent) or {})
+
+
+def derived_values(settings: Settings) -> Sections:
+    """Return the values of the `DERIVED_KEYS` in the sections that these settings have."""
+    dumped = settings.model_dump(include={"probe", "problem", "optimizer"})
+    return {key: get_path(dumped, key) for key in DERIVED_KEYS if dumped[key.partition(".")[0]]}
+
+
+def fingerprint(settings: Settings, *ignored: str) -> str:
+    """Return a text that is equal for settings that differ at most in the `DERIVED_KEYS` and the `ignored` keys."""
+    dumped = settings.model_dump(mode="json", include={*Settings.model_fields, "algorithm"})
+    # Commands set the last two keys after the defaults are derived.
+    for key in (*DERIVED_KEYS, *ignored, "times_of", "save_models"):
+        if get_path(dumped, key) is not None:
+            set_path(dumped, key, None, "scenario")
+    return json.dumps(dumped, sort_keys=True)
+
+
+def arm_label(name: str, arm: Settings) -> tuple[str, str]:
+    """Identify an arm, or a variant of it, at any learning rate. A variant has its values in parentheses."""
+    return name.partition(" (")[0], fingerprint(arm, LEARNING_RATE)

@@ -51,7 +51,7 @@ def message_bytes(arm: Arm) -> int:
     return size
 
 
-def parameter_bytes(arm: Arm) -> int:
+def parameter_bytes(arm: Settings) -> int:
     """Return the size of one parameter vector in memory.
 
     Raises InputError if the model has to be built and this fails.

@@ -255,6 +255,14 @@ def set_path(data: Any, path: str, value: Any, source: str) -> None:
         node[last] = plain_copy(value)
 
 
+def with_values(data: Mapping[str, Any], values: Mapping[str, Any], source: str) -> Sections:
+    """Return a copy of a scenario with these values, which are given by dotted path."""
+    changed: Sections = plain_copy(data)
+    for path, value in values.items():
+        set_path(changed, path, value, source)
+    return changed
+
+
 def reject_misspelled_arms(data: Any, paths: Collection[str], source: str) -> None:
     """Raise ScenarioError if setting one of `paths` created an arm without an algorithm, which suggests a typo."""
     arms = data["arms"] if isinstance(get_path(data, "arms"), Mapping) else {}

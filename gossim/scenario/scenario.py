@@ -23,9 +23,9 @@ from ..schema.violations import MISSING, Violation, classified_violations, shown
 from ..settings import AGREEMENT, Settings, Target
 from .arm import Arm
 from .compared import Compared, unlike_definitions
-from .defaults import default_interval_s, has_no_cluster, lacks_interval, with_defaults
+from .default_probes import THIN_AFTER, TRAIN_SAMPLES
+from .defaults import FixedDefaults, derived_defaults, has_no_cluster, with_defaults
 from .hints import missing_sections, with_hint
-from .large_problems import default_probes
 from .overrides import (
     Sections,
     difference,
@@ -36,6 +36,7 @@ from .overrides import (
     set_path,
     with_absolute_indices,
     with_named_sections,
+    with_values,
 )
 from .quoted_numbers import with_numbers
 from .shared import ARM_RULE, Shared, is_valid_arm_name
@@ -53,6 +54,7 @@ class Scenario(Compared):
 
     _given: dict[str, Any] = PrivateAttr(default_factory=dict)  # `written`, without the sections that it adds
     _objects: dict[str, Any] = PrivateAttr(default_factory=dict)  # see `gossim.compat.recorded_state`
+    _fixed: FixedDefaults = PrivateAttr(default_factory=FixedDefaults)
     _derivation: tuple[dict[str, Any], tuple[Mapping[str, Any], ...]] | None = PrivateAttr(default=None)
 
     def __eq__(self, other: object) -> bool:
@@ -82,7 +84,6 @@ class Scenario(Compared):
             return [str(warning) for warning in scenario_warnings(self)]
 
     @classmethod
-    @one_call()
     def parse(cls, data: Any, source: str = "scenario", alone: bool = True) -> Scenario:
         """Validate a mapping and return the scenario that it describes.
 
@@ -94,32 +95,56 @@ class Scenario(Compared):
         Raises:
             ScenarioError: If the scenario is invalid. The error lists all problems found.
         """
+        return cls._parse(data, source, alone, FixedDefaults())
+
+    @classmethod
+    @one_call()
+    def _parse(cls, data: Any, source: str, alone: bool, fixed: FixedDefaults) -> Scenario:
         _require_scenario_data(data, source)
-        given, shared, merged = _shared_and_arms(with_named_sections(with_names(data)), source)
-        objects = objects_in(data)
-        data = with_defaults(given)
-        if lacks_interval(given):
-            data = with_defaults(given, default_interval_s(Shared.model_validate(shared)))
-            _, shared, merged = _shared_and_arms(data, source)
-        scenario = cls.model_validate({**shared, "arms": merged})
-        if current_trust().files and (probes := default_probes(scenario, given)):
-            merged = {name: arm | {"probe": {**arm["probe"], **probes.get(name, {})}} for name, arm in merged.items()}
-            scenario = cls.model_validate({**shared, "arms": merged})
-            scenario._large_arms = tuple(probes)
-            data["probe"] = given.get("probe", {})  # so that the arms of a derived scenario get their own probes
+        given, shared, arms = _shared_and_arms(with_named_sections(with_names(data)), source)
+        merged = {**shared, "arms": arms}
+        scenario = cls.model_validate(merged)
+
+        # Some defaults depend on the data and the step times, which only a validated scenario can supply.
+        defaults = derived_defaults(scenario, given, merged, fixed)
+        if defaults:
+            scenario = cls.model_validate(with_values(merged, defaults, source))
+
         if conflict := scenario._conflicting_metric():
             raise ScenarioError(source, [conflict])
         if current_trust().files and (incomparable := scenario._incomparable_target()):
             raise ScenarioError(source, [incomparable])
         if len({arm.prices.currency for arm in scenario.arms.values() if arm.prices}) > 1:
             raise ScenarioError(source, ["prices.currency: must be the same in all arms"])
-        scenario._written = plain_copy(data)
-        scenario._given = scenario._written if data == given else plain_copy(given)
+
+        written = with_defaults(given, scenario.probe.every_s)
+        if defaults.keys() & {THIN_AFTER, TRAIN_SAMPLES}:  # a stated interval would switch these defaults off
+            written["probe"] = given.get("probe", {})
+        scenario._written = plain_copy(written)
+        scenario._given = scenario._written if written == given else plain_copy(given)
+        scenario._defaults = defaults
+        scenario._fixed = fixed
         scenario._trust = current_trust()
-        scenario._objects = objects
+        scenario._objects = objects_in(data)
+
         if alone and current_trust().files and scenario.unused == "refuse" and (unused := unused_settings([scenario])):
             raise ScenarioError(source, unused)
         return scenario
+
+    def _with_sections(self, sections: Mapping[str, Any], source: str, alone: bool = True) -> Scenario:
+        """Return the scenario with other top-level sections, and with the same fixed defaults."""
+        with trusting(self._trust):
+            return self._parse({**self._given, **sections}, source, alone, self._fixed)
+
+    def _with_fixed(self, fixed: FixedDefaults) -> Scenario:
+        """Return the scenario with these values in place of its derived defaults."""
+        changed = self.model_copy()
+        changed._fixed = fixed
+        if fixed.arms or not fixed.shared.items() <= self._defaults.items():
+            changed = changed._with_sections({}, "scenario", alone=False)
+            changed._objects = self._objects
+            changed._derivation = self._derivation
+        return changed
 
     def to_data(self) -> dict[str, Any]:
         """Return the resolved scenario as a mapping that `parse` accepts.
@@ -167,8 +192,7 @@ class Scenario(Compared):
         for path, value in named.items():
             set_path(data, path, value, source)
         reject_misspelled_arms(data, changes, source)
-        with trusting(self._trust):
-            changed = Scenario.parse(data, source)
+        changed = self._with_sections(data, source)
         ineffective = changed._ineffective_paths(self, changes)
         if ineffective:
             rule = "has no effect: every arm overrides it"
@@ -275,7 +299,7 @@ class Scenario(Compared):
         if self._trust in (wanted, OWN) and not shows_state:
             return self
         with trusting(wanted):
-            return Scenario.parse(self._given, "scenario")
+            return self._parse(self._given, "scenario", True, self._fixed)
 
     def own_code(self) -> list[str]:
         """Return the `package.module:name` of each custom algorithm, model, data set, loss, metric, measure and

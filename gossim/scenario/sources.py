@@ -35,7 +35,8 @@ def content_of(source: Source) -> tuple[Any, str]:
     if isinstance(checked, str):
         return with_named_sections(read_scenario(checked)), checked
     if isinstance(checked, Scenario):
-        return checked.written(), "scenario"
+        # A default interval must not count as stated, because it may not suit the other points of a sweep.
+        return checked.written() | {"probe": plain_copy(checked._given.get("probe", {}))}, "scenario"
     return plain_copy(with_named_sections(with_names(checked))), "scenario"
 
 

@@ -7,7 +7,7 @@ import itertools
 import json
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -20,12 +20,21 @@ from ..process.call_cache import one_call
 from ..schema.quantities import convert_grid_values
 from ..schema.violations import Violation, short
 from .compared import SPLIT_LOSSES, unlike
-from .defaults import lacks_interval
-from .overrides import overlapping_keys, plain_copy, reject_misspelled_arms, set_path, split_path, with_named_sections
+from .defaults import derived_values
+from .overrides import (
+    overlapping_keys,
+    plain_copy,
+    reject_misspelled_arms,
+    set_path,
+    split_path,
+    with_named_sections,
+    with_values,
+)
 from .quoted_numbers import as_read
 from .scenario import Scenario
 from .unused import unused_settings
 from .user_objects import with_names
+from .vary import with_common_probes
 from .warnings import scenario_warnings
 from .yaml_file import read_scenario
 
@@ -79,7 +88,7 @@ class Sweep:
     tasks: dict[str, Tasks] = field(default_factory=dict)
     """The task types that the targets of custom data sets allow, for data that do not specify a task."""
     probes: Mapping[str, Any] = field(default_factory=dict)
-    """If a problem is large, the resolved keys of `probe` by the number of each point, as dotted keys."""
+    """The derived defaults, such as those of `probe`, by the number of each point and by dotted key."""
 
     @property
     def scenario(self) -> Scenario:
@@ -109,17 +118,13 @@ class Sweep:
         failures: list[tuple[object, Mapping[str, Any]]] = []
         for number, values in enumerate(combinations):
             try:
-                scenario = _scenario_at(base, values | (probes or {}).get(str(number), {}), source)
+                stated = values | (probes or {}).get(str(number), {})
+                scenario = Scenario.parse(with_values(base, stated, source), source, alone=False)
                 points.append(Point({key: as_read(scenario, key, value) for key, value in values.items()}, scenario))
             except ScenarioError as error:
                 failures += [(problem, values) for problem in error.details()]
         if failures:
             raise ScenarioError(source, group_messages(failures, len(combinations)))
-        if any(point.scenario._large_arms for point in points):
-            probes = {str(number): _resolved_probes(point.scenario) for number, point in enumerate(points)}
-        if lacks_interval(base) and not (probes or overlapping_keys("probe.every_s", grid)):  # it may depend on files
-            set_path(base, "probe.every_s", min(point.scenario.probe.every_s for point in points), source)
-            return cls.parse(base | {"sweep": grid}, source)
         unused = unused_settings(point.scenario for point in points if point.scenario.unused == "refuse")
         if unused:
             raise ScenarioError(source, unused)
@@ -130,7 +135,14 @@ class Sweep:
             if other is not point:
                 reason = "" if point.name == other.name else ": every arm overrides the values that differ"
                 raise ScenarioError(source, [f"sweep: {other} and {point} are the same run{reason}"])
-        return cls(tuple(grid), tuple(points), {**base, "sweep": grid}, dict(inferred_tasks()), probes or {})
+        sweep = cls(tuple(grid), tuple(points), {**base, "sweep": grid}, dict(inferred_tasks()), probes or {})
+        return sweep.with_scenarios(with_common_probes([point.scenario for point in points], {}))
+
+    def with_scenarios(self, scenarios: Sequence[Scenario]) -> Sweep:
+        """Return the sweep with the same scenarios under other defaults, and record those for readers without data."""
+        points = tuple(Point(point.values, each) for point, each in zip(self.points, scenarios, strict=True))
+        probes = {str(number): _as_stated(each) for number, each in enumerate(scenarios) if each._defaults}
+        return replace(self, points=points, probes={**self.probes, **probes})
 
     def part(self, number: int, parts: int) -> tuple[Point, ...]:
         """Return part `number` of `parts`, counted from 1. A part consists of every `parts`-th point."""
@@ -218,26 +230,19 @@ def _grid_violations(grid: Any, base: Mapping[str, Any]) -> list[Violation]:
     return errors
 
 
-def _scenario_at(base: Mapping[str, Any], values: Mapping[str, Any], source: str) -> Scenario:
-    data = plain_copy(base)
-    for key, value in values.items():
-        set_path(data, key, value, source)
-    return Scenario.parse(data, source, alone=False)
-
-
-def _resolved_probes(scenario: Scenario) -> dict[str, Any]:
-    keys: dict[str, Any] = {"probe.every_s": scenario.probe.every_s}
-    for name in scenario._large_arms:
-        keys[f"arms.{name}.probe.every_s"] = scenario.arms[name].probe.every_s
-        keys[f"arms.{name}.probe.train_samples"] = scenario.arms[name].probe.train_samples
-    return keys
+def _as_stated(scenario: Scenario) -> dict[str, Any]:
+    """Return the derived defaults of a scenario, and the values of the arms that must not inherit them."""
+    stated = dict(scenario._defaults)
+    for name, arm in scenario.arms.items():
+        stated |= {f"arms.{name}.{key}": value for key, value in derived_values(arm).items() if key in stated}
+    return stated
 
 
 def _standalone_point(point: Point, source: str) -> Point:
     """Return the point as a standalone run, in which settings that only other points use cause a warning."""
     if point.scenario.unused == "warn" or not unused_settings([point.scenario]):
         return point
-    return Point(point.values, Scenario.parse({**point.scenario.written(), "unused": "warn"}, source))
+    return Point(point.values, point.scenario._with_sections({"unused": "warn"}, source))
 
 
 def group_messages(occurrences: Sequence[tuple[object, Mapping[str, Any]]], points: int) -> list[str]:

@@ -10,6 +10,7 @@ import torch
 from pydantic import ValidationError
 
 from ..errors import InputError, error_line
+from ..files.yaml12 import Implied
 from ..optimizers import OPTIMIZERS
 from ..optimizers.template import History, Template
 from ..process.copies import named_copy
@@ -50,7 +51,7 @@ def optimizer_section(
     schedule = {"name": name, **options}
     for number, group in enumerate(section["groups"], start=1):
         group["schedule"] = {"name": name, "group": number}
-    return section | {"progress": "run", **keys, "schedule": schedule}
+    return section | {"progress": Implied("run"), **keys, "schedule": schedule}
 
 
 def _first_group(template: Template) -> dict[str, Any]:

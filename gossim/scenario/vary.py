@@ -11,6 +11,7 @@ import json
 import math
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ..errors import ScenarioError, nearest
@@ -19,7 +20,9 @@ from ..limits import VARIED_ARMS
 from ..schema.quantities import convert_grid_values
 from ..schema.violations import Violation
 from ..settings import Settings
-from .overrides import difference, get_path, overlapping_keys, plain_copy, split_path
+from .default_probes import EVERY, finest
+from .defaults import FixedDefaults
+from .overrides import LEARNING_RATE, difference, get_path, overlapping_keys, plain_copy, split_path
 from .quoted_numbers import as_read, is_quoted_number
 from .scenario import Scenario
 from .typed_code import require_named_classes
@@ -52,7 +55,35 @@ def vary_arms(scenario: Scenario, grid: Values, source: str = "scenario") -> Sce
     Raises:
         ScenarioError: If a key cannot be varied, has no values or duplicate values, or produces an invalid arm.
     """
+    if not scenario._fixed.shared:
+        (scenario,) = with_common_probes([scenario], grid)
     return with_arms(scenario, variants(scenario, grid, source), source)
+
+
+def with_common_probes(scenarios: Sequence[Scenario], grid: Values) -> list[Scenario]:
+    """Return the scenarios with the finest default probes that any of them has, at any values of a `grid`."""
+    unspaced = [scenario for scenario in scenarios if EVERY in scenario._defaults]
+    defaults = [each for scenario in unspaced for each in _defaults_over(scenario, grid)]
+    if not defaults or not (grid or len(scenarios) > 1):
+        return list(scenarios)
+    common = FixedDefaults(finest(defaults))
+    return [scenario._with_fixed(common) if EVERY in scenario._defaults else scenario for scenario in scenarios]
+
+
+def _defaults_over(scenario: Scenario, grid: Values) -> list[dict[str, Any]]:
+    """Return the derived defaults of a scenario at each combination of the values that can affect its probes."""
+    # In an arm, only the problem matters, which may become large. The arms of the controls do not exist yet.
+    problems = tuple(f"arms.{name}.problem" for name in scenario.arms)
+    keys = [key for key in grid if key.startswith(problems) or not key.startswith(("arms.", LEARNING_RATE))]
+    if not keys:
+        return [scenario._defaults]
+
+    free = scenario._with_fixed(FixedDefaults())
+    varied = []
+    with suppress(ScenarioError):  # the caller reports it when it makes the variants
+        points = {repr(variant.values): variant.values for variant in variants(free, {key: grid[key] for key in keys})}
+        varied = [free.override(values)._defaults for values in points.values()]
+    return [defaults for defaults in varied if EVERY in defaults]
 
 
 def variants(scenario: Scenario, grid: Values, source: str = "scenario") -> list[Variant]:
@@ -120,7 +151,7 @@ def with_arms(scenario: Scenario, arms: Iterable[Variant], source: str = "scenar
     }
     with trusting(scenario.trust):
         varied = Scenario.parse({**base, **shared, "arms": expanded}, source, alone=is_whole)
-    varied._large_arms = tuple(variant.name for variant in arms if variant.arm in scenario._large_arms)
+    varied._defaults = scenario._defaults  # for its warnings
     return varied
 
 

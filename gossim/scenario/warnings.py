@@ -30,6 +30,7 @@ from ..sim.core.summary import Observed
 from ..sim.state.recipe import Recipe
 from .arm import Arm
 from .compared import SPLIT_LOSSES, Compared
+from .default_probes import EVERY, FINAL_TRAIN_SAMPLES, THIN_AFTER, TRAIN_SAMPLES
 from .derived import expected_steps
 from .overrides import get_path
 from .unused import empty_selections, rules, unused_settings
@@ -78,13 +79,17 @@ def log_warnings(warnings: list[str]) -> None:
 
 def _large_problem_defaults(scenario: Compared) -> Iterator[Violation]:
     """State the probes that were chosen for a large problem."""
-    probes = {name: scenario.arms[name].probe for name in scenario._large_arms}
-    if intervals := ", ".join(f"{probe.every_s:g} for {name}" for name, probe in probes.items()):
-        yield Violation(("probe", "every_s"), None, f"in this large problem, the default is {intervals}")
-    for probe in probes.values():
-        if probe.train_samples:
-            rule = "only the last probe measures train_loss on more samples"
-            yield Violation(("probe", "train_samples"), probe.train_samples, rule)
+    defaults = scenario._defaults
+    if defaults.get(THIN_AFTER):
+        rule = f"the default for all arms; with thin_after = {defaults[THIN_AFTER]}, the interval grows with time"
+        yield Violation((EVERY,), defaults[EVERY], rule)
+    if samples := next((value for key, value in defaults.items() if key.endswith(FINAL_TRAIN_SAMPLES)), None):
+        rule = (
+            "the default for a run of less than half an epoch; set it to null for the final train_loss on all samples"
+        )
+        yield Violation((FINAL_TRAIN_SAMPLES,), samples, rule)
+    elif samples := next((value for key, value in defaults.items() if key.endswith(TRAIN_SAMPLES) and value), None):
+        yield Violation((TRAIN_SAMPLES,), samples, "only the last probe measures train_loss on more samples")
 
 
 def _token_metrics(scenario: Compared) -> Iterator[Violation]:

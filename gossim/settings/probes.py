@@ -21,6 +21,7 @@ from ..schema.fields import (
 )
 from ..schema.violations import broken_at, rule_error
 from .custom_measures import CustomMeasures
+from .probe_grid import ProbeGrid
 
 
 class Until(Frozen):
@@ -63,7 +64,9 @@ class ProbeSettings(Frozen):
 
     Attributes:
         every_s: Interval between probes, in simulated seconds. By default, a run has about 50 probes if no worker
-            waits. Each arm of a large problem gets its own interval, for about 10 to 50 probes.
+            waits, and one of a large problem has 10 to 128. Whatever is compared gets the same default.
+        thin_after: After this many probes, the interval doubles whenever the time has doubled. By default, it never
+            does, except for a large problem without `every_s`.
         train_samples: The maximum number of training samples that probes before the last evaluate. They are evenly
             spaced, and the same at each probe. The default is all, except for a large problem without `every_s`.
         gradient_gap: Whether to measure the distance of each worker's gradient from the gradient at the mean
@@ -84,6 +87,7 @@ class ProbeSettings(Frozen):
     """
 
     every_s: Lasting
+    thin_after: Count | None = None
     train_samples: Count | None = None
     gradient_gap: bool = False
     suboptimality: bool = False
@@ -107,6 +111,11 @@ class ProbeSettings(Frozen):
         if self.suboptimality and any(measure.name == SUBOPTIMALITY for measure in self.measures):
             raise broken_at((SUBOPTIMALITY,), True, "one of probe.measures has the same name; rename that measure")
         return self
+
+    @property
+    def grid(self) -> ProbeGrid:
+        """The times of the probes."""
+        return ProbeGrid(self.every_s, self.thin_after)
 
     def scored_workers(self, workers: int, seed: int) -> list[int]:
         """Return the workers whose local models are evaluated."""

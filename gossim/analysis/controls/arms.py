@@ -374,9 +374,7 @@ def with_controls(scenario: Scenario, rules: type[ControlRules] = ComparisonRule
         raise InputError(f"arms.{taken[0]}: is the name of a control; rename the arm, or run without --controls")
     arms, notes = rules(scenario).controls()
     arms = {name: sections for name, sections in arms.items() if name not in scenario.arms}
-    data = scenario.written()
-    with trusting(scenario.trust):
-        return Scenario.parse(data | {"arms": data["arms"] | arms}, "the scenario with its controls"), notes
+    return scenario._with_sections({"arms": scenario.written()["arms"] | arms}, "the scenario with its controls"), notes
 
 
 def controls_in(scenario: Scenario) -> list[str]:
@@ -461,10 +459,7 @@ def unequal_sections(arm: Settings, other: Settings) -> list[str]:
 
 
 def _parsed(scenario: Scenario, sections: Sections) -> Arm:
-    with trusting(scenario.trust):
-        data = scenario.written() | {"arms": {"control": sections}}
-        data["probe"].setdefault("every_s", scenario.probe.every_s)  # a large problem would run the clock for it
-        return Scenario.parse(data, "the controls", alone=False).arms["control"]
+    return scenario._with_sections({"arms": {"control": sections}}, "the controls", alone=False).arms["control"]
 
 
 def _one_rate(cluster: Settings, control: Sections) -> Sections:

@@ -17,7 +17,7 @@ from ..controls.arms import WITHOUT_COMMUNICATION, controls_in
 from ..diagnosis import unraised, untrained_arms
 from ..significance import Times, Verdict, compare_times, ended_early, median, verdict
 from ..summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed_with_notes
-from ..target import is_higher_better, missed_until_s
+from ..target import is_higher_better, missed_until_s, resolution_s
 from .communication import AgainstControls, against_controls
 
 STANDINGS = ["arm", "measure", "median", "seeds", "reached", *Verdict._fields]
@@ -76,8 +76,8 @@ class PairedTasks:
         return self.sign(measure) * rows[measure].to_numpy(dtype=float)
 
     def resolution_s(self, *arms: str) -> float:
-        """Return the longest interval between probes in these arms."""
-        return max(self.scenario.arms[arm].probe.every_s for arm in arms)
+        """Return the longest interval between probes at which one of these arms reaches the target."""
+        return max(resolution_s(self.scenario.arms[arm].probe.grid, self._by_arm[arm][TIME_TO_TARGET]) for arm in arms)
 
     def verdict(self, arm: str, reference: str, measure: str, comparisons: int) -> Verdict:
         """Compare the `signed` values of two arms: times by their ratio, and other measures by their difference."""
@@ -113,7 +113,7 @@ class PairedTasks:
 
     def _missed_until_s(self, arm: str, ends_s: pd.Series) -> pd.Series:
         assert self.scenario.target is not None
-        return missed_until_s(ends_s, self.scenario.target, self.resolution_s(arm))
+        return missed_until_s(ends_s, self.scenario.target, self.scenario.arms[arm].probe.grid)
 
     def comparable_arms(self, reference: str) -> dict[str, str]:
         """Return the arms that can be compared with `reference`, each with its measure, in the order of the medians."""

@@ -9,6 +9,7 @@ from typing import Any
 from ...compat.advice_0_2 import Advisor02
 from ...compat.advice_0_3 import Advisor03
 from ...compat.advice_0_5 import Advisor05
+from ...compat.advice_0_8 import Advisor08
 from ...process.console import new_console
 from ...runner.progress_bars import StageProgress
 from .advisor import SEEDS, Advisor
@@ -16,7 +17,15 @@ from .answer import Answer
 from .inputs.request import AdviceRequest
 from .workspace import begun_by
 
-EARLIER_RULES: dict[str, type[Advisor]] = {"0.2": Advisor02, "0.3": Advisor03, "0.4": Advisor05, "0.5": Advisor05}
+EARLIER_RULES: dict[str, type[Advisor]] = {
+    "0.2": Advisor02,
+    "0.3": Advisor03,
+    "0.4": Advisor05,
+    "0.5": Advisor05,
+    "0.6": Advisor08,
+    "0.7": Advisor08,
+    "0.8": Advisor08,
+}
 """The releases whose advice has other runs than today's. Advice that one of them began keeps its runs."""
 
 

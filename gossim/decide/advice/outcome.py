@@ -11,7 +11,7 @@ import numpy as np
 
 from ...analysis.controls.arms import NO_COMMUNICATION
 from ...analysis.significance import Times, Verdict, by_median, compare_times, median
-from ...analysis.target import missed_until_s
+from ...analysis.target import missed_until_s, resolution_s
 from ...analysis.verdicts.communication import against_controls
 from ...results import Results
 from .candidates import ALLREDUCE, ALONE, BASELINE, MIN_GAIN, WITH_MOMENTUM, Candidates, Change
@@ -84,8 +84,9 @@ class Outcome:
             return Times(self.times[arm])
         scenario = self.results.scenario
         assert scenario.target is not None
-        every_s = scenario.arms[arm].probe.every_s
-        return Times(self.times[arm], every_s, missed_until_s(self.end_of_misses_s(arm), scenario.target, every_s))
+        grid = scenario.arms[arm].probe.grid
+        until_s = missed_until_s(self.end_of_misses_s(arm), scenario.target, grid)
+        return Times(self.times[arm], resolution_s(grid, self.times[arm]), until_s)
 
     def end_of_misses_s(self, arm: str) -> float:
         """Return the time at which the runs of an arm that missed the target ended; infinite if there are none.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import ClassVar, NamedTuple
 
 import numpy as np
 import pandas as pd
@@ -21,6 +21,8 @@ from ...results import Results
 from ...runner.run import run
 from ...runner.stored.manifest import finished_results
 from ...runner.tune import tune
+from ...scenario.default_probes import median_step_s
+from ...scenario.defaults import lacks_interval
 from ...scenario.derived import parameter_bytes
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path
 from ...scenario.scenario import Scenario
@@ -57,8 +59,8 @@ TARGET_PROGRESS = 0.95
 FACTORS = (1 / 8, 1 / 4, 1 / 2, 1, 2)
 """The first learning rates of each candidate, as multiples of the pilot's best one."""
 
-PROBES = 100
-"""The probes per run of a candidate."""
+EVEN_PROBES = 32
+"""The candidates' `probe.thin_after`, which resolves every later time to 3 to 6%."""
 
 TRIAL_SEEDS = 2
 """The seeds per learning rate."""
@@ -125,13 +127,11 @@ class SearchRules(NamedTuple):
     Attributes:
         rate_factors: The first learning rates, as multiples of the pilot's best one.
         widens: Whether the grid is widened while its best rate lies at an edge.
-        probes: The probes per run.
         min_steps_factor: A run processes at least this multiple of the samples that the baseline needs.
     """
 
     rate_factors: Sequence[float]
     widens: bool
-    probes: int
     min_steps_factor: float
 
 
@@ -148,15 +148,18 @@ class Training:
         InputError: If all-reduce cannot reach the target.
     """
 
+    CAVEATS: ClassVar[tuple[str, ...]] = ()
+    """What is wrong with the rules of an earlier release."""
+
     def __init__(self, workspace: Workspace, sections: Sections, allreduce: Sections, seeds: int):
         self.workspace = workspace
         self.seeds = seeds
-        self.notes: list[str] = []
+        self.notes = list(self.CAVEATS)
         self.pilot = self._pilot(sections, allreduce)
 
     @property
     def rules(self) -> SearchRules:
-        return SearchRules(FACTORS, widens=True, probes=PROBES, min_steps_factor=MIN_STEPS_FACTOR)
+        return SearchRules(FACTORS, widens=True, min_steps_factor=MIN_STEPS_FACTOR)
 
     def outcome(self, name: str, sections: Sections, candidates: Candidates, tuned: Outcome | None = None) -> Outcome:
         """Tune and evaluate the candidates in the folder `name`, or evaluate them with the rates of `tuned`."""
@@ -188,8 +191,17 @@ class Training:
             wanted_s = max(MAX_TIME_FACTOR * baseline_s, self.rules.min_steps_factor * own_s)
             end_s = round_significant(min(wanted_s, MAX_STEPS_FACTOR * own_s), 2)
             until = {"time_s": end_s} if log_totals is None else {"gradient_steps": math.ceil(end_s * speed)}
-            every_s = round_significant(end_s / self.rules.probes, 2)
-            arms[arm] |= {"until": until, "probe": {"every_s": every_s}}
+            arms[arm] |= {"until": until, "probe": self._probe(sections, end_s)}
+
+    def _probe(self, sections: Sections, end_s: float) -> Sections:
+        """Return the times of a candidate's probes. They do not depend on its end, so that none is noticed later."""
+        if not lacks_interval(sections):
+            return {}
+
+        # The even probes cover the first half of the time that the target would take without any waiting.
+        steps = max(1, self.pilot.steps / sections["workers"] / (2 * EVEN_PROBES))
+        every_s = round_significant(steps * median_step_s(settings_of(sections)), 2)
+        return {"every_s": every_s, "thin_after": sections.get("probe", {}).get("thin_after", EVEN_PROBES)}
 
     def _speeds(self, sections: Sections, arms: dict[str, Sections]) -> pd.Series:
         """Return each arm's gradient steps per second."""

@@ -174,8 +174,8 @@ class Contest:
             return until
         tunings = [self._result(self._finalist(each), TUNING) for each in self.families]
         best_s = min((search_key(tuning)[0] for tuning in tunings if tuning.spent), default=math.inf)
-        held_s = cluster.target.hold_probes * cluster.probe.every_s
-        end_s = CONTROL_HORIZON * (best_s + self.entrants.average_s) + held_s
+        horizon_s = CONTROL_HORIZON * (best_s + self.entrants.average_s)
+        end_s = horizon_s + cluster.target.hold_probes * cluster.probe.grid.interval_s(horizon_s)
         if end_s >= (cluster.until.time_s or math.inf):
             return until
         return until | {"time_s": round_significant(end_s, 3)}

@@ -12,6 +12,7 @@ from ...estimates.cost import mean_gradient_s
 from ...formatting import round_significant
 from ...limits import MAP_CELLS
 from ...problems.scoring.metrics import part_of
+from ...scenario.default_probes import even_interval_s
 from ...scenario.derived import message_bytes
 from ...scenario.overrides import LEARNING_RATE, Sections, overlapping_keys, plain_copy, set_path
 from ...scenario.scenario import Scenario
@@ -125,7 +126,7 @@ def cell_sections(scenario: Scenario, cell: Cell) -> Sections:
 def _unslowed_sections(scenario: Scenario, cell: Cell) -> Sections:
     source = _source(cell)
     data = scenario.written() | {"save_models": "none"}
-    data["probe"].setdefault("every_s", scenario.probe.every_s)  # all entrants share it, also in a large problem
+    data["probe"].setdefault("every_s", even_interval_s(scenario))  # stored cells have it, also in a large problem
     del data["arms"]
     for key, value in cell.values.items():
         if key not in (SLOWDOWN, STRAGGLERS):

@@ -10,9 +10,10 @@ import numpy as np
 
 from ...analysis.significance import Standing, Times, median, standings
 from ...analysis.summary import TIME_TO_MODEL
-from ...analysis.target import missed_until_s
+from ...analysis.target import missed_until_s, resolution_s
 from ...scenario.overrides import Sections
 from ...settings import Target
+from ...settings.probe_grid import ProbeGrid
 
 AT_TARGET = ("time_s", "gradient_steps", "bytes_sent")
 """The columns of `probes` whose values at the target a score holds."""
@@ -70,9 +71,10 @@ class Score(NamedTuple):
 
     def times(self) -> Times:
         """Return the times by which the arm is compared with others."""
-        every_s = float(self.scenario["probe"]["every_s"])
-        target = Target(**self.scenario["target"])
-        return Times(self.times_s, every_s, float(missed_until_s(self._end_of_misses_s(), target, every_s)))
+        probe = self.scenario["probe"]
+        grid = ProbeGrid(float(probe["every_s"]), probe.get("thin_after"))
+        until_s = missed_until_s(self._end_of_misses_s(), Target(**self.scenario["target"]), grid)
+        return Times(self.times_s, resolution_s(grid, self.times_s), float(until_s))
 
     def _end_of_misses_s(self) -> float:
         """Return the time at which the runs that missed the target ended; infinite if there are none."""

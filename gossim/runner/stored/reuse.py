@@ -17,9 +17,9 @@ from ...tables.frames import concat_tables
 from ...tables.model_files import relative_path
 from ...tables.parts import Part, Parts, RecordedTables
 from ...tables.run_directory import SUPERSEDED, TRIALS, RunDirectory
-from ..task import Task, stored_digest
+from ..task import Identity, Task, stored_digest
 from .keys import ARM_KEYS, comparable, only_arm
-from .manifest import stale_dependencies
+from .manifest import outdated, stale_dependencies
 from .recovery import lost_model, stored_parts
 
 ENVIRONMENT = ("versions", "device", "executor")
@@ -27,7 +27,7 @@ ENVIRONMENT = ("versions", "device", "executor")
 
 
 def same_arms(scenario: Scenario, wanted: Mapping[str, Any], stored: Mapping[str, Any], path: Path) -> dict[str, str]:
-    """Return the stored name of each arm whose tasks the work in `path` may supply. Nothing else grants reuse.
+    """Return the stored name of each arm whose tasks the work in `path` may supply.
 
     Args:
         scenario: The scenario that is to run.
@@ -35,8 +35,7 @@ def same_arms(scenario: Scenario, wanted: Mapping[str, Any], stored: Mapping[str
         stored: The manifest of the stored run, or the header of a screening.
         path: The folder of the stored work.
     """
-    run = path.parents[1] if path.parent.name == TRIALS else path
-    if os.path.lexists(run / SUPERSEDED) or any(stored.get(entry) != wanted[entry] for entry in ENVIRONMENT):
+    if _is_superseded(path) or any(stored.get(entry) != wanted[entry] for entry in ENVIRONMENT):
         return {}
     if stored.get("continued_by") or wanted.get("continued_by"):  # two versions have a part in one of them
         return {}
@@ -47,6 +46,29 @@ def same_arms(scenario: Scenario, wanted: Mapping[str, Any], stored: Mapping[str
         if equal and not stale_dependencies(path, stored, only_arm(scenario, name)):
             names[name] = name if name in equal else equal[0]
     return names
+
+
+def has_only_another_target(source: RunDirectory, scenario: Scenario, identity: Identity) -> bool:
+    """Return whether an earlier version began this very run in `source`, but for another target or for none.
+
+    A target does not affect the training, so such a run is continued as if the command had only been repeated.
+    """
+    try:
+        manifest = source.begun
+        if manifest is None or manifest["versions"] == identity.versions or _is_superseded(source.path):
+            return False
+        stored = Identity.stored(source, manifest)
+    except InputError:  # a damaged run is only not reused
+        return False
+    before = identity._replace(scenario={**identity.scenario, "target": stored.scenario["target"]})
+    if before == identity or list(stored.scenario["arms"]) != list(scenario.arms):
+        return False
+    return not (before.changes(stored) or outdated(source.path, manifest, scenario))
+
+
+def _is_superseded(path: Path) -> bool:
+    run = path.parents[1] if path.parent.name == TRIALS else path
+    return os.path.lexists(run / SUPERSEDED)
 
 
 def supersede(paths: Iterable[Path]) -> None:
@@ -68,14 +90,17 @@ def reusable_parts(
         manifest = source.begun
         if manifest is None or not tasks:
             return
-        names = same_arms(tasks[0].scenario, wanted, manifest, source.path)
+        scenario = tasks[0].scenario
+        names = same_arms(scenario, wanted, manifest, source.path)
+        if manifest["versions"] == wanted["versions"] and has_only_another_target(source, scenario, tasks[0].identity):
+            names = {name: name for name in scenario.arms}
         unfinished = source.parts(stored_digest(source, manifest) if names and source.parts("").any() else "")
     except InputError:  # a damaged run is only not reused
         return
     matches = [((names[task.name], task.seed), task) for task in tasks if task.name in names]
     in_tables = stored_parts(source, dict(matches))
     for (was, seed), task in matches:
-        place = list(manifest[ARM_KEYS]).index(was)
+        place = list(manifest.get(ARM_KEYS) or names).index(was)
         part = _in_memory(unfinished.load(place, was, seed)) or in_tables.get((was, seed))
         if part is None or part.entry["status"] not in ("complete", "diverged"):
             if was == task.name and _has_same_values(task, unfinished, place):

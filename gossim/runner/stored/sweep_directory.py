@@ -109,7 +109,13 @@ class SweepDirectory:
         except InputError:
             return ["sweep.yaml cannot be read"]
         requested = yaml12.read(yaml12.write(dict(sweep.data)))
-        return list(differences(with_named_sections(stored), with_named_sections(requested)))
+        changes = list(differences(with_named_sections(stored), with_named_sections(requested)))
+
+        # Earlier versions wrote some defaults into the file.
+        with suppress(InputError), trusting(Trust(imports=False, files=False)):
+            if changes and SweepDirectory(self.path).sweep().points == sweep.points:
+                return []
+        return changes
 
     def set_aside(self, points: Iterable[Point], changes: list[str]) -> None:
         """Keep the stored definition, table and figures in `earlier/`, and move these points there."""

@@ -34,10 +34,10 @@ from ...tables.model_files import ModelFiles
 from ...tables.parts import Part, Parts, RecordedTables
 from ...tables.pieces import PIECE_ROWS
 from ...tables.run_directory import RunDirectory
-from ..task import Identity, Outcome, OutOfMemory, Resources, Task, stored_digest
+from ..task import Identity, Outcome, OutOfMemory, Resources, Task, stored_digest, warn_of_another_gossim
 from .manifest import carried_over, has_all_tasks, is_finished, new_manifest, stored_record, task_errors, timestamp
 from .recovery import lost_model, restore_parts
-from .reuse import reusable_parts
+from .reuse import has_only_another_target, reusable_parts
 
 IN_MEMORY_ROWS = 4 * PIECE_ROWS
 """The maximum number of table rows of finished tasks that stay in memory although they are also on disk."""
@@ -107,7 +107,7 @@ class TaskStore:
         if directory is None:
             return
         before = directory.begun if self.resumes else None
-        parts = directory.parts(stored_digest(directory, before) if before else self.identity.digest())
+        parts = directory.parts(stored_digest(directory, before) if before else self._new_identity().digest())
         self.resources = self.resources._replace(parts=parts)
         with self._timed():
             if before is None:
@@ -118,6 +118,15 @@ class TaskStore:
                 for task, part in reusable_parts(list(self.todo()), self.manifest, source, directory, parts):
                     self._keep(task, part, is_saved=False)
                     self.reused += 1
+
+    def _new_identity(self) -> Identity:
+        """Return the identity under which a new run is stored. If it continues an earlier version's, record that."""
+        for source in self.sources:
+            if has_only_another_target(source, self.scenario, self.identity):
+                self.manifest |= carried_over(source.manifest())
+                warn_of_another_gossim(source.path, self.manifest)
+                return self.identity._replace(versions=self.manifest["versions"], inputs=self.manifest["inputs"])
+        return self.identity
 
     def _resume(self, directory: RunDirectory, parts: Parts, before: dict[str, Any]) -> None:
         """Keep the tasks whose files are all on disk. `before` is the stored manifest."""

@@ -13,17 +13,19 @@ import pandas as pd
 
 from ...analysis.controls.arms import rate_grids
 from ...analysis.significance import fewest_seeds
-from ...compat.stored_form import has_trials_of_0_6
+from ...compat.stored_form import form_of_search, has_trials_of_0_6
 from ...errors import InputError
 from ...estimates.limits import require_feasible
 from ...formatting import counted
 from ...results import Results
 from ...scenario.overrides import plain_copy
 from ...scenario.scenario import Scenario
+from ...scenario.sources import Source
 from ...scenario.user_objects import with_names
 from ...scenario.vary import Values, Variant
 from ..plan import check_run
 from ..scheduler import AnyCluster, check_backend
+from ..stored.defaults import with_stored_defaults
 from ..stored.reruns import Rerun
 from .search import Search
 from .stages import require_feasible_trials, with_feasible_controls
@@ -98,6 +100,20 @@ class TuneOptions(NamedTuple):
     controls: bool
     limits: bool
 
+    def scenario(self, source: Source, out: str | Path | None, load: Callable[[Source], Scenario]) -> Scenario:
+        """Load the scenario to tune, in the form and with the defaults with which the search in `out` began."""
+
+        def build(form: Source) -> Scenario:
+            return with_stored_defaults([load(form)], out, self.over, self._recorded())[0]
+
+        return build(form_of_search(source, out, build, self))
+
+    def _recorded(self) -> Any:
+        """Return the options as a finished search stores them."""
+        search = self._asdict() | {"over": plain_copy(with_names(self.over, is_grid=True))}
+        del search["limits"], search["prune"]  # neither changes the choice
+        return json.loads(json.dumps(search, default=repr))
+
     def settled(
         self, scenario: Scenario, out: Path, is_default: bool, tell: Callable[[str], None], **options: Any
     ) -> Rerun:
@@ -108,9 +124,7 @@ class TuneOptions(NamedTuple):
             self.prepare(scenario, None, is_stored=True)
             check_run(scenario, limits=self.limits, **options)
 
-        search = self._asdict() | {"over": plain_copy(with_names(self.over, is_grid=True))}
-        del search["limits"], search["prune"]  # neither changes the choice
-        rerun = Rerun(scenario, out, is_default, json.loads(json.dumps(search, default=repr)), tell=tell)
+        rerun = Rerun(scenario, out, is_default, self._recorded(), tell=tell)
         rerun.choose_directory(options["force"], check)
         return rerun
 

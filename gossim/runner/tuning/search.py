@@ -12,7 +12,6 @@ import pandas as pd
 
 from ...analysis.summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed
 from ...errors import InputError, nearest
-from ...files.trust import trusting
 from ...formatting import round_significant
 from ...problems.scoring.metrics import SUBOPTIMALITY, on_part, part_of
 from ...scenario.overrides import LEARNING_RATE
@@ -280,11 +279,8 @@ def _without_saved_models(scenario: Scenario) -> Scenario:
     """Return the scenario in which no arm saves its models, as is wanted for trials."""
     if all(arm.save_models == "none" for arm in scenario.arms.values()):
         return scenario
-    data = scenario.written()
-    for section in (data, *data["arms"].values()):
-        section.pop("save_models", None)
-    with trusting(scenario.trust):
-        return Scenario.parse(data, "the trials")
+    arms = {name: arm | {"save_models": "none"} for name, arm in scenario.written()["arms"].items()}
+    return scenario._with_sections({"save_models": "none", "arms": arms}, "the trials")
 
 
 def _metric(scenario: Scenario, metric: str) -> tuple[str, float]:

@@ -18,7 +18,6 @@ from typing import Any
 from ...analysis.cells import View, check_view
 from ...analysis.diagnosis import log_diagnosis
 from ...columns import TABLES
-from ...compat.defaults_0_7 import sweep_with_stored_defaults
 from ...errors import InputError, RunError, error_line
 from ...estimates.cost import cost
 from ...estimates.limits import affordable_jobs, default_sweep_jobs, likely_device
@@ -43,6 +42,7 @@ from ..backends.processes import preload_packages
 from ..plan import plan_run
 from ..progress import NoProgress, PlainProgress
 from ..scheduler import AnyCluster, Work, open_backend, run_tasks, run_work
+from ..stored.defaults import sweep_with_stored_defaults
 from ..stored.manifest import OtherWork, is_finished, stored_device, stored_state, task_errors
 from ..stored.reruns import replacement_note
 from ..stored.stored_cells import DEFINITION, POINTS, RUN, SEEDS_TABLE, is_tuned_sweep, write_definition
@@ -70,7 +70,7 @@ def tune_sweep(
     view: View | None = None,
 ) -> TunedSweep:
     """Tune every point, and write the figure and the tables of a `view`. See `gossim.tune` for the other arguments."""
-    sweep = sweep_with_stored_defaults(sweep, None if force else out)
+    sweep = sweep_with_stored_defaults(sweep, None if force else out, request.over)
     log_warnings([] if quiet else sweep.warnings)
     request.check_backend(cluster, jobs)
     for key in request.over:

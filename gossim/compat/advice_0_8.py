@@ -1,0 +1,25 @@
+"""The rules of the advice in gossim 0.6 to 0.8, under which advice that these releases began continues."""
+
+from __future__ import annotations
+
+from ..decide.advice.advisor import Advisor
+from ..decide.advice.training import Training
+from ..formatting import round_significant
+from ..scenario.overrides import Sections
+
+
+class Training08(Training):
+    """Gives every candidate the same number of probes, however long it runs."""
+
+    PROBES = 100
+    CAVEATS = (
+        "An earlier gossim began this advice, so each method has its own interval between probes, and some are noticed "
+        "later at the target than others. For equal probes, pass --force or another --out.",
+    )
+
+    def _probe(self, sections: Sections, end_s: float) -> Sections:
+        return {"every_s": round_significant(end_s / self.PROBES, 2)}
+
+
+class Advisor08(Advisor):
+    TRAINING = Training08

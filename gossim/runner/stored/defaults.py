@@ -1,0 +1,169 @@
+"""A directory keeps the defaults with which it began.
+
+If a request does not state one of the `DERIVED_KEYS`, and is otherwise the stored one apart from its target, it gets
+the stored value. Neither a later version nor a new target then repeats the training.
+"""
+
+from __future__ import annotations
+
+import glob
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from ...errors import InputError
+from ...files.json_files import read_mapping
+from ...files.trust import Trust, trusting
+from ...process.call_cache import warn_once
+from ...scenario.default_probes import EVERY
+from ...scenario.defaults import FixedDefaults, arm_label, derived_values, fingerprint
+from ...scenario.scenario import Scenario, load
+from ...scenario.sweep import Sweep
+from ...scenario.vary import Values, vary_arms, with_common_probes
+from ...schema.violations import short
+from ...tables.run_directory import SCENARIO, SUCCESSOR, TRIALS, RunDirectory
+from ..task import versions
+from .reruns import SEARCH
+
+
+class _StoredWork(NamedTuple):
+    """A stored run, search or point of a sweep.
+
+    Attributes:
+        stages: The scenarios of its run and of its trials.
+        request: The scenario that was requested, or None for a search that has not recorded it.
+        search: The options of a search that has recorded them.
+        is_current: Whether this version began it, so that an edit can reuse its tasks.
+    """
+
+    stages: list[Scenario]
+    request: Scenario | None
+    search: Mapping[str, Any] | None
+    is_current: bool
+
+
+def with_stored_defaults(
+    scenarios: Sequence[Scenario], out: str | Path | None, grid: Values, search: Mapping[str, Any] | None = None
+) -> list[Scenario]:
+    """Return compared scenarios with the defaults of the work in `out`, or else with common probes.
+
+    Args:
+        scenarios: One scenario, or the points of a sweep.
+        out: The directory, unless it is to be replaced.
+        grid: The values that will be varied or tuned.
+        search: The options of the search that precedes the run, as in `Rerun`.
+    """
+    current = with_common_probes(scenarios, grid)
+    if out is None or not any(scenario._defaults for scenario in current):
+        return current
+
+    stored: dict[str, list[_StoredWork]] = {}
+    for work in _stored_work(Path(out)):
+        stored.setdefault(fingerprint(work.stages[0]), []).append(work)
+    found = [_continued(scenario, stored.get(fingerprint(scenario), []), grid, search) for scenario in current]
+    fixed = [work and _defaults_of(work, scenario) for work, scenario in zip(found, current, strict=True)]
+    first = next(filter(None, fixed), None)
+    if first is None:
+        return current
+
+    # A new point of a sweep is compared with the stored ones, so it follows them.
+    kept = [scenario._with_fixed(own or first) for scenario, own in zip(current, fixed, strict=True)]
+    _name_kept_defaults(out, current, kept, [work for work in found if work and not work.is_current])
+    return kept
+
+
+def sweep_with_stored_defaults(sweep: Sweep, out: str | Path | None, tuned: Values | None = None) -> Sweep:
+    """Apply `with_stored_defaults` to the points of a sweep. `tuned` is the grid of a tuned sweep."""
+    scenarios = [point.scenario for point in sweep.points]
+    return sweep.with_scenarios(with_stored_defaults(scenarios, out, tuned or {}))
+
+
+def _stored_work(out: Path) -> Iterator[_StoredWork]:
+    """Yield the work in a directory, in its numbered successors, and in its points."""
+    numbered = out.parent.glob(f"{glob.escape(out.name)}-[0-9]*") if glob.glob(SUCCESSOR, root_dir=out) else ()
+    points = (out / point for point in glob.glob("points/*", root_dir=out))
+    for folder in (out, *sorted(numbered), *sorted(points)):
+        work = None
+        # The command itself reports a damaged directory.
+        with suppress(InputError, OSError, LookupError, TypeError), trusting(Trust(imports=False, files=False)):
+            work = _read(RunDirectory(folder))
+        if work:
+            yield work
+
+
+def _read(directory: RunDirectory) -> _StoredWork:
+    trials = sorted(file.parent for file in directory.path.glob(f"{TRIALS}/*/{SCENARIO}"))
+    folders = [RunDirectory(path) for path in (directory.path, *trials) if (path / SCENARIO).is_file()]
+    stages = [load(folder.checked_path(SCENARIO)) for folder in folders]
+
+    # A kill may have left the latest stage without its header.
+    files = (folder.checked_path(name) for folder in folders for name in ("manifest.json", "screening.json"))
+    headers = [file for file in files if file.is_file()]
+    is_current = read_mapping(headers[0])["versions"]["gossim"] == versions()["gossim"]
+
+    file = directory.checked_path(f"{TRIALS}/{SEARCH}")
+    if not file.exists():
+        return _StoredWork(stages, None if trials else stages[0], None, is_current)
+    request = read_mapping(file)
+    return _StoredWork(stages, Scenario.parse(request["scenario"]), request["options"], is_current)
+
+
+def _continued(
+    scenario: Scenario, candidates: list[_StoredWork], grid: Values, search: Mapping[str, Any] | None
+) -> _StoredWork | None:
+    """Return the work that a request continues, among the `candidates` with its shared sections."""
+
+    def is_continued(work: _StoredWork) -> bool:
+        if work.request is None:
+            return True
+        varied = vary_arms(scenario, grid) if grid and not search else scenario
+        requested, stored = _arms_of(varied), _arms_of(work.request)
+        if work.is_current:  # any arm that an edit has not changed is reused
+            return scenario.seed == work.request.seed and bool({*requested.values()} & {*stored.values()})
+        return requested == stored and scenario.seeds == work.request.seeds and search == work.search
+
+    def closeness(work: _StoredWork) -> tuple[bool, ...]:
+        stored = work.request or work.stages[0]
+        return stored.target == scenario.target, derived_values(stored) == derived_values(scenario), work.is_current
+
+    return max(filter(is_continued, candidates), key=closeness, default=None)
+
+
+def _arms_of(scenario: Scenario) -> dict[str, str]:
+    return {name: fingerprint(arm) for name, arm in scenario.arms.items()}
+
+
+def _defaults_of(work: _StoredWork, scenario: Scenario) -> FixedDefaults:
+    stored = derived_values(work.stages[0])
+    shared = {key: value for key, value in stored.items() if key in scenario._defaults}
+    # In this version, an arm has other probes only if it states them.
+    stages = () if work.is_current else work.stages
+    arms = {arm_label(name, arm): derived_values(arm) for stage in stages for name, arm in stage.arms.items()}
+    return FixedDefaults(shared, arms)
+
+
+def _name_kept_defaults(
+    out: str | Path, current: list[Scenario], kept: list[Scenario], earlier: list[_StoredWork]
+) -> None:
+    """Warn about the defaults that a new directory would not have. `earlier` is the work of earlier versions."""
+    values: dict[str, set[Any]] = {}
+    for new, old in zip(current, kept, strict=True):
+        for name, arm in old.arms.items():
+            for key, value in derived_values(arm).items() - derived_values(new.arms[name]).items():
+                values.setdefault(key, set()).add(value)
+
+    arms = (arm for work in earlier for stage in work.stages for arm in stage.arms.values())
+    intervals_s = {arm.probe.every_s for arm in arms}
+    are_unequal = len(intervals_s) > 1 and EVERY in current[0]._defaults
+    if are_unequal:
+        values[EVERY] = intervals_s
+    if not values:
+        return
+
+    named = ", ".join(f"`{key}: {' or '.join(sorted(map(short, values[key])))}`" for key in sorted(values))
+    bias = "; unequal intervals favor the arm with the shorter one, which waits less" if are_unequal else ""
+    remedy = "to train again with the current defaults, choose another directory with --out, or pass --force"
+    if EVERY in values:
+        remedy = f"for finer probes, state {EVERY}; {remedy}"
+    warn_once(f"{out}: keeps the defaults with which it began, {named}{bias}; {remedy}")

@@ -1,0 +1,166 @@
+"""The default probes. They are the same for whatever is compared, because a time is rounded up to the next probe.
+
+A small problem has evenly spaced probes. In a large one, measuring must not cost more than training, so the interval
+grows with time: an early target is still resolved, and an arm that waits adds only a few probes.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from statistics import fmean, median_low
+from typing import Any
+
+from ..errors import CachedDrawsError, InputError
+from ..files.trust import current_trust
+from ..formatting import round_significant
+from ..settings import Settings, Target
+from .derived import parameter_bytes, steps_limit
+from .shared import Shared
+
+EVERY = "probe.every_s"
+THIN_AFTER = "probe.thin_after"
+TRAIN_SAMPLES = "probe.train_samples"
+FINAL_TRAIN_SAMPLES = "problem.evaluate.train_samples"
+PROBE_KEYS = (EVERY, THIN_AFTER, TRAIN_SAMPLES, FINAL_TRAIN_SAMPLES)
+"""The keys that get a default if a scenario has no `probe.every_s`. A small problem needs only the first."""
+
+PROBES = 50
+TIMED_WORKERS = 64
+"""The number of probes of a small problem, and the number of workers whose first steps give the duration of a run."""
+
+MAX_EVEN_PROBES = 2000
+"""If the interval of a short run would give a longer one more probes than this, they thin out after a quarter of it."""
+
+LARGE_SAMPLES = 10_000
+LARGE_PARAMETERS = 1_000_000
+"""A problem is large if it has more training samples or trainable parameters than this."""
+
+MIN_TRAIN_SAMPLES = 100
+MAX_TRAIN_SAMPLES = 2000
+"""The range of the default `probe.train_samples`, which is a tenth of the training split."""
+
+MIN_PROBES = 10
+MIN_PROBES_WITH_TARGET = 48
+MAX_PROBES = 128
+"""The range of the number of probes in a run of a large problem in which no worker waits."""
+
+MIN_EVEN_PROBES = 16
+"""The default `probe.thin_after` is a quarter of the probes, but at least this many, or all of them."""
+
+
+def default_probes(shared: Shared, arms: Iterable[Settings]) -> dict[str, Any]:
+    """Return the defaults of `PROBE_KEYS`. The arms matter only if the shared sections have no large problem."""
+    large = [shared] if _is_large(shared) else list(filter(_is_large, arms))
+    if not large:
+        return {EVERY: even_interval_s(shared)}
+    return finest([_growing_probes(settings, shared.target) for settings in large])
+
+
+def finest(defaults: Sequence[dict[str, Any]]) -> dict[str, Any]:
+    """Return the probes that several scenarios share in a comparison, given the defaults of each."""
+    intervals_s = [each[EVERY] for each in defaults]
+    common = {EVERY: min(intervals_s)}
+    for key in PROBE_KEYS[1:]:
+        if counts := [each[key] for each in defaults if key in each]:
+            common[key] = max(filter(None, counts), default=None)
+    if PROBES * max(intervals_s) > MAX_EVEN_PROBES * min(intervals_s):
+        common.setdefault(THIN_AFTER, MAX_EVEN_PROBES // 4)
+    return common
+
+
+def even_interval_s(settings: Settings) -> float:
+    """Return 1, 2 or 5 times a power of ten that gives about `PROBES` probes if no worker waits."""
+    step_s = fmean(_first_steps_s(settings))
+    end_s = _duration_s(settings, step_s)
+    if not math.isfinite(end_s):
+        return 1.0
+    wanted = max(end_s / PROBES, min(step_s, end_s), 1e-9)
+    exponent = math.floor(math.log10(wanted))
+    intervals = [float(f"{digit}e{exponent}") for digit in (1, 2, 5, 10)]
+    return min(intervals, key=lambda interval: abs(math.log(interval / wanted)))
+
+
+def median_step_s(settings: Settings) -> float:
+    """Return the time of a typical worker's step, which a straggler does not inflate, or 0 if it is unknown."""
+    return median_low(_first_steps_s(settings))
+
+
+def _first_steps_s(settings: Settings) -> list[float]:
+    if current_trust().files and settings.compute.time_s != "measured":
+        with suppress(InputError):  # the run reports data or a model that cannot be loaded
+            return [settings.gradient_s(0, worker)(0.0) for worker in range(min(settings.workers, TIMED_WORKERS))]
+    return [0.0]
+
+
+def _duration_s(settings: Settings, step_s: float) -> float:
+    """Return the duration of a run in which no worker waits. It is infinite if it is unknown."""
+    end_s = min(settings.until.time_s or math.inf, settings.budget_s())
+    if step_s:
+        with suppress(InputError):  # the run reports data that cannot be loaded
+            return min(end_s, (steps_limit(settings) or math.inf) / settings.workers * step_s)
+    return end_s
+
+
+def _growing_probes(settings: Settings, target: Target | None) -> dict[str, Any]:
+    """Return the defaults of a large problem: as many probes as its training outweighs."""
+    assert settings.problem is not None
+    assert settings.problem.data is not None
+    train_samples = _train_samples(settings, target)
+    step_s = median_step_s(settings)
+    end_s = _duration_s(settings, step_s)
+    if not (step_s and math.isfinite(end_s)):
+        return {EVERY: even_interval_s(settings), TRAIN_SAMPLES: train_samples}
+
+    trained_samples = end_s / step_s * settings.accumulate * sum(settings.batch_sizes)
+    affordable = int(trained_samples / _scored_samples(settings, train_samples))
+    count = min(MAX_PROBES, max(affordable, MIN_PROBES_WITH_TARGET if target else MIN_PROBES))
+
+    # After the even probes, each doubling of the time takes half as many again.
+    stated = settings.probe.model_fields_set
+    thin_after = settings.probe.thin_after if "thin_after" in stated else max(MIN_EVEN_PROBES, count // 4)
+    even = min(count, thin_after or count)
+    doublings = (count - even) / math.ceil(even / 2)
+    every_s = round_significant(max(step_s, end_s / even / 2**doublings), 2)
+
+    # Scoring the whole split at the last probe would outweigh such a run.
+    is_short = trained_samples < settings.problem.data.epoch_samples / 2
+    final_samples = train_samples if is_short and "train_samples" not in stated else None
+    return {EVERY: every_s, THIN_AFTER: even, TRAIN_SAMPLES: train_samples, FINAL_TRAIN_SAMPLES: final_samples}
+
+
+def _is_large(arm: Settings) -> bool:
+    """Convex models, full batches and data without a test split never count, because their training loss matters."""
+    if not current_trust().files:
+        return False
+    problem = arm.problem
+    if not (problem and problem.data) or problem.model.name in ("logistic", "linear") or arm.has_full_batches:
+        return False
+    try:
+        parameters = parameter_bytes(arm) * 8 // arm.number_bits
+        is_large = problem.data.train_samples > LARGE_SAMPLES or parameters > LARGE_PARAMETERS
+        return is_large and problem.data.has_test_split
+    except CachedDrawsError:  # only the first call of a factory reveals this
+        raise
+    except (InputError, MemoryError):  # the run reports it
+        return False
+
+
+def _train_samples(arm: Settings, target: Target | None) -> int | None:
+    assert arm.problem is not None
+    assert arm.problem.data is not None
+    is_stated = "train_samples" in arm.probe.model_fields_set or arm.problem.evaluate.train_samples
+    if is_stated or (target and {"train", "share"} & set(target.measure.split("_"))):
+        return arm.probe.train_samples
+    return min(MAX_TRAIN_SAMPLES, max(MIN_TRAIN_SAMPLES, arm.problem.data.epoch_samples // 10))
+
+
+def _scored_samples(arm: Settings, train_samples: int | None) -> int:
+    """Return the number of samples on which one probe evaluates the mean model."""
+    assert arm.problem is not None
+    assert arm.problem.data is not None
+    limits = dict(arm.problem.evaluate)
+    sizes = {split: limits[f"{split}_samples"] or size for split, size in arm.problem.data.split_sizes().items()}
+    sizes["train"] = min(sizes["train"], train_samples or sizes["train"])
+    return sum(sizes.values())
