@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import math
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
@@ -10,6 +11,7 @@ import numpy as np
 
 from ..cluster.byzantine import sound_workers
 from ..errors import Diverged
+from ..problems.scores import Losses
 from ..problems.scoring.metrics import SUBOPTIMALITY, Measure
 from ..process.activity import ProbeTimer
 from ..rng import Purpose, stream
@@ -70,6 +72,7 @@ class Recorder:
         seed: int = 0,
     ):
         self.seed = seed
+        self._latest: dict[bytes, Losses] = {}  # by the digest of the model that the last probe scored
         self.gap = gap
         self.functions = functions
         self.problem: Any = problem
@@ -134,7 +137,7 @@ class Recorder:
         mean, distances, layers, squared_bias, pairwise, modes = spread(rows, stats, self.extras)
         model = mean if server is None else server
         problem = self._problem_at(stats)
-        losses = problem.losses(model)
+        losses = self._losses(problem, model, stats)
         if losses.diverged or not all(math.isfinite(distances[worker]) for worker in present):
             raise Diverged(stats.time_s, stats.gradient_steps)
         measured = Measurements(
@@ -167,6 +170,15 @@ class Recorder:
             measured = measured._replace(models=dict(zip([None, *workers], files, strict=True)))
         return measured
 
+    def _losses(self, problem: Any, model: Array, stats: ProbeStats) -> Losses:
+        """Score a model. A growing grid begins with probes between which a waiting arm's model often stays the same."""
+        if self.probe.thin_after is None or stats.is_last:
+            return problem.losses(model)
+        digest = hashlib.sha256(np.ascontiguousarray(to_numpy(model))).digest()
+        if digest not in self._latest:
+            self._latest = {digest: problem.losses(model)}
+        return self._latest[digest]
+
     def _problem_at(self, stats: ProbeStats) -> Any:
         """Return the problem that a probe evaluates. The last probe ignores `probe.train_samples`."""
         count = self.probe.train_samples
@@ -182,6 +194,7 @@ class Recorder:
             count = MAX_FINAL_MODELS
             if self.problem.dim > CHEAP_PARAMETERS or getattr(self.problem, "large_operations", False):
                 probes = 1 + math.ceil(self.probe.grid.intervals_until(stats.time_s))
+                probes = min(probes, self.probe.thin_after or probes)  # so that waiting adds no models
                 count = min(count, max(1, probes // 2))
             workers = stream(self.seed, Purpose.SCORED).permutation(sorted(set(stats.participants)))[:count]
             local = [self.problem.local_losses(stacked(rows[m]), m, part).columns() for m in sorted(workers.tolist())]

@@ -88,12 +88,17 @@ def derived_defaults(draft: Compared, given: Mapping[str, Any], merged: Sections
 def _unstated(settings: Settings, sections: Sections, probes: Sections, fixed: Mapping[str, Any]) -> Sections:
     """Return the defaults that apply to the shared sections, or to one arm."""
     defaults = {key: value for key, value in probes.items() if key == EVERY or not _is_stated(sections, key)}
-    if not (settings.problem and settings.problem.data):
-        defaults.pop(FINAL_TRAIN_SAMPLES, None)
     for key in IMPLIED_KEYS:
         if isinstance(value := get_path(sections, key), Implied):
             defaults[key] = str(value)
-    return {key: fixed.get(key, value) for key, value in defaults.items()}
+    defaults = {key: fixed.get(key, value) for key, value in defaults.items()}
+
+    # The number of samples may come from another arm or point, which has more data.
+    data = settings.problem.data if settings.problem else None
+    samples = defaults.get(FINAL_TRAIN_SAMPLES)
+    if data is None or (samples and samples > data.split_sizes()["train"]):
+        defaults.pop(FINAL_TRAIN_SAMPLES, None)
+    return defaults
 
 
 def _is_stated(sections: Sections, key: str) -> bool:

@@ -45,13 +45,13 @@ def to_array(values: Any) -> np.ndarray:
 
 def inputs_and_target(sample: Any) -> tuple[Any, Any]:
     """Split a pair or a dictionary into inputs and target. Raises TypeError for anything else."""
+    if isinstance(sample, (tuple, list)) and len(sample) == 2:
+        return sample[0], sample[1]
     if isinstance(sample, Mapping):
         label = next((key for key in LABEL_KEYS if key in sample), None)
         if label is None:
             raise TypeError(f"a dictionary has the keys {list(sample)}, but neither 'labels' nor 'label'; {WITH_STEP}")
         return {key: sample[key] for key in sample if key not in LABEL_KEYS}, sample[label]
-    if isinstance(sample, tuple | list) and len(sample) == 2:
-        return sample[0], sample[1]
     size = f" of {len(sample)} items" if isinstance(sample, tuple | list) else ""
     kind = f"{type(sample).__name__}{size}"
     raise TypeError(f"a sample is a {kind}, not (input, label) or a dictionary with 'labels'; {WITH_STEP}")
@@ -103,17 +103,19 @@ def snapshot(value: Any) -> Any:
     """Copy the arrays of an input or a target, because a `Dataset` may reuse their memory for its next sample."""
     if type(value) is int:  # the usual label
         return np.array(value)
+    if type(value).__module__ == "torch":  # the usual input
+        return value.numpy(force=True).copy()
     if isinstance(value, Mapping):
         return {key: snapshot(value[key]) for key in value}
     return np.array(to_array(value))
 
 
 def _stack(name: str, values: Sequence[Any]) -> np.ndarray:
-    arrays = [to_array(value) for value in values]
+    arrays = [value if type(value) is np.ndarray else to_array(value) for value in values]
     for other in arrays:
         if other.shape != arrays[0].shape:
             raise ValueError(different_shapes(name, arrays[0].shape, other.shape))
-    return np.stack(arrays)
+    return np.array(arrays)  # faster than `np.stack` for many small arrays
 
 
 def different_shapes(name: str, first: tuple[int, ...], other: tuple[int, ...]) -> str:

@@ -60,7 +60,11 @@ from .trial import TRIAL_SAMPLES, ModelTraits, run_trial
 from .unbatched import CONVOLUTIONS, Batch, Copies, Copy
 
 CONVOLUTION_CHUNK = 50
-"""The number of samples that an unbatched convolutional model evaluates at a time, so that activations stay cached."""
+CONVOLUTION_BYTES = 2**23
+"""An unbatched convolutional model evaluates that many samples at a time, so that its activations stay cached.
+
+It takes more as long as a gradient on them would save at most this many bytes, because the calls then dominate.
+"""
 
 SCALAR_CHUNK = 50
 """The batch size at which probes evaluate a step or a scalar function, whose value may depend on that size."""
@@ -153,7 +157,9 @@ class SupervisedProblem(SampledProblem):
             self._make()
         if not self.method.batched:
             self._compute_unbatched()
-            self.chunk = CONVOLUTION_CHUNK if self.convolutions else self.chunk
+        if self.unbatched and self.convolutions:
+            cached = CONVOLUTION_BYTES * TRIAL_SAMPLES // max(1, trial.kept_bytes)
+            self.chunk = max(CONVOLUTION_CHUNK, min(self.chunk, cached))
         if self.objective.convention.is_scalar and getattr(self.loss, "reduction", "mean") is None:
             self.chunk = min(self.chunk, SCALAR_CHUNK)
 
