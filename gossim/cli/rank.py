@@ -50,6 +50,7 @@ def rank_command(
     from ..decide.ranking.rules import Rules
     from ..decide.study.score import SCREENING, Score
     from ..decide.study.store import Request
+    from ..runner.workload import Workload
 
     permit_imports()
     out = out or Path("runs/ranking_small" if small else "runs/ranking")
@@ -78,8 +79,9 @@ def rank_command(
             show_warnings([kept_beside(out, "ranking", earlier.release)], quiet)
         show_warnings(rules.warnings(), quiet)
         if ranking.missing:
-            hours = f"{ranking.work_s / 3600:.2g}"
-            show(f"{ranking.missing} tuned runs: about {hours} CPU hours. After Ctrl-C, the same command resumes.")
+            size = f"{ranking.missing} tuned runs"
+            show(f"{size}. After Ctrl-C, the same command resumes.")
+            Workload(size, ranking.tasks, "name fewer algorithms, or pass --small").announce(show)
         ranking.complete(jobs, report)
         show("")
         results = ranking.results()

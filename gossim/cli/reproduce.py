@@ -104,13 +104,16 @@ def open_finished(directory: Path) -> Results:
 
 
 def _run(name: str, scenario: Scenario, directory: Path | None, jobs: int | None) -> Results:
+    from ..runner.progress_bars import LiveProgress
     from ..runner.run import run
+    from ..runner.workload import Workload
 
     notes = new_console(stderr=True, highlight=False, markup=False)
     notes.print(f"running {name}" + (f" in {directory}" if directory else ""), markup=False)
     show_warnings(scenario.warnings)
-    with notes.status("Simulating"):
-        return run(scenario, directory, jobs=jobs, figures=False, quiet=True)
+    Workload.of_runs([scenario]).announce(notes.print)
+    with LiveProgress(scenario, notes) as progress:
+        return run(scenario, directory, jobs=jobs, figures=False, quiet=True, progress=progress)
 
 
 def _show_list(console: Console) -> None:

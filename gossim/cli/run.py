@@ -148,8 +148,6 @@ def run_command(
             raise typer.Exit(INTERRUPTED) from None
     if real or times_of:
         notes.print(preface(loaded, times_of), highlight=False, markup=False)
-    if plan.estimate:
-        notes.print(f"estimated: {plan.estimate}", highlight=False, markup=False)
     store = plan.directory
     assert store is not None
     with _errors_prefixed_with_path(scenario):

@@ -98,9 +98,8 @@ def sweep_command(
     show_warnings(definition.warnings, quiet)
     notes = new_console(stderr=True, quiet=quiet)
     points = definition.part(*place) if place else definition.points
-    estimate = None if no_limits or not points else require_feasible_points(points)
-    if estimate:
-        notes.print(f"estimated: {estimate}", highlight=False, markup=False)
+    if not no_limits:
+        require_feasible_points(points)  # before the slow imports
     from ..runner import sweep as sweeping
     from ..runner.progress_bars import SweepBar
 

@@ -51,8 +51,14 @@ TASK_S = 5e-3
 EVENT_S = 3e-5
 PROBE_S = 1e-3
 FLOPS_PER_S = 2e10
+MOVE_FLOPS = 100
+"""The speed of one core, and the operations that take as long as moving a parameter through memory."""
+
 REUSES = 15
-"""The speed of one core, and a guess of how often per sample a convolutional or custom model uses each parameter."""
+"""A guess of how often per sample a convolutional or custom model uses each parameter.
+
+It serves choices that must not depend on a timing, or that precede building the model. `runner.workload` times it.
+"""
 
 READ_S = 2e-4
 """The additional time of a step in an algorithm that reads values, because fewer operations are batched."""
@@ -265,7 +271,7 @@ def data_memory(arm: Arm, dim: int, on_gpu: bool) -> Amounts:
     problem = arm.problem
     itemsize = arm.number_bits // 8
     samples = 0.0
-    footprint = _footprint(arm)
+    footprint = arm_footprint(arm)
     if problem and problem.data:
         data = problem.data
         batch = _largest_batch(arm)
@@ -281,7 +287,7 @@ def data_memory(arm: Arm, dim: int, on_gpu: bool) -> Amounts:
     return memory
 
 
-def _footprint(arm: Arm) -> Footprint:
+def arm_footprint(arm: Arm) -> Footprint:
     if arm.problem is None or (data := arm.problem.data) is None:
         return Footprint()
     return footprint_of(arm.problem.model, data.shape, outputs_of(data))
@@ -298,9 +304,9 @@ def large_rows(arm: Arm, peers: float) -> float:
 
 
 def _operations(arm: Arm, dim: int, steps: float, probes: float) -> float:
-    """Estimate the arithmetic operations. Moving a parameter through memory counts as 100."""
+    """Estimate the arithmetic operations."""
     problem = arm.problem
-    moved = 100 * dim * (steps + probes * arm.workers)
+    moved = MOVE_FLOPS * dim * (steps + probes * arm.workers)
     if problem is None or problem.data is None:
         return moved
     uses = 1 if problem.model.name in ("mlp", "logistic", "linear") else REUSES
@@ -308,4 +314,4 @@ def _operations(arm: Arm, dim: int, steps: float, probes: float) -> float:
     evaluated = 1.25 * (problem.evaluate.train_samples or problem.data.train_samples)
     own = arm.probe.own_models * min(arm.workers, arm.probe.own_models_sample or arm.workers)
     evaluated *= 1 + own + bool(arm.probe.running_average)
-    return moved + (dim + _footprint(arm).frozen) * uses * (6 * steps * _largest_batch(arm) + 2 * probes * evaluated)
+    return moved + (dim + arm_footprint(arm).frozen) * uses * (6 * steps * _largest_batch(arm) + 2 * probes * evaluated)

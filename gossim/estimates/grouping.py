@@ -17,12 +17,13 @@ from ..process.call_cache import call_cache
 from ..scenario.arm import Arm
 from ..scenario.derived import parameter_bytes
 from ..sim.state.inspection import methods_used
-from .cost import cost
+from .cost import arm_footprint, cost
 
 Run = TypeVar("Run")
 
 MIN_GROUPED_STEPS = 64
 MAX_GROUPED_STEP_S = 5e-4
+MAX_GROUPED_ACTIVATIONS = 2**18
 """Grouping does not speed up a run with fewer steps, or on a CPU one with longer steps, where arithmetic dominates."""
 
 MAX_RUNS = 24
@@ -66,6 +67,7 @@ def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
         not (arm.problem and arm.optimizer)
         or (arm.workers == 1 and not _rounds_alone_as_in_a_batch(arm, device))
         or arm.has_full_batches
+        or (arm.problem.data and arm.problem.data.in_files)  # slow reads would delay a group's checkpoints
         or isinstance(arm.optimizer, TorchSettings)
         or len(set(arm.batch_sizes)) > 1
         or Capability.STATELESS not in capabilities_of(arm.algorithm)
@@ -78,6 +80,7 @@ def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
     most = min(MAX_RUNS, min(workers, size_bytes // row_bytes) // arm.workers)
     estimate = cost(arm, dim=row_bytes * 8 // arm.number_bits)
     is_slow = device == "cpu" and estimate.work_s - estimate.clock_s > MAX_GROUPED_STEP_S * estimate.steps
+    is_slow |= device == "cpu" and arm_footprint(arm).activations * arm.batch_sizes[0] > MAX_GROUPED_ACTIVATIONS
     if most < 2 or row_bytes >= LARGE_ROW_BYTES[device] or estimate.steps < MIN_GROUPED_STEPS or is_slow:
         return None
     rate = None if isinstance(arm.optimizer.learning_rate, tuple) else {"optimizer": {"learning_rate"}}

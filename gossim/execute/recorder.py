@@ -174,7 +174,7 @@ class Recorder:
         """Score a model. A growing grid begins with probes between which a waiting arm's model often stays the same."""
         if self.probe.thin_after is None or stats.is_last:
             return problem.losses(model)
-        digest = hashlib.sha256(np.ascontiguousarray(to_numpy(model))).digest()
+        digest = hashlib.sha256(np.ascontiguousarray(to_numpy(model)).data).digest()
         if digest not in self._latest:
             self._latest = {digest: problem.losses(model)}
         return self._latest[digest]

@@ -18,8 +18,8 @@ from .call_cache import call_cache, warn_once
 Arguments = ParamSpec("Arguments")
 Result = TypeVar("Result")
 
-FIRST_LINE_S = 5.0
-"""The wall time before the first line. The pause between two lines grows to half of the elapsed time."""
+LINE_EVERY_S = 5.0
+"""The wall time before the first line, and the shortest one between two lines."""
 
 LONG_RUN_S = 20.0
 MIN_TIMED_PROBES = 4
@@ -40,11 +40,13 @@ class _Activity:
 
     def print_until(self, ended: threading.Event) -> None:
         begun_s = time.monotonic()
-        elapsed_s = 0.0
-        while not ended.wait(max(FIRST_LINE_S, elapsed_s / 2)):
-            elapsed_s = time.monotonic() - begun_s
-            if text := self.text:
-                print(f"[{timedelta(seconds=round(elapsed_s))}] {text}", file=sys.stderr, flush=True)
+        printed = ""
+        while not ended.wait(LINE_EVERY_S):
+            text = self.text
+            if text and text != printed:
+                elapsed = timedelta(seconds=round(time.monotonic() - begun_s))
+                print(f"[{elapsed}] {text}", file=sys.stderr, flush=True)
+                printed = text
 
 
 _current: ContextVar[_Activity | None] = ContextVar("activity", default=None)
@@ -83,10 +85,15 @@ def report_activity(text: str) -> str:
     return previous
 
 
+def is_quiet() -> bool:
+    """Return whether the current call prints nothing about its progress."""
+    activity = _current.get()
+    return activity is None or activity.quiet
+
+
 def tell_once(text: str) -> None:
     """Print a line on standard error, unless the call is quiet or has already printed it."""
-    activity = _current.get()
-    if activity and not activity.quiet and (tell_once, text) not in call_cache():
+    if not is_quiet() and (tell_once, text) not in call_cache():
         call_cache()[tell_once, text] = True
         print(text, file=sys.stderr, flush=True)
 
@@ -119,6 +126,5 @@ class ProbeTimer:
 
 def warn_of_slow_probes(share: float) -> None:
     """Warn once if probes take over half of the time, unless the call is quiet."""
-    activity = _current.get()
-    if share > 0.5 and activity and not activity.quiet:
+    if share > 0.5 and not is_quiet():
         warn_once(SLOW_PROBES)

@@ -10,6 +10,7 @@ import time
 import zipfile
 import zlib
 from array import array
+from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from typing import IO, Any, NamedTuple
@@ -35,6 +36,9 @@ CHECKS_PER_INTERVAL = 4
 
 QUICK_S = 0.25
 """Work that takes fewer seconds than this is never split in order to check whether a checkpoint is due."""
+
+REPORT_S = 2.0
+"""A window is executed in parts of at most about this many seconds, after which its progress is reported."""
 
 VALUES = "values.npy"
 """The archive member with the contents of the rows."""
@@ -94,7 +98,9 @@ class Checkpoints:
         every_s: The wall time between two checkpoints.
         loaded: Returns the record of the user's files on which the task depends so far.
         agreed: If several processes run the task together, maps this process's value to that of rank 0.
-        resumed: Called when the replay reaches the checkpoint, with the wall time originally spent to get there.
+        resumed: Called when the replay reaches the checkpoint, with the arguments of `Progress.resumed`.
+        advance: Called from time to time within a slow window, with the simulated time and the steps so far.
+        further: Returns further entries for the checkpoint's `ABOUT`.
     """
 
     def __init__(
@@ -105,7 +111,9 @@ class Checkpoints:
         every_s: float,
         loaded: Callable[[], Loaded],
         agreed: Callable[[Any], Any] = lambda value: value,
-        resumed: Callable[[float], None] = lambda seconds: None,
+        resumed: Callable[[float, int, float], None] = lambda time_s, steps, seconds: None,
+        advance: Callable[[float, int], None] = lambda time_s, steps: None,
+        further: Callable[[], dict[str, Any]] = dict,
     ):
         self.world = world
         self.plane = plane
@@ -114,11 +122,14 @@ class Checkpoints:
         self.loaded = loaded
         self.agreed = agreed
         self.resumed = resumed
+        self.advance = advance
+        self.further = further
+        self._ends = deque([(0.0, 0)] * 2, maxlen=2)  # the time and the steps after the last two windows
         self.begun_s = time.monotonic()
         self.due_s = time.monotonic() + every_s
         self.windows = self.digest = 0
         self.is_quick = False
-        self.chunk_s = max(every_s / CHECKS_PER_INTERVAL, QUICK_S)
+        self.chunk_s = min(REPORT_S, max(every_s / CHECKS_PER_INTERVAL, QUICK_S))
         self.values = np.zeros((0, 0))
         self.reads = array("d")
         self._replayed = 0  # the position in `reads` during the replay
@@ -132,7 +143,9 @@ class Checkpoints:
     def count(self, window: Sequence[Op]) -> None:
         """Count the next window and add it to the digest."""
         self.windows += 1
-        self.digest = _digest_with(self.digest, window, self.world)
+        self._ends.append((self.world.clock.now_s, self.world.gradient_steps))
+        if self._can_save or self.ahead:
+            self.digest = _digest_with(self.digest, window, self.world)
 
     def run(self, window: Sequence[Op]) -> bool:
         """Execute the part of the next window that the checkpoint does not cover.
@@ -149,7 +162,7 @@ class Checkpoints:
         if position and self.windows < position.windows:
             return False
         if position and position.waves is None:
-            self._restore(position, rows_in_use(self.world))
+            self._restore(position, rows_in_use(self.world), 1.0)
             return False
         if self.is_quick:
             self.plane.run(window, rows_to_keep(self.world))
@@ -207,15 +220,27 @@ class Checkpoints:
         done = (position and position.waves) or 0
         count = 2
         if position:
-            self._restore(position, waves.rows_needed(done, afterwards))
+            self._restore(position, waves.rows_needed(done, afterwards), done / waves.count)
+
+        reported_s = time.monotonic()
         while done < waves.count:
             begun_s = time.monotonic()
             self.plane.run(waves.between(done, done + count), afterwards if done + count >= waves.count else None)
             done = done + count
+
+            # Only some waves have gradients, so a few quick ones do not justify a long chunk.
             wave_s = max(time.monotonic() - begun_s, 1e-6) / max(count - 1, 1)
-            count = self.agreed(math.ceil(min(self.chunk_s / wave_s, waves.count)))
+            count = self.agreed(math.ceil(min(self.chunk_s / wave_s, 2 * count)))
             if done < waves.count and self.is_due():
                 self.save(waves.rows_needed(done, afterwards), done)
+            if done < waves.count and time.monotonic() - reported_s > REPORT_S / 2:
+                self.advance(*self._reached(done / waves.count))
+                reported_s = time.monotonic()
+
+    def _reached(self, share: float) -> tuple[float, int]:
+        """Interpolate the simulated time and the steps after a share of the current window."""
+        (before_s, steps_before), (after_s, steps_after) = self._ends
+        return after_s - (1 - share) * (after_s - before_s), round(steps_before + share * (steps_after - steps_before))
 
     def is_due(self) -> bool:
         return bool(self.agreed(time.monotonic() >= self.due_s))
@@ -244,7 +269,7 @@ class Checkpoints:
         pieces, frames, _ = self.record.probed()
         about = {"identity": parts.identity, "pieces": len(pieces), LOADED: self.loaded(), **position._asdict()}
         with parts.written(parts.checkpoint(self.record.place, self.record.seed)) as archive:
-            archive.writestr(ABOUT, json.dumps(about))
+            archive.writestr(ABOUT, json.dumps(about | self.further()))
             with archive.open(VALUES, "w", force_zip64=True) as file:
                 _write_blocks(file, blocks, len(position.rows) - len(position.copies))
             if average := self.record.observed.running_average:
@@ -291,7 +316,7 @@ class Checkpoints:
                 return position
         return None
 
-    def _restore(self, position: Position, rows: list[int]) -> None:
+    def _restore(self, position: Position, rows: list[int], share: float) -> None:
         if (self.digest, rows, self._replayed) != (position.digest, position.rows, len(self.reads)):
             raise NotRepeated
         copies = dict(position.copies)
@@ -299,7 +324,7 @@ class Checkpoints:
         if copies:
             self.plane.run([Combine(row, ((1.0, original),)) for row, original in copies.items()])
         self.ahead, self.values, self.begun_s = None, np.zeros((0, 0)), time.monotonic() - position.seconds
-        self.resumed(position.seconds)
+        self.resumed(*self._reached(share), position.seconds)
 
 
 def _write_blocks(file: IO[bytes], blocks: Iterable[np.ndarray], rows: int) -> None:

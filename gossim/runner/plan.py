@@ -27,6 +27,7 @@ from .scheduler import AnyCluster, check_backend, open_backend, run_tasks
 from .stored.manifest import stored_device, stored_state, task_errors
 from .stored.task_store import TaskStore, check_arms, reject_reads
 from .task import CHECKPOINT_EVERY_S, REAL, Identity, Resources, Task, parse_executor
+from .workload import Workload, expect_work
 
 
 def plan_run(
@@ -65,11 +66,10 @@ def plan_run(
     if real:
         cluster = _real_processes(scenario, identity, cluster, jobs, verify)
     is_stored = directory is not None and not force and stored_state(directory, scenario, identity) == "finished"
-    estimate = None
     if limits and not is_stored:
-        estimate = require_feasible(scenario, identity.with_gradients, directory is not None)
+        require_feasible(scenario, identity.with_gradients, directory is not None)
     resources = Resources(checkpoint_every_s=checkpoint_every_s, stopwatch=stopwatch)
-    return RunPlan(scenario, identity, directory, resources, cluster, jobs, force, limits, verify, is_stored, estimate)
+    return RunPlan(scenario, identity, directory, resources, cluster, jobs, force, limits, verify, is_stored)
 
 
 @dataclass(frozen=True)
@@ -78,7 +78,6 @@ class RunPlan:
 
     Attributes:
         is_stored: Whether `directory` already holds the finished run.
-        estimate: A description of the expected cost, if the run takes more than an hour of work.
     """
 
     scenario: Scenario
@@ -91,7 +90,6 @@ class RunPlan:
     limits: bool
     verify: bool
     is_stored: bool
-    estimate: str | None
 
     def execute(self, progress: Progress, sources: Sequence[RunDirectory] = ()) -> Results:
         """Run the tasks that neither the directory nor one of the `sources` has.
@@ -107,6 +105,7 @@ class RunPlan:
         with (self.resources.stopwatch or NullStopwatch()).share("preparing"):
             store, jobs = self.prepare(progress)
         store.sources = sources
+        expect_work(lambda: Workload.of_runs([self.scenario]))
         on_gpu = store.identity.device == "cuda"
         with open_backend(self.cluster, jobs, on_gpu) as backend, directory.reserved() if directory else nullcontext():
             if directory and not self.force:  # another process may have started this run in the meantime

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import Protocol
 
 from ..process.activity import report_activity, tell_once
@@ -51,21 +52,24 @@ class NoProgress:
 
 
 class PlainProgress(NoProgress):
-    """Reports the current task to `gossim.process.activity`. `tasks` is their total number, if it is known."""
+    """Reports the totals of all tasks to `gossim.process.activity`. `tasks` is their number, if it is known."""
 
     def __init__(self, tasks: int = 0):
         self.of_tasks = f" of {tasks:,}" if tasks else ""
         self.finished = 0
-        self.task = ""
-        self.of_steps = ""
+        self.total_steps = 0
+        self.steps = Counter[object]()  # of each running task
+        self.current: object = None
 
     def arm(self, name: str, seed: int, settings: Arm, gradient_steps: int | None) -> None:
-        self.task = f"{self.finished:,}{self.of_tasks} tasks finished; running arm '{name}', seed {seed}"
-        self.of_steps = f" of {gradient_steps:,}" if gradient_steps else ""
-        report_activity(self.task)
+        self.current = id(settings), seed  # the points of a sweep have arms of the same name
+        self._report()
 
     def advance(self, time_s: float, gradient_steps: int) -> None:
-        report_activity(f"{self.task}: {gradient_steps:,}{self.of_steps} steps")
+        added = max(0, gradient_steps - self.steps[self.current])  # a task may have restarted
+        self.steps[self.current] += added
+        self.total_steps += added
+        self._report()
 
     def kept(self, name: str, seed: int) -> None:
         self.finished += 1
@@ -73,7 +77,11 @@ class PlainProgress(NoProgress):
 
     def done(self, message: str | None) -> None:
         self.finished += 1
-        report_activity(f"{self.finished:,}{self.of_tasks} tasks finished")
+        del self.steps[self.current]
+        self._report()
+
+    def _report(self) -> None:
+        report_activity(f"{self.finished:,}{self.of_tasks} tasks finished, {self.total_steps:,} steps so far")
 
 
 class SweepProgress(Protocol):

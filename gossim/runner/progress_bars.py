@@ -14,7 +14,7 @@ from rich.console import Console
 from rich.progress import BarColumn, Progress, TextColumn, TimeElapsedColumn, TimeRemainingColumn
 
 from ..formatting import counted, without_seed
-from ..process.activity import report_activity
+from ..process.activity import LINE_EVERY_S, report_activity
 from ..scenario.arm import Arm
 from ..scenario.scenario import Scenario
 from ..scenario.sweep import Point
@@ -25,8 +25,6 @@ MANY_TASKS = 10_000
 SHOWN_EVERY_S = 0.1
 """Seconds of wall time between updates of the bars."""
 
-LINE_EVERY_S = 20.0
-"""Without a terminal, the shortest wall time between two lines. It grows to half of the elapsed time."""
 
 MEASURED_SHARE = 0.1
 MEASURED_S = 300.0
@@ -85,6 +83,8 @@ class LiveProgress(_Bars):
         self.due_s = 0.0
         self.line_due_s = self.begun_s + LINE_EVERY_S
         self.reused = 0
+        self.total_steps = 0
+        self.shown = 0.0  # the position of the overall bar
         self.said: set[str] = set()
         self.first_report: tuple[float, float] | None = None  # its wall time, and the tasks that had run by then
         if runs >= MANY_TASKS:
@@ -92,6 +92,8 @@ class LiveProgress(_Bars):
 
     def arm(self, name: str, seed: int, settings: Arm, gradient_steps: int | None) -> None:
         self.now = self.running.setdefault((name, seed), _RunningTask(name, seed, settings, gradient_steps))
+        if not self.due_s:  # the first task has begun
+            self.bars.update(self.all, text="running")
 
     def kept(self, name: str, seed: int) -> None:
         self.finished[name] += 1
@@ -106,8 +108,9 @@ class LiveProgress(_Bars):
         self.before += self.now.share
 
     def advance(self, time_s: float, gradient_steps: int) -> None:
-        self.now.time_s = time_s
-        self.now.steps = gradient_steps
+        self.total_steps += max(0, gradient_steps - self.now.steps)
+        self.now.time_s = max(self.now.time_s, time_s)  # a task may have restarted
+        self.now.steps = max(self.now.steps, gradient_steps)
         if time.perf_counter() >= self.due_s:
             self._print_line(self._show())
 
@@ -127,7 +130,7 @@ class LiveProgress(_Bars):
         is_reuse_news = self.reused and finished == total
         if (self.console.is_terminal and not is_reuse_news) or (finished < total and now_s < self.line_due_s):
             return
-        self.line_due_s = now_s + max(LINE_EVERY_S, (now_s - self.begun_s) / 2)
+        self.line_due_s = now_s + LINE_EVERY_S
         line = f"{finished:,} of {counted(total, 'task')} finished"
         if self.reused:
             line += f", {self.reused:,} of them done before"
@@ -144,19 +147,24 @@ class LiveProgress(_Bars):
         return is_new
 
     def _show(self) -> str:
-        """Update the current arm's bar and the overall bar. Returns the remaining time at the average speed so far."""
+        """Update the current arm's bar and the overall bar. Returns the steps so far, and the remaining time."""
         now = self.now
         self.due_s = time.perf_counter() + SHOWN_EVERY_S
-        share = sum(task.share for task in self.running.values() if task.name == now.name)
-        text = f"{now.time_s:8.1f} {self.unit} {now.steps:9,d} steps"
+        seeds = [task for task in self.running.values() if task.name == now.name]
+        first = min(seeds, key=lambda task: task.seed, default=now)
+        text = f"{first.time_s:8.1f} {self.unit} {first.steps:9,d} steps"
+        share = sum(task.share for task in seeds)
         self.bars.update(self.tasks[now.name], completed=self.finished[now.name] + share, text=text)
+
+        # A race reports the work of all its trials as that of the first, and then finishes them one by one.
+        total = len(self.tasks) * self.repeats
         done = self.finished.total() + sum(task.share for task in self.running.values())
-        rest = len(self.tasks) * self.repeats - done
-        ran = done - self.before
-        left_s = self._left_s(ran, rest)
-        left = f"about {timedelta(seconds=round(left_s))} left in total" if left_s else ""
-        self.bars.update(self.all, completed=done, text=left)
-        return left
+        self.shown = min(total, max(self.shown, done))
+        status = f"{self.total_steps:,} steps so far" if self.finished.total() < total else ""
+        if left_s := self._left_s(self.shown - self.before, total - self.shown):
+            status += f", about {timedelta(seconds=round(left_s))} left in total"
+        self.bars.update(self.all, completed=self.shown, text=status)
+        return status
 
     def _left_s(self, ran: float, rest: float) -> float:
         """Extrapolate the speed since the first work was reported, which excludes the start-up. Returns 0 if unsure."""
@@ -171,7 +179,7 @@ class LiveProgress(_Bars):
 
 
 class StageProgress(LiveProgress):
-    """A single bar for many trials, some of which may diverge. Without a terminal, it prints a line every 20 s."""
+    """A single bar for many trials, some of which may diverge. Without a terminal, it prints lines instead."""
 
     def __init__(self, scenario: Scenario, console: Console):
         super().__init__(scenario, console)
@@ -185,7 +193,7 @@ class StageProgress(LiveProgress):
         left = super()._show()
         if left and not self.lines.is_terminal and time.perf_counter() > self.printed_s + LINE_EVERY_S:
             self.printed_s = time.perf_counter()
-            self.lines.print(f"  {left.removesuffix(' in total')} of this stage", highlight=False)
+            self.lines.print(f"  {left.removesuffix(' in total')} in this stage", highlight=False)
         return left
 
 
@@ -202,9 +210,9 @@ class _RunningTask:
 
     @property
     def share(self) -> float:
-        """The fraction that is done, from 0 to 1."""
+        """The fraction that is done. It exceeds 1 if the task stands for the trials of a race."""
         until = min(self.arm.until.time_s or math.inf, self.arm.budget_s())
-        return min(1.0, max(self.time_s / until, self.steps / self.limit if self.limit else 0.0))
+        return max(self.time_s / until, self.steps / self.limit if self.limit else 0.0)
 
 
 class SweepBar(_Bars):

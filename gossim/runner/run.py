@@ -181,7 +181,7 @@ def prepare_run(
         rerun.choose_directory(options["force"], partial(check_run, timed, **{**options, "log": (), "times_of": None}))
         out = rerun.out
     if controls:
-        of_trials = {name: options[name] for name in ("force", "limits", "jobs", "gradients")}
+        of_trials = {name: options[name] for name in ("force", "limits", "jobs", "gradients", "checkpoint_every_s")}
         plan_run(scenario, None, **of_trials)  # reports bad input before any trial
         scenario, warnings = tune_controls(scenario, out, progress=bars, rerun=rerun, **of_trials)
         warn(warnings)

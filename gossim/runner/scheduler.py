@@ -23,6 +23,7 @@ from .progress import Progress, announce
 from .simulate import Job
 from .stored.task_store import TaskStore
 from .task import Outcome, OutOfMemory, Resources, Task
+from .workload import announce_work
 
 POLL_S = 0.05
 """Seconds between polls of the running tasks."""
@@ -99,11 +100,13 @@ class Work(NamedTuple):
         run: Does the work in a process that has rebuilt the `task`. Its result has the field `raised`.
         task: A task whose scenario names the code and the device that the work needs.
         keep: Receives the result in this process, unless it has `raised` an exception.
+        resources: Where it may save checkpoints, and how often.
     """
 
     run: Callable[[Job], Any]
     task: Task
     keep: Callable[[Any], None]
+    resources: Resources = Resources()
 
 
 def run_work(todo: Iterable[Work], backend: Backend, progress: Progress) -> None:
@@ -111,7 +114,8 @@ def run_work(todo: Iterable[Work], backend: Backend, progress: Progress) -> None
     keepers: dict[Future[Any], Callable[[Any], None]] = {}
 
     def start(work: Work) -> Future[Any]:
-        future = backend.start_work(work.run, work.task, Resources(), progress)
+        announce_work(work.task.identity.device)
+        future = backend.start_work(work.run, work.task, work.resources, progress)
         keepers[future] = work.keep
         return future
 
@@ -173,6 +177,7 @@ class _Loop:
     def _start(self, clocks: list[list[Stored]]) -> Future[Any]:
         group = [stored for lanes in clocks for stored in lanes]
         jobs = [(task, store.resources) for store, task in group]
+        announce_work(group[0][1].identity.device)
         backend = self.backend
         future: Future[Any] = (
             backend.start(*jobs[0], self.progress)

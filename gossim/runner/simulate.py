@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import math
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
@@ -11,9 +12,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 from ..analysis.contraction import spectral_factor
 from ..compat.recorded_state import note_task
 from ..errors import Diverged, NeedsTorch, ProcessLost, RunError
+from ..estimates.machine import cores
 from ..execute.plane_protocol import Plane
-from ..execute.planes import NUMPY, TimingOnlyFactory, training_factory
+from ..execute.planes import NUMPY, TimingOnlyFactory, TrainingPlane, training_factory
 from ..files.atomic import delete
+from ..process.activity import tell_once
 from ..process.gc_control import collector_resting
 from ..process.memory import is_out_of_memory, release_memory
 from ..profiling import NullStopwatch
@@ -125,6 +128,9 @@ def _run_planes(
             plane = planes.plane(arm, task.seed, record.observed)
         else:
             plane = TimingOnlyFactory().plane(arm, task.seed, record.observed)
+    if resources.threads is None and isinstance(plane, TrainingPlane):
+        _explain_one_thread(arm, plane.problem)
+
     with plane.run_context(), task_threads(task, resources.threads):
         with watch.share("events"):
             world, path = lockstep.begin(task, plane, partial(new_world, task, arm), restart_reason)
@@ -163,12 +169,16 @@ def _run_windows(
     def agreed(value: Any) -> Any:
         return exchange.all(value)[0] if exchange else value
 
-    def resumed(seconds: float) -> None:
-        progress.resumed(world.clock.now_s, world.gradient_steps, seconds)
+    def resumed(time_s: float, steps: int, seconds: float) -> None:
+        progress.resumed(time_s, steps, seconds)  # a user's object may lack this method if it never resumes
 
-    # Without gradients a checkpoint would save nothing, because the timing plane is replayed anyway.
-    if task.with_gradients and (resources.parts or exchange):
-        saved = Checkpoints(world, plane, record, resources.checkpoint_every_s, task.loaded, agreed, resumed)
+    # Without gradients a checkpoint would save nothing, because the timing plane is replayed anyway. Without a
+    # directory, none is ever due, but the windows of a model with data may be slow enough to need their progress.
+    is_stored = bool(resources.parts or exchange)
+    if task.with_gradients and (is_stored or (task.arm.problem and task.arm.problem.data)):
+        every_s = resources.checkpoint_every_s if is_stored else math.inf
+        saved = Checkpoints(world, plane, record, every_s, task.loaded, agreed, resumed, progress.advance)
+
     size = window_size(task.arm.workers, parameter_bytes(task.arm) if task.with_gradients else 1)
     evaluate = plane.read if saved is None else saved.read
     for window in watch.each("events", world.checked_windows(*size, evaluate)):
@@ -364,6 +374,23 @@ def task_threads(task: Task, threads: int | None) -> AbstractContextManager[None
     from ..problems.threads import threads_for_torch
 
     return threads_for_torch(count)
+
+
+def _explain_one_thread(arm: Arm, problem: Problem) -> None:
+    """Say why a task that has the machine to itself leaves cores idle that a script would use."""
+    is_heavy = problem.large_operations or problem.large_rows
+    if not is_heavy or problem.device.type != "cpu" or cores() == 1:
+        return
+    if arm.workers == 1:
+        subject = "an arm with one worker"
+    elif getattr(problem, "from_torch", False):
+        subject = "a model that draws from PyTorch's generator, such as attention with dropout,"
+    elif problem.has_formulas:
+        subject = "an MLP"
+    else:
+        return
+    remedy = "with `jobs`, other arms and seeds use the remaining cores"
+    tell_once(f"{subject} trains on one core, so that its results do not depend on the number of cores; {remedy}")
 
 
 def add_totals(summary: Summary, entry: dict[str, Any]) -> None:

@@ -32,6 +32,7 @@ from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
 from .backends.processes import preload_packages
 from .progress import NoProgress, NoSweepProgress, PlainProgress, SweepProgress
+from .progress_bars import SweepBar
 from .scheduler import AnyCluster, check_backend, open_backend, run_tasks
 from .stored.defaults import sweep_with_stored_defaults
 from .stored.manifest import OtherWork, has_results, stored_device, stored_state
@@ -39,6 +40,7 @@ from .stored.reuse import supersede
 from .stored.sweep_directory import POINT, SweepDirectory
 from .stored.task_store import WRITE_PAUSE_FACTOR, TaskStore, check_arms, require_any_to_start
 from .task import Identity, Resources
+from .workload import SHORTER, Workload, expect_work
 
 
 @one_call()
@@ -104,8 +106,11 @@ def sweep(
             directory.begin(definition, points if force else (), partial(table.make_room, points)),
         ):
             table.begin(points)
+            scenarios = [point.scenario for point in table.todo.values()]
+            expect_work(lambda: Workload.of_runs(scenarios, f"sweep fewer values, or lower {SHORTER}"))
+            shows_tasks = progress is None or isinstance(progress, SweepBar)  # a point may take hours
             try:
-                run_tasks(table.stores(), backend, NoProgress() if progress else PlainProgress(), table.add)
+                run_tasks(table.stores(), backend, PlainProgress() if shows_tasks else NoProgress(), table.add)
             finally:
                 with signals_deferred():
                     results = directory.write(definition)

@@ -114,7 +114,7 @@ def _growing_probes(settings: Settings, target: Target | None) -> dict[str, Any]
         return {EVERY: even_interval_s(settings), TRAIN_SAMPLES: train_samples}
 
     trained_samples = end_s / step_s * settings.accumulate * sum(settings.batch_sizes)
-    affordable = int(trained_samples / _scored_samples(settings, train_samples))
+    affordable = int(trained_samples / scored_samples(settings, train_samples))
     count = min(MAX_PROBES, max(affordable, MIN_PROBES_WITH_TARGET if target else MIN_PROBES))
 
     # After the even probes, each doubling of the time takes half as many again.
@@ -156,7 +156,7 @@ def _train_samples(arm: Settings, target: Target | None) -> int | None:
     return min(MAX_TRAIN_SAMPLES, max(MIN_TRAIN_SAMPLES, arm.problem.data.epoch_samples // 10))
 
 
-def _scored_samples(arm: Settings, train_samples: int | None) -> int:
+def scored_samples(arm: Settings, train_samples: int | None) -> int:
     """Return the number of samples on which one probe evaluates the mean model."""
     assert arm.problem is not None
     assert arm.problem.data is not None

@@ -68,7 +68,7 @@ def derived_defaults(draft: Compared, given: Mapping[str, Any], merged: Sections
         merged: The same, with the sections that each arm inherits.
         fixed: The values that replace the derived ones.
     """
-    probes = {}
+    probes: Sections = {}
     unspaced = {name: draft.arms[name] for name, arm in given["arms"].items() if lacks_interval(arm)}
     if lacks_interval(given):
         probes = default_probes(draft, unspaced.values()) if unspaced else {EVERY: even_interval_s(draft)}

@@ -27,8 +27,13 @@ from .probe_grid import ProbeGrid
 class Until(Frozen):
     """When a run stops: at the first limit that is reached.
 
-    `gradient_steps` and `epochs` count all workers together. `steps: N` means N × `workers` gradient steps,
-    and then finishes the communication of the last round.
+    Attributes:
+        time_s: The simulated time.
+        steps: N means N × `workers` gradient steps, after which the communication of the last round finishes.
+        gradient_steps: The gradient steps of all workers together.
+        epochs: The passes over the training data, of all workers together.
+        cost: The money spent, according to `prices`.
+        energy_kwh: The energy used, according to `watts`.
     """
 
     time_s: PositiveQuantity | None = None

@@ -186,8 +186,8 @@ class Parts:
 
     def take_checkpoint(self, place: int, seed: int, other: Parts, other_place: int) -> None:
         """Copy the checkpoint of the same task in another run, with its pieces, if it is further. Raises OSError."""
-        theirs = other._about(other.checkpoint(other_place, seed))
-        ours = self._about(self.checkpoint(place, seed))
+        theirs = other.about(other.checkpoint(other_place, seed))
+        ours = self.about(self.checkpoint(place, seed))
         with suppress(KeyError, TypeError, zipfile.BadZipFile):  # it has none, or a damaged one
             if ours and (ours["windows"], ours["seconds"]) >= (theirs["windows"], theirs["seconds"]):
                 return
@@ -197,13 +197,14 @@ class Parts:
                 self._copy(other, other.piece(other_place, seed, number).path, self.piece(place, seed, number).path)
             self._copy(other, other.checkpoint(other_place, seed), self.checkpoint(place, seed))
 
-    def _about(self, path: Path) -> dict[str, Any]:
+    def about(self, path: Path) -> dict[str, Any]:
+        """Return the member `ABOUT` of an archive, which is empty if the archive is unusable."""
         members = self.read(path, ABOUT)
         return dict(json.loads(members[ABOUT])) if members else {}
 
     def _copy(self, other: Parts, path: Path, target: Path) -> None:
         """Copy an archive of another run, and give it this run's identity."""
-        about = other._about(path)
+        about = other.about(path)
         if not about:
             raise zipfile.BadZipFile(path)
         with zipfile.ZipFile(path) as source, self.written(target) as archive:

@@ -24,7 +24,7 @@ from .inputs.what_if import changed_sections, describe_change
 from .outcome import Outcome
 from .selection import CandidateSelector
 from .timing import Timing
-from .training import PILOT_ROUNDS, Training, training_work_s
+from .training import PILOT_ROUNDS, Training, training_work
 from .workspace import HALF, RUN, TIMING, WHAT_IF, Workspace
 
 SEEDS = 10
@@ -142,10 +142,12 @@ class Advisor:
         model = short(arm.problem.model.model_dump(mode="json"))
 
         def is_affordable(steps: float | None = None) -> bool:
-            work_s = training_work_s(sections, self.USUAL_CANDIDATES, versions, self.seeds * cases, steps)
+            workload, work_s = training_work(sections, self.USUAL_CANDIDATES, versions, self.seeds * cases, steps)
             minutes = work_s / 60 / (self.jobs or cores())
             fits = self._has_time_for(minutes)
-            if not fits:
+            if fits:
+                workload.announce(workspace.on_stage)
+            else:
                 workspace.assumed.append(
                     f"{model} was not trained, which would take {'about' if steps else 'at least'} {minutes:,.1f} "
                     f"minutes on this machine. Raise --minutes, or give a smaller stand-in with --model and "

@@ -21,6 +21,7 @@ from ...results import Results
 from ...runner.run import run
 from ...runner.stored.manifest import finished_results
 from ...runner.tune import tune
+from ...runner.workload import Workload
 from ...scenario.default_probes import median_step_s
 from ...scenario.defaults import lacks_interval
 from ...scenario.derived import parameter_bytes
@@ -91,10 +92,10 @@ FINAL_AVERAGE = {
 """For each column of `probes`, the columns of the summary with and without the final average."""
 
 
-def training_work_s(
+def training_work(
     sections: Sections, candidates: int, versions: int, seeds: int, steps: float | None = None
-) -> float:
-    """Estimate the processor seconds of the pilot, the trials and the final runs.
+) -> tuple[Workload, float]:
+    """Return the work of the pilot, the trials and the final runs, and its processor seconds without any timing.
 
     Args:
         sections: The cluster and the training problem.
@@ -110,7 +111,10 @@ def training_work_s(
     trials = versions * TRIAL_SEEDS * (len(FACTORS) + RUN_LENGTH)  # all but the best rate stop when that has arrived
     pilot_runs = len(PILOT_FACTORS) * TRIAL_SEEDS
     later_runs = share * candidates * (trials + seeds * RUN_LENGTH)  # in units of one run of the pilot
-    return pilot.work_s * (pilot_runs + later_runs)
+    runs = pilot_runs + later_runs
+    summary = f"{pilot_runs + candidates * versions * TRIAL_SEEDS * len(FACTORS):,} trials"
+    remedy = "give a smaller stand-in with --model and --model-size, or lower --minutes"
+    return Workload(summary, [(arm, runs)], remedy), pilot.work_s * runs
 
 
 class Pilot(NamedTuple):

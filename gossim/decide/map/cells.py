@@ -19,13 +19,14 @@ from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible
 from ...files.atomic import delete, delete_drafts, make_folder, write_text
 from ...files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
-from ...formatting import listed
+from ...formatting import counted, listed
 from ...process.call_cache import one_call
 from ...runner.plan import plan_run
 from ...runner.progress import NoProgress
 from ...runner.run import run
 from ...runner.stored.manifest import finished_results, stale_dependencies
 from ...runner.task import Identity
+from ...runner.workload import Workload
 from ...scenario.scenario import Scenario
 from ...tables.frames import escape_formulas
 from ...tables.run_directory import SCENARIO, TRIALS, RunDirectory
@@ -121,6 +122,11 @@ def map_of_grid(
 
     if changes := store.environment_changes(entries, has_work=bool(missing())):
         raise incomparable(out, changes, "--force")
+    undecided = [contest for contest in contests.values() if contest.missing()]
+    tasks = [task for contest in undecided for task in contest.tasks()]
+    summary = f"about {sum(runs for _, runs in tasks):,.0f} trials in {counted(len(undecided), 'cell')}"
+    Workload(summary, tasks, "map fewer values, or lower --seeds or `until`").announce(on_cell)
+
     with store.begin(prepare):
         store.complete(missing, min(processes), limits, report)
         for folder, contest in contests.items():
@@ -165,9 +171,7 @@ def _require_usable(out: Path, folders: Sequence[Path], force: bool) -> None:
 def _checked(contest: Contest, limits: bool, jobs: int | None) -> tuple[Place, int]:
     """Check that a cell can run, and write nothing. Also returns the number of processes that the machine allows."""
     cluster = contest.cluster
-    arms = {name: entrant.arm for name, entrant in contest.entrants.by_name.items()}
-    largest = Scenario.parse(cluster.written() | {"arms": arms, "repeats": contest.seeds}, "the map")
-    tasks, allowed = plan_run(largest, None, force=False, limits=limits, jobs=jobs).prepare(NoProgress())
+    tasks, allowed = plan_run(contest.everyone, None, force=False, limits=limits, jobs=jobs).prepare(NoProgress())
     return Place(cluster, tasks.identity.device or "cpu"), allowed
 
 

@@ -7,7 +7,7 @@ which runs on as many fresh seeds as the decision asks for.
 from __future__ import annotations
 
 import math
-from functools import partial
+from functools import cached_property, partial
 from typing import Any
 
 from ...analysis.controls.arms import describe_control
@@ -18,11 +18,13 @@ from ...optimizers.schedules import Constant
 from ...problems.scoring.metrics import part_of
 from ...runner.task import Identity, list_changes
 from ...runner.tuning.search import trial_criteria
+from ...scenario.arm import Arm
 from ...scenario.inputs.loaded_files import own_packages
 from ...scenario.overrides import Sections
 from ...scenario.scenario import Scenario
 from ..study.candidate import Candidate
 from ..study.score import SCORE, SCREENING, TUNING, Score, search_key, search_order
+from ..study.search import expected_runs
 from ..study.store import Entry, Request, Store
 from .decision import column_of, decided_row, looks
 from .entrants import FAMILIES, LEFT_OUT, WITHOUT_SLOW, Entrants
@@ -60,6 +62,17 @@ class Contest:
         self.seeds = seeds
         self.families = [name for name in entrants.families if name in FAMILIES]
         self.controls = [name for name in entrants.families if name not in FAMILIES]
+
+    @cached_property
+    def everyone(self) -> Scenario:
+        """The scenario with all entrants as its arms."""
+        arms = {name: entrant.arm for name, entrant in self.entrants.by_name.items()}
+        return Scenario.parse(self.cluster.written() | {"arms": arms, "repeats": self.seeds}, "the map")
+
+    def tasks(self) -> list[tuple[Arm, float]]:
+        """Return each entrant with its expected work, in runs to the time limit."""
+        chance = len(self.entrants.families) / len(self.entrants.by_name)
+        return [(arm, expected_runs(chance, TRIAL_SEEDS, self.seeds)) for arm in self.everyone.arms.values()]
 
     def ask(self, force: bool) -> list[Entry]:
         """Enter the entrants in the store, and return their entries. Raises InputError if it holds another cell."""

@@ -16,6 +16,7 @@ from ...files.atomic import delete, write_text
 from ...files.guards import path_errors
 from ...files.json_files import read_mapping
 from ...runner.task import list_changes
+from ...scenario.arm import Arm
 from ...scenario.inputs.input_hashes import inputs
 from ...scenario.inputs.loaded_files import own_packages
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
@@ -95,7 +96,7 @@ class Ranking:
     Attributes:
         in_full: For each entry that is asked for, whether it runs in full whatever its screening shows.
         missing: The number of entries that lack the result that they are certain to get.
-        work_s: The estimated CPU time of these.
+        tasks: The arms of these, each with its estimated work in runs to the time limit.
 
     Raises:
         InputError: If an entrant is invalid, or the directory conflicts with it or with the installed packages.
@@ -113,7 +114,7 @@ class Ranking:
         self.rules = rules
         self.store = Store(out, cache(self._cell), set_aside)
         self.missing = 0
-        self.work_s = 0.0
+        self.tasks: list[tuple[Arm, float]] = []
         self.arms: dict[Entry, Sections] = {}
         self.in_full: dict[Entry, bool] = {}
         entrants = named_entrants(rules, arguments)
@@ -132,7 +133,7 @@ class Ranking:
             raise incomparable(out, changes, f"--force and these algorithms: {' '.join(names)}")
 
     def _ask(self, entry: Entry, scenario: Scenario, is_forced: bool) -> None:
-        benchmark, name = entry
+        _, name = entry
         asked = {"arm": plain_copy(self.arms[entry]), "inputs": inputs(scenario)}
         if changes := self.store.ask(entry, asked, is_forced, own_packages(scenario)):
             raise InputError(
@@ -141,7 +142,7 @@ class Ranking:
             )
         if (SCORE if self.in_full[entry] else SCREENING) not in self.store.results(entry):
             self.missing += 1
-            self.work_s += self.rules.work_s(benchmark, scenario.arms[name], scenario.repeats, self.in_full[entry])
+            self.tasks.append((scenario.arms[name], self.rules.runs(scenario.repeats, self.in_full[entry])))
 
     def _cell(self, benchmark: str) -> Cell:
         scenario = alone(self.rules.benchmarks[benchmark])

@@ -14,7 +14,6 @@ from ...analysis.controls.arms import SYNC_BACKUP, SYNC_BEST, SYNCHRONOUS, Contr
 from ...analysis.controls.synchronous import with_timeout
 from ...analysis.final_average import average_over_links
 from ...errors import error_summary
-from ...estimates.cost import cost
 from ...formatting import round_significant
 from ...problems.scoring.metrics import of_mean_model
 from ...scenario.arm import Arm
@@ -24,6 +23,7 @@ from ...settings import Target
 from ..study.axes import BACKUP, MOMENTUM, TIMEOUT, Axis, Grid, accumulation_axis, backup_axis
 from ..study.candidate import Candidate
 from ..study.score import SCORE, SCREENING, Scores, order, search_order
+from ..study.search import expected_runs
 from ..study.store import Entry
 from ..study.trials import incompatibility, rejection, with_values
 from .baseline import trivial_baseline
@@ -56,11 +56,6 @@ CONTROL_SEEDS_FACTOR = 2
 
 NESTEROV = "optimizer.nesterov"
 LOCAL_STEPS = "algorithm.local_steps"
-
-SCREENING_RUNS = 6.0
-RUNS_PER_TRIAL_SEED = 10.0
-RUNS_PER_SEED = 1.2
-"""The processor time of a screening, a search and an evaluation, in estimated runs to the time limit."""
 
 
 class Stage(NamedTuple):
@@ -364,9 +359,8 @@ class Rules:
             "also get by such an average."
         )
 
-    def work_s(self, benchmark: str, arm: Arm, seeds: int, in_full: bool) -> float:
-        """Estimate the processor time of an entry."""
+    def runs(self, seeds: int, in_full: bool) -> float:
+        """Estimate the work of an entry, in runs to the time limit."""
         finalists = FINALISTS * len(set(self.families.values()))
         chance = 1 if in_full else finalists / len(self.families)
-        full_runs = RUNS_PER_TRIAL_SEED * self.trial_seeds + RUNS_PER_SEED * seeds
-        return cost(arm).work_s * (SCREENING_RUNS + chance * full_runs)
+        return expected_runs(chance, self.trial_seeds, seeds)

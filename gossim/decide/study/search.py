@@ -19,6 +19,16 @@ SCREENING_RATE_STEP = 2.0
 RATE_STEP = 1.4
 """The factor between neighbouring learning rates."""
 
+SCREENING_RUNS = 6.0
+RUNS_PER_TRIAL_SEED = 10.0
+RUNS_PER_SEED = 1.2
+"""The processor time of a screening, a search and an evaluation, in runs to the time limit."""
+
+
+def expected_runs(chance: float, trial_seeds: int, seeds: int) -> float:
+    """Estimate the work of a candidate that is screened, and that is tuned and evaluated with some `chance`."""
+    return SCREENING_RUNS + chance * (RUNS_PER_TRIAL_SEED * trial_seeds + RUNS_PER_SEED * seeds)
+
 
 def screen(trials: Trials, grid: Grid) -> Score:
     """Tune an arm coarsely, and return the result of its best trial."""

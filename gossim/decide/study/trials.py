@@ -11,8 +11,9 @@ import numpy as np
 from ...analysis.final_average import Charge, average_over_links, is_held
 from ...analysis.summary import TIME_TO_MODEL
 from ...errors import InputError
-from ...runner.tuning.early_stopping import UNBOUNDED, TrialBatch, TrialProgress, run_batch_locally
+from ...runner.tuning.early_stopping import UNBOUNDED, TrialBatch, run_batch_locally
 from ...runner.tuning.search import SortKey, trial_criteria
+from ...runner.tuning.trial import TrialProgress
 from ...scenario.arm import Arm
 from ...scenario.overrides import Sections, merged_arm, plain_copy, set_path
 from ...scenario.scenario import Scenario

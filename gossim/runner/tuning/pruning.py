@@ -5,7 +5,7 @@ if another has a lower key, so the leaders do not depend on the order of the bat
 interruptions. How far the other variants ran does depend on these, and is therefore not recorded.
 
 A screening evaluates only the measure of the target. If no variant reaches it, all run to the end, and only the probes
-are cheaper. After an interruption, only the variants that were running are repeated.
+are cheaper. After an interruption, finished trials are kept, and the others resume from their checkpoints.
 """
 
 from __future__ import annotations
@@ -102,7 +102,8 @@ class Screening:
         """Check the trials. Returns their identity with its device, and the number of processes to use."""
         store, jobs = self.plan.prepare(progress)
         self._manifest = store.manifest
-        if self.header.get("device") != store.identity.device:
+        self._is_new = self.header.get("device") != store.identity.device
+        if self._is_new:
             self.keys = {}
             self.header = {key: store.manifest[key] for key in IDENTITY_KEYS if key in store.manifest}
         for name, seed in itertools.product(self.keys, self.plan.scenario.seeds):
@@ -131,15 +132,20 @@ class Screening:
             self.keys |= result.keys
             self._add_loaded(result.loaded)
             self._save()
-            for (name, seed), trial in result.trials.items():
+            for name, seed in result.trials:
                 announce(progress, name, seed, scenario.arms[name])
-                progress.advance(trial.time_s, trial.steps)
                 progress.done(None)
 
+        # `_load` has checked that stored checkpoints belong to these trials, but not that they have the same order.
+        parts = self.folder.parts(json.dumps(list(scenario.arms))) if self.folder else None
+        if parts and self._is_new:
+            parts.clear()
         self._save(with_scenario=True)
+
+        resources = self.plan.resources._replace(parts=parts)
         for arm, names in self._batches(identity):
             race = partial(run_batch, TrialBatch(names, self.loss, self._best(arm)))
-            yield Work(race, Task(scenario, identity, names[0], scenario.seed), keep)
+            yield Work(race, Task(scenario, identity, names[0], scenario.seed), keep, resources)
 
     def _add_loaded(self, record: Loaded | None) -> None:
         if self.plan.identity.loaded:
@@ -166,7 +172,7 @@ class Screening:
 
     def _load(self, folder: RunDirectory) -> None:
         stored, keys, bounds = _read_state(folder)
-        if not keys:
+        if not (keys or (stored and folder.parts("").any())):
             return
         identity = self.plan.identity
         scenario = self.plan.scenario
@@ -194,6 +200,8 @@ class Screening:
         if with_scenario:
             delete_drafts(self.folder.path)
             write_text(self.folder.path / SCENARIO, self.plan.scenario.to_yaml(), lasting=True)
+        if self.is_finished:
+            self.folder.parts("").clear()
 
 
 def _read_state(folder: RunDirectory) -> tuple[dict[str, Any], dict[str, SortKey | None], dict[str, SortKey]]:

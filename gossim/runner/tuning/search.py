@@ -12,7 +12,7 @@ import pandas as pd
 
 from ...analysis.summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed
 from ...errors import InputError, nearest
-from ...formatting import round_significant
+from ...formatting import counted, round_significant
 from ...problems.scoring.metrics import SUBOPTIMALITY, on_part, part_of
 from ...scenario.overrides import LEARNING_RATE
 from ...scenario.scenario import Scenario
@@ -21,6 +21,7 @@ from ...scenario.unused import unused_settings
 from ...scenario.vary import Values, Variant, variant_of, variants, with_arms
 from ...tables.run_data import RunData
 from ..grid_edges import edge, has_room
+from ..workload import SHORTER, Workload
 from .widening import beyond
 
 PRUNED = "pruned"
@@ -273,6 +274,17 @@ class Search:
         if self.metric == TIME_TO_MODEL:
             return f"time to {target.words}, with the final average"
         return f"time to {target.words}"
+
+
+def workload_of(searches: Sequence[Search], prunes: bool) -> Workload:
+    """Return the work of the first grids of some searches, and of their final runs."""
+    trials = Workload.of_runs(search.trial(search.first) for search in searches).tasks
+    finals = Workload.of_runs(search.scenario for search in searches).tasks
+    counts = [round(sum(count for _, count in tasks)) for tasks in (trials, finals)]
+    change = "before grids are widened or trials pruned" if prunes else "before grids are widened"
+    summary = f"{counted(counts[0], 'trial')} and {counted(counts[1], 'final run')} ({change})"
+    remedy = f"lower {SHORTER}, tune fewer values (--over) on fewer seeds (--seeds), or omit any --controls"
+    return Workload(summary, [*trials, *finals], remedy)
 
 
 def _without_saved_models(scenario: Scenario) -> Scenario:

@@ -21,15 +21,16 @@ from ...process.call_cache import one_call
 from ...results import Results
 from ...scenario.scenario import Scenario
 from ...tables.run_directory import TRIALS, TRIALS_TABLE, RunDirectory
-from ..plan import plan_run, usable_directory
+from ..plan import RunPlan, plan_run, usable_directory
 from ..progress import NoProgress, PlainProgress, Progress
 from ..scheduler import AnyCluster, check_backend
 from ..stored.manifest import OtherWork, finished_results, has_all_tasks, reject_overwrite, stored_state
 from ..stored.reruns import Rerun
-from ..task import Identity
+from ..task import CHECKPOINT_EVERY_S, Identity
+from ..workload import expect_work
 from .pruning import Screening
 from .rounds import LEADERS, SCREENING, Choice, Race, Step, trial_rounds
-from .search import Search
+from .search import Search, workload_of
 
 Bars = Callable[[Scenario], AbstractContextManager[Progress]]
 
@@ -50,6 +51,8 @@ class Stages:
     jobs: int | None
     cluster: AnyCluster
     rerun: Rerun | None = None
+    checkpoint_every_s: float = CHECKPOINT_EVERY_S
+    _plain: PlainProgress = field(default_factory=PlainProgress)
     _done: list[Step] = field(default_factory=list)
 
     @values_budget_of(0)
@@ -57,6 +60,7 @@ class Stages:
         """Run all trials, widening the grids of the keys `widened`, and return them with each arm's best values."""
         if self.directory and self.force:
             self.directory.require_replaceable()
+        expect_work(lambda: workload_of([self.search], prune))
         rounds = trial_rounds(self.search, widened, prune and not self._has_full_trials())
         answer: object = None
         while True:
@@ -103,21 +107,24 @@ class Stages:
             self._reject_overwrite()
         try:
             with self._bars(scenario) as bar:
-                options: dict[str, Any] = {"force": self.force, "limits": self.limits, "jobs": self.jobs}
-                plan = plan_run(scenario.trusted(), folder.path if folder else None, cluster=self.cluster, **options)
+                plan = self._plan(scenario.trusted(), folder.path if folder else None, self.cluster)
                 return plan.require_success(plan.execute(bar or NoProgress(), self._sources(trial)))
         except RunError as error:
             return finished_results(error, scenario)
 
     def _leaders(self, race: Race) -> set[str]:
         scenario = self.search.trial(race.variants)
-        plan = plan_run(scenario, None, force=self.force, limits=self.limits, jobs=self.jobs)
+        plan = self._plan(scenario, None, None)
         screening = Screening(self.search, race.variants, race.bounds, plan, self._folder(race.folder))
         if not screening.is_finished:
             self._reject_overwrite()
             with self._bars(scenario) as bar:
                 screening.run(bar or NoProgress(), self._sources(race.folder))
         return screening.leaders()
+
+    def _plan(self, scenario: Scenario, out: Path | None, cluster: AnyCluster) -> RunPlan:
+        options: dict[str, Any] = {"force": self.force, "limits": self.limits, "jobs": self.jobs}
+        return plan_run(scenario, out, cluster=cluster, checkpoint_every_s=self.checkpoint_every_s, **options)
 
     def _has_full_trials(self) -> bool:
         """Return whether the directory holds a search without pruning, which is then resumed as it was started."""
@@ -139,7 +146,7 @@ class Stages:
         return self.directory and RunDirectory(self.directory.path / TRIALS / name)
 
     def _bars(self, scenario: Scenario) -> AbstractContextManager[Progress | None]:
-        return self.progress(scenario) if self.progress else nullcontext(PlainProgress())
+        return self.progress(scenario) if self.progress else nullcontext(self._plain)
 
 
 def write_trials(directory: RunDirectory, trials: pd.DataFrame) -> None:
@@ -157,6 +164,7 @@ def tune_rates(
     jobs: int | None,
     progress: Bars | None = None,
     rerun: Rerun | None = None,
+    checkpoint_every_s: float = CHECKPOINT_EVERY_S,
 ) -> tuple[Scenario, pd.DataFrame, list[str]]:
     """Tune the learning rates of some arms on grids around their own, with widening and pruning, and run nothing else.
 
@@ -167,7 +175,7 @@ def tune_rates(
     search.is_from_0_6 = not force and has_trials_of_0_6(out)
     if limits:
         require_feasible_trials(search)
-    stages = Stages(search, usable_directory(out), progress, force, limits, jobs, None, rerun)
+    stages = Stages(search, usable_directory(out), progress, force, limits, jobs, None, rerun, checkpoint_every_s)
     trials, best = stages.trials(search.keys, search.can_prune)
     chosen = trials[trials["name"].isin({variant.name for variant in best.values()})]
     return search.final(best), chosen, search.warnings(best, trials, untuned=False)
@@ -183,6 +191,7 @@ def tune_controls(
     gradients: bool = True,
     progress: Bars | None = None,
     rerun: Rerun | None = None,
+    checkpoint_every_s: float = CHECKPOINT_EVERY_S,
 ) -> tuple[Scenario, list[str]]:
     """Add the controls to a scenario, each with its best learning rate. The trials are stored in `out`, as by `tune`.
 
@@ -198,7 +207,15 @@ def tune_controls(
         return controlled, notes
     added = [name for name in controlled.arms if name not in scenario.arms]
     tuned, _, warnings = tune_rates(
-        controlled, added, out, force=force, limits=limits, jobs=jobs, progress=progress, rerun=rerun
+        controlled,
+        added,
+        out,
+        force=force,
+        limits=limits,
+        jobs=jobs,
+        progress=progress,
+        rerun=rerun,
+        checkpoint_every_s=checkpoint_every_s,
     )
     return tuned, [*notes, *warnings]
 

@@ -19,13 +19,12 @@ from ...analysis.cells import View, check_view
 from ...analysis.diagnosis import log_diagnosis
 from ...columns import TABLES
 from ...errors import InputError, RunError, error_line
-from ...estimates.cost import cost
 from ...estimates.limits import affordable_jobs, default_sweep_jobs, likely_device
 from ...estimates.recorded_values import values_budget_of
 from ...files.atomic import delete, delete_drafts, make_folder, rename
 from ...files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
 from ...files.lock import locked
-from ...formatting import counted, duration
+from ...formatting import counted
 from ...process.activity import tell_once
 from ...process.console import new_console, show_warnings
 from ...report.paper import comparison_files
@@ -49,9 +48,11 @@ from ..stored.stored_cells import DEFINITION, POINTS, RUN, SEEDS_TABLE, is_tuned
 from ..stored.sweep_directory import point_rows, write_table
 from ..stored.task_store import TaskStore, check_arms, require_any_to_start
 from ..task import Identity, Resources
+from ..workload import expect_work
 from .pruning import Screening
 from .request import Prepared, Tuned, TuneOptions, too_few_seeds
 from .rounds import FullRun, Race, Step, trial_rounds
+from .search import workload_of
 from .stages import write_trials
 from .tuned_sweep import TunedPoint, TunedSweep
 
@@ -84,7 +85,9 @@ def tune_sweep(
     if out is not None and is_tuned_sweep(Path(out)):
         require_any_to_start([each.search.scenario for each in searches], limits=False, remote=True)
     console = new_console(stderr=True, quiet=quiet, force_jupyter=False, highlight=False, markup=False, soft_wrap=True)
-    console.print(_cost(searches))
+    workload = workload_of([each.search for each in searches], searches[0].prunes)
+    console.print(f"{counted(len(searches), 'point')}: {workload.summary}")
+    expect_work(lambda: workload)
     arms = max(len(prepared.search.scenario.arms) for prepared in searches)
     show_warnings(too_few_seeds(sweep.scenario.repeats, math.comb(arms, 2)), quiet)
     processes = 1 if cluster else _processes(sweep, searches, jobs, request.limits)
@@ -118,24 +121,6 @@ def _prepared(request: TuneOptions, point: Point, out: str | Path | None) -> Pre
         return request.prepare(point.scenario.trusted(), stored_in, is_stored=True)
     except InputError as error:
         raise InputError(f"{point}: {str(error).removeprefix(f'{point}: ')}") from None
-
-
-def _cost(searches: Sequence[Prepared]) -> str:
-    """Describe the work of a new directory, before any grid is widened."""
-    trials = runs = 0
-    work_s = 0.0
-    for search in (prepared.search for prepared in searches):
-        tried = search.trial(search.first)
-        trials += len(tried.arms) * tried.repeats
-        runs += len(search.scenario.arms) * search.scenario.repeats
-        for scenario in (tried, search.scenario):
-            work_s += scenario.repeats * sum(cost(arm).work_s for arm in scenario.arms.values())
-    less = "pruning and batching save" if any(prepared.prunes for prepared in searches) else "batching saves"
-    more = ", and widening adds to it" if any(prepared.widened for prepared in searches) else ""
-    return (
-        f"{counted(len(searches), 'point')}: {trials:,} trials and {runs:,} final runs, roughly {duration(work_s)} of "
-        f"processor time if none is stored; {less} part of that{more}"
-    )
 
 
 def _processes(sweep: Sweep, searches: Sequence[Prepared], jobs: int | None, limits: bool) -> int:
@@ -262,13 +247,14 @@ class _Rounds:
     limits: bool
     is_remote: bool
     say: Callable[[str], None]
+    _progress: PlainProgress = field(default_factory=PlainProgress)
     _running: dict[TaskStore, _Tuning] = field(default_factory=dict)
 
     def run(self) -> None:
         while any(each.step for each in self.tunings):
             self._race([(each, each.step) for each in self.tunings if isinstance(each.step, Race)])
             runs = [(each, each.step) for each in self.tunings if isinstance(each.step, FullRun)]
-            run_tasks(self._stores(runs), self.backend, PlainProgress(), self._ended)
+            run_tasks(self._stores(runs), self.backend, self._progress, self._ended)
 
     def _stores(self, runs: Sequence[tuple[_Tuning, FullRun]]) -> Iterator[TaskStore]:
         """Yield the store of each run that is not finished yet."""
@@ -320,7 +306,7 @@ class _Rounds:
                 except InputError as error:
                     tuning.fail(error)
 
-        run_work(works(), self.backend, PlainProgress())
+        run_work(works(), self.backend, self._progress)
         for tuning, finished in screenings.items():
             if tuning.step is not None:
                 tuning.answer({name for screening in finished for name in screening.leaders()})
@@ -351,7 +337,7 @@ class _Rounds:
         if not screening.is_finished:
             self.say(f"{tuning.point}: screening {next(iter(screening.arms))}")
         make_folder(screening.folder.path)
-        yield from screening.works(identity, PlainProgress())
+        yield from screening.works(identity, self._progress)
 
 
 def _state(tuning: _Tuning, folder: RunDirectory, scenario: Scenario, identity: Identity) -> str:

@@ -18,6 +18,7 @@ from gossim.errors import Diverged
 from gossim.execute.recorder import Recorder
 from gossim.runner.tuning import early_stopping
 from gossim.runner.tuning.search import NoValueWorks
+from gossim.runner.tuning.trial import _OnePart
 from support.algorithms import ALGORITHMS
 from support.commands import gossim_command
 from support.interrupted import NEVER, Stopped
@@ -153,9 +154,9 @@ def test_searches_with_data_choose_the_same(changes: dict[str, Any]) -> None:
 @pytest.mark.parametrize("optimizer", [{}, {"momentum": 0.5, "weight_decay": 0.01}, {"name": "adamw"}])
 def test_a_screening_measures_the_bits_of_a_full_run(algorithm, optimizer, monkeypatch: pytest.MonkeyPatch) -> None:
     """The exactness of the choice rests on this. The windows of a screening are shorter than those of a run."""
-    seen, losses = [], early_stopping._OnePart.losses
+    seen, losses = [], _OnePart.losses
     monkeypatch.setattr(early_stopping, "WINDOW_GRADIENTS", 3)
-    monkeypatch.setattr(early_stopping._OnePart, "losses", lambda *given: seen.append(found := losses(*given)) or found)
+    monkeypatch.setattr(_OnePart, "losses", lambda *given: seen.append(found := losses(*given)) or found)
     data = DATA | {"workers": 4, "problem": DIGITS, "target": {"test_loss": 1e-9}, "probe": {"every_s": 0.7}}
     data |= {"optimizer": {"learning_rate": 0.1} | optimizer, "arms": {"any": {"algorithm": algorithm}}}
     tune(data, {RATE: [0.02, 0.05]}, seeds=1)

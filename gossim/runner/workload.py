@@ -1,0 +1,200 @@
+"""Announce long work before it starts, with a duration from gradients and probes that are timed on this machine.
+
+Only this message depends on the timings. Whatever can affect a result uses the counts of `gossim.estimates`.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from ..estimates.cost import FLOPS_PER_S, MOVE_FLOPS, cost, run_length
+from ..estimates.machine import cores
+from ..execute.planes import TrainingFactory
+from ..formatting import counted, duration
+from ..process.activity import is_quiet, tell_once
+from ..process.call_cache import call_cache
+from ..process.global_rng import GLOBAL_RNG_LOCK
+from ..scenario.arm import Arm
+from ..scenario.default_probes import scored_samples
+from ..scenario.derived import message_bytes, parameter_bytes, steps_limit
+from ..scenario.scenario import Scenario
+from ..settings import ProbeSettings
+from ..sim.state.effects import is_self_contained
+from ..sim.world import World
+
+LONG_S = 600.0
+"""Work of more than this many seconds of one core, or of the GPU, is announced."""
+
+MAX_UNDERESTIMATE = 30
+SLOW_SAMPLE_S = 0.02
+"""Nothing is timed for work that is short even at this multiple of its count, and with a `Dataset` this slow."""
+
+MAX_TIMED_ARMS = 16
+TIMED_WORKERS = 8
+TIMED_EVENTS = 10_000
+"""The most arms that are timed, gradients that are timed together, and events that show how long an arm waits."""
+
+SHORTER = "`repeats` or `until`"
+
+
+class Workload(NamedTuple):
+    """What a command is going to compute.
+
+    Attributes:
+        summary: Its size in words, such as `45 trials and 15 final runs`.
+        tasks: Each arm, with the number of its runs.
+        remedy: How to make it smaller.
+    """
+
+    summary: str
+    tasks: Sequence[tuple[Arm, float]]
+    remedy: str
+
+    @classmethod
+    def of_runs(cls, scenarios: Iterable[Scenario], remedy: str = f"lower {SHORTER}, or remove arms") -> Workload:
+        tasks = [(arm, scenario.repeats) for scenario in scenarios for arm in scenario.arms.values()]
+        return cls(counted(sum(count for _, count in tasks), "task"), tasks, remedy)
+
+    def seconds(self, device: str | None = None) -> float:
+        """Estimate the time on one core or GPU. `device` is that for `device: auto`, or `none` without gradients."""
+        if device == "none":
+            return sum(count * cost(arm, gradients=False).work_s for arm, count in self.tasks)
+
+        # Trials of one arm cost the same at every learning rate.
+        arms = {}
+        counts: dict[str, float] = defaultdict(float)
+        for arm, count in self.tasks:
+            key = arm.model_dump_json(exclude={"optimizer": {"learning_rate"}})
+            arms[key] = arm
+            counts[key] += count
+        counted_s = {key: counts[key] * cost(arm, dim=_dim(arm)).work_s for key, arm in arms.items()}
+        reading_s = SLOW_SAMPLE_S * sum(counts[key] * _samples_read(arm) for key, arm in arms.items())
+        total_s = sum(counted_s.values())
+        if MAX_UNDERESTIMATE * total_s + reading_s <= LONG_S:
+            return total_s
+
+        timed = sorted(arms, key=counted_s.__getitem__, reverse=True)[:: math.ceil(len(arms) / MAX_TIMED_ARMS)]
+        timed_s = sum(counts[key] * task_s(arms[key], device) for key in timed)
+        return total_s * timed_s / sum(counted_s[key] for key in timed)
+
+    def announce(self, tell: Callable[[str], None], device: str | None = None) -> None:
+        """Pass a line to `tell` if the work is long."""
+        seconds = 0.0
+        with suppress(Exception):  # a user's code may raise anything, which its task then reports
+            seconds = self.seconds(device)
+        if seconds > LONG_S:
+            where = "one GPU" if device == "cuda" else f"one core (this machine has {cores()})"
+            estimate = f"about {duration(seconds)} on {where}, less whatever is stored"
+            tell(f"estimated: {self.summary}, {estimate}. To make it smaller, {self.remedy}.")
+
+
+def expect_work(workload: Callable[[], Workload]) -> None:
+    """Describe the work of the current call. The first description counts, because it covers all later stages."""
+    call_cache().setdefault(Workload, workload)
+
+
+def announce_work(device: str | None) -> None:
+    """Announce the expected work once, when a task is about to start. A command that only shows results has none."""
+    workload = call_cache().get(Workload)
+    if workload and not is_quiet():
+        call_cache()[Workload] = None
+        workload().announce(tell_once, device)
+
+
+class _Speed(NamedTuple):
+    """The seconds of a gradient, and those of scoring a model: a fixed part, and a part for each sample."""
+
+    gradient_s: float
+    scoring_s: float
+    scored_sample_s: float
+
+
+def task_s(arm: Arm, device: str | None = None) -> float:
+    """Estimate the seconds that an arm takes with one seed, on one core or on the GPU."""
+    dim = _dim(arm)
+    rough = cost(arm, dim=dim)
+    if not (arm.problem and arm.problem.data and rough.steps):
+        return rough.work_s
+    key = _Speed, repr(arm.problem.model_dump()), arm.dtype, arm.device, min(arm.workers, TIMED_WORKERS)
+    if key not in call_cache():
+        call_cache()[key] = _timed_speed(arm, device)
+    speed: _Speed = call_cache()[key]
+
+    steps, end_s = _simulated_length(arm)
+    moving_s = 0.0 if device == "cuda" else MOVE_FLOPS * dim / FLOPS_PER_S
+    training_s = steps * (arm.accumulate * speed.gradient_s + moving_s + rough.clock_s / rough.steps)
+
+    probe = arm.probe
+    probes = probe.grid.intervals_until(end_s)
+    models = 1 + len(probe.scored_workers(arm.workers, 0)) + bool(probe.running_average)
+    samples = probes * scored_samples(arm, probe.train_samples) + scored_samples(arm, None)
+    return training_s + models * ((probes + 1) * speed.scoring_s + samples * speed.scored_sample_s)
+
+
+def _timed_speed(arm: Arm, device: str | None) -> _Speed:
+    from ..problems.threads import one_thread  # imports torch
+
+    problem = TrainingFactory({"timed": arm}, "batched", auto=device).problem(arm, 0)
+    workers = range(1 if problem.large_rows else min(arm.workers, TIMED_WORKERS))
+    x = problem.initial()
+    rows = x.repeat(len(workers), 1)
+
+    with GLOBAL_RNG_LOCK, one_thread():
+        # Taking a number waits for a GPU.
+        wave_s = _least_s(lambda step: problem.gradients(rows, workers, [step] * len(workers))[0, 0].item())
+        gradient_s = wave_s / len(workers)
+
+        # The fixed part, which recomputes the statistics of BatchNorm, must not hide that of the samples.
+        fixed_s = _least_s(lambda _: problem.with_train_samples(2).losses_on(x, "train"))
+        batches = max(TIMED_WORKERS, math.ceil(2 * fixed_s / gradient_s))
+        subset: Any = problem.with_train_samples(batches * max(arm.batch_sizes))
+        samples_s = max(0.0, _least_s(lambda _: subset.losses_on(x, "train")) - fixed_s)
+    return _Speed(gradient_s, fixed_s, samples_s / subset.samples.measured["train"].size)
+
+
+def _least_s(work: Callable[[int], object]) -> float:
+    """Return the shorter time of two calls, because the first one fills caches."""
+    times_s = []
+    for number in range(2):
+        begun_s = time.perf_counter()
+        work(number)
+        times_s.append(time.perf_counter() - begun_s)
+    return min(times_s)
+
+
+def _simulated_length(arm: Arm) -> tuple[float, float]:
+    """Return the steps and the simulated seconds of a run, from the start of its clock if that can run alone."""
+    size_bytes = message_bytes(arm)
+    needs_run = arm.algorithm.reads_values() or not is_self_contained(arm.algorithm) or arm.compute.time_s == "measured"
+    if needs_run or arm.workers > TIMED_EVENTS / 100:
+        return run_length(arm, size_bytes)
+
+    limit = steps_limit(arm)
+    unprobed = arm.model_copy(update={"probe": ProbeSettings(every_s=1e9)})
+    world = World(unprobed, arm.algorithm, 0, size_bytes, limit, with_gradients=False, stepwise=True, is_preview=True)
+    for _ in range(TIMED_EVENTS):
+        if world.finished:
+            return world.gradient_steps, world.clock.now_s
+        world.clock.step()
+    if not world.gradient_steps:
+        return run_length(arm, size_bytes)
+
+    steps_per_s = world.gradient_steps / world.clock.now_s
+    end_s = min(arm.until.time_s or math.inf, arm.budget_s(), (limit or math.inf) / steps_per_s)
+    return end_s * steps_per_s, end_s
+
+
+def _dim(arm: Arm) -> int:
+    return parameter_bytes(arm) * 8 // arm.number_bits if arm.problem else 0
+
+
+def _samples_read(arm: Arm) -> float:
+    """Return how many samples a run reads on demand, at a speed that no count can tell."""
+    if not (arm.problem and arm.problem.data and arm.problem.data.in_files):
+        return 0
+    return cost(arm).steps * arm.accumulate * max(arm.batch_sizes)
