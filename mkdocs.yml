@@ -78,6 +78,9 @@ nav:
           - Custom analyses and figures: reference/api/analysis.md
           - Theory: reference/api/theory.md
       - Tables:
+          - Scenario keys: reference/api/keys.md
+          - Worker methods: reference/api/methods.md
+          - Figures: reference/api/figures.md
           - Options: reference/api/options.md
           - Columns: reference/api/columns.md
           - Size limits: reference/api/limits.md

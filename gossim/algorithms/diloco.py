@@ -27,7 +27,7 @@ from gossim.schema import Count, Fraction01, Index, Period, SomeProbability, Tim
 
 
 class DiLoCo(Algorithm):
-    """DiLoCo: workers take H local optimizer steps, then an outer optimizer applies their mean update.
+    """DiLoCo: workers take H local optimizer steps, then an `outer` optimizer applies their mean update.
 
         algorithm: {name: diloco, period: 10, outer: {learning_rate: 0.7, momentum: 0.9, nesterov: true}}
 

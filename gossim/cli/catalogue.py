@@ -6,9 +6,10 @@ import inspect
 import re
 from collections.abc import Mapping
 from pathlib import Path
-from textwrap import indent
+from textwrap import fill, indent
 from typing import Any, get_args
 
+from pydantic import BaseModel
 from rich import box
 from rich.markup import escape
 from rich.table import Table
@@ -17,7 +18,7 @@ from ..errors import InputError, RunError, nearest
 from ..files import yaml12
 from ..files.shipped import named_scenarios, scenario_groups
 from ..scenario.hints import variant_hint
-from ..schema.describe import parameters
+from ..schema.describe import describe_key, keys, meanings, parameters
 
 
 def catalogue(topic: str, workers: int = 16) -> Table:
@@ -84,6 +85,7 @@ def overview(topics: list[str]) -> Table:
             [*DISTRIBUTIONS, "any continuous one of scipy.stats"] if topic == "distributions" else _topic_entries(topic)
         )
         table.add_row(f"[bold]{topic}[/]", ", ".join(names))
+    table.add_row("[bold]keys of[/]", ", ".join(scenario_sections()))
     return table
 
 
@@ -95,10 +97,47 @@ def explain_name(name: str, topics: list[str]) -> str:
         for topic, entries in registries.items()
         if name in entries
     ]
+    if name in scenario_sections():
+        sections.append(f"{name} (keys)\n\n{indent(_section_description(scenario_sections()[name]), '  ')}")
     if not sections:
-        hint = variant_hint(name) or nearest(name, set(topics).union(*registries.values()))
+        hint = variant_hint(name) or nearest(name, set(topics).union(scenario_sections(), *registries.values()))
         raise InputError(f"{name}: unknown topic or name{hint}")
     return "\n\n".join(sections)
+
+
+def scenario_sections() -> dict[str, type[BaseModel]]:
+    """Return the class of each section of a scenario that has fixed keys. `scenario` is the top level."""
+    from ..cluster import device_trace, faults, prices, times_of
+    from ..cluster.compute.compute_time import ComputeSettings
+    from ..cluster.network.section import NetworkSettings
+    from ..optimizers.base import OptimizerSettings
+    from ..problems import ProblemSettings
+    from ..scenario.shared import Shared
+    from ..settings import ProbeSettings, Target, Until
+
+    return {
+        "scenario": Shared,
+        "until": Until,
+        "target": Target,
+        "problem": ProblemSettings,
+        "optimizer": OptimizerSettings,
+        "compute": ComputeSettings,
+        "network": NetworkSettings,
+        "probe": ProbeSettings,
+        "restart": faults.Restart,
+        "prices": prices.Prices,
+        "trace": device_trace.Trace,
+        "times_of": times_of.TimesOf,
+    }
+
+
+def _section_description(cls: type[BaseModel]) -> str:
+    """Return the description of a section, followed by each key with its default and its meaning."""
+    lines = [(inspect.getdoc(cls) or "").partition("\n\nAttributes:")[0], ""]
+    for key in keys(cls):
+        lines.append(describe_key(cls, key))
+        lines.append(indent(fill(meanings(cls).get(key, "See above."), width=74), "    "))
+    return "\n".join(lines)
 
 
 def _full_description(entry: Any) -> str:

@@ -30,7 +30,8 @@ class Topic(StrEnum):
 
 def list_command(
     topic: Annotated[
-        str | None, typer.Argument(metavar="[TOPIC|NAME]", help=f"{', '.join(Topic)}, or a single name")
+        str | None,
+        typer.Argument(metavar="[TOPIC|NAME]", help=f"{', '.join(Topic)}, a single name, or a section of a scenario"),
     ] = None,
     workers: Annotated[
         int | None,
@@ -47,6 +48,7 @@ def list_command(
     Examples:
         gossim list algorithms
         gossim list gosgd_push
+        gossim list probe
         gossim list topologies --workers 32
     """
     from .catalogue import catalogue, explain_name, needs, overview, scenarios

@@ -49,6 +49,10 @@ class Fault(Chosen):
     A worker that goes down loses the gradient that it is computing, the messages that it has received but not yet
     merged, and the messages that it has not finished sending. Messages that arrive while it is down are lost too. The
     other workers are not notified.
+
+    Attributes:
+        parameters: With which parameters a worker recovers: its previous ones (`kept`), the initial ones (`reset`), or
+            those of a random peer (`fetched`).
     """
 
     purpose: ClassVar[Purpose] = Purpose.FAULTS
@@ -104,6 +108,9 @@ class Failures(Fault):
     """Each machine fails after an exponentially distributed time, and is replaced `repair_s` later.
 
     A worker is down whenever one of its `machines_per_worker` machines is down.
+
+    Attributes:
+        mean_time_to_failure_s: The mean time until one machine fails.
     """
 
     name: Literal["failures"] = "failures"

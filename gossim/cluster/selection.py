@@ -24,6 +24,11 @@ class Chosen(Frozen):
 
     The random selection differs between seeds. Of M workers, it has ⌊fraction · M + ½⌋, so halves round up. If neither
     key is given, all workers are selected. A negative index counts from the end; `Scenario.parse` resolves it.
+
+    Attributes:
+        workers: The indices of the workers, such as `[6, 7]`; −1 is the last.
+        fraction: In place of `workers`, the fraction to select at random. With neither key, a rule applies to all
+            workers, or is rejected if it needs a selection.
     """
 
     workers: Annotated[tuple[SignedIndex, ...], AS_TUPLE] | None = None

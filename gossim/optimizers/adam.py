@@ -27,7 +27,13 @@ class AdamStep(NamedTuple):
 
 
 class MomentSettings(OptimizerSettings):
-    """The hyperparameters that Adam and AdamW share."""
+    """The hyperparameters that Adam and AdamW share.
+
+    Attributes:
+        beta1: The decay rate of the gradient's running average.
+        beta2: The decay rate of the squared gradient's running average.
+        epsilon: The term that is added to the denominator.
+    """
 
     beta1: Fraction01 = 0.9
     beta2: Fraction01 = 0.999

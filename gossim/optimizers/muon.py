@@ -49,6 +49,11 @@ class MuonSettings(OptimizerSettings):
 
     `ns_coefficients` is one triple (a, b, c), or a list with one for each of the `ns_steps` Newton–Schulz iterations.
     That list and `adjust_lr_fn: spectral_norm` are not in PyTorch; MuLoCo uses them.
+
+    Attributes:
+        momentum: The momentum factor μ.
+        nesterov: Whether to use Nesterov momentum.
+        epsilon: Guards the normalization of the update against division by zero.
     """
 
     only_matrices: ClassVar[bool] = True

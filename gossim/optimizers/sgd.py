@@ -14,7 +14,11 @@ from .schedules import Constant
 
 
 class SGDSettings(OptimizerSettings):
-    """Stochastic gradient descent as in `torch.optim.SGD`, without dampening. `momentum` is μ."""
+    """Stochastic gradient descent as in `torch.optim.SGD`, without dampening. `momentum` is μ.
+
+    Attributes:
+        nesterov: Whether to use Nesterov momentum.
+    """
 
     name: Literal["sgd"] = "sgd"
     momentum: Fraction01 = 0.0

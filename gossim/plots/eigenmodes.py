@@ -27,7 +27,7 @@ OTHERS = "other modes"
 
 
 def eigenmodes(results: RunData) -> Figure | None:
-    """Draw one panel per arm with `probe.modes`. A round of x ← Wx multiplies the variance of a mode by λ²."""
+    """Draw the variance in the largest modes, for each arm with `probe.modes`. A round multiplies each by λ²."""
     arms = results.scenario.arms
     shown = {name: rows for name in arms if arms[name].probe.modes and (rows := _curves(results, name)) is not None}
     if not shown:

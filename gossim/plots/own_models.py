@@ -22,7 +22,7 @@ PANELS = {
 
 
 def own_models(results: RunData) -> Figure | None:
-    """Plot means over workers and seeds, with a band that extends to the mean of the worst 10% of workers."""
+    """Plot the mean scores of the workers' own models, with a band that extends to the mean of the worst 10%."""
     probes = results.probes
     if "own_test_loss" not in probes:
         return None

@@ -196,8 +196,8 @@ class EvenDirichlet(Partition):
     """Non-IID label skew with the same number of samples on each worker, as in the experiments of RelaySGD.
 
     The workers form groups of `group_size`, and each group gets a random share of the samples in proportion to its
-    size. It divides them as `dirichlet` does with `balance`, until every worker has at least half of the mean number.
-    Then all workers' samples are concatenated, each worker's sorted by class, and cut into M equal parts.
+    size. It divides them as `dirichlet` does with `alpha` and `balance`, until every worker has at least half of the
+    mean number. Then all workers' samples are concatenated, each worker's sorted by class, and cut into M equal parts.
     Source: epfml/relaysgd (e1e332b), tasks/cifar.py and tasks/utils/non_iid_dirichlet.py.
     """
 

@@ -70,6 +70,11 @@ class Evaluate(Frozen):
     """The number of samples of each split on which losses and metrics are evaluated. By default, all are used.
 
     The samples are evenly spaced within the split, and are the same at every probe.
+
+    Attributes:
+        train_samples: The number of training samples.
+        test_samples: The number of test samples.
+        validation_samples: The number of validation samples.
     """
 
     train_samples: Count | None = None

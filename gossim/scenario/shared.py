@@ -43,10 +43,20 @@ TITLE_RULE = (
 
 
 class Shared(Settings):
-    """A scenario without its arms.
+    """The top-level keys of a scenario, other than `arms` and `sweep`.
 
-    `schema_version` is the version of the file format, by default 1. `unused` decides how to treat settings for workers
-    that no arm has, and fractions that select no worker: `refuse` raises an error, and `warn` gives a warning.
+    `arms` is required. It is a list of algorithms, or maps the name of each arm to its `algorithm` and the keys that it
+    overrides, from `until` to `device`. The optional `sweep` maps paths of keys to lists of values, for `gossim sweep`.
+
+    Attributes:
+        schema_version: The version of the file format.
+        title: The heading of tables and figures.
+        seed: The seed of the first repetition.
+        repeats: The number of seeds: `seed`, `seed + 1`, and so on. All arms use the same seeds.
+        target: The value to reach, such as `{test_accuracy: 0.9}`. Arms are compared by their time to reach it, or
+            without a target by their final loss.
+        unused: How to treat settings for workers that no arm has, and fractions that select no worker: `refuse` raises
+            an error, and `warn` gives a warning.
     """
 
     extra_keys = ("arms", "sweep")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import inspect
+import re
 import types
 from collections.abc import Iterable
 from typing import Annotated, Any, Literal, Union, get_args, get_origin
@@ -17,35 +19,71 @@ from .fields import FOR_EACH, Must
 MAX_CHOICES = 6
 """The maximum number of choices that are listed on one line."""
 
+DERIVED_DEFAULTS = {
+    "Settings.compute": "automatic",
+    "Settings.network": "automatic",
+    "Settings.probe": "automatic",
+    "ProbeSettings.every_s": "automatic",
+    "DataSpec.task": "inferred",
+}
+"""The keys whose default comes from the rest of the scenario, whatever their field declares."""
+
 
 def parameters(cls: type[BaseModel]) -> list[str]:
     """Return a line for each parameter: its name, its rule or its choices, and its default unless it is required."""
-    return [
-        _describe_field(name, field) for name, field in cls.model_fields.items() if name not in ("name", "distribution")
-    ]
+    return [describe_key(cls, name) for name in keys(cls)]
 
 
-def _describe_field(name: str, field: FieldInfo) -> str:
+def keys(cls: type[BaseModel]) -> list[str]:
+    """Return the keys of a section, except the one that selects its class."""
+    return [name for name in cls.model_fields if name not in ("name", "distribution")]
+
+
+def meanings(cls: type) -> dict[str, str]:
+    """Return the text of each entry under `Attributes:` in the docstrings of a class and its bases."""
+    found: dict[str, str] = {}
+    for base in reversed(cls.__mro__):
+        found |= docstring_entries(base.__doc__ or "", "Attributes")
+    return found
+
+
+def docstring_entries(docstring: str, heading: str) -> dict[str, str]:
+    """Return the text of each name in a section of a docstring, such as `Args:`."""
+    section = inspect.cleandoc(docstring).partition(f"\n{heading}:\n")[2].partition("\n\n")[0]
+    entries = re.findall(r"^    \**(\w+): (.*(?:\n {8}.*)*)", section, re.MULTILINE)
+    return {name: " ".join(text.split()) for name, text in entries}
+
+
+def derived_default(cls: type[BaseModel], name: str) -> str | None:
+    """Return the entry of `DERIVED_DEFAULTS` for a key, or None if its field declares the default."""
+    entries = (DERIVED_DEFAULTS.get(f"{base.__name__}.{name}") for base in cls.__mro__)
+    return next(filter(None, entries), None)
+
+
+def describe_key(cls: type[BaseModel], name: str) -> str:
+    """Return the line of `parameters` for one key."""
+    field = cls.model_fields[name]
     rule = _format_rule(field.annotation, field.metadata)
     choices = _choices(field)
     if FOR_EACH in choices:
         rule = f"{_rule_of_one(field.annotation)}, or a list, one for each worker"
         choices = []
-    if field.is_required():
+    derived = derived_default(cls, name)
+    if derived or field.is_required():
         named = ": " + ", ".join(choices) if 1 < len(choices) <= MAX_CHOICES else ""
         or_null = " or null" if rule and _may_be_null(field.annotation) else ""
-        return f"{name}{rule and ' ' + rule}{or_null}{named} (required)"
+        return f"{name}{rule and ' ' + rule}{or_null}{named} ({derived or 'required'})"
     default = getattr(field.default, "name", field.default)
     others = [choice for choice in choices if choice != default] if get_origin(field.annotation) is Literal else []
     bracket = rule or ("or " + ", ".join(others) if others else "")
-    return f"{name} = {_format_value(default)}" + (f" ({bracket})" if bracket else "")
+    return f"{name} = {format_value(default)}" + (f" ({bracket})" if bracket else "")
 
 
 def _format_rule(annotation: Any, metadata: Iterable[Any]) -> str:
     """Return the rule as a string: `>= 1`, or `each >= 1` for a list. It is empty if the type has no rule."""
     for part in metadata:
         if isinstance(part, Bounds | Must):
-            return part.rule.removeprefix("an integer ")
+            return part.rule.removeprefix("an integer ").replace(str(2**62), "2⁶²")
     members = [part for part in get_args(annotation) if part not in (types.NoneType, Ellipsis)]
     if get_origin(annotation) not in (Union, types.UnionType, tuple) or len(members) != 1:
         return ""
@@ -63,7 +101,7 @@ def _rule_of_one(annotation: Any) -> str:
 def _choices(field: FieldInfo) -> list[str]:
     """Return the values of a `Literal` or the names of the sections to choose from, with … if there are others."""
     if get_origin(field.annotation) is Literal:
-        return [_format_value(value) for value in get_args(field.annotation)]
+        return [format_value(value) for value in get_args(field.annotation)]
     for part in field.metadata:
         if isinstance(part, ChosenBy):
             return [*part.classes, *(["…"] if part.otherwise else [])]
@@ -75,7 +113,7 @@ def _may_be_null(annotation: Any) -> bool:
     return types.NoneType in get_args(annotation)
 
 
-def _format_value(value: Any) -> str:
+def format_value(value: Any) -> str:
     """Format a value as it would be written in a scenario file."""
     if isinstance(value, float):
         return f"{value:g}"

@@ -44,7 +44,29 @@ def _none_is_null(value: Any) -> Any:
 
 
 class Settings(Frozen):
-    """The sections that all arms share and that each arm may override."""
+    """The sections that all arms share and that each arm may override.
+
+    Attributes:
+        until: When a run stops, such as `{time_s: 80}` or `{steps: 500}`.
+        workers: The number of workers M. They are numbered from 0 to M − 1.
+        problem: The model, data and loss, or `none` to simulate only the timing.
+        optimizer: The optimizer of each worker; its `name` defaults to `sgd`. It is required to train a model.
+        compute: The time of a gradient, and the stragglers. If both this key and `network` are omitted, a step takes
+            one second and messages are free. Otherwise, it is required.
+        network: The latency and bandwidth of the links. It is required with `compute` and several workers.
+        trace: A file with the compute speed and the bandwidths of each device.
+        times_of: A real run whose measured times are replayed.
+        faults: A list of rules by which workers fail and recover.
+        byzantine: Rules by which faulty workers send wrong vectors.
+        restart: Simulated checkpoints, from which a synchronous job restarts after a failure.
+        prices: The prices of workers and traffic, for the column `cost`.
+        watts: The power of a worker, or a list with one value per worker, for the column `energy_kwh`.
+        topology: The graph that says which workers may send to each other.
+        probe: When and what to measure.
+        save_models: `mean` saves the final mean model of each arm and seed, and `all` also each worker's model.
+        dtype: `float32`, `float64`, or on a GPU `tf32`, which multiplies faster with a 10-bit mantissa.
+        device: `cpu`, `cuda`, or `auto`, which uses a GPU if it is expected to help.
+    """
 
     until: Until
     workers: Count

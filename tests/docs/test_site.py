@@ -19,7 +19,7 @@ from markdown.extensions.toc import slugify
 import gossim
 from gossim import theory
 from support.browser import CHROMIUM, measured
-from support.commands import ROOT
+from support.commands import ROOT, gossim_command
 from support.processes import ran
 from support.registry import (
     ALGORITHMS,
@@ -248,6 +248,34 @@ def test_every_link_leads_to_a_file_without_a_build():
 def test_the_generated_tables_are_current():
     for path, text in runpy.run_path(str(ROOT / "tools" / "manual" / "listings.py"))["pages"]().items():
         assert path.read_text("utf-8") == text, "`make docs` writes the tables"
+
+
+def test_every_key_and_attribute_has_a_meaning():
+    for path in (ROOT / "docs" / "reference" / "api").glob("*.md"):
+        unexplained = set(re.findall(r"^ *\| `([\w.]+)` .*\|  \|$", path.read_text("utf-8"), re.MULTILINE))
+        assert unexplained == set(), f"{path.name}: add these under `Attributes:`, and run `make docs`"
+
+
+def test_list_prints_the_keys_of_the_reference():
+    _, *sections = (ROOT / "docs" / "reference" / "api" / "keys.md").read_text("utf-8").split("\n## ")
+    for section in sections:
+        printed = "".join(gossim_command("list", section.split()[0]).stdout.split())
+        rows = re.findall(r"^\| `(\w+)` \| (.+?) \| (.*) \|$", section, re.MULTILINE)
+        assert rows
+        for key, default, meaning in rows:
+            stated = f"{key}={default.strip('`')}" if default.startswith("`") else f"({default})"
+            assert stated in printed
+            assert "".join(meaning.split()) in printed
+
+
+def test_list_shows_derived_defaults_as_such():
+    assert "task: classification, regression (inferred)" in gossim_command("list", "csv").stdout
+    assert re.findall(r"(\w+).* \(required\)", gossim_command("list", "scenario").stdout) == [
+        "until",
+        "workers",
+        "problem",
+    ]
+    assert "(required)" not in gossim_command("list", "probe").stdout
 
 
 def test_every_page_that_the_product_names_exists():

@@ -1,24 +1,149 @@
-"""Generate the reference pages on columns, limits and packages, and insert the commands' help into the site.
+"""Generate the tables of the reference, and insert the commands' help into the site.
 
-Run this file to write the three pages again.
+Run this file to write the pages on keys, worker methods, figures, columns, limits and packages again.
 """
 
 import ast
+import inspect
+import re
+from collections.abc import Callable
 from pathlib import Path
 
+from pydantic import BaseModel
 from typer.testing import CliRunner
 
 from gossim import columns, limits
+from gossim.algorithms import Group, Message, Server, Worker
+from gossim.cli.catalogue import scenario_sections
 from gossim.cli.main import app
+from gossim.plots import FIGURES, WEIGHT_FIGURES
+from gossim.schema.describe import derived_default, docstring_entries, format_value, keys, meanings
 
 ROOT = Path(__file__).resolve().parents[2]
 API = ROOT / "docs" / "reference" / "api"
 HELP = "<!-- the help of each command -->"
 
+KEYS_INTRODUCTION = """\
+`gossim list SECTION` prints the same keys with their allowed ranges, and [Scenarios](../scenario.md) has examples.
+Whatever you select by `name` has further keys: see [algorithms](algorithms.md), [models and data](problems.md),
+[optimizers and schedules](optimizers.md), [times, stragglers and faults](times.md),
+[links and collectives](network.md), and [topologies](topologies.md).
+"""
+
+COMMON_KEYS = {
+    "file": "The path of the file.",
+    "matrix": "The path of the file.",
+    "column": "The name of the column with the values.",
+    "unit": "The unit of the values, if the file does not state it.",
+    "regions": "The workers of each region, such as `[[0, 1], [2, 3]]`.",
+    "compression": "The compression of the vectors that are sent.",
+    "error_feedback": "The factor with which the error of a compression is added to the next vector; 0 disables it.",
+    "timeout_s": "The timeout for waiting on other nodes, which [failures and lost messages](tolerance.md) may need.",
+    "collective": "The [collective](network.md#collectives), which determines how long an all-reduce takes.",
+    "buckets": "Overlaps the all-reduce with the backward pass: a number of buckets, a size such as `25 MB`, or `ddp`.",
+    "backward_share": "The share of a gradient's compute time that the backward pass takes.",
+}
+"""The meanings of keys that several classes declare, for those whose docstring does not explain them."""
+
 
 def table(headings: list[str], rows: list[list[str]]) -> str:
     lines = [headings, ["---"] * len(headings), *rows]
     return "".join(f"| {' | '.join(cells)} |\n" for cells in lines)
+
+
+def description(thing: object) -> str:
+    """Return a docstring up to its first section."""
+    return re.split(r"\n(?:Args|Attributes|Returns|Raises|Evidence):", inspect.getdoc(thing) or "")[0].strip()
+
+
+def one_line(text: str) -> str:
+    return " ".join(text.split()).replace("|", r"\|")
+
+
+def key_meaning(cls: type[BaseModel], key: str) -> str:
+    """Return what the docstrings of a class and its bases say about a key, or an empty string."""
+    if key in meanings(cls):
+        return meanings(cls)[key]
+    mention = re.compile(rf"`{key}\b")
+    if mention.search(description(cls)):
+        return "See above."
+    for base in cls.__mro__[1:]:
+        sentences = re.split(r"(?<=\.)\s+", description(base))
+        if key in getattr(base, "model_fields", ()) and (found := list(filter(mention.search, sentences))):
+            return " ".join(found)
+    return COMMON_KEYS.get(key, "")
+
+
+def key_default(cls: type[BaseModel], key: str) -> str:
+    field = cls.model_fields[key]
+    if derived := derived_default(cls, key):
+        return derived
+    if field.is_required():
+        return "required"
+    return f"`{one_line(format_value(getattr(field.default, 'name', field.default)))}`"
+
+
+def key_table(cls: type[BaseModel]) -> str:
+    """Return the description of a section, followed by a table of its keys if it has any."""
+    rows = [[f"`{key}`", key_default(cls, key), one_line(key_meaning(cls, key))] for key in keys(cls)]
+    if not rows:
+        return description(cls)
+    return f"{description(cls)}\n\n" + table(["key", "default", "meaning"], rows)
+
+
+def key_tables() -> str:
+    sections = [f"## {name}\n\n{key_table(cls)}" for name, cls in scenario_sections().items()]
+    return "\n".join([KEYS_INTRODUCTION, *sections])
+
+
+def method_section(name: str, method: Callable) -> str:
+    """Return the signature of a method, its description, a table of its arguments, and what it returns."""
+    docstring = inspect.getdoc(method) or ""
+    _, *parameters = inspect.signature(method).parameters.values()
+    signature = inspect.Signature([parameter.replace(annotation=parameter.empty) for parameter in parameters])
+    parts = [f"### {name}", f"`{name}{signature}`", description(method)]
+    if arguments := docstring_entries(docstring, "Args"):
+        rows = [[f"`{argument}`", one_line(text)] for argument, text in arguments.items()]
+        parts.append(table(["argument", "meaning"], rows).rstrip())
+    if returns := docstring.partition("\nReturns:\n")[2].partition("\n\n")[0]:
+        parts.append(f"Returns: {one_line(returns)}")
+    return "\n\n".join(parts) + "\n"
+
+
+def member_tables(variable: str, cls: type, names: list[str]) -> str:
+    """Return a table of the attributes among `names`, and a section for each method."""
+    rows = []
+    sections = []
+    for name in dict.fromkeys(names):
+        member = getattr(cls, name, None)
+        if inspect.isfunction(member):
+            sections.append(method_section(f"{variable}.{name}", member))
+        else:
+            text = meanings(cls).get(name) or (description(member) if member else "")
+            rows.append([f"`{variable}.{name}`", one_line(text)])
+    if rows:
+        sections.insert(0, table(["attribute", "meaning"], rows))
+    return "\n".join([f"## {cls.__name__}\n", *sections])
+
+
+def method_tables() -> str:
+    """Describe the public members, which are those that the page on worker methods names."""
+    page = (API.parent / "worker_methods.md").read_text(encoding="utf-8")
+    sections = ["[Worker methods](../worker_methods.md) groups these calls, and says which need `yield from`.\n"]
+    for variable, cls in {"w": Worker, "group": Group, "server": Server}.items():
+        text = page.partition("## Rows")[0] if cls is Group else page  # there, `group` is an `Averaging`
+        sections.append(member_tables(variable, cls, re.findall(rf"`{variable}\.(\w+)", text)))
+    fields = ["vectors", "sender", "note", "alpha", "round", "version", "row", "rows"]
+    sections.append(member_tables("message", Message, fields))
+    return "\n".join(sections)
+
+
+def figure_table() -> str:
+    rows = []
+    for name, draw in {**FIGURES, **WEIGHT_FIGURES}.items():
+        summary = description(draw).partition("\n\n")[0]
+        rows.append([f"`{name}`", one_line(re.sub("^(Draw|Plot) ", "", summary))])
+    return table(["figure", "shows"], rows)
 
 
 def column_tables() -> str:
@@ -47,6 +172,9 @@ def pages() -> dict[Path, str]:
     """Return the text of each generated page."""
     note = "<!-- written by tools/manual/listings.py -->"
     return {
+        API / "keys.md": f"# Keys of a scenario\n\n{note}\n\n{key_tables()}",
+        API / "methods.md": f"# Arguments of worker methods\n\n{note}\n\n{method_tables()}",
+        API / "figures.md": f"# Figures\n\n{note}\n\n{figure_table()}",
         API / "columns.md": f"# Columns of the tables\n\n{note}\n\n{column_tables()}",
         API / "limits.md": f"# Size limits\n\n{note}\n\n{limit_table()}",
         API / "packages.md": f"# Packages\n\n{note}\n\n{package_table()}",

@@ -6,23 +6,28 @@
 `<!-- whole: gossim.Results as {…} -->`: an object with its members, and options of mkdocstrings.
 
 Each entry shows its docstring and its parameters, with constraints and defaults as in `gossim list`. For readers of the
-repository, each marker is followed by a list of links to the code. Run this file to regenerate these lists.
+repository, each marker is followed by a list of links to the code, with the description and the keys of each entry that
+a scenario can use. Run this file to regenerate these lists.
 """
 
 import inspect
 import re
+import runpy
 from collections.abc import Callable
 from pathlib import Path
 from pkgutil import iter_modules, resolve_name
+from textwrap import indent
 from types import ModuleType
 from typing import Any
 
 from pydantic import BaseModel
 
+from gossim.cli.catalogue import scenario_sections
 from gossim.schema.describe import parameters
 
 ROOT = Path(__file__).resolve().parents[2]
-PLACE = re.compile(r"^<!-- (each of|each file of|one:|whole:) (.+?)(?: as (.+))? -->(?:\n- .*)*$", re.MULTILINE)
+LISTINGS = runpy.run_path(str(Path(__file__).with_name("listings.py")))  # hooks have no package
+PLACE = re.compile(r"^<!-- (each of|each file of|one:|whole:) (.+?)(?: as (.+))? -->(?:\n+[- ] .*)*$", re.MULTILINE)
 
 
 def entry(name: str, path: str, level: int, options: str = "") -> str:
@@ -56,11 +61,17 @@ def on_page_markdown(markdown: str, **_: object) -> str:
     return PLACE.sub(expanded, markdown)
 
 
-def link(name: str, thing: Any) -> str:
-    """Return a list item with the first sentence of the docstring and a link to the source file."""
+def link(name: str, thing: Any, with_keys: bool) -> str:
+    """Return a list item with a link to the source file, and the docstring's first sentence or else the keys."""
     file = Path(inspect.getfile(inspect.unwrap(thing))).resolve().relative_to(ROOT).as_posix()
     sentence = re.split(r"(?<=\.)(?<!al\.)\s|\n\n", inspect.getdoc(thing) or "")[0]
-    return f"\n- [`{name}`](../../../{file}): {' '.join(sentence.split())}"
+    text = " ".join(sentence.split())
+    sections = {cls: key for key, cls in scenario_sections().items()}
+    if thing in sections:
+        text += f" See [its keys](keys.md#{sections[thing]})."
+    elif with_keys and hasattr(thing, "model_fields"):
+        text = indent(LISTINGS["key_table"](thing), "  ").strip()
+    return f"\n- [`{name}`](../../../{file}): {text}"
 
 
 def with_lists(markdown: str) -> str:
@@ -73,7 +84,7 @@ def with_lists(markdown: str) -> str:
             things = {module.name: resolve_name(f"{path}.{module.name}") for module in iter_modules(things.__path__)}
         elif kind != "each of":
             things = {name if kind == "one:" else path: things}
-        return place[0].partition("\n")[0] + "".join(link(*each) for each in things.items())
+        return place[0].partition("\n")[0] + "".join(link(*each, with_keys=kind != "whole:") for each in things.items())
 
     return PLACE.sub(listed, markdown)
 

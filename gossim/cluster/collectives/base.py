@@ -102,7 +102,7 @@ class Collective(Frozen):
 class MessageCollective(Collective):
     """A collective whose messages can share the simulated links with all other traffic (`events: true`).
 
-    If `barrier` is also false, each worker starts as soon as it arrives and continues as soon as it has the sum.
+    With `barrier: false`, which needs those events, each worker starts on arrival and continues once it has the sum.
     """
 
     events: bool = False

@@ -26,7 +26,7 @@ ROUND_TRIP_MS = (
 
 
 class Places(Frozen):
-    """The number of workers on each continent.
+    """The number of workers on each continent: `us`, `europe`, `asia` and `australia`.
 
     Workers are numbered in the order of these fields. A server is in the same place as worker 0.
     """

@@ -209,7 +209,7 @@ class GraphSettings(TopologySettings):
 
 
 class MaybeDirected(GraphSettings):
-    """A graph that is directed on request. `mixing` must then be `uniform`, its default, or `push_sum`."""
+    """A graph that is directed on request. If it is directed, `mixing` defaults to `uniform`, and may be `push_sum`."""
 
     directed: bool = False
 

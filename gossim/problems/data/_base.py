@@ -38,6 +38,7 @@ class DataSpec(Frozen):
         cacheable: Whether the content changes only when `version()` does. If False, the data is read again in each
             top-level call, such as `gossim.run`.
         accepts_validation_split: Whether `validation: own` is supported.
+        partition: How the training samples are divided among the workers.
     """
 
     cacheable: ClassVar[bool] = True

@@ -16,6 +16,9 @@ class GoSGDCNN(ModelSpec):
     """The CNN used in the GoSGD and EASGD (arXiv:1412.6651) experiments: 286,154 parameters on 3 × 28 × 28 images.
 
     Conv(→64, 5×5)-ReLU-MaxPool2-Conv(→128, 5×5)-ReLU-MaxPool2-Conv(→64, 3×3)-ReLU-Dropout-Linear(256→10).
+
+    Attributes:
+        dropout: The dropout probability.
     """
 
     SIDE: ClassVar[int] = 28

@@ -57,6 +57,7 @@ class Worker(Gossiping):
         companion: The row of the auxiliary vector x̃, after `accompany`.
         optimizer: Its optimizer, or None in a timing-only run.
         context: The state shared by all nodes, with the run's `seed`, `settings`, `topology` and `message_bytes`.
+        request: Its pending request, with `is_open` and `received`.
     """
 
     def __init__(self, context: Context, index: int, alpha: Any, peers: Peers, allreduces: AllReduces):
