@@ -148,6 +148,21 @@ def test_the_straggler_scenario_ends_with_a_table_and_figures(straggler: tuple[g
         assert picture[..., :3].std() > 0.05  # something is drawn on it
 
 
+@pytest.mark.system
+def test_the_readme_shows_what_the_first_run_prints(straggler: tuple[gossim.Results, str, Path]) -> None:
+    """`python -m tools.first_run` refreshes it. Other processors round differently, which can move a time by a probe."""
+    assert command_of_the_readme("run") == ["run", "scenarios/straggler.yaml"]
+    (shown,) = blocks(README, "text")
+    printed = "\n\n".join(straggler[1].split("\n\n")[:2])
+    assert without_numbers(shown) == without_numbers(printed)
+    assert numbers_in(shown) == pytest.approx(numbers_in(printed), rel=0.1)
+    assert shown in page("tutorials/first_run")
+
+
+def numbers_in(text: str) -> list[float]:
+    return [float(number) for number in re.findall(r"\d+(?:\.\d+)?", text)]
+
+
 def without_numbers(text):
     """Return a text on one line and without its numbers, which other processors may round differently."""
     return re.sub(r"\d[\d.,e-]*", "#", " ".join(text.split()))
