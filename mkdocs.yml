@@ -57,6 +57,7 @@ nav:
       - GPUs: guides/gpu.md
       - Real machines: guides/real.md
       - Coming from another tool: guides/coming_from.md
+      - FAQ: guides/faq.md
   - Reference:
       - Commands and limits: reference/commands.md
       - Scenarios: reference/scenario.md
