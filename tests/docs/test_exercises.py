@@ -58,15 +58,14 @@ def test_the_spectral_gap(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_push_sum_under_message_loss(tmp_path: Path) -> None:
     (lossy, resent), answers = exercise("Push-sum under message loss", tmp_path)
-    means, summary = lossy.probes.groupby("time_s").mean(numeric_only=True), lossy.summary().iloc[0]
-    assert means["consensus_variance"][120] < 1e-20
-    assert f"After 20 s, {means['alpha_sum'][20]:.0%} of the weight is left" in answers
-    ends = f"{summary['mean_error']:.1f} ± {summary['mean_error_se']:.1f}, and {summary['reached']:g} of 10 seeds"
-    assert ends in answers
-    assert f"the error is {means['mean_error'][40]:.1f} after 40 s" in answers
+    medians = lossy.probes.groupby("time_s").median(numeric_only=True)
+    assert lossy.probes.query("time_s == 120")["consensus_variance"].mean() < 1e-20
+    assert f"{medians['alpha_sum'][20]:.0%} of the weight is left after 20 s" in answers
+    assert f"ends at {medians['mean_error'][120]:.2f}. Only {lossy.summary()['reached'].item():g} of 10" in answers
+    assert f"the error is {medians['mean_error'][40]:.2f} after 40 s" in answers
     np.testing.assert_allclose(resent.probes["alpha_sum"], 1, atol=1e-12)
     assert resent.summary()["mean_error"].item() < 1e-20
-    assert f"all seeds reach the target, after {resent.summary()['time_to_target_s'].item():.0f} s" in answers
+    assert f"all seeds reach the target, after a median of {resent.standings()['median'].item():.0f} s" in answers
 
 
 def test_a_stuck_worker(tmp_path: Path) -> None:
