@@ -35,6 +35,21 @@ PANELS = {
 }
 """The x and y of each panel, by the name of the scenario without `slides_`."""
 
+COLOURS = {
+    "pull": "#0173b2",
+    "synchronous": "#de8f05",
+    "backup": "#029e73",
+    "single": "#555555",
+    "p_0.1": "#56b4e9",
+    "p_1": "#d55e00",
+    "p_1_rescaled": "#cc78bc",
+    "batch_16": "#b0a4dc",
+    "batch_128": "#7a5cb8",
+    "batch_1024": "#3f007d",
+}
+DASHES = dict.fromkeys(COLOURS, ()) | {"single": (1, 1), "synchronous": (4, 1.5), "backup": (3, 1, 1, 1)}
+"""An arm has the same colour and dashes in every figure, and no two arms share a colour."""
+
 
 def curves_of(results: gossim.Results) -> pd.DataFrame:
     curves = results.probes
@@ -49,7 +64,7 @@ def figure_of(curves: pd.DataFrame, panels: list[tuple[str, str]]) -> Figure:
     """Draw the median of the seeds, with a band for their range."""
     figure = Figure(figsize=(10, 3.4), layout="constrained")
     for number, (axes, (x, y)) in enumerate(zip(figure.subplots(1, len(panels)), panels, strict=True)):
-        options = {"hue": "arm", "style": "arm", "palette": "colorblind", "legend": number == 0}
+        options = {"hue": "arm", "style": "arm", "palette": COLOURS, "dashes": DASHES, "legend": number == 0}
         sns.lineplot(curves, x=x, y=y, estimator="median", errorbar=("pi", 100), ax=axes, **options)
         axes.set(xlabel=LABELS[x], ylabel=LABELS[y])
         axes.grid(alpha=0.3)
