@@ -4,17 +4,22 @@ Example:
     results = gossim.run("straggler")
     results.summary()
 
-A run has these stages. A task is one arm with one seed.
+The command `gossim run straggler` has these stages. A task is one arm with one seed.
 
-1. `scenario/scenario.py`: `Scenario.parse` validates the input, and resolves its defaults.
-2. `runner/run.py`: `run` plans the tasks, and `run_tasks` in `runner/scheduler.py` hands them to processes.
-3. `runner/simulate.py`: `simulate` alternates the next two stages for one task, and `simulate_group` for several.
-4. `sim/world.py`: `World.event_loop` is the SimPy event loop. Each worker runs the method `worker` of its algorithm,
-   such as `algorithms/gosgd_pull.py`. Its calls take simulated time, and emit operations, but touch no tensor.
-5. `execute/`: an executor carries out the operations with PyTorch; read `reference.py` first. A gradient step is
-   `SupervisedProblem.gradient` in `problems/gradients/supervised.py`, and then an update from `optimizers/sgd.py`.
-6. `execute/recorder.py`: each probe measures the losses and the consensus distance ‖x_m − x̄‖.
-7. `analysis/consensus_notes.py`: `weight_totals` checks that Σα = 1. `analysis/answer/` compares the arms.
+1. `Scenario.parse` in `scenario/scenario.py` validates the input, and resolves its defaults.
+2. `prepare_run` in `runner/run.py` plans the tasks, and `run_tasks` in `runner/scheduler.py` hands them to processes.
+3. `simulate_group` in `runner/simulate.py` alternates the next two stages, for several small tasks at once.
+4. `World.event_loop` in `sim/world.py` is the SimPy event loop. Each worker runs its algorithm, such as
+   `GoSGDPull.worker` in `algorithms/gosgd_pull.py`. Its calls take simulated time, and emit operations, but touch no
+   tensor.
+5. `ParameterBuffer.run` in `execute/batched.py` carries out the operations with PyTorch. For this small MLP,
+   `Dense.descend` in `problems/gradients/dense.py` computes SGD steps from explicit formulas.
+6. `Recorder.measure` in `execute/recorder.py` measures the losses and the consensus distance ‖x_m − x̄‖ at each probe.
+7. `weight_totals` in `analysis/consensus_notes.py` checks that Σα = 1, and `answer_text` in `analysis/answer/screen.py`
+   compares the arms.
+
+For the general form of stage 5, read `execute/reference.py`, `problems/gradients/supervised.py`, which uses autograd,
+and `optimizers/sgd.py`.
 """
 
 from __future__ import annotations
