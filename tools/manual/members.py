@@ -84,7 +84,9 @@ def with_lists(markdown: str) -> str:
             things = {module.name: resolve_name(f"{path}.{module.name}") for module in iter_modules(things.__path__)}
         elif kind != "each of":
             things = {name if kind == "one:" else path: things}
-        return place[0].partition("\n")[0] + "".join(link(*each, with_keys=kind != "whole:") for each in things.items())
+        return place[0].partition("\n")[0] + "".join(
+            link(key, thing, kind != "whole:") for key, thing in things.items()
+        )
 
     return PLACE.sub(listed, markdown)
 
