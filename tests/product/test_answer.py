@@ -234,3 +234,14 @@ def test_a_sweep_ends_with_the_medians_of_its_points(tmp_path):
     printed = gossim_command("sweep", "s.yaml", "--jobs", "1", cwd=tmp_path).stdout
     cells = re.search(r"workers=4 (.*)", printed)[1].split()
     assert list(map(float, cells)) == pytest.approx(list(run().standings()["median"]), rel=0.01)
+
+
+def test_arms_that_miss_the_target_are_compared_by_its_measure():
+    problem = SCENARIO["problem"] | {"data": {"name": "digits", "partition": {"name": "shards", "per_worker": 1}}}
+    slow = {"algorithm": "allreduce", "optimizer": {"learning_rate": 0.02}}
+    arms = {"rounds": "dpsgd", "silent": "sgd", "slow": slow}
+    probe = {"every_s": 5, "own_models": True}
+    results = run(problem=problem, arms=arms, probe=probe, target={"own_test_loss": 2.0}, repeats=5)
+    losses = results.summary()["test_loss"]
+    assert losses["silent"] < losses["slow"]
+    assert "worse at the end" in row(results, "silent")

@@ -51,17 +51,17 @@ class Pair:
 
     @cached_property
     def fallback(self) -> Pair | None:
-        """The comparison of the final losses, if too few seeds have reached the target for a verdict on the times."""
-        if self.measure != self.comparison.time or self.verdict.outcome != "unresolved":
+        """The comparison of the target's measure at the end, if too few seeds have a time for a verdict."""
+        target = self.comparison.scenario.target
+        if target is None or self.measure != self.comparison.time or self.verdict.outcome != "unresolved":
             return None
         if self.comparison.ended_early(*self.names, self.measure):
             return None
         is_incomplete = any(not (runs[self.measure] > 0).all() for runs in self.runs.values())
         has_estimate = 0 < self.verdict.estimate < math.inf
         lacks_interval = math.isnan(self.verdict.low) and not self.verdict.seeds_needed
-        final = self.comparison.final_measure(*self.names)
-        if final and is_incomplete and not self._unmeasured(final) and (lacks_interval or not has_estimate):
-            return Pair(self.comparison, *self.names, final)
+        if is_incomplete and not self._unmeasured(target.measure) and (lacks_interval or not has_estimate):
+            return Pair(self.comparison, *self.names, target.measure)
         return None
 
     def paragraph(self, with_time: bool) -> str:
