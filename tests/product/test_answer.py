@@ -245,3 +245,18 @@ def test_arms_that_miss_the_target_are_compared_by_its_measure():
     losses = results.summary()["test_loss"]
     assert losses["silent"] < losses["slow"]
     assert "worse at the end" in row(results, "silent")
+
+
+def test_a_first_arm_with_another_loss_does_not_prevent_the_comparison():
+    problem = {"model": {"name": "quadratic", "optimum": {"distribution": "norm", "loc": 2}}}
+    arms = {"single": {"algorithm": "sgd", "workers": 1}, **SCENARIO["arms"]}
+    results = run(problem=problem, arms=arms, target=None, optimizer={"learning_rate": 0.1}, repeats=1)
+    assert all(arm in lead(results).split(". ")[0] for arm in SCENARIO["arms"])
+
+
+def test_the_best_arm_is_named_although_one_of_its_seeds_collapsed():
+    results = run(target=None)
+    probes = results.probes
+    probes.loc[probes.eval("arm == 'pull' and seed == 0 and time_s > 3"), ["train_loss", "test_accuracy"]] = 2.3, 0.1
+    expected = r"allreduce ends at test loss [\d.]+ The best median .* pull ends .*, but it collapsed in 1 of 3 seeds"
+    assert re.match(expected, lead(results))

@@ -7,10 +7,11 @@ from collections.abc import Iterator
 
 from ...formatting import counted, joined, listed
 from ..diagnosis import Finding, diagnose
+from ..verdicts.baselines import base_name
 from ..verdicts.causes import NOTABLE_SHARE, differing_settings, slow_single_worker, where_time_went
 from ..verdicts.pair import COARSE_RESOLUTION, Pair
 from ..verdicts.sentences import further_sentences
-from .scores import THROUGHPUT, Scores, base_name, number, words
+from .scores import THROUGHPUT, Scores, number, words
 
 WORSE_OWN_MODELS = 1.25
 """The winner's own models undermine its lead if their loss is this many times that of its rival's."""
@@ -30,6 +31,7 @@ def lead(scores: Scores) -> list[str]:
         lines += _other_arms(scores, pair)
     else:
         lines += [f"{_result(scores, scores.order[0])}.", *_silence(scores, scores.order[0])]
+    lines += _untrained_leader(scores)
     return [*lines, *_diagnosis(findings), *further_sentences(scores.comparison)]
 
 
@@ -141,6 +143,15 @@ def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:
         if against and against.verdict.outcome == "unresolved" and not against.verdict.seeds_needed:
             yield f"{winner} has no significant lead over {arm}, which sends nothing."
             return
+
+
+def _untrained_leader(scores: Scores) -> Iterator[str]:
+    """Name the arm with the best median, if its diagnosis has kept it out of the comparison."""
+    untrained = scores.comparison.untrained
+    arms = [scores.order[0], *(arm for arm in untrained if scores.pair(scores.order[0], arm))]
+    best = min(arms, key=lambda arm: scores.comparison.place(arm, scores.measure))
+    if best in untrained:
+        yield f"The best median is another arm's: {_result(scores, best)}, but it {untrained[best]}."
 
 
 def _silence(scores: Scores, arm: str) -> Iterator[str]:

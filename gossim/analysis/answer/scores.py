@@ -13,11 +13,11 @@ from ...formatting import format_3_digits
 from ...problems.scoring.metrics import of_mean_model
 from ...scenario.arm import Arm
 from ...tables.run_data import RunData
-from ..controls.arms import WITHOUT_COMMUNICATION, controls_in, unequal_sections
+from ..controls.arms import controls_in, unequal_sections
 from ..scored_model import arms_with_output
 from ..significance import median
 from ..summary import TIME_TO_TARGET
-from ..verdicts.baselines import synchronous_arms
+from ..verdicts.baselines import base_name, contenders_and_baseline, synchronous_arms
 from ..verdicts.factors import lacks
 from ..verdicts.pair import Pair
 from ..verdicts.paired import RunComparison
@@ -30,6 +30,7 @@ class Scores:
 
     Attributes:
         arms: The arms that have a finished task.
+        first: The arm that can be compared with the most others.
         final: The column that compares the arms at the end: a loss, an error, or the `THROUGHPUT` without gradients.
         measure: The column that decides. It is the time to the target if some arm has one, and otherwise `final`.
         order: The arms that have learned and can be compared with each other, best first.
@@ -43,7 +44,8 @@ class Scores:
         self.comparison = RunComparison(results)
         self.runs = self.comparison.runs
         self.arms = [arm for arm in self.scenario.arms if (self.runs["arm"] == arm).any()]
-        self.first = next(iter(self.arms or self.scenario.arms))
+        self._typical_first = sorted(self.arms, key=self._mismatches)
+        self.first = next(iter(self._typical_first or self.scenario.arms))
         self.controls = controls_in(self.scenario)
         self.with_output = arms_with_output(results)
         self.final = self._final_measure()
@@ -60,15 +62,13 @@ class Scores:
         self.reference = cache(self._reference)
         comparable = [arm for arm in trained if arm == self.first or self.pair(self.first, arm)]
         self.order = sorted(comparable, key=lambda arm: (self.comparison.place(arm, self.measure), arm))
-        synchronous = set(synchronous_arms(results))
-        self.contenders = sorted(
-            self.order, key=lambda arm: (arm in self.controls, self.scenario.arms[arm].workers == 1, arm in synchronous)
-        )
-        controls = [arm for arm in self.order if arm in self.controls and arm not in WITHOUT_COMMUNICATION]
-        others = self.contenders[1:]
-        other_names = [arm for arm in others if base_name(arm) != base_name(self.contenders[0])]
-        baselines = [*controls, *(arm for arm in other_names if arm in synchronous), *other_names, *others]
-        self.baseline = baselines[0] if baselines else self.first
+        self.contenders, baseline = contenders_and_baseline(self.scenario, self.order, set(synchronous_arms(results)))
+        self.baseline = baseline or self.first
+
+    def _mismatches(self, arm: str) -> int:
+        """Count the losses of other arms that cannot be compared with those of this one."""
+        losses = filter(self.scenario.unlike, ("train_loss", "test_loss"))
+        return sum(bool(self.scenario.unlike(loss, (arm, other))) for loss in losses for other in self.arms)
 
     def _reference(self, arm: str) -> str | None:
         """Return the baseline for an arm. If `vary` has made several, it is the best one on the arm's cluster."""
@@ -91,7 +91,7 @@ class Scores:
             return THROUGHPUT
         if self.runs["train_loss"].isna().all():
             return "mean_error" if "mean_error" in self.runs else "consensus_distance"
-        measures = (self.comparison.final_measure(self.first, arm) for arm in [*self.arms[1:], self.first])
+        measures = (self.comparison.final_measure(self.first, arm) for arm in [*self._typical_first[1:], self.first])
         return next(filter(None, measures), "train_loss")
 
     def _pair(self, arm: str, other: str) -> Pair | None:
@@ -135,11 +135,6 @@ class Scores:
 
     def entries(self, arm: str) -> list[dict[str, Any]]:
         return [entry for entry in self.results.manifest["runs"] if entry["arm"] == arm]
-
-
-def base_name(arm: str) -> str:
-    """Return the name of an arm without the values that `vary` appends, as in `name (key=value)`."""
-    return arm.partition(" (")[0] if "=" in arm else arm
 
 
 def _conditions(arm: Arm) -> dict[str, Any]:

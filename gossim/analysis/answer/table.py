@@ -15,8 +15,9 @@ from ..controls.arms import MEANINGS
 from ..logged import logged_name
 from ..shown_table import VISIBLE_CHARGE, ShownTable
 from ..summary import TIME_TO_TARGET
+from ..verdicts.baselines import base_name
 from ..verdicts.pair import Pair, format_ratio
-from .scores import THROUGHPUT, Scores, base_name, number, words
+from .scores import THROUGHPUT, Scores, number, words
 
 Columns = dict[str, list[str]]
 """The cells of each column, by heading."""
