@@ -260,3 +260,10 @@ def test_the_best_arm_is_named_although_one_of_its_seeds_collapsed():
     probes.loc[probes.eval("arm == 'pull' and seed == 0 and time_s > 3"), ["train_loss", "test_accuracy"]] = 2.3, 0.1
     expected = r"allreduce ends at test loss [\d.]+ The best median .* pull ends .*, but it collapsed in 1 of 3 seeds"
     assert re.match(expected, lead(results))
+
+
+def test_the_differences_of_two_arms_include_the_learning_rate():
+    rare = {"algorithm": {"name": "gosgd_pull", "pull_probability": 0.1}, "optimizer": {"learning_rate": 0.1}}
+    text = lead(run(arms={"pull": PULL, "rare": rare}, repeats=1))
+    assert "pull_probability (0.5 vs 0.1)" in text
+    assert "learning_rate (0.5 vs 0.1)" in text

@@ -115,7 +115,10 @@ def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
             f"every {coarse}. For a fair comparison, set one probe.every_s for both."
         )
     yield from _silence(scores, winner)
-    if not {winner, loser} & {*scores.controls} and (settings := differing_settings(arms[winner], arms[loser], False)):
+    # The note below the table covers a rate that differs alone, but a list of differences must be complete.
+    differs_beyond_rate = differing_settings(arms[winner], arms[loser], with_rate=False)
+    settings = differing_settings(arms[winner], arms[loser])
+    if settings and differs_beyond_rate and not {winner, loser} & {*scores.controls}:
         yield settings
 
 
