@@ -267,3 +267,11 @@ def test_the_differences_of_two_arms_include_the_learning_rate():
     text = lead(run(arms={"pull": PULL, "rare": rare}, repeats=1))
     assert "pull_probability (0.5 vs 0.1)" in text
     assert "learning_rate (0.5 vs 0.1)" in text
+
+
+@pytest.mark.parametrize("arms", [SCENARIO["arms"], ["allreduce"]])
+def test_an_arm_that_ends_at_the_target_has_not_missed_it(arms):
+    final = run().probes.query("arm == 'allreduce' and seed == 0")["test_loss"].iloc[-1]
+    results = run(target={"test_loss": final + 1e-4, "hold_probes": 4}, arms=arms, repeats=1)
+    assert "allreduce (1 seed) end at the target, but are too short" in lead(results)
+    assert "miss" not in str(results)

@@ -11,7 +11,7 @@ from ..verdicts.baselines import base_name
 from ..verdicts.causes import NOTABLE_SHARE, differing_settings, slow_single_worker, where_time_went
 from ..verdicts.pair import COARSE_RESOLUTION, Pair
 from ..verdicts.sentences import further_sentences
-from .scores import THROUGHPUT, Scores, number, words
+from .scores import THROUGHPUT, Scores, number, unconfirmed_seeds, words
 
 WORSE_OWN_MODELS = 1.25
 """The winner's own models undermine its lead if their loss is this many times that of its rival's."""
@@ -31,7 +31,7 @@ def lead(scores: Scores) -> list[str]:
         lines += _other_arms(scores, pair)
     else:
         lines += [f"{_result(scores, scores.order[0])}.", *_silence(scores, scores.order[0])]
-    lines += _untrained_leader(scores)
+    lines += [*_untrained_leader(scores), *_unconfirmed(scores)]
     return [*lines, *_diagnosis(findings), *further_sentences(scores.comparison)]
 
 
@@ -85,7 +85,8 @@ def _verdict(scores: Scores, pair: Pair) -> str:
         return f"{start}, but a comparison with {loser} needs longer runs: they end at {ends}."
     if not math.isfinite(value):
         missing = scores.rows(loser)[scores.measure].isna()
-        outcome = scores.error(loser) or ("misses it" if scores.is_timed else "has no result")
+        miss = "has not held it" if unconfirmed_seeds(scores.scenario, scores.rows(loser)) else "misses it"
+        outcome = scores.error(loser) or (miss if scores.is_timed else "has no result")
         return f"{start}; {loser} {outcome} in {missing.sum()} of {counted(len(missing), 'seed')}."
     if is_significant and scores.is_timed:
         return f"{start}, {pair.factor(winner, loser)}× faster than {loser}."
@@ -155,6 +156,17 @@ def _untrained_leader(scores: Scores) -> Iterator[str]:
     best = min(arms, key=lambda arm: scores.comparison.place(arm, scores.measure))
     if best in untrained:
         yield f"The best median is another arm's: {_result(scores, best)}, but it {untrained[best]}."
+
+
+def _unconfirmed(scores: Scores) -> Iterator[str]:
+    """Name the arms that have no median time, although some of their seeds end at the target."""
+    arms = []
+    for arm in scores.arms:
+        seeds = unconfirmed_seeds(scores.scenario, scores.rows(arm))
+        if seeds and not math.isfinite(scores.median(arm, scores.comparison.time)):
+            arms.append(f"{arm} ({counted(seeds, 'seed')})")
+    if arms:
+        yield f"The runs of {listed(arms)} end at the target, but are too short to confirm it: raise `until`."
 
 
 def _silence(scores: Scores, arm: str) -> Iterator[str]:

@@ -12,11 +12,13 @@ import pandas as pd
 from ...formatting import format_3_digits
 from ...problems.scoring.metrics import of_mean_model
 from ...scenario.arm import Arm
+from ...scenario.scenario import Scenario
 from ...tables.run_data import RunData
 from ..controls.arms import controls_in, unequal_sections
 from ..scored_model import arms_with_output
 from ..significance import median
 from ..summary import TIME_TO_TARGET
+from ..target import is_higher_better, is_met
 from ..verdicts.baselines import base_name, contenders_and_baseline, synchronous_arms
 from ..verdicts.factors import lacks
 from ..verdicts.pair import Pair
@@ -115,9 +117,7 @@ class Scores:
 
     def error(self, arm: str) -> str:
         """Return `diverged` or `failed` if that is why all of the arm's seeds without a result have none."""
-        rows = self.rows(arm)
-        statuses = set(rows.loc[rows[self.measure].isna(), "status"])
-        return "" if "complete" in statuses else " or ".join(sorted(statuses))
+        return error_of(self.rows(arm), self.measure)
 
     def own(self, arm: str, column: str) -> float:
         """Return the median final score of the workers' own models, or NaN if they were not scored."""
@@ -135,6 +135,27 @@ class Scores:
 
     def entries(self, arm: str) -> list[dict[str, Any]]:
         return [entry for entry in self.results.manifest["runs"] if entry["arm"] == arm]
+
+
+def error_of(tasks: pd.DataFrame, measure: str) -> str:
+    """Return `diverged` or `failed` if that is why all tasks without a value of `measure` have none."""
+    statuses = set(tasks.loc[tasks[measure].isna(), "status"])
+    return "" if "complete" in statuses else " or ".join(sorted(statuses))
+
+
+def unconfirmed_seeds(scenario: Scenario, tasks: pd.DataFrame) -> int:
+    """Count the tasks that meet the target at their end, but have not yet held it for `hold_probes`."""
+    target = scenario.target
+    if target is None or target.measure not in tasks:
+        return 0
+    finals = tasks.loc[tasks[TIME_TO_TARGET].isna() & (tasks["status"] == "complete"), target.measure]
+    return int(is_met(finals, target.goal, is_higher_better(scenario, target.measure)).sum())
+
+
+def why_no_time(scenario: Scenario, tasks: pd.DataFrame, time: str) -> str:
+    """Return the word that a table shows for tasks without a median in the column `time`."""
+    is_unconfirmed = 0 < unconfirmed_seeds(scenario, tasks) == tasks[time].isna().sum()
+    return "unconfirmed" if is_unconfirmed else error_of(tasks, time) or "missed"
 
 
 def _conditions(arm: Arm) -> dict[str, Any]:

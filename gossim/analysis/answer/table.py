@@ -17,7 +17,7 @@ from ..shown_table import VISIBLE_CHARGE, ShownTable
 from ..summary import TIME_TO_TARGET
 from ..verdicts.baselines import base_name
 from ..verdicts.pair import Pair, format_ratio
-from .scores import THROUGHPUT, Scores, number, words
+from .scores import THROUGHPUT, Scores, number, why_no_time, words
 
 Columns = dict[str, list[str]]
 """The cells of each column, by heading."""
@@ -104,7 +104,8 @@ def _time(scores: Scores, arm: str) -> str:
     """Format the median time, and how many seeds have reached the target or, without a median, have not."""
     times_s = scores.rows(arm)[scores.measure]
     median_s = scores.median(arm, scores.measure)
-    time = scores.scenario.format_time(median_s) if math.isfinite(median_s) else scores.error(arm) or "missed"
+    reason = why_no_time(scores.scenario, scores.rows(arm), scores.measure)
+    time = scores.scenario.format_time(median_s) if math.isfinite(median_s) else reason
     count = times_s.count() if math.isfinite(median_s) else times_s.isna().sum()
     return f"{time} {count}/{len(times_s)}" if 0 < count < len(times_s) else time
 
