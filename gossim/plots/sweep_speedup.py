@@ -1,4 +1,4 @@
-"""Plot the speedup of a sweep's first arm over each other arm."""
+"""Plot the speedup of each arm of a sweep over the baseline."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from ..analysis.summary import TIME_TO_MODEL, TIME_TO_TARGET
-from ..analysis.verdicts.sweeps import median_speedups, time_column
+from ..analysis.verdicts.sweeps import median_speedups, sweep_baseline, time_column
 from ..scenario.key_labels import key_label
 from ..tables.sweep_data import SweepData
 from .drawing.axes import log_scale
@@ -31,8 +31,8 @@ from .sweep_panels import (
 )
 
 BOUNDS = {
-    "at_least": ("^", "at least: the other arm\nmissed the target"),
-    "at_most": ("v", "at most: the first arm\nmissed the target"),
+    "at_least": ("^", "at least: the baseline\nmissed the target"),
+    "at_most": ("v", "at most: this arm\nmissed the target"),
 }
 """The marker and the legend entry of each column of `median_speedups` that holds a bound."""
 
@@ -41,7 +41,8 @@ def speedups(results: SweepData) -> pd.DataFrame:
     """Compute the speedup in time to target of a sweep's first arm over each other arm.
 
     The speedup is the other arm's time divided by the first arm's time in the same seed, so values above 1 mean that
-    the first arm is faster. The times omit the final average; the figure uses `median_speedups`, which includes it.
+    the first arm is faster. The times omit the final average; the figure uses `median_speedups`, which includes it
+    and compares each arm with the baseline.
 
     A pair of arms is omitted at a sweep point if either arm missed the target in any seed, because the missing times
     would be the longest. It is also omitted if a seed diverged or failed (even after reaching the target), or if the
@@ -71,13 +72,14 @@ def speedups(results: SweepData) -> pd.DataFrame:
 
 
 def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | None:
-    """Plot `median_speedups` against `key`, with one line per value of `other` and one panel per arm except the first.
+    """Plot `median_speedups` against `key`, with one line per value of `other` and one panel per compared arm.
 
     Error bars show the range over seeds, hollow markers are unresolved, and triangles are bounds. Crosses mark points
     without a speedup or a bound. Returns None if that is true of all points.
     """
     ratios = median_speedups(results)
-    first, *others = results.scenario.arms
+    baseline = sweep_baseline(results)
+    others = [arm for arm in results.scenario.arms if arm != baseline]
     if ratios.empty:
         return None
     arms = [arm for index, arm in enumerate(others) if index in spread(len(others))]
@@ -85,7 +87,7 @@ def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | No
     figure, grid = panel_rows(len(arms))
     for axes, arm in zip(grid, arms, strict=True):
         _draw_panel(results.table, ratios[ratios["arm"] == arm], axes, key, other, lines)
-        axes.set(title=as_text(f"{first} against {arm}"), xlabel="", ylabel="")
+        axes.set(title=as_text(f"{arm} against {baseline}"), xlabel="", ylabel="")
     log_scale(grid[0])  # for all panels
     number_axis(grid[0], results.table[key])
     repeats = results.scenario.repeats

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from ...algorithms.allreduce import AllReduce
 from ...scenario.scenario import Scenario
@@ -14,7 +14,12 @@ from ..controls.arms import WITHOUT_COMMUNICATION, controls_in
 def synchronous_arms(results: RunData) -> Iterator[str]:
     """Yield the arms in which several workers took all their steps with the mean of an all-reduce."""
     records = {entry["arm"]: Observed.of_entry(entry) or Observed() for entry in results.manifest["runs"]}
-    for name, arm in results.scenario.arms.items():
+    return synchronous_in(results.scenario, records)
+
+
+def synchronous_in(scenario: Scenario, records: Mapping[str, Observed]) -> Iterator[str]:
+    """Yield the synchronous arms. One without a record is judged by the class of its algorithm."""
+    for name, arm in scenario.arms.items():
         is_synchronous = isinstance(arm.algorithm, AllReduce) or records.get(name, Observed()).steps_only_with_means
         if is_synchronous and arm.workers > 1:
             yield name

@@ -1,4 +1,4 @@
-"""Compare the first arm of a sweep with each other arm, at every point, as the verdicts of a run do."""
+"""Compare each arm of a sweep with the baseline, at every point, as the verdicts of a run do."""
 
 from __future__ import annotations
 
@@ -9,10 +9,12 @@ from typing import Any
 import pandas as pd
 
 from ...scenario.scenario import Scenario
+from ...scenario.sweep import Sweep
 from ...settings import AGREEMENT
 from ...tables.sweep_data import SweepData
 from ..significance import ROUNDING, median
 from ..summary import TIME_TO_MODEL, TIME_TO_TARGET
+from .baselines import contenders_and_baseline, synchronous_in
 from .paired import PairedTasks
 
 ENDED = ("complete", "diverged")
@@ -25,8 +27,20 @@ def time_column(table: pd.DataFrame) -> str:
     return TIME_TO_MODEL if TIME_TO_MODEL in reached and reached[TIME_TO_MODEL].notna().all() else TIME_TO_TARGET
 
 
+def sweep_baseline(results: SweepData) -> str | None:
+    """Choose the baseline as a run does, by the median times over all points. Returns None if no arm has a target."""
+    points = [tasks for _, tasks in _points(results)]
+    if not points:
+        return None
+    scenario = max((tasks.scenario for tasks in points), key=lambda one: one.workers)  # one worker is not synchronous
+    pooled = PairedTasks(scenario, pd.concat(tasks.runs for tasks in points), points[0].time)
+    arms = [arm for arm in pooled.runs["arm"].unique() if measures_target(scenario, arm)]
+    order = sorted(arms, key=lambda arm: (pooled.place(arm, pooled.time), arm))
+    return contenders_and_baseline(scenario, order, set(synchronous_in(scenario, {})))[1]
+
+
 def median_speedups(results: SweepData) -> pd.DataFrame:
-    """Divide each other arm's median time by that of the first arm. A miss or a divergence counts as infinity.
+    """Divide the baseline's median time by that of each other arm. A miss or a divergence counts as infinity.
 
     Returns:
         One row per point and other arm, with the swept keys, `arm` and `speedup`. If one median is infinite, `speedup`
@@ -34,35 +48,40 @@ def median_speedups(results: SweepData) -> pd.DataFrame:
             the extreme ratios paired by seed, if no seed missed. `resolved` is whether the verdicts on a run of this
             point report a difference. Pairs without a speedup or a bound have no row.
     """
-    first, *others = results.scenario.arms
+    baseline = sweep_baseline(results)
     rows = [
         {**at, "arm": arm, **found}
         for at, tasks in _points(results)
-        for arm in others
-        if (found := _compared(tasks, first, arm))
+        for arm in results.scenario.arms
+        if baseline and arm != baseline and (found := _compared(tasks, arm, baseline))
     ]
     numbers = ["speedup", "at_least", "at_most", "lowest", "highest"]
     frame = pd.DataFrame(rows, columns=[*results.sweep.keys, "arm", *numbers, "resolved"])
     return frame.astype(dict.fromkeys(numbers, float) | {"resolved": bool})
 
 
+def rows_by_point(sweep: Sweep, table: pd.DataFrame) -> Iterator[tuple[dict[str, Any], Scenario, pd.DataFrame]]:
+    """Yield the swept values, the scenario and the rows of each point that has rows in a sweep's table."""
+    cells = zip(*map(sweep.cells, sweep.keys), strict=True)
+    scenarios: dict[Any, Scenario] = dict(zip(cells, (point.scenario for point in sweep.points), strict=True))
+    for values, rows in table.groupby(list(sweep.keys), dropna=False, sort=False):
+        scenario = scenarios[tuple(None if pd.isna(value) else value for value in values)]
+        yield dict(zip(sweep.keys, values, strict=True)), scenario, rows
+
+
 def _points(results: SweepData) -> Iterator[tuple[dict[str, Any], PairedTasks]]:
     """Yield the swept values and the ended tasks of each point that has a target and rows in the table."""
     if TIME_TO_TARGET not in results.table:
         return
-    sweep = results.sweep
     time = time_column(results.table)
-    cells = zip(*map(sweep.cells, sweep.keys), strict=True)
-    scenarios: dict[Any, Scenario] = dict(zip(cells, (point.scenario for point in sweep.points), strict=True))
     table = results.table[results.table["status"].isin(ENDED)].copy()
     table.loc[table["status"] != "complete", sorted({"time_s", TIME_TO_TARGET, time})] = math.nan
-    for values, runs in table.groupby(list(sweep.keys), dropna=False, sort=False):
-        scenario = scenarios[tuple(None if pd.isna(value) else value for value in values)]
+    for at, scenario, runs in rows_by_point(results.sweep, table):
         if scenario.target:
-            yield dict(zip(sweep.keys, values, strict=True)), PairedTasks(scenario, runs, time)
+            yield at, PairedTasks(scenario, runs, time)
 
 
-def _measures_target(scenario: Scenario, name: str) -> bool:
+def measures_target(scenario: Scenario, name: str) -> bool:
     """Return whether an arm has the measure of the target. If not, it has no time, but it has not missed either."""
     assert scenario.target is not None
     arm = scenario.arms[name]
@@ -74,7 +93,7 @@ def _compared(tasks: PairedTasks, first: str, arm: str) -> dict[str, Any] | None
     firsts, others = tasks.paired(first, arm)
     if len(firsts) < tasks.scenario.repeats or any((runs[TIME_TO_TARGET] == 0).any() for runs in (firsts, others)):
         return None
-    if not (_measures_target(tasks.scenario, first) and _measures_target(tasks.scenario, arm)):
+    if not (measures_target(tasks.scenario, first) and measures_target(tasks.scenario, arm)):
         return None
     found = tasks.verdict(arm, first, tasks.time, len(tasks.scenario.arms) - 1)
     row: dict[str, Any] = {"resolved": found.outcome != "unresolved"}

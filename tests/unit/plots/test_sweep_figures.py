@@ -155,7 +155,7 @@ def test_every_panel_of_the_speedup_has_ratios_of_medians() -> None:
         arms=arms,
     )
     figure: Any = figure_of(results, "speedup")
-    for axes, expected in zip(figure.axes, (3, 12), strict=True):
+    for axes, expected in zip(figure.axes, (3, 3 / 12), strict=True):  # against the runner-up
         (line,) = [line for line in axes.lines if line.get_marker() in ("o", "s") and len(line.get_xdata())]
         assert list(line.get_ydata()) == pytest.approx([expected, expected])
         assert (axes.get_yscale(), axes.get_xscale()) == ("log", "log")
@@ -346,3 +346,9 @@ def test_sweep_figure_labels_do_not_overlap_and_are_not_clipped(arms: int, width
 )
 def test_an_axis_describes_its_key_in_words(key: str, label: str) -> None:
     assert key_label(key) == label
+
+
+def test_the_baseline_of_a_sweep_is_the_synchronous_arm_even_if_it_is_listed_first() -> None:
+    results = results_of({"workers": [2, 4]}, arrival, arms=dict(reversed(SWEPT["arms"].items())))
+    assert list(median_speedups(results)["speedup"]) == pytest.approx([2.05 / 1.05] * 2)
+    assert figure_of(results, "speedup").axes[0].get_title() == "push against together"
