@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import os
 import re
 from pathlib import Path
@@ -31,17 +30,6 @@ from .show_results import computed_on
 
 if TYPE_CHECKING:
     from ..results import SweepResults
-
-MEASURES = (
-    "time_to_model_s",
-    "time_to_target_s",
-    "suboptimality",
-    "test_loss",
-    "train_loss",
-    "mean_error",
-    "steps_per_s",
-)
-MAX_SHOWN_POINTS = 24
 
 
 @shows_activity
@@ -129,10 +117,12 @@ def show_sweep(results: SweepResults, store: Path, quiet: bool) -> None:
     Raises:
         RunError: If points failed, with the error of each.
     """
+    from ..analysis.answer.sweep import sweep_answer
     from ..runner.stored.sweep_directory import SweepDirectory
 
     if not quiet:
-        _show_points(results)
+        for block in sweep_answer(results, new_console().width):
+            print(block)
         drawn = f", figures in {store / 'figures'}" if any((store / "figures").glob("*.png")) else ""
         directory = SweepDirectory(store)
         device = computed_on(filter(None, map(directory.ended, results.sweep.points)))
@@ -140,33 +130,6 @@ def show_sweep(results: SweepResults, store: Path, quiet: bool) -> None:
     if results.errors:
         points = {point.name: point for point in results.sweep.points}
         raise RunError("\n".join(f"{points[name]}: {error}" for name, error in results.errors.items()))
-
-
-def _show_points(results: SweepResults) -> None:
-    """Print each arm's median time to the target at each point, or else its final loss or its throughput."""
-    from ..analysis.answer.scores import THROUGHPUT, number, words
-    from ..analysis.answer.screen import table_text
-    from ..analysis.shown_table import ShownTable
-    from ..analysis.significance import median
-    from ..scenario.vary import format_values, short_keys
-
-    table = results.table
-    measure = next((name for name in MEASURES if name in table and table[name].count()), None)
-    if measure is None:
-        return
-    keys = short_keys(results.sweep.keys)
-    sign = -1 if measure == THROUGHPUT else 1
-    table = table.assign(**{measure: table[measure].where(table["status"] == "complete")})
-    points = table.groupby(list(keys), sort=False, dropna=False)
-    rows = []
-    for _, point in itertools.islice(points, MAX_SHOWN_POINTS):
-        values = point[list(keys)].rename(columns=keys).to_dict("records")[0]
-        by_arm = point.groupby("arm", sort=False)[measure]
-        cells = [number(sign * median(sign * seeds.to_numpy())) for _, seeds in by_arm]
-        rows.append((format_values(values).replace("NaN", "null"), cells))
-    subject = f"time to the target [{results.scenario.time_unit}]" if measure.startswith("time_") else words(measure)
-    print(f"Median {subject} (–: none in at least half of the seeds), at {len(rows)} of {points.ngroups} points:")
-    print(table_text(ShownTable("", list(results.scenario.arms), rows), new_console().width, "point"))
 
 
 def _parse_part(text: str) -> tuple[int, int]:

@@ -169,7 +169,7 @@ def test_the_table_of_a_sweep_has_no_score_for_a_failed_arm(tmp_path):
     crash = {"faults": [{"name": "crash", "workers": [1], "at_s": 1}], "sweep": {"workers": [4]}}
     scenario = SCENARIO | crash | {"arms": ["sgd", "allreduce"], "target": None, "repeats": 1}
     (tmp_path / "s.yaml").write_text(yaml.safe_dump(scenario))
-    assert re.search(r"workers=4 +[\d.]+ +–", gossim_command("sweep", "s.yaml", "--jobs=1", cwd=tmp_path).stdout)
+    assert re.search(r"workers=4 +[\d.]+ +failed", gossim_command("sweep", "s.yaml", "--jobs=1", cwd=tmp_path).stdout)
 
 
 def test_a_narrowly_missed_target_does_not_look_reached():
@@ -275,3 +275,24 @@ def test_an_arm_that_ends_at_the_target_has_not_missed_it(arms):
     results = run(target={"test_loss": final + 1e-4, "hold_probes": 4}, arms=arms, repeats=1)
     assert "allreduce (1 seed) end at the target, but are too short" in lead(results)
     assert "miss" not in str(results)
+
+
+def printed_sweep(folder, grid, **changes):
+    scenario = SCENARIO | {"repeats": 1, "sweep": grid} | changes
+    (folder / "s.yaml").write_text(yaml.safe_dump(scenario, sort_keys=False))
+    return " ".join(gossim_command("sweep", "s.yaml", "--jobs=1", cwd=folder).stdout.split())
+
+
+def test_a_sweep_names_misses_divergences_and_arms_with_their_own_value(tmp_path):
+    arms = {"own": PULL | {"optimizer": {"learning_rate": 0.5}}, "allreduce": "allreduce"}
+    grid = {"optimizer.learning_rate": [0.5, 0.01, 1e300], "target.test_loss": [1.7, 1.8]}
+    text = printed_sweep(tmp_path, grid, arms=arms)
+    assert re.findall("missed|diverged", text) == ["missed", "missed", "diverged", "diverged"]
+    assert re.findall(r"(\S+) do not apply to (.*?):", text) == [("optimizer.learning_rate", "own")]
+
+
+def test_a_sweep_shows_the_durations_beside_final_losses_if_they_differ(tmp_path):
+    grid = {"compute.stragglers.0.factor": [2, 50]}
+    text = printed_sweep(tmp_path, grid, target=None, until={"steps": 4}, arms=["allreduce"])
+    assert float(re.search(r"duration .* factor=50 (\S+)", text)[1]) == 4 * 50 * 0.1
+    assert "duration" not in printed_sweep(tmp_path, grid, target=None)

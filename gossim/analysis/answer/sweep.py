@@ -1,0 +1,80 @@
+"""The answer of a sweep: the median of each arm at each point, in the words of a run."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from contextlib import suppress
+
+import pandas as pd
+
+from ...errors import ScenarioError
+from ...formatting import listed
+from ...scenario.scenario import Scenario
+from ...scenario.sweep import Sweep
+from ...scenario.vary import _affected_arms, format_values, short_keys
+from ...tables.sweep_data import SweepData
+from ..shown_table import ShownTable
+from ..significance import median
+from ..summary import TIME_TO_MODEL, TIME_TO_TARGET
+from ..verdicts.sweeps import measures_target, rows_by_point, time_column
+from .scores import THROUGHPUT, error_of, number, why_no_time, words
+from .screen import table_text, wrapped
+
+MEASURES = (TIME_TO_TARGET, "suboptimality", "test_loss", "train_loss", "mean_error", THROUGHPUT)
+MAX_SHOWN_POINTS = 24
+
+
+def sweep_answer(results: SweepData, width: int) -> Iterator[str]:
+    """Yield the text on each arm's median time to the target, or else its final loss or its throughput."""
+    table = results.table
+    measure = next((name for name in MEASURES if name in table and table[name].count()), None)
+    if measure is None:
+        return
+
+    unit = results.scenario.time_unit
+    if measure == TIME_TO_TARGET:
+        yield _medians(results, time_column(table), f"time to the target [{unit}]", width)
+    else:
+        yield _medians(results, measure, words(measure), width)
+        durations = set(map(number, table.loc[table["status"] == "complete", "time_s"]))
+        if measure != THROUGHPUT and len(durations) > 1:
+            yield _medians(results, "time_s", f"duration of the runs [{unit}]", width)
+    yield from (wrapped(note, width) for note in _unused_values(results.sweep))
+
+
+def _medians(results: SweepData, measure: str, subject: str, width: int) -> str:
+    """Return a heading, and a table with one row per point and one column per arm."""
+    table = results.table
+    table = table.assign(**{measure: table[measure].where(table["status"] == "complete")})
+    keys = short_keys(results.sweep.keys)
+    points = list(rows_by_point(results.sweep, table))
+    rows = []
+    for _, scenario, point in points[:MAX_SHOWN_POINTS]:
+        values = point[list(keys)].rename(columns=keys).to_dict("records")[0]
+        cells = [_cell(scenario, arm, point[point["arm"] == arm], measure) for arm in scenario.arms]
+        rows.append((format_values(values).replace("NaN", "null"), cells))
+    text = table_text(ShownTable("", list(results.scenario.arms), rows), width, "point")
+    return f"Median {subject}, at {len(rows)} of {len(points)} points:\n{text}"
+
+
+def _cell(scenario: Scenario, arm: str, tasks: pd.DataFrame, measure: str) -> str:
+    """Format the median of an arm's tasks, or say why they have none."""
+    sign = -1 if measure == THROUGHPUT else 1
+    value = sign * median(sign * tasks[measure].to_numpy())
+    if math.isfinite(value):
+        return number(value)
+    if measure in (TIME_TO_MODEL, TIME_TO_TARGET) and scenario.target and measures_target(scenario, arm):
+        return why_no_time(scenario, tasks, measure)
+    return error_of(tasks, measure) or "–"
+
+
+def _unused_values(sweep: Sweep) -> Iterator[str]:
+    """Name the arms that override a swept key, because their cells stand beside values that they never ran with."""
+    for key in (key for key in sweep.keys if not key.startswith("arms.")):
+        values = {repr(point.values[key]): point.values[key] for point in sweep.points}
+        with suppress(ScenarioError):  # the key belongs to no arm, as that of a target does
+            scenario = sweep.scenario.override({"unused": "warn"})  # a setting may serve only some of the points
+            affected = _affected_arms(scenario, key, list(values.values()), "sweep")
+            if affected and (others := [arm for arm in scenario.arms if arm not in affected]):
+                yield f"The swept values of {key} do not apply to {listed(others)}: an arm keeps its own setting."
