@@ -120,7 +120,7 @@ def plot_command(
 ) -> None:
     """Draw the figures of a run, of two runs, or of a sweep.
 
-    For a sweep, the curves of all points are drawn in the same figures. For a tuned sweep, or with --y, --x or
+    For a sweep, these are its own figures and the curves of all points. For a tuned sweep, or with --y, --x or
     --columns, this writes a comparison instead: one figure with a panel for each point, and its tables.
 
     Examples:
@@ -231,14 +231,17 @@ def _plot_cells(
 
 
 def _plot_sweep(directory: Path, arms: list[str], options: FigureOptions, out: Path | None, imports: bool) -> None:
-    """Draw the curves of the points of a sweep."""
+    """Draw the curves of the points of a sweep and, unless some curves are selected, its own figures."""
     from ..analysis.some_arms import combine_runs
     from ..plots import FIGURES, draw
     from ..plots.comparable import COMPARED
     from ..plots.figure_files import write_figures
+    from ..plots.sweep import draw_sweep
+    from ..runner.stored.stored_cells import stored_sweep
 
     home = directory / "figures"
-    combined = combine_runs({cell.label: cell.results for cell in _recorded_cells(directory, imports) if cell.results})
+    cells = _recorded_cells(directory, imports)
+    combined = combine_runs({cell.label: cell.results for cell in cells if cell.results})
     results = _select_arms(combined, arms)
     _report_failed_runs(results)
     figures = draw(results, False, options.width, options.look, names=[n for n in COMPARED if n in FIGURES])
@@ -246,6 +249,11 @@ def _plot_sweep(directory: Path, arms: list[str], options: FigureOptions, out: P
         raise InputError(f"{directory}: has nothing that can be drawn")
     for path in write_figures(figures, out or home / "curves", home, options.formats, options.look):
         print(path)
+
+    if not arms:
+        figures = draw_sweep(stored_sweep(directory, cells, imports), options.width, options.look)
+        for path in write_figures(figures, out or home, home, options.formats, options.look):
+            print(path)
 
 
 def _plot(store: RunDirectory, results: RunData, theory: bool, options: FigureOptions, out: Path | None) -> None:

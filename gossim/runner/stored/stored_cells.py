@@ -19,8 +19,9 @@ from ...files.trust import Trust, trusting
 from ...scenario.vary import folder_name
 from ...scenario.yaml_file import read_scenario
 from ...tables.run_directory import TRIALS_TABLE, RunDirectory
+from ...tables.sweep_data import SweepData
 from ..grid_edges import choices
-from .sweep_directory import SweepDirectory
+from .sweep_directory import ENDED, SweepDirectory, point_rows, sweep_table
 
 DEFINITION = "tuned_sweep.yaml"
 POINTS = "points"
@@ -65,6 +66,18 @@ def stored_cells(path: Path, imports: bool) -> list[Cell]:
             points = store.sweep().points
         return [_cell(point.values, store.run_directory(point), imports) for point in points]
     return [_read_cell({}, RunDirectory(path), imports)]
+
+
+def stored_sweep(path: Path, cells: list[Cell], imports: bool) -> SweepData:
+    """Return a sweep with the table of its finished points, given its `stored_cells`."""
+    with trusting(Trust(imports=imports, files=False)):
+        sweep = SweepDirectory(path).sweep()
+    rows = {
+        point.name: point_rows(point.scenario, cell.results)
+        for point, cell in zip(sweep.points, cells, strict=True)
+        if cell.results and cell.results.manifest["status"] in ENDED
+    }
+    return SweepData(sweep, sweep_table(sweep, rows), {})
 
 
 def _points(path: Path) -> list[dict[str, Any]]:

@@ -150,6 +150,13 @@ def test_the_points_of_a_sweep_in_one_figure(swept, tmp_path):
     assert gossim_command("plot", folder, "--theory").returncode == 2
 
 
+@pytest.mark.draws
+def test_plot_redraws_the_figures_of_a_sweep(swept, tmp_path):
+    results, folder = swept
+    gossim_command("plot", folder, "--format", "svg", "--out", tmp_path)
+    assert {path.stem for path in tmp_path.iterdir()} >= {"sweep", *results.plot()}
+
+
 def test_curves_of_points_are_those_of_their_runs(swept):
     results, folder = swept
     whole, missing = curves_of_points(folder)
