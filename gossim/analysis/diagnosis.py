@@ -12,7 +12,6 @@ import pandas as pd
 
 from ..formatting import format_seconds, format_share, format_workers
 from ..scenario.arm import Arm
-from ..scenario.scenario import Scenario
 from ..scenario.warnings import log_warnings, observed_warnings
 from ..schema.violations import short
 from ..sim.core.summary import Observed
@@ -117,7 +116,7 @@ def diagnose(results: RunData) -> list[Finding]:
     findings = []
     for arm, kinds in by_arm.items():
         findings += [_finding(arm, by_seed, seeds[arm]) for by_seed in kinds.values()]
-        for finding in _loss_findings(results.scenario, arm, completed.get(arm, {}), seeds[arm]):
+        for finding in _loss_findings(results, arm, completed.get(arm, {}), seeds[arm]):
             findings.append(finding._replace(text=finding.text + _rate_remark(results.scenario.arms[arm])))
     return findings
 
@@ -178,12 +177,13 @@ def _completed_probes(results: RunData) -> dict[str, dict[int, pd.DataFrame]]:
     return by_arm
 
 
-def _loss_findings(scenario: Scenario, arm: str, by_seed: dict[int, pd.DataFrame], seeds: int) -> Iterator[Finding]:
-    troubles = untrained_seeds(scenario, arm, by_seed)
+def _loss_findings(results: RunData, arm: str, by_seed: dict[int, pd.DataFrame], seeds: int) -> Iterator[Finding]:
+    recorded = (entry.get("constant_scores") for entry in results.manifest["runs"] if entry["arm"] == arm)
+    troubles = untrained_seeds(results.scenario, arm, by_seed, next(filter(None, recorded), None))
     for kind in UNTRAINED:
         if symptoms := {seed: Symptom(*trouble) for seed, trouble in troubles.items() if trouble.kind == kind}:
             yield _finding(arm, symptoms, seeds)
-    if not troubles and (not_held := target_not_held(scenario, by_seed)):
+    if not troubles and (not_held := target_not_held(results.scenario, by_seed)):
         missing, trouble = not_held
         yield Finding(arm, trouble.kind, tuple(missing), trouble.label, trouble.text)
 

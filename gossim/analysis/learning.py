@@ -27,6 +27,9 @@ CLEAR_DECREASE = 0.05
 CLEAR_ACCURACY_GAIN = 0.15
 """So does an accuracy that has risen by this much."""
 
+CONSTANT_MARGIN = 0.02
+"""A model beats a constant prediction if a loss is lower by this share, or its accuracy is higher by this much."""
+
 COLLAPSE_SHARE = 0.8
 """Training has collapsed if the loss ends after giving back this share of its largest decrease."""
 
@@ -61,13 +64,18 @@ def judged_columns(scenario: Scenario) -> list[str]:
     return list(dict.fromkeys(columns))
 
 
-def untrained_seeds(scenario: Scenario, name: str, by_seed: Mapping[int, pd.DataFrame]) -> dict[int, Trouble]:
-    """Return the seeds in which an arm learned nothing or collapsed, given the probes of its completed tasks."""
+def untrained_seeds(
+    scenario: Scenario, name: str, by_seed: Mapping[int, pd.DataFrame], constant: Mapping[str, float] | None = None
+) -> dict[int, Trouble]:
+    """Return the seeds in which an arm learned nothing or collapsed, given the probes of its completed tasks.
+
+    `constant` has the scores of a constant prediction by column, if the run has recorded them.
+    """
     arm = scenario.arms[name]
     if arm.optimizer is None or not (scenario.target or np.any(arm.optimizer.learning_rate)):
         return {}  # it is not meant to learn
     workers = arm.algorithm.training_at_once(arm.workers)
-    curves = {seed: _Curve(probes) for seed, probes in by_seed.items()}
+    curves = {seed: _Curve(probes, constant or {}) for seed, probes in by_seed.items()}
     states: dict[int, State] = {}
     for seed, curve in curves.items():
         states[seed] = "learned" if _has_earned_target(scenario, curve) else curve.state(workers)
@@ -120,12 +128,13 @@ def _end(values: np.ndarray) -> float:
 class _Curve:
     """The loss of one task. It is the training loss, if that is measured, so that overfitting is not a collapse."""
 
-    def __init__(self, probes: pd.DataFrame):
+    def __init__(self, probes: pd.DataFrame, constant: Mapping[str, float]):
         self.probes = probes
         column = "train_loss" if probes["train_loss"].notna().all() else "test_loss"
         # The training loss can rise on the way to the optimum, if the objective weights the samples differently.
         if SUBOPTIMALITY in probes and probes[SUBOPTIMALITY].notna().all():
             column = SUBOPTIMALITY
+        self.constant = constant if column in constant else {}
         self.words = column.replace("_", " ")
         self.losses = probes[column].to_numpy(dtype=float)
         self.accuracies = probes["test_accuracy"].to_numpy(dtype=float)  # NaN if it is not measured
@@ -144,7 +153,7 @@ class _Curve:
             return "slow"
         if self._has_collapsed():
             return "collapsed"
-        if self._hovers_near_start():
+        if self._hovers_near_start() or self._fell_only_to_constant():
             return "learned_nothing"
         if decrease > CLEAR_DECREASE * scale:
             return "learned"
@@ -159,6 +168,18 @@ class _Curve:
         _, _, last = np.array_split(self.losses, 3)
         is_unstable = (last > self.start + margin).sum() > 1 and (np.diff(last) > margin).any()
         return bool(is_unstable and not self.gains_accuracy and not math.isnan(self.accuracies[0]))
+
+    def _fell_only_to_constant(self) -> bool:
+        """Return whether a high initial loss has stopped falling before any score beats a constant prediction."""
+        if not self.constant or self.start - self.end <= CLEAR_DECREASE * abs(self.start):
+            return False
+        if _end(self.accuracies) > self.constant.get("test_accuracy", math.nan) + CONSTANT_MARGIN:
+            return False
+        for loss in self.constant.keys() & {"train_loss", "test_loss"}:
+            if _end(self.probes[loss].to_numpy(dtype=float)) < (1 - CONSTANT_MARGIN) * self.constant[loss]:
+                return False
+        # The large early decrease would hide later progress, so this is relative to the final loss.
+        return bool(self.losses[(len(self.losses) - 1) // 2] - self.end < CLEAR_DECREASE * self.end)
 
     def _has_collapsed(self) -> bool:
         largest = self.start - self.losses.min()
@@ -196,6 +217,8 @@ class _Curve:
 
     def lack_of_progress(self) -> Trouble:
         label = "did not lower its loss" if self.gains_accuracy else "learned nothing"
+        if self._fell_only_to_constant():
+            label = "did not beat a constant prediction"
         text = f"{label}: its {self.words} starts at {format_3_digits(self.start)} and ends near {self._ending()}"
         return Trouble("learned_nothing", label, text)
 

@@ -10,6 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
 from ..analysis.contraction import spectral_factor
+from ..analysis.trivial_predictor import constant_scores
 from ..compat.recorded_state import note_task
 from ..errors import Diverged, NeedsTorch, ProcessLost, RunError
 from ..estimates.machine import cores
@@ -356,9 +357,10 @@ def _recording(task: Task, resources: Resources) -> Recording:
 
 
 def _further_results(task: Task, record: Recording) -> dict[str, Any]:
-    """Return the final scores of local models, and the spectral prediction, so that figures need no topology file."""
+    """Return the final scores of local models, and what a reader could only compute from topology or data files."""
     factor = spectral_factor(task.arm, task.seed) if task.with_gradients else None
-    results = {"spectral_factor": factor, "final_own_models": record.observed.final_scores}
+    constant = constant_scores(task.arm) if task.with_gradients else None
+    results = {"spectral_factor": factor, "constant_scores": constant, "final_own_models": record.observed.final_scores}
     return {key: value for key, value in results.items() if value is not None}
 
 

@@ -75,6 +75,7 @@ class Entry(Frozen):
     cautions: Annotated[tuple[str, ...], AS_TUPLE] = ()
     observed: StoredObserved | None = None
     stranded_weight: Number | None = None
+    constant_scores: dict[str, float] | None = None
     final_own_models: dict[str, float] | None = None
     loaded: dict[str, StringMap] | None = None  # until the run takes it into the manifest's own record
 

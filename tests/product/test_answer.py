@@ -296,3 +296,13 @@ def test_a_sweep_shows_the_durations_beside_final_losses_if_they_differ(tmp_path
     text = printed_sweep(tmp_path, grid, target=None, until={"steps": 4}, arms=["allreduce"])
     assert float(re.search(r"duration .* factor=50 (\S+)", text)[1]) == 4 * 50 * 0.1
     assert "duration" not in printed_sweep(tmp_path, grid, target=None)
+
+
+def test_a_stored_run_knows_that_its_model_only_predicts_the_mean(tmp_path):
+    table = tmp_path / "table.csv"
+    table.write_text("x,y\n" + "0,9.5\n0,10.5\n" * 100)
+    problem = {"model": "linear", "data": {"name": "csv", "file": str(table), "target": "y"}, "batch_size": 32}
+    changes = {"problem": problem, "target": None, "arms": {"pull": PULL}, "repeats": 1, "until": {"time_s": 20}}
+    gossim.run(SCENARIO | changes | {"optimizer": {"learning_rate": 0.1}}, tmp_path / "run", figures=False)
+    table.unlink()
+    assert "did not beat a constant prediction" in lead(gossim.Results.open(tmp_path / "run"))

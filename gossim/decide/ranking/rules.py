@@ -13,6 +13,7 @@ from ...algorithms._base import groups_of
 from ...analysis.controls.arms import SYNC_BACKUP, SYNC_BEST, SYNCHRONOUS, ControlRules
 from ...analysis.controls.synchronous import with_timeout
 from ...analysis.final_average import average_over_links
+from ...analysis.trivial_predictor import trivial_baseline
 from ...errors import error_summary
 from ...formatting import round_significant
 from ...problems.scoring.metrics import of_mean_model
@@ -26,7 +27,6 @@ from ..study.score import SCORE, SCREENING, Scores, order, search_order
 from ..study.search import expected_runs
 from ..study.store import Entry
 from ..study.trials import incompatibility, rejection, with_values
-from .baseline import trivial_baseline
 from .benchmarks import alone, benchmark_scenarios, benchmarks_file, step_time_s
 from .entrants import TUNE, built_in
 

@@ -56,3 +56,18 @@ def test_a_target_is_not_held_if_over_a_third_of_the_later_probes_of_all_seeds_m
     assert seeds == [0]
     assert trouble.text == "does not stay at test loss 1: it misses it at 38% of 8 later probes"
     assert target_not_held(task, {0: probes([3, 1, 2, 2])}) is None  # too few misses
+
+
+@pytest.mark.parametrize(
+    ("curve", "is_reported"),
+    [
+        (probes([30] + [0.66] * 8, test_accuracy=0.63), True),
+        (probes([30] + [0.66] * 8, test_accuracy=0.9), False),
+        (probes([30] + [0.1] * 8, test_loss=2), False),
+        (probes([30, *np.linspace(2, 1, 8)]), False),
+    ],
+    ids=["constant", "accurate", "overfitting", "still falling"],
+)
+def test_a_loss_that_has_fallen_must_beat_a_constant_prediction(curve, is_reported):
+    constant = {"train_loss": 0.66, "test_loss": 0.66, "test_accuracy": 0.63}
+    assert bool(untrained_seeds(scenario(), "arm", {0: curve}, constant)) == is_reported

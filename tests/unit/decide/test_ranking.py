@@ -12,9 +12,9 @@ from scipy.stats import spearmanr
 import gossim
 from gossim.algorithms import ALGORITHMS
 from gossim.analysis import load_dataset
+from gossim.analysis.trivial_predictor import trivial_baseline, trivial_scores
 from gossim.compat.rankings import effect_of_retuning, moves
 from gossim.decide.ranking import findings
-from gossim.decide.ranking.baseline import trivial_baseline, trivial_scores
 from gossim.decide.ranking.benchmarks import alone, benchmark_scenarios, benchmarks_file
 from gossim.decide.ranking.chart import draw_chart
 from gossim.decide.ranking.entrants import built_in

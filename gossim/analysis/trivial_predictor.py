@@ -1,4 +1,4 @@
-"""Score a trivial predictor on the measure of a target, to show what reaching that target means."""
+"""Score a trivial predictor, to show what reaching a target means and whether a model has learned."""
 
 from __future__ import annotations
 
@@ -6,13 +6,15 @@ import math
 
 import numpy as np
 
-from ...analysis.dataset import load_dataset
-from ...analysis.target import is_higher_better
-from ...formatting import format_3_digits
-from ...problems.data import Dataset
-from ...problems.data._targets import IGNORED
-from ...problems.scoring.metrics import of_mean_model
-from ...scenario.scenario import Scenario
+from ..formatting import format_3_digits
+from ..problems.data import Dataset
+from ..problems.data._targets import IGNORED
+from ..problems.scoring.metrics import of_mean_model
+from ..problems.settings import DEFAULT_LOSS
+from ..scenario.arm import Arm
+from ..scenario.scenario import Scenario
+from .dataset import load_dataset
+from .target import is_higher_better
 
 PSEUDO_COUNT = 0.05
 """This is added to every count, so that a label which training never shows has a finite loss."""
@@ -23,20 +25,14 @@ def trivial_baseline(scenario: Scenario) -> str:
 
     None is known for a custom loss or metric, for a target on training data, and for data that are read on demand.
     """
-    from ...problems.sampling.samples import evenly_spaced  # imports torch
-
     arm = next(iter(scenario.arms.values()))
-    problem = arm.problem
     target = scenario.target
-    if not (target and problem and problem.data) or problem.loss not in (None, "cross_entropy", "mse"):
+    if target is None or (data := _scorable_data(arm)) is None:
         return ""
     part, _, metric = of_mean_model(target.measure).partition("_")
-    data = load_dataset(arm)
-    if part == "train" or part not in data.splits or data.in_files:
+    if part == "train" or part not in data.splits:
         return ""
-    x, y = data.splits[part]
-    samples = evenly_spaced(len(y), min(len(y), getattr(problem.evaluate, f"{part}_samples") or len(y)))
-    predictor, scores = trivial_scores(data, np.asarray(x[samples]), np.asarray(y[samples]))
+    predictor, scores = _scores_on(arm, data, part)
     if metric not in scores:
         return ""
     if metric == "accuracy" and data.task == "classification":
@@ -45,6 +41,39 @@ def trivial_baseline(scenario: Scenario) -> str:
     text = f"{predictor} gives {format_3_digits(value)}"
     is_beaten = target.goal > value if is_higher_better(scenario, target.measure) else target.goal < value
     return f"{text}." if is_beaten else f"{text}, so this target does not need a trained model."
+
+
+def constant_scores(arm: Arm) -> dict[str, float] | None:
+    """Return the scores of the best constant prediction by column of `probes`, or None if they are unknown."""
+    data = _scorable_data(arm)
+    if data is None or data.task == "tokens":
+        return None
+    by_part = {"train": trivial_scores(data, data.train_x, data.train_y), "test": _scores_on(arm, data, "test")}
+    return {
+        f"{part}_{metric}": scores[metric]
+        for part, (_, scores) in by_part.items()
+        for metric in ("loss", "accuracy")
+        if math.isfinite(scores.get(metric, math.nan))
+    }
+
+
+def _scorable_data(arm: Arm) -> Dataset | None:
+    """Return the data of an arm, unless they are read on demand or its loss is not that of `trivial_scores`."""
+    problem = arm.problem
+    if not (problem and problem.data) or problem.step:
+        return None
+    data = load_dataset(arm)
+    return None if data.in_files or problem.loss not in (None, DEFAULT_LOSS[data.task]) else data
+
+
+def _scores_on(arm: Arm, data: Dataset, part: str) -> tuple[str, dict[str, float]]:
+    """Return the `trivial_scores` on the samples of a held-out split that the arm's probes score."""
+    from ..problems.sampling.samples import evenly_spaced  # imports torch
+
+    assert arm.problem is not None
+    x, y = data.splits[part]
+    samples = evenly_spaced(len(y), min(len(y), getattr(arm.problem.evaluate, f"{part}_samples") or len(y)))
+    return trivial_scores(data, np.asarray(x[samples]), np.asarray(y[samples]))
 
 
 def trivial_scores(data: Dataset, x: np.ndarray, y: np.ndarray) -> tuple[str, dict[str, float]]:
@@ -62,11 +91,14 @@ def _counting(train_x: np.ndarray, train_y: np.ndarray, x: np.ndarray, y: np.nda
     """Predict each label from how often it came with the same integer input in training."""
     from scipy.sparse import csr_array  # slow to import
 
+    classes = max(classes, int(max(train_y.max(), y.max())) + 1)  # a custom model may keep labels with gaps
     known = train_y != IGNORED
     rows = int(max(train_x.max(), x.max())) + 1
     counts = csr_array((np.ones(known.sum()), (train_x[known], train_y[known])), shape=(rows, classes))
     inputs = x[y != IGNORED]
     labels = y[y != IGNORED]
+    if not labels.size:
+        return {}
     totals = counts.sum(axis=1)[inputs] + PSEUDO_COUNT * classes
     loss = -float(np.log((counts[inputs, labels] + PSEUDO_COUNT) / totals).mean())
     accuracy = float(np.mean(counts.argmax(axis=1)[inputs] == labels))
