@@ -23,15 +23,17 @@ from ...algorithms._base import is_expected_to_read
 from ...algorithms._by_path import Unimported
 from ...errors import InputError, RunError, nearest
 from ...files.trust import Trust, trusting
+from ...formatting import listed
 from ...limits import TAPE_SIZE
 from ...optimizers import OptimizerSettings
 from ...scenario.arm import Arm
 from ...scenario.derived import message_bytes, steps_limit
+from ...scenario.warnings import log_warnings
 from ...sim.state.probe_stats import ProbeStats
 from ...sim.state.recipe import Recipe
 from ...sim.world import World
 from ...tables.run_data import RunData
-from .replay import RecordedRun, require_repeated, timing_tables, why_unfinished
+from .replay import RecordedRun, edited_inputs, require_repeated, timing_tables, why_unfinished
 from .tape import NoWeights, Tape
 
 
@@ -137,7 +139,7 @@ def gradient_weights(name: str, arm: Arm, seed: int, limit: int = TAPE_SIZE.maxi
 def of_run(results: RunData, name: str, seed: int) -> GradientWeights:
     """Compute the gradient weights for one arm and seed of a recorded run.
 
-    This opens the files that the scenario refers to.
+    This opens the files that the scenario refers to, and logs a warning if they have changed since the run.
 
     Raises:
         InputError: If the arm or seed does not exist, the weights are undefined, the task did not complete, or the
@@ -151,11 +153,15 @@ def of_run(results: RunData, name: str, seed: int) -> GradientWeights:
     if reason := why_unfinished(results, name, seed):
         raise NoWeights(f"arm '{name}', seed {seed}: {reason}{'' if results.is_real else ', so it has no final model'}")
     with trusting(Trust(imports=scenario.imports)):
-        arm = scenario.trusted(scenario.imports).arms[name]
+        trusted = scenario.trusted(scenario.imports)
+        arm = trusted.arms[name]
         if isinstance(arm.algorithm, Unimported):
             raise InputError(f"arm '{name}': {arm.algorithm.refused()}")
+        edited = edited_inputs(results, trusted)
         unrolled = _unroll_task(name, arm, seed)
     require_repeated(results, name, seed, unrolled.recorded)
+    if edited:
+        log_warnings([f"arm '{name}': these weights may not be those of the run, because {listed(edited)} changed"])
     return _weight_tables(name, arm, seed, unrolled)
 
 

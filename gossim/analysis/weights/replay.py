@@ -8,6 +8,9 @@ import pandas as pd
 
 from ...columns import LATER, NEEDS_PARAMETERS
 from ...errors import InputError
+from ...scenario.inputs.input_hashes import changed_inputs, inputs
+from ...scenario.inputs.loaded_files import LOADED, current_digests, files_of
+from ...scenario.scenario import Scenario
 from ...sim.state.probe_stats import ProbeStats
 from ...sim.world import World
 from ...tables.probe_rows import Observations, activities, exchanges
@@ -43,6 +46,16 @@ def why_unfinished(results: RunData, name: str, seed: int) -> str | None:
             status = entry["status"]
             return None if status == "complete" else f"its run {UNFINISHED.get(status, 'has not finished')}"
     return "it has not been run"
+
+
+def edited_inputs(results: RunData, trusted: Scenario) -> list[str]:
+    """Return the inputs that have changed since the run. They can alter the weights without altering any time."""
+    stored = results.manifest.get("inputs") or {}
+    current = inputs(trusted)
+    # An input that is missing now has not been used by the replay.
+    edited = [name for name in changed_inputs(stored, current) if name in stored and name in current]
+    helpers = files_of(results.manifest.get(LOADED)) if results.scenario.imports else {}
+    return edited or changed_inputs(helpers, current_digests(helpers))
 
 
 def require_repeated(results: RunData, name: str, seed: int, tables: RecordedRun) -> None:

@@ -485,3 +485,30 @@ def test_a_scenario_without_weights_is_reported() -> None:
     results = gossim.run(scenario(optimizer=OPTIMIZERS["adam"]))
     with pytest.raises(NoWeights, match="Adam, compression"):
         results.weights("arm")
+
+
+SCALED = """
+import gossim
+import scaling
+
+class Scaled(gossim.Algorithm):
+    def worker(self, w):
+        while True:
+            g = yield from w.compute_gradient()
+            w.step(1.0 * scaling.scaled(g))
+"""
+
+
+@pytest.mark.parametrize("edited", ["scaled.py", "scaling.py"])
+def test_weights_warn_of_code_that_was_edited_after_the_run(edited, tmp_path, monkeypatch, caplog):
+    (tmp_path / "scaled.py").write_text(SCALED)
+    (tmp_path / "scaling.py").write_text("def scaled(g):\n    return 1.0 * g\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    gossim.run(BASE | {"arms": {"arm": "scaled:Scaled"}}, tmp_path / "run", figures=False, jobs=1).weights("arm")
+    assert "changed" not in caplog.text
+
+    file = tmp_path / edited
+    file.write_text(file.read_text().replace("1.0", "0.25"))
+    gossim.Results.open(tmp_path / "run", imports=True).weights("arm")
+    del sys.modules["scaled"], sys.modules["scaling"]
+    assert f"{edited} changed" in caplog.text
