@@ -25,6 +25,7 @@ class ReadReport:
         dropped: The number of rows that were left out, by reason.
         warnings: The readings that may be wrong, each with the alternative and the setting that chooses it.
         failed_checks: What contradicts the reading, such as the file's own timestamps. Each is a warning too.
+        covers_communication: Whether the communication within steps has been subtracted or warned about.
     """
 
     file: str
@@ -34,6 +35,7 @@ class ReadReport:
     dropped: Counter[str] = field(default_factory=Counter)
     warnings: list[str] = field(default_factory=list)
     failed_checks: list[str] = field(default_factory=list)
+    covers_communication: bool = False
 
     def warn(self, text: str) -> None:
         self.warnings.append(f"{self.file}: {text}")

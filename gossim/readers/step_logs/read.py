@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
-from functools import partial
+from collections.abc import Collection, Sequence
+from functools import partial, reduce
 from pathlib import Path
 from typing import NamedTuple
 
@@ -27,6 +27,10 @@ from .workers import Worker, natural_order, split_by_owner
 
 LOCAL = re.compile(r"(cuda:|(gpu|rank|worker|device)[ _-]?)?\d+", re.IGNORECASE)
 """Matches names that are unique only within a host, such as `0` or `cuda:0`."""
+
+MIN_SHARED_STEPS = 8
+AGREEING_SPREAD = 0.25
+"""Workers agree if, over that many steps, they differ by less than this share of the change from step to step."""
 
 
 class MachineTimes(NamedTuple):
@@ -54,10 +58,15 @@ def read_machine_times(files: Sequence[Path | str], choices: LogChoices | None =
     choices = choices._replace(unit=choices.unit and step_unit(choices.unit))
     parts, reports = _read_files([*map(str, files)], choices)
     summary = reports[0] if len(files) == 1 else ReadReport(listed([*map(str, files)]), "together")
-    seconds = cleaned({worker: _joined(steps) for worker, steps in parts.items()}, choices, summary)
+    steps = {worker: _joined(pieces) for worker, pieces in parts.items()}
+    seconds = cleaned(steps, choices, summary)
     if not all(map(len, seconds.values())):
         raise InputError(f"{summary.file}: has no step times left for a worker; {'; '.join(summary.drops())}")
     _warn_of_similar_names([*parts], summary)
+    is_covered = choices.subtract is not None or any(report.covers_communication for report in reports)
+    if not is_covered and _agree_in_each_step(steps.values()):
+        condition = "the workers' times agree in each step; if this job was synchronous"
+        _warn_of_communication(condition, steps.values(), summary, choices)
     if len(files) > 1 and (summary.warnings or summary.drops()):
         reports.append(summary)
     is_unique = len({worker.name for worker in parts}) == len(parts)
@@ -163,19 +172,39 @@ def _read_table(table: Table, report: ReadReport, choices: LogChoices) -> tuple[
         used.update(rows.used)
         columns = rows.worker_columns
         is_whole = rows.is_clock
+        report.covers_communication |= rows.communication() is not None
     if not steps:
         raise InputError(f"{table.file}: has no step times")
     if (is_whole or isinstance(table, MatchedTable)) and choices.subtract is None:
-        example = f"{min(times.seconds.min() for times in steps.values()) * 100:.1g}"
-        report.warn(
-            "if this job ran on several workers, its steps include communication, which is then counted twice; use the "
-            f"log of a job with one worker, or state its time per step, as with "
-            f"{choices.format_hint('subtract', f'{float(example):g}ms')}"
-        )
+        _warn_of_communication("if this job ran on several workers", steps.values(), report, choices)
     ignored = [name for name in table.names if name and name not in used]
     report.ignored = sorted(ignored, key=lambda name: name.endswith(("__MIN", "__MAX")))
     report.warnings = [*dict.fromkeys([*table.notes, *report.warnings])]
     return steps, columns
+
+
+def _agree_in_each_step(steps: Collection[Steps]) -> bool:
+    """Return whether the times of several workers rise and fall together, as they do if each waits for the others."""
+    times = [one.seconds for one in steps]
+    if all((np.diff(one.numbers) > 0).all() for one in steps):  # a worker may have logged only some of the steps
+        shared = reduce(np.intersect1d, (one.numbers for one in steps))
+        times = [one.seconds[np.isin(one.numbers, shared)] for one in steps]
+    count = min(map(len, times))
+    if len(times) < 2 or count < MIN_SHARED_STEPS:
+        return False
+    seconds = np.array([one[:count] for one in times])  # (workers, steps)
+    between_workers, between_steps = (np.median(np.abs(np.diff(seconds, axis=axis))) for axis in (0, 1))
+    return bool(between_workers < AGREEING_SPREAD * between_steps)
+
+
+def _warn_of_communication(condition: str, steps: Collection[Steps], report: ReadReport, choices: LogChoices) -> None:
+    example = f"{min(times.seconds.min() for times in steps) * 100:.1g}"
+    report.warn(
+        f"{condition}, its steps include communication, which is then counted twice; use the "
+        f"log of a job with one worker, or state its time per step, as with "
+        f"{choices.format_hint('subtract', f'{float(example):g}ms')}"
+    )
+    report.covers_communication = True
 
 
 def _joined(parts: Sequence[Steps]) -> Steps:

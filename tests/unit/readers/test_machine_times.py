@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from gossim import InputError
+from gossim.readers.step_logs.options import LogChoices
 from gossim.readers.step_logs.read import read_machine_times
 
 
@@ -58,3 +60,15 @@ def test_equal_ranks_on_different_hosts_are_distinct(layout, folder):
 def test_the_same_rank_in_two_files_needs_its_host(text, folder):
     with pytest.raises(InputError, match="add `worker: .?file"):
         read(text, text)
+
+
+@pytest.mark.parametrize("files", [["all.csv"], ["0.csv", "1.csv", "2.csv"]])
+@pytest.mark.parametrize(("spread_ms", "subtract", "count"), [(1, None, 1), (1, "0s", 0), (300, None, 0)])
+def test_times_that_agree_in_each_step_may_include_communication(files, spread_ms, subtract, count, folder):
+    rng = np.random.default_rng(0)
+    times_ms = rng.uniform(900, 1100, 40) + rng.uniform(0, spread_ms, (3, 40))
+    rows = ["".join(f"{rank},{step},{times_ms[rank, step]:.1f}\n" for step in range(rank, 40)) for rank in range(3)]
+    for name, text in [*enumerate(rows), ("all", "".join(rows))]:
+        Path(f"{name}.csv").write_text(f"rank,step,step_time_ms\n{text}")
+    reports = read_machine_times(files, LogChoices(subtract=subtract)).reports
+    assert sum("counted twice" in warning for report in reports for warning in report.warnings) == count
