@@ -19,6 +19,9 @@ from .options import LogChoices
 from .patterns import Trial, advice_for_text, advice_without_pattern, is_text
 from .text_logs import PRESETS, MatchedTable, pattern_of_bar, preset_of
 
+JSON_RANK = re.compile(r'\n[ \t]*"rank" ?: ?"?(\d+)"?,?(?=\r?\n)', re.IGNORECASE)
+"""Matches a line of indented JSON that has only a rank."""
+
 
 def open_log(file: str, choices: LogChoices, trial: Trial) -> tuple[Table, ReadReport]:
     """Return the table of a log, and a report that names its format.
@@ -28,6 +31,12 @@ def open_log(file: str, choices: LogChoices, trial: Trial) -> tuple[Table, ReadR
     """
     require_log_size(file)
     text = decode_file(file)
+    if choices.worker is None and len(set(JSON_RANK.findall(text))) > 1:
+        raise InputError(
+            f"{file}: has its ranks on other lines than its times, so the workers cannot be distinguished; "
+            "write one JSON object per line, as `jq -c '.[]'` does"
+        )
+
     pattern = choices.pattern
     if not pattern and not choices.literal:
         pattern = preset_of(text)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import numpy as np
@@ -72,3 +73,11 @@ def test_times_that_agree_in_each_step_may_include_communication(files, spread_m
         Path(f"{name}.csv").write_text(f"rank,step,step_time_ms\n{text}")
     reports = read_machine_times(files, LogChoices(subtract=subtract)).reports
     assert sum("counted twice" in warning for report in reports for warning in report.warnings) == count
+
+
+@pytest.mark.parametrize("pattern", [None, r'"step_time_ms": (?P<time_ms>\d+)'])
+def test_indented_json_does_not_lose_its_ranks(pattern, folder):
+    steps = [{"rank": rank, "step": step, "step_time_ms": 100 + 400 * rank} for step in range(20) for rank in range(2)]
+    Path("log.json").write_text(json.dumps(steps, indent=2))
+    with pytest.raises(InputError, match="one JSON object per line"):
+        read_machine_times(["log.json"], LogChoices(pattern=pattern))
