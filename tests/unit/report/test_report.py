@@ -39,6 +39,7 @@ def text(results: Results) -> str:
 
 def test_answer_table_and_scenario_are_in_the_page(results: Results, text: str) -> None:
     assert text.index(results._repr_html_()) < text.index("Final results")
+    assert re.search(r"Final results</h2>\s*<details><summary>[^<]*means", text)
     for steps in results.summary()["gradient_steps"]:
         assert f"<td>{steps:,.0f}" in text
     assert html.escape(results.scenario.to_yaml()) in text
