@@ -23,7 +23,9 @@ OWN_SCENARIO = "scenario"
 SHOWN_KEYS = ("name", "tab", "title", "text", "summary", "earlier", "explore", "axes")
 
 STARTERS = ("gosgd_push", "gosgd_pull", "dpsgd", "allreduce")
-"""The algorithms that the editor offers, written with vectors. The first stands in for all others."""
+"""The algorithms that the editor offers, written with vectors. All others start with `BLANK`."""
+
+BLANK = "blank"
 
 CALLS = (
     "w.x",
@@ -103,7 +105,7 @@ class Lesson:
     def starter(self, arm: str) -> str:
         """Return the name of the code with which the editor starts for an arm."""
         algorithm = self.scenario.arms[arm].algorithm.name
-        return algorithm if algorithm in STARTERS else STARTERS[0]
+        return algorithm if algorithm in STARTERS else BLANK
 
     def described(self) -> dict[str, Any]:
         """Return what the page needs to know. It has the `definition` only if the browser's engine can run it."""
@@ -127,7 +129,7 @@ def course() -> list[Lesson]:
 
 def starter_code() -> dict[str, str]:
     """Return the code with which the editor starts, by the name of the algorithm."""
-    return {name: (PACKAGE / "starters" / f"{name}.txt").read_text(encoding="utf-8") for name in STARTERS}
+    return {name: (PACKAGE / "starters" / f"{name}.txt").read_text(encoding="utf-8") for name in (*STARTERS, BLANK)}
 
 
 def worker_methods() -> list[dict[str, str]]:

@@ -55,7 +55,7 @@ export class Editor {
     byId("editor-notice").hidden = !notice
     setText(byId("editor-notice"), notice ?? "")
     byId("run-code").disabled = !canRun
-    setText(byId("code-state"), isRunning ? "Showing your code" : "Showing the built-in code")
+    setText(byId("code-state"), isRunning ? "Showing your code" : "Showing the built-in algorithm")
   }
 
   /** Show what the code has printed, or its error. */

@@ -213,3 +213,8 @@ def test_the_lab_shows_every_arm_of_a_shipped_scenario(name: str) -> None:
     scenario = gossim.load(ROOT / "scenarios" / f"{name}.yaml")
     for arm in scenario.arms:
         assert in_lab(scenario, most_events=300, arm=arm)["trace"]["probes"]["time_s"]
+
+
+def test_an_algorithm_without_starter_code_shows_no_other_code() -> None:
+    lesson = Lesson.of(LESSONS["rounds"].scenario.override({"arms.rounds.algorithm": {"name": "adpsgd"}}))
+    assert all(line.startswith("#") for line in STARTERS[lesson.starter("rounds")].splitlines())
