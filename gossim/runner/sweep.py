@@ -11,6 +11,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+from ..analysis.answer.sweep import sweep_warnings
 from ..analysis.diagnosis import log_diagnosis
 from ..compat.recorded_state import hands_state_back
 from ..compat.stored_form import form_of_sweep
@@ -116,6 +117,8 @@ def sweep(
                     results = directory.write(definition)
             if out is not None and part is None:
                 directory.draw(results)
+    if not (quiet or isinstance(progress, SweepBar)):  # the command prints them with its table
+        log_warnings(list(sweep_warnings(results)))
     return results
 
 

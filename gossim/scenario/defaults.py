@@ -22,6 +22,9 @@ IMPLIED_KEYS = ("optimizer.progress",)
 DERIVED_KEYS = (*PROBE_KEYS, *IMPLIED_KEYS)
 """The keys whose defaults are derived, and may differ between versions. A directory keeps those with which it began."""
 
+BY_VARIANT = "by variant"
+"""The stored interval of an arm that overrides a varied key. Up to 0.8, it was repeated with that of each value."""
+
 
 class FixedDefaults(NamedTuple):
     """Values of `DERIVED_KEYS` that replace the derived ones, in a scenario and in all that are made from it.
@@ -80,6 +83,8 @@ def derived_defaults(draft: Compared, given: Mapping[str, Any], merged: Sections
     final_samples = {key: value for key, value in probes.items() if key == FINAL_TRAIN_SAMPLES}
     for name, arm in draft.arms.items():
         stored = fixed.arms.get(arm_label(name, arm), fixed.shared) if fixed.arms else fixed.shared
+        if stored.get(EVERY) == BY_VARIANT:
+            stored = {**stored, EVERY: even_interval_s(draft)}
         own = _unstated(arm, merged["arms"][name], probes if name in unspaced else final_samples, stored)
         defaults |= {f"arms.{name}.{key}": value for key, value in own.items()}
     return defaults

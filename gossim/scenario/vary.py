@@ -97,7 +97,7 @@ def variants(scenario: Scenario, grid: Values, source: str = "scenario") -> list
     if errors := list(_grid_violations(scenario, grid)):
         raise ScenarioError(source, errors)
     grid = {key: with_numbers_read(scenario, key, values, source) for key, values in grid.items()}
-    affected = {key: _affected_arms(scenario, key, values, source) for key, values in grid.items()}
+    affected = {key: affected_arms(scenario, key, values, source) for key, values in grid.items()}
     if ineffective := set(grid).difference(*(_keys_for(scenario, arm, grid) for arm in scenario.arms)):
         problems = [
             Violation((key,), None, "has no effect: every arm varies this key separately")
@@ -188,7 +188,7 @@ def _grid_violations(scenario: Scenario, grid: Values) -> Iterator[Violation]:
         yield Violation((" × ".join(grid),), None, rule)
 
 
-def _affected_arms(scenario: Scenario, key: str, values: Sequence[Any], source: str) -> set[str]:
+def affected_arms(scenario: Scenario, key: str, values: Sequence[Any], source: str) -> set[str]:
     """Return the arms that `key` affects. Raises ScenarioError if two of the values produce the same runs."""
     section, *rest = split_path(key, scenario.arms)
     changed = [scenario.override({key: value}, f"{source} with {key}") for value in values]

@@ -24,6 +24,8 @@ DERIVED_DEFAULTS = {
     "Settings.network": "automatic",
     "Settings.probe": "automatic",
     "ProbeSettings.every_s": "automatic",
+    "ProbeSettings.thin_after": "automatic",
+    "ProbeSettings.train_samples": "automatic",
     "DataSpec.task": "inferred",
 }
 """The keys whose default comes from the rest of the scenario, whatever their field declares."""

@@ -6,6 +6,7 @@ import math
 from collections.abc import Iterator
 
 from ...formatting import counted, joined, listed
+from ..coarse_probes import coarse_probes
 from ..diagnosis import Finding, diagnose
 from ..verdicts.baselines import base_name
 from ..verdicts.causes import NOTABLE_SHARE, differing_settings, slow_single_worker, where_time_went
@@ -24,13 +25,13 @@ def lead(scores: Scores) -> list[str]:
     if not scores.order or not math.isfinite(scores.median(scores.order[0], scores.measure)):
         return [*lines, "No arm has a usable result.", *_diagnosis(findings)]
     if pair := next(filter(None, map(scores.against_baseline, scores.contenders)), None):
-        lines += [_verdict(scores, pair), *_doubts(scores, pair)]
+        lines += [_verdict(scores, pair), *_coarse_probes(scores), *_doubts(scores, pair)]
         if not any(finding.arm in pair.names for finding in findings):
             lines += _reasons(scores, pair)
         lines += [_verdict(scores, variant) for variant in _variants(scores, pair)]
         lines += _other_arms(scores, pair)
     else:
-        lines += [f"{_result(scores, scores.order[0])}.", *_silence(scores, scores.order[0])]
+        lines += [f"{_result(scores, scores.order[0])}.", *_coarse_probes(scores), *_silence(scores, scores.order[0])]
     lines += [*_untrained_leader(scores), *_unconfirmed(scores)]
     return [*lines, *_diagnosis(findings), *further_sentences(scores.comparison)]
 
@@ -97,6 +98,11 @@ def _verdict(scores: Scores, pair: Pair) -> str:
     return f"{start}, against {other} for {loser}: {caveat}."
 
 
+def _coarse_probes(scores: Scores) -> Iterator[str]:
+    if scores.is_timed and (warning := coarse_probes(scores.scenario, scores.runs, scores.order)):
+        yield warning
+
+
 def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
     """Yield what a reader must know before quoting the verdict on two arms."""
     winner, loser = _ordered(pair)
@@ -108,7 +114,8 @@ def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
             f"This is for the mean model of {winner}. Its workers' own models end at {words(scores.final)} "
             f"{number(own)}, and those of {loser} at {number(rival)}."
         )
-    fine_s, coarse_s = (arms[arm].probe.every_s for arm in (winner, loser))
+    # Arms have different probes only if they state them, or if an earlier version began the run.
+    fine_s, coarse_s = (arms[arm].probe.grid.interval_s(pair.medians[loser]) for arm in (winner, loser))
     if scores.is_timed and coarse_s > max(fine_s, COARSE_RESOLUTION * pair.medians[loser]):
         fine, coarse = map(scores.scenario.format_time, (fine_s, coarse_s))
         yield (

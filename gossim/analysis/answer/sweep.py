@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 from contextlib import suppress
+from itertools import islice
 
 import pandas as pd
 
@@ -12,8 +13,9 @@ from ...errors import ScenarioError
 from ...formatting import listed
 from ...scenario.scenario import Scenario
 from ...scenario.sweep import Sweep
-from ...scenario.vary import _affected_arms, format_values, short_keys
+from ...scenario.vary import affected_arms, format_values, short_keys
 from ...tables.sweep_data import SweepData
+from ..coarse_probes import coarse_probes
 from ..shown_table import ShownTable
 from ..significance import median
 from ..summary import TIME_TO_MODEL, TIME_TO_TARGET
@@ -32,6 +34,7 @@ def sweep_answer(results: SweepData, width: int) -> Iterator[str]:
     if measure is None:
         return
 
+    yield from (wrapped(warning, width) for warning in sweep_warnings(results))
     unit = results.scenario.time_unit
     if measure == TIME_TO_TARGET:
         yield _medians(results, time_column(table), f"time to the target [{unit}]", width)
@@ -40,7 +43,14 @@ def sweep_answer(results: SweepData, width: int) -> Iterator[str]:
         durations = set(map(number, table.loc[table["status"] == "complete", "time_s"]))
         if measure != THROUGHPUT and len(durations) > 1:
             yield _medians(results, "time_s", f"duration of the runs [{unit}]", width)
-    yield from (wrapped(note, width) for note in _unused_values(results.sweep))
+
+
+def sweep_warnings(results: SweepData) -> Iterator[str]:
+    """Yield what a reader must know before quoting the table of a sweep."""
+    by_time = results.table.sort_values(TIME_TO_TARGET) if TIME_TO_TARGET in results.table else results.table[:0]
+    coarse = (coarse_probes(scenario, tasks) for _, scenario, tasks in rows_by_point(results.sweep, by_time))
+    yield from islice(filter(None, coarse), 1)  # the keys for the fastest point serve all
+    yield from _unused_values(results.sweep)
 
 
 def _medians(results: SweepData, measure: str, subject: str, width: int) -> str:
@@ -75,6 +85,6 @@ def _unused_values(sweep: Sweep) -> Iterator[str]:
         values = {repr(point.values[key]): point.values[key] for point in sweep.points}
         with suppress(ScenarioError):  # the key belongs to no arm, as that of a target does
             scenario = sweep.scenario.override({"unused": "warn"})  # a setting may serve only some of the points
-            affected = _affected_arms(scenario, key, list(values.values()), "sweep")
+            affected = affected_arms(scenario, key, list(values.values()), "sweep")
             if affected and (others := [arm for arm in scenario.arms if arm not in affected]):
                 yield f"The swept values of {key} do not apply to {listed(others)}: an arm keeps its own setting."

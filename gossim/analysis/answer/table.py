@@ -10,6 +10,7 @@ from ...optimizers.schedules import Scheduler
 from ...problems.scoring.metrics import of_mean_model
 from ...scenario.defaults import NO_CLUSTER_NOTE
 from ...schema.violations import short
+from ...settings import Target
 from ..consensus_notes import weight_totals
 from ..controls.arms import MEANINGS
 from ..logged import logged_name
@@ -193,9 +194,17 @@ def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
     if share := next((cell.split()[-1] for cell in cells if "/" in cell and cell[0].isdigit()), None):
         yield f"{share} after a time: seeds that reached the target."
     if scenario.target and scores.is_timed and scenario.target.hold_probes > 1:
-        yield f"The target must hold for {scenario.target.hold_probes} probes."
+        yield f"The target must hold for {scenario.target.hold_probes} probes ({_held_for(scores, scenario.target)})."
     if scores.is_timed and (scores.runs[scores.measure] > (1 + VISIBLE_CHARGE) * scores.runs[TIME_TO_TARGET]).any():
         yield "Times include the final average."
+
+
+def _held_for(scores: Scores, target: Target) -> str:
+    """Format the time for which the arms had to hold the target, which depends on the interval between probes."""
+    reached = scores.runs.groupby("arm")[TIME_TO_TARGET].median().dropna()
+    arms = scores.scenario.arms
+    spans_s = [arms[arm].probe.grid.span_s(time_s, target.hold_probes) for arm, time_s in reached.items()]
+    return " to ".join(dict.fromkeys(map(scores.scenario.format_time, (min(spans_s), max(spans_s)))))
 
 
 def _about_models(scores: Scores, columns: Columns) -> str:

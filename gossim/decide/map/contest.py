@@ -10,8 +10,9 @@ import math
 from functools import cached_property, partial
 from typing import Any
 
+from ...analysis.coarse_probes import coarse_time
 from ...analysis.controls.arms import describe_control
-from ...analysis.significance import Times
+from ...analysis.significance import Times, median
 from ...errors import InputError
 from ...formatting import round_significant
 from ...optimizers.schedules import Constant
@@ -19,6 +20,7 @@ from ...problems.scoring.metrics import part_of
 from ...runner.task import Identity, list_changes
 from ...runner.tuning.search import trial_criteria
 from ...scenario.arm import Arm
+from ...scenario.default_probes import median_step_s
 from ...scenario.inputs.loaded_files import own_packages
 from ...scenario.overrides import Sections
 from ...scenario.scenario import Scenario
@@ -136,6 +138,9 @@ class Contest:
             notes.append(f"the families were tuned on test data, so the times are optimistic; {remedy}")
         if any(0 in self._score(family).spent.get("time_s", ()) for family in self.entrants.families):
             notes.append("the target is met before any training in some seeds; choose a stricter one")
+        fastest_s = min(median(self._score(family).spent.get("time_s", [math.inf])) for family in self.families)
+        if coarse := coarse_time(self.cluster, self.cluster, fastest_s, median_step_s(self.cluster)):
+            notes.append(coarse)
         return notes
 
     def _require(self, key: str, names: list[str], seeds: int = 1) -> None:

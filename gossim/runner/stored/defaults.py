@@ -17,7 +17,7 @@ from ...files.json_files import read_mapping
 from ...files.trust import Trust, trusting
 from ...process.call_cache import warn_once
 from ...scenario.default_probes import EVERY
-from ...scenario.defaults import FixedDefaults, arm_label, derived_values, fingerprint
+from ...scenario.defaults import BY_VARIANT, FixedDefaults, arm_label, derived_values, fingerprint
 from ...scenario.scenario import Scenario, load
 from ...scenario.sweep import Sweep
 from ...scenario.vary import Values, vary_arms, with_common_probes
@@ -117,7 +117,10 @@ def _continued(
     def is_continued(work: _StoredWork) -> bool:
         if work.request is None:
             return True
-        varied = vary_arms(scenario, grid) if grid and not search else scenario
+        varied = scenario
+        if grid and not search:
+            with suppress(InputError):  # the command reports it, with the name of the file
+                varied = vary_arms(scenario._with_fixed(_defaults_of(work, scenario)), grid)
         requested, stored = _arms_of(varied), _arms_of(work.request)
         if work.is_current:  # any arm that an edit has not changed is reused
             return scenario.seed == work.request.seed and bool({*requested.values()} & {*stored.values()})
@@ -137,9 +140,14 @@ def _arms_of(scenario: Scenario) -> dict[str, str]:
 def _defaults_of(work: _StoredWork, scenario: Scenario) -> FixedDefaults:
     stored = derived_values(work.stages[0])
     shared = {key: value for key, value in stored.items() if key in scenario._defaults}
+
     # In this version, an arm has other probes only if it states them.
-    stages = () if work.is_current else work.stages
-    arms = {arm_label(name, arm): derived_values(arm) for stage in stages for name, arm in stage.arms.items()}
+    arms: dict[tuple[str, str], dict[str, Any]] = {}
+    for stage in () if work.is_current else work.stages:
+        for name, arm in stage.arms.items():
+            values = arms.setdefault(arm_label(name, arm), derived_values(arm))
+            if values[EVERY] != arm.probe.every_s:
+                values[EVERY] = BY_VARIANT
     return FixedDefaults(shared, arms)
 
 

@@ -10,6 +10,7 @@ from typing import Any
 
 import pandas as pd
 
+from ...analysis.coarse_probes import coarse_probes
 from ...analysis.summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed
 from ...errors import InputError, nearest
 from ...formatting import counted, round_significant
@@ -237,6 +238,8 @@ class Search:
         for arm in best:
             if chosen[chosen["arm"] == arm][self.metric].isna().all():
                 messages.append(f"arm '{arm}': no value reached the target; selected by final {self.loss} instead")
+        if self._is_timed and (coarse := coarse_probes(self.scenario, chosen)):
+            messages.append(f"the trials cannot tell close values apart. {coarse}")
         if untuned:
             messages += self._untuned_warnings()
         problem = self.scenario.problem

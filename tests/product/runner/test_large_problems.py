@@ -10,6 +10,7 @@ import torch
 from torch import nn
 
 import gossim
+from support.interrupted import NEVER, Stopped
 from support.stored import succeed
 
 X = np.random.default_rng(0).normal(size=(12_500, 3)).astype(np.float32)
@@ -35,25 +36,54 @@ def probes_of(scenario):
     return {name: scenario.arms[name].probe for name in LARGE["arms"]}
 
 
-@pytest.mark.parametrize(("target", "expected"), [(None, 10), ({"test_loss": 0.5}, 50)])
-def test_waiting_does_not_multiply_the_probes(large, target, expected, caplog):
-    counts = gossim.run(large.override({"target": target})).probes.groupby("arm").size()
-    assert counts.between(0.8 * expected, 1.2 * expected + 2).all()
-    assert "probe.every_s: in this large problem" in caplog.text
-    assert "probe.train_samples = 1200" in caplog.text
+@pytest.mark.parametrize(
+    ("steps", "target", "expected"),
+    [(1000, None, 18), (100, None, 10), (1000, {"test_loss": 0.5}, 48), (10**5, None, 128)],
+)
+def test_a_run_has_as_many_probes_as_its_training_outweighs(large, steps, target, expected):
+    """A step of all workers trains on 32 samples, and a probe scores 1,700."""
+    grid = large.override({"until.steps": steps, "target": target}).probe.grid
+    assert grid.intervals_until(0.1 * steps) == pytest.approx(expected, abs=1)
 
 
-def test_a_late_straggler_does_not_multiply_the_probes(large):
+def test_waiting_adds_probes_only_by_its_logarithm(large, caplog):
     late = {"name": "temporary", "workers": [0], "factor": 100, "from_s": 12}
-    assert len(gossim.run(large.override({"compute.stragglers": [late]})).probes.query("arm == 'sync'")) <= 12
+    times_s = gossim.run(large.override({"compute.stragglers": [late]})).probes.query("arm == 'sync'")["time_s"]
+    assert times_s.max() > 300
+    assert len(times_s) <= 10 + 5 * np.log2(times_s.max() / 6) + 2
+    assert "probe.every_s = 0.6: the default for all arms" in caplog.text
+    assert "problem.evaluate.train_samples = 1200" in caplog.text
 
 
-def test_the_answer_says_that_finer_probes_favor_the_winner(large):
-    answer = " ".join(str(gossim.run(large.override({"target.test_loss": 1.0}))).split())
-    assert "rounded up to the next probe, which favors pull" in answer
+def test_an_arm_keeps_its_own_interval_and_the_answer_says_whom_that_favors(large):
+    results = gossim.run(large.override({"target.test_loss": 1.0, "arms.sync.probe.every_s": 2}))
+    assert set(np.diff(results.probes.query("arm == 'sync'")["time_s"][:-1])) == {2}
+    assert "rounded up to the next probe, which favors pull" in " ".join(str(results).split())
+
+
+def test_a_target_and_a_further_arm_keep_the_training(large, caplog):
+    before = gossim.run(large, "run").probes
+    for changes, computed in [({}, []), ({"arms.alone": {"algorithm": "sgd"}}, [("alone", 0)])]:
+        progress = Stopped(NEVER)
+        results = gossim.run(large.override({"target.test_loss": 1.0, **changes}), "run", progress=progress)
+        assert progress.began == computed
+        pd.testing.assert_frame_equal(results.probes[: len(before)], before)
+    assert "keeps the defaults with which it began, `probe.every_s: 0.6`, `probe.thin_after: 10`" in caplog.text
+    assert gossim.run(large.override({"target.test_loss": 1.0}), "run", force=True).scenario.probe.every_s == 0.1
+
+
+def test_fewer_test_samples_do_not_switch_off_the_default(large):
+    assert large.override({"problem.evaluate.test_samples": 100}).probe.train_samples == 1200
+
+
+def test_an_arm_with_few_samples_scores_all_of_them(large):
+    np.savez("few.npz", train_x=X[:50], train_y=Y[:50])
+    scenario = large.override({"arms.sync.problem.data.file": "few.npz"})
+    assert [arm.problem.evaluate.train_samples for arm in scenario.arms.values()] == [None, 1200]
 
 
 def test_the_last_probe_and_the_parameters_are_those_of_the_whole_table(large):
+    large = large.override({"until.steps": 200})  # over half an epoch
     default, whole = (gossim.run(large.override(changes)) for changes in ({}, {"probe.every_s": 5}))
     pd.testing.assert_frame_equal(*(each.probes.groupby("arm").last() for each in (default, whole)), check_exact=True)
     np.testing.assert_array_equal(default.values("pull")[-1], whole.values("pull")[-1])
@@ -68,7 +98,6 @@ def test_the_last_probe_and_the_parameters_are_those_of_the_whole_table(large):
         {"probe.train_samples": None},
         {"problem.model": "logistic"},
         {"problem.batch_size": "all"},
-        {"problem.evaluate.test_samples": 100},
         {"target.train_loss": 0.5},
     ],
     ids=str,

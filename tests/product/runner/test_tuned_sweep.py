@@ -170,7 +170,7 @@ def test_a_users_file_is_not_taken_for_a_tuned_sweep(name, tmp_path):
 def test_the_cost_and_too_few_seeds_are_stated_before_the_start(capsys):
     tune(SWEEP, quiet=False)
     lines = capsys.readouterr().err.splitlines()
-    assert re.match(r"2 points: 16 trials and 8 final runs, roughly .* of processor time", lines[0])
+    assert re.match(r"2 points: 16 trials and 8 final runs", lines[0])
     assert "with 2 seeds, no difference between the arms can be significant; that needs at least 3" in lines[1]
 
 

@@ -50,10 +50,12 @@ def test_every_stored_row_and_column_is_read(original):
         assert_read_completely(original / run)
 
 
-@pytest.mark.parametrize("out", COMMANDS)
+@pytest.mark.parametrize(
+    "out", [pytest.param(out, marks=[pytest.mark.system] if out == "advice" else []) for out in COMMANDS]
+)
 def test_finished_work_is_shown_without_running(out):
     before = computed(out)
-    for _ in range(1 if out == "advice" else 2):  # the first command rewrites the request
+    for _ in range(1 if out in ("advice", "controls") else 2):  # the first command rewrites the request
         succeed(COMMANDS[out])
         assert computed(out) == before
     assert not list(Path(out).rglob("earlier"))

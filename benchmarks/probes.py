@@ -1,0 +1,83 @@
+"""How the default probes change a speedup: `python -m benchmarks.probes`. It needs Fashion-MNIST.
+
+Each arm is recorded once with a probe at every step. Its times to many targets are then read from these curves, both at
+all steps and only at the times of the default probes for several horizons.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+import numpy as np
+import pandas as pd
+
+import gossim
+
+STEP_S = 0.1
+EPOCHS = (4, 10, 40)
+TARGET_STEPS = np.geomspace(30, 500, 25).astype(int)
+"""Each target is the best test loss or error that gossip has had after this many steps."""
+
+SCENARIO: dict[str, Any] = {
+    "workers": 8,
+    "repeats": 3,
+    "until": {"epochs": EPOCHS[0]},
+    "target": {"test_accuracy": 0.75},
+    "problem": {"model": {"name": "mlp", "hidden": [32]}, "data": "fashion_mnist", "batch_size": 32},
+    "optimizer": {"learning_rate": 0.1},
+    "compute": {"time_s": STEP_S},
+    "network": {"latency_s": 0, "bandwidth_bytes_per_s": None},
+    "arms": {"gossip": {"name": "gosgd_push", "push_probability": 0.5}, "allreduce": "allreduce"},
+}
+CLUSTERS = {
+    "2× straggler": {
+        "compute.stragglers": [{"workers": [-1], "factor": 2}],
+        "arms.allreduce.optimizer.learning_rate": 0.2,
+    },
+    "5× straggler": {"compute.stragglers": [{"workers": [-1], "factor": 5}]},
+    "50 ms of latency": {"network.latency_s": 0.05},
+}
+DENSE = {
+    "probe": {"every_s": STEP_S, "thin_after": 10**6},  # a growing grid does not score an unchanged model again
+    "problem.evaluate": {"train_samples": 100, "test_samples": 2000},
+}
+
+
+def median_time_s(curves: pd.DataFrame, times_s: np.ndarray, goal: float) -> float:
+    """Return the median time to a goal with probes at `times_s`. `curves` has a column for each seed."""
+    times_s = times_s[times_s <= curves.index[-1]]
+    is_met = curves.reindex(times_s + 1e-6, method="ffill").to_numpy() <= goal
+    return float(np.median(np.where(is_met.any(axis=0), times_s[is_met.argmax(axis=0)], math.inf)))
+
+
+def speedups(probes: pd.DataFrame, times_s: np.ndarray) -> np.ndarray:
+    """Return gossip's speedup for each target."""
+    found = []
+    for measure in ("test_loss", "error"):
+        curves = {
+            arm: rows.pivot(index="time_s", columns="seed", values=measure) for arm, rows in probes.groupby("arm")
+        }
+        for goal in curves["gossip"].cummin().median(axis=1).iloc[TARGET_STEPS]:
+            slow_s, fast_s = (median_time_s(curves[arm], times_s, goal) for arm in ("allreduce", "gossip"))
+            found.append(slow_s / fast_s)
+    return np.array(found)
+
+
+def print_table() -> None:
+    print("| cluster |", *(f"{epochs} epochs |" for epochs in EPOCHS))
+    for name, changes in CLUSTERS.items():
+        scenario = gossim.load(SCENARIO).override(changes)
+        probes = gossim.run(scenario.override(DENSE), quiet=True).probes.eval("error = 1 - test_accuracy")
+        dense = speedups(probes, np.arange(0, probes["time_s"].max(), STEP_S))
+        cells = []
+        for epochs in EPOCHS:
+            grid = scenario.override({"until.epochs": epochs}).probe.grid
+            ratios = speedups(probes, np.array([grid.time_s(number) for number in range(200)])) / dense
+            low, middle, high = np.quantile(ratios, [0.05, 0.5, 0.95])
+            cells.append(f"{middle:.2f} ({low:.2f} to {high:.2f}) |")
+        print(f"| {name} |", *cells, flush=True)
+
+
+if __name__ == "__main__":
+    print_table()
