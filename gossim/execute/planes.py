@@ -13,6 +13,7 @@ from ..errors import InputError, RunError
 from ..process.call_cache import call_cache, warn_once
 from ..process.gc_control import collector_resting
 from ..process.global_rng import GLOBAL_RNG_LOCK
+from ..process.memory import collect_leftovers, expect_release
 from ..profiling import Stopwatch
 from ..program import Op, Probe
 from ..program.expressions import Request
@@ -200,13 +201,19 @@ class TrainingFactory:
 
     def _build(self, arm: Arm, seed: int, like: Problem | None = None) -> Problem:
         from ..problems.build import build
+        from ..problems.device import is_gpu
         from ..problems.threads import one_thread
 
         assert arm.problem is not None
         with GLOBAL_RNG_LOCK, one_thread():  # initial parameters must not depend on the number of cores
+            if like is None:
+                collect_leftovers()
+
             key = ("method", self._key(arm, seed))
             device = self.devices[arm.device]
             problem = build(arm.problem, arm.workers, seed, arm.dtype, device, like, call_cache().get(key))
+            if problem.large_rows or is_gpu(device):  # a collection takes longer than a small task
+                expect_release(problem.network.modules() if hasattr(problem, "network") else [problem])
         call_cache()[key] = getattr(problem, "method", None)
         return problem
 

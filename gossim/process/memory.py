@@ -5,11 +5,15 @@ from __future__ import annotations
 import gc
 import re
 import sys
+from collections.abc import Iterable
+from weakref import WeakSet
 
 ALLOCATION_FAILED = re.compile(r"DefaultCPUAllocator: |CUDA error: out of memory")
 """The two allocation failures that torch reports as a general `RuntimeError`, so that only the message identifies them:
 those of its CPU allocator, and those of the CUDA runtime outside of torch's caching allocator.
 """
+
+_leftovers: WeakSet[object] = WeakSet()
 
 
 def is_out_of_memory(error: BaseException) -> bool:
@@ -27,3 +31,19 @@ def release_memory() -> None:
     gc.collect()
     if torch := sys.modules.get("torch"):
         torch.cuda.empty_cache()  # does nothing unless CUDA is initialized
+
+
+def expect_release(objects: Iterable[object]) -> None:
+    """Register large objects that should be gone by the next call of `collect_leftovers`."""
+    _leftovers.update(objects)
+
+
+def collect_leftovers() -> None:
+    """Collect garbage if a registered object is still alive.
+
+    A user's model or the traceback of a failed task may have a reference cycle. Python's collector counts objects
+    instead of bytes, so it would let the tensors of many tasks accumulate.
+    """
+    if _leftovers:
+        gc.collect()
+        _leftovers.clear()

@@ -1,8 +1,11 @@
-"""The memory of a run does not grow with its length."""
+"""The memory of a run does not grow with its length, nor with its finished tasks."""
 
 from __future__ import annotations
 
+import gc
 import sys
+from contextlib import suppress
+from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +17,7 @@ import yaml
 import gossim
 from support.commands import ROOT
 from support.processes import ran
-from support.scenarios import scenario
+from support.scenarios import DIGITS, scenario
 
 WORKERS = 512
 LONG: dict[str, Any] = {
@@ -65,3 +68,78 @@ def test_the_manual_says_that_recorded_values_take_memory() -> None:
     page = (ROOT / "docs" / "guides" / "resuming.md").read_text(encoding="utf-8")
     (promise,) = [line for line in page.splitlines() if "memory use does not grow" in line]
     assert "recorded values" in promise
+
+
+class WithCycle(torch.nn.Linear):
+    def __init__(self):
+        super().__init__(64, 1000)
+        self.parts = [self]
+
+    def forward(self, x):
+        return super().forward(x.flatten(1))
+
+
+class Failing(gossim.Algorithm):
+    def worker(self, w):
+        yield from w.local_steps(1)
+        raise gossim.RunError("it fails")
+
+
+PROBLEM = {"model": "logistic", "data": DIGITS, "batch_size": 2, "evaluate": {"train_samples": 4, "test_samples": 4}}
+SHORT = {
+    "workers": 2,
+    "until": {"steps": 2},
+    "target": {"test_loss": 0.1},
+    "problem": PROBLEM,
+    "optimizer": {"learning_rate": 0.01},
+    "probe": {"every_s": 20},
+    "arms": [{"name": "gosgd_push", "push_probability": 0.5}],
+}
+GROUP = {"repeats": 2, "until": {"steps": 40}}
+TASKS = {
+    "alone": {},
+    "lockstep": {"arms": ["dpsgd"]},
+    "group": GROUP,
+    "diverged": GROUP | {"optimizer": {"learning_rate": 1e30, "weight_decay": 1}},
+    "cycle": {"problem": PROBLEM | {"model": WithCycle}},
+    "failed": {"arms": [Failing]},
+}
+RATES = {"optimizer.learning_rate": [0.01, 0.1]}
+COMMANDS = {
+    "run": lambda settings, seeds: gossim.run(settings | {"repeats": seeds}, jobs=1),
+    "sweep": lambda settings, seeds: gossim.sweep(settings | {"repeats": seeds}, RATES, jobs=1),
+    "tune": lambda settings, seeds: gossim.tune(settings, RATES, seeds=seeds, jobs=1),
+    "prune": lambda settings, seeds: gossim.tune(settings, RATES, seeds=seeds, prune=True, jobs=1),
+}
+
+
+@pytest.fixture
+def without_collector():
+    gossim.run(SHORT)  # a first import may leave frames behind
+    gc.freeze()  # hides the objects of other tests
+    gc.disable()
+    yield
+    gc.enable()
+    gc.unfreeze()
+
+
+@pytest.mark.usefixtures("without_collector")
+@pytest.mark.parametrize("tasks", ["alone", "lockstep", "group", "diverged"])
+def test_no_problem_outlives_its_task(tasks):
+    with suppress(gossim.RunError):
+        gossim.run(SHORT | TASKS[tasks], device="cpu")
+    assert not any(type(value).__name__ == "SupervisedProblem" for value in gc.get_objects())
+
+
+@pytest.mark.sample("alone-prune", "cycle-run", "failed-run")
+@pytest.mark.usefixtures("without_collector")
+@pytest.mark.parametrize(("tasks", "command"), [*product(["alone", "cycle"], COMMANDS), ("failed", "run")])
+def test_eight_seeds_need_the_gpu_memory_of_one(tasks, command, pretend):
+    gpu = pretend.gpu()
+    pretend.all_models_are_large()  # so that tasks run one at a time
+    peaks = []
+    for seeds in (1, 8):
+        with suppress(gossim.RunError):
+            COMMANDS[command](SHORT | TASKS[tasks] | {"device": "cuda"}, seeds)
+        peaks.append(gpu.peak_bytes)
+    assert 0 < peaks[1] <= 1.2 * peaks[0]
