@@ -247,3 +247,17 @@ def test_an_operation_without_a_deterministic_kernel_is_accepted_only_on_a_gpu(p
         gossim.run(settings, executor=name, device="cuda").probes for name in ("batched", "reference")
     )
     pd.testing.assert_frame_equal(batched, reference, rtol=1e-9, atol=1e-12)
+
+
+def mean_in_numpy(outputs, targets):
+    return np.asarray(outputs).mean()
+
+
+def mean_on_the_gpu(outputs, targets):
+    return (outputs * torch.ones(10, device="cuda")).mean()
+
+
+@pytest.mark.usefixtures("gpu")
+def test_a_metric_may_need_either_device():
+    probes = gossim.run(short(MODELS["mlp"] | {"metrics": [mean_in_numpy, mean_on_the_gpu]})).probes
+    assert list(probes.test_mean_in_numpy) == pytest.approx(list(probes.test_mean_on_the_gpu))
