@@ -15,8 +15,8 @@ from ..program.expressions import Selection
 from ..rng import Purpose
 from .closed_form import FormulaProblem
 from .counter_random import StepKeys
+from .device import deterministic_algorithms, is_gpu
 from .problem import Losses, Numbers
-from .tolerance import identical
 
 if TYPE_CHECKING:
     from .models.objective import Objective
@@ -58,11 +58,20 @@ class ObjectiveProblem(FormulaProblem):
             results = [(self.gradient(x, 0, 0), x.new_tensor(self.losses(x).train_loss)) for _ in range(2)]
         except (Exception, SystemExit) as error:  # user code may raise anything
             raise InputError(f"{where}: {error if isinstance(error, InputError) else error_line(error)}") from None
-        if not all(identical(*pair) for pair in zip(*results, strict=True)):
+        self.deterministic = not is_gpu(self.device) or self._has_deterministic_kernels()
+        if not all(self.is_repetition(*pair) for pair in zip(*results, strict=True)):
             raise InputError(
                 f"{where}: gives other numbers when it is called again; it may depend only on its arguments and on the "
                 "global generators, as in torch.randn"
             )
+
+    def _has_deterministic_kernels(self) -> bool:
+        try:
+            with deterministic_algorithms(warn_only=False):
+                self.gradient(self.initial(), 0, 0)
+        except RuntimeError:
+            return False
+        return True
 
     def concatenate(self, problems: Sequence[Any]) -> Self:
         joined = super().concatenate(problems)

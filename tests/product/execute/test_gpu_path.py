@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from contextlib import suppress
 
 import numpy as np
@@ -261,3 +262,41 @@ def mean_on_the_gpu(outputs, targets):
 def test_a_metric_may_need_either_device():
     probes = gossim.run(short(MODELS["mlp"] | {"metrics": [mean_in_numpy, mean_on_the_gpu]})).probes
     assert list(probes.test_mean_in_numpy) == pytest.approx(list(probes.test_mean_on_the_gpu))
+
+
+CALLS = itertools.count()
+
+
+def drifting(outputs, targets=None):
+    return (outputs - 1).square().mean() * (1 + 1e-7 * next(CALLS))
+
+
+def summed_in_any_order(outputs, targets=None):
+    if torch.are_deterministic_algorithms_enabled() and not torch.is_deterministic_algorithms_warn_only_enabled():
+        raise RuntimeError("this operation has no deterministic kernel")
+    return drifting(outputs)
+
+
+def using(function, role):
+    problems = {
+        "loss": problem(MODELS["mlp"] | {"loss": function}),
+        "metric": problem(MODELS["mlp"] | {"metrics": [function]}),
+        "objective": {"model": {"name": "objective", "dim": 10, "loss": function}},
+    }
+    return scenario(problem=problems[role], workers=2, until={"gradient_steps": 2}, device="cuda")
+
+
+@pytest.mark.usefixtures("gpu")
+@pytest.mark.parametrize("role", ["loss", "metric", "objective"])
+def test_the_last_digits_of_a_function_may_vary_only_on_a_gpu(role):
+    gossim.run(using(summed_in_any_order, role))
+    with pytest.raises(InputError, match="called again"):
+        gossim.run(using(summed_in_any_order, role), device="cpu")
+
+
+@pytest.mark.usefixtures("gpu")
+@pytest.mark.parametrize("role", ["loss", "objective"])
+def test_a_loss_with_deterministic_kernels_must_repeat_exactly(role):
+    with pytest.raises(InputError, match="called again") as raised:
+        gossim.run(using(drifting, role))
+    assert "device: cpu" not in str(raised.value)
