@@ -99,10 +99,13 @@ def parse_algorithm(value: Any) -> Algorithm:
     is_gone = (is_copy(name) and name not in COPIES) or (is_stored and "<locals>" in name)
     if is_gone or not trust.current_trust().imports:
         return Unimported.model_validate(value)
-    algorithm = algorithm_class(name).model_validate(value)
-    if name in COPIES:
-        _, state = COPIES[name]()
-        for attribute, assigned in copy.deepcopy(state).items():
-            assign = setattr if attribute in algorithm.__private_attributes__ else object.__setattr__
-            assign(algorithm, attribute, assigned)
+
+    cls = algorithm_class(name)
+    state = copy.deepcopy(COPIES[name]()[1]) if name in COPIES else {}
+    excluded = {field: state.pop(field) for field in cls.model_fields if field in state}
+    algorithm = cls.model_validate(excluded | value)
+    algorithm.model_fields_set.difference_update(excluded.keys() - value.keys())  # the name recreates these
+    for attribute, assigned in state.items():
+        assign = setattr if attribute in algorithm.__private_attributes__ else object.__setattr__
+        assign(algorithm, attribute, assigned)
     return algorithm

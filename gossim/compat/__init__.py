@@ -10,6 +10,7 @@ Programs:
 
 Stored work:
 
+- `excluded_fields`: continue a run of an algorithm object that has fields with `exclude=True`.
 - `forms` and `stored_form`: continue a run whose shipped scenario has changed since.
 - `advice_0_2` to `advice_0_8`, and `controls`: continue advice and comparisons under the rules of their release.
 - `maps`, `rankings` and `earlier_work`: show what earlier searches have stored, and keep it beside new work.

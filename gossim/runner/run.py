@@ -10,6 +10,7 @@ from typing import Any
 from ..analysis.controls.arms import reject_with_controls
 from ..analysis.diagnosis import log_diagnosis
 from ..analysis.export.trackers import write_logs
+from ..compat.excluded_fields import with_stored_names
 from ..compat.recorded_state import hands_state_back
 from ..compat.stored_form import form_of_run, form_of_trials
 from ..errors import RunError
@@ -109,6 +110,7 @@ def run(
         load = partial(_load, device=device)
         loaded = requested_scenario(scenario, None if force else out, load, vary or {}, controls, times_of)
         log_warnings([] if quiet else loaded.warnings)
+        loaded = with_stored_names(loaded, None if force else out)
         is_real = real or executor == REAL
         if controls:
             reject_with_controls(vary=vary, real=is_real, times_of=times_of, cluster=cluster)

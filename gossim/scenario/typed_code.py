@@ -12,12 +12,13 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
-from ..algorithms import ALGORITHMS, Algorithm
+from ..algorithms import ALGORITHMS
 from ..algorithms._by_path import algorithm_class, is_path
 from ..errors import InputError, error_line
 from ..process.copies import COPIES, define_copies
 from .inputs.code_hashes import is_interactive
 from .scenario import Scenario
+from .user_objects import unstored_fields
 from .warnings import log_warnings
 
 
@@ -67,12 +68,6 @@ def define_code(packed: bytes) -> None:
     define_copies(copies)
     if typed:
         vars(sys.modules["__main__"]).update(pickle.loads(typed))
-
-
-def unstored_fields(algorithm: Algorithm) -> dict[str, Any]:
-    """Return the fields that were given a value, but that no scenario holds, because they have `exclude=True`."""
-    excluded = {name for name, field in type(algorithm).model_fields.items() if field.exclude}
-    return {name: getattr(algorithm, name) for name in sorted(excluded & algorithm.model_fields_set)}
 
 
 def require_named_classes(scenario: Scenario) -> None:

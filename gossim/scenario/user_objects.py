@@ -101,10 +101,15 @@ def _algorithm_section(algorithm: Algorithm) -> dict[str, Any] | Algorithm:
     try:
         algorithm_class(path)  # an object may have a `worker` that a path may not
         section = algorithm.model_dump(mode="json", include=algorithm.model_fields_set)
-        recreated = cls.model_validate(section)
+        unstored = {
+            name: copy.deepcopy(value)
+            for name, value in unstored_fields(algorithm).items()
+            if value != cls.model_fields[name].get_default(call_default_factory=True)
+        }
+        recreated = cls.model_validate(section | unstored)
         if any(getattr(recreated, name) != getattr(algorithm, name) for name in cls.model_fields):
             return algorithm
-        if state := _assigned_state(algorithm, recreated):  # no section can hold it, but tuning needs it
+        if state := unstored | _assigned_state(algorithm, recreated):  # no section can hold it, but tuning needs it
             path = named_state(cls, state)
     except Exception:  # a user's object may raise anything
         return algorithm
@@ -123,6 +128,12 @@ def _assigned_state(algorithm: Algorithm, recreated: Algorithm) -> dict[str, Any
         if name not in defaults or describe_content(value) != describe_content(defaults[name]):
             state[name] = copy.deepcopy(value)
     return state
+
+
+def unstored_fields(algorithm: Algorithm) -> dict[str, Any]:
+    """Return the fields that were given a value, but that no scenario holds, because they have `exclude=True`."""
+    excluded = {name for name, field in type(algorithm).model_fields.items() if field.exclude}
+    return {name: getattr(algorithm, name) for name in sorted(excluded & algorithm.model_fields_set)}
 
 
 def attributes_of(algorithm: Algorithm) -> dict[str, Any]:

@@ -11,8 +11,7 @@ from ...problems.imported import import_named
 from ...process.call_cache import call_cache
 from ...process.copies import COPIES, SUFFIX, UNKNOWN
 from ..scenario import Scenario
-from ..typed_code import unstored_fields
-from ..user_objects import attributes_of
+from ..user_objects import attributes_of, unstored_fields
 
 READS = " reads "
 """Separates the code from the value in the name of such an input, as in `train:Mine reads args.decay`."""

@@ -83,7 +83,7 @@ WAYS = {
     "local": lambda code, factor: code.local(gossim.Algorithm, factor),
     "local_subclass": lambda code, factor: code.local(ALGORITHMS["dpsgd"], factor),
 }
-WITHOUT_NAME = ("excluded", "local", "local_subclass")
+WITHOUT_NAME = ("local", "local_subclass")
 EDITS = [  # the factor of each arm, and the seeds; each row follows the one before
     ({"a": 2}, 1),
     ({"a": 2, "plain": None}, 1),
@@ -118,7 +118,7 @@ def code(folder):
     return __import__("ways")
 
 
-@pytest.mark.sample("subclass-tune", "undeclared-sweep", "local-run", "excluded-tuned_sweep", "local_subclass-tune")
+@pytest.mark.sample("subclass-tune", "undeclared-sweep", "local-run", "excluded-tune", "local_subclass-tune")
 @pytest.mark.parametrize("command", COMMANDS)
 @pytest.mark.parametrize("way", WAYS)
 def test_each_edit_gives_the_tables_of_a_fresh_run(way, command, code):
@@ -138,6 +138,22 @@ def test_each_edit_gives_the_tables_of_a_fresh_run(way, command, code):
 def test_a_class_that_its_name_does_not_give_back_is_refused(way, options, code):
     with pytest.raises(gossim.InputError, match="recreate each algorithm"):
         gossim.run(BASE | {"arms": {"a": WAYS[way](code, 2)}, "repeats": 2}, **options)
+
+
+def test_an_excluded_field_is_never_lost(code):
+    scenario = gossim.load(BASE | {"arms": {"a": code.Fields(hidden=2)}})
+    overridden = scenario.override({"arms.a.algorithm.hidden": 3})
+    for factor, given in ((2, scenario), (3, overridden)):
+        assert gossim.run(given).probes.equals(gossim.run(BASE | {"arms": {"a": code.Fields(factor=factor)}}).probes)
+    with pytest.raises(gossim.InputError, match="hidden has `exclude=True`"):
+        gossim.run(overridden, vary=RATE)
+
+
+def test_a_run_with_an_excluded_field_keeps_its_stored_name(code):
+    gossim.run(BASE | {"arms": {"a": {"name": "ways:Fields", "hidden": 2}}}, "out")
+    for hidden in (2, 3):
+        gossim.run(BASE | {"arms": {"a": code.Fields(hidden=hidden)}}, "out")
+        assert Path("out/earlier").exists() == (hidden == 3)
 
 
 def test_a_listed_subclass_keeps_the_name_of_its_arm(code):
