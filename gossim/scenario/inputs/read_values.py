@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import atexit
+import csv
 import dis
 import gc
 import hashlib
 import io
+import logging
 import os
 import sys
 import threading
@@ -27,6 +29,7 @@ _COMPUTED_NAMES = {"getattr", "vars", "__dict__", "attrgetter"}
 _DISPLAYS = ("rich.", "tqdm.", "torch.utils.tensorboard.", "tensorboardX.")  # their objects only show values
 _MAX_DEPTH = 8
 _LOCKS = (type(threading.Lock()), type(threading.RLock()))
+_CSV_WRITER = type(csv.writer(io.StringIO()))
 _CACHED = type(cache(len))
 _CLASS_DATA = {"__private_attributes__", "__declaration__"}  # the only special attributes that affect results
 _BOOKKEEPING = {"_abc_impl", "model_config", "model_fields", "model_computed_fields", "_value2member_map_"}
@@ -185,6 +188,8 @@ class _ByValue(ByContent):
 def _is_output(value: object) -> bool:
     if isinstance(value, io.IOBase):
         return value.closed or not value.readable()
+    if isinstance(value, (_CSV_WRITER, logging.Handler)):
+        return True
     return f"{type(value).__module__}.".startswith(_DISPLAYS)
 
 

@@ -1,5 +1,8 @@
 """However an algorithm is given, and whatever was stored before, each command gives the results of a fresh run."""
 
+import csv
+import logging
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -23,6 +26,7 @@ from gossim.algorithms import ALGORITHMS
 
 FACTOR = 1
 bar = None
+log = None
 
 def scaled(w, factor):
     while True:
@@ -40,7 +44,7 @@ class Fields(gossim.Algorithm):
 class Global(gossim.Algorithm):
     def worker(self, w):
         if bar:
-            bar.add_task("steps")
+            bar.add_task("steps", log=log)
         yield from scaled(w, FACTOR)
 
 class Sub(ALGORITHMS["dpsgd"]):
@@ -174,6 +178,15 @@ def test_stored_work_is_announced_and_never_supplied_by_another_version(command,
     assert is_reused("sgd")
     pretend.versions(gossim="99.0")
     assert not is_reused("sgd", "dpsgd")
+
+
+@pytest.mark.parametrize("writer", [csv.writer, partial(csv.DictWriter, fieldnames=["a"]), logging.StreamHandler])
+def test_a_writer_is_no_input(writer, code):
+    for _ in range(2):
+        with open("log.csv", "a+") as file:
+            code.log = writer(file)
+            gossim.run(BASE | {"arms": [code.Global]}, "out")
+    assert not Path("out/earlier").exists()
 
 
 def test_an_edited_stored_scenario_is_an_edit(folder):
