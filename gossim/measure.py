@@ -76,7 +76,7 @@ def measure_gradients(file: str, sizes: Sequence[int] | None, repeats: int) -> s
     from scipy.optimize import nnls
 
     from .problems.build import DTYPES
-    from .problems.device import device_name, device_named
+    from .problems.device import device_name, device_named, suggesting_cpu
     from .problems.sampling.samples import samples_of
     from .problems.work import time_gradient
     from .scenario.scenario import load
@@ -92,7 +92,8 @@ def measure_gradients(file: str, sizes: Sequence[int] | None, repeats: int) -> s
     samples = samples_of(problem.data, DTYPES[scenario.dtype], device_named(scenario.device))
     loss = problem.loss_function()
     autocast = getattr(torch, problem.autocast) if problem.autocast else None
-    times = np.array([time_gradient(problem.built(), loss, samples, n, repeats, autocast) for n in counts])
+    with suggesting_cpu(samples.device):
+        times = np.array([time_gradient(problem.built(), loss, samples, n, repeats, autocast) for n in counts])
     terms = np.column_stack([1 / times, counts / times])
     fixed_s, sample_s = fitted = nnls(terms, np.ones(len(counts)))[0]
     lines = [

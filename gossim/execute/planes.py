@@ -161,6 +161,7 @@ class TrainingFactory:
         """
         from ..problems.build import cautions
         from ..problems.checks.check import check_gradients, unused_parameters
+        from ..problems.device import suggesting_cpu
         from ..problems.trained import check_saving
         from .custom_measures import check_measures
         from .runtime import repeatable, threads_for
@@ -173,8 +174,8 @@ class TrainingFactory:
                 warnings += check_saving(problem)
             for warning in warnings:
                 warn_once(warning)
-            check_measures(problem, arm, seed)
-            with threads_for(problem):
+            with suggesting_cpu(problem.device), threads_for(problem):
+                check_measures(problem, arm, seed)
                 check_gradients(problem)
                 return unused_parameters(problem) if moves else None
 
@@ -201,7 +202,7 @@ class TrainingFactory:
 
     def _build(self, arm: Arm, seed: int, like: Problem | None = None) -> Problem:
         from ..problems.build import build
-        from ..problems.device import is_gpu
+        from ..problems.device import is_gpu, suggesting_cpu
         from ..problems.threads import one_thread
 
         assert arm.problem is not None
@@ -211,7 +212,8 @@ class TrainingFactory:
 
             key = ("method", self._key(arm, seed))
             device = self.devices[arm.device]
-            problem = build(arm.problem, arm.workers, seed, arm.dtype, device, like, call_cache().get(key))
+            with suggesting_cpu(device):
+                problem = build(arm.problem, arm.workers, seed, arm.dtype, device, like, call_cache().get(key))
             if problem.large_rows or is_gpu(device):  # a collection takes longer than a small task
                 expect_release(problem.network.modules() if hasattr(problem, "network") else [problem])
         call_cache()[key] = getattr(problem, "method", None)

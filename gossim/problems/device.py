@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 import torch
 from torch.nn.attention import SDPBackend, sdpa_kernel
 
-from ..errors import InputError, nearest
+from ..errors import InputError, RunError, nearest
 from ..process.call_cache import warn_once
 
 _UNCHANGED = nullcontext()
@@ -79,6 +79,20 @@ def device_name(device: torch.device) -> str:
 def is_gpu(device: torch.device) -> bool:
     """Return whether gossim takes its GPU code path on this device."""
     return device.type != "cpu"
+
+
+@contextmanager
+def suggesting_cpu(device: torch.device) -> Iterator[None]:
+    """Add a remedy to an InputError in a `with` block, if the user's code may have failed because of the GPU."""
+    try:
+        yield
+    except InputError as error:
+        cause: BaseException | None = error
+        while isinstance(cause, InputError | RunError):
+            cause = cause.__cause__ or cause.__context__
+        if is_gpu(device) and isinstance(cause, RuntimeError | TypeError):  # mixed devices, or a conversion to NumPy
+            error.args = (f"{error}; if the code works only on a CPU, set `device: cpu`",)
+        raise
 
 
 def gpu_memory(device: torch.device) -> GpuMemory:

@@ -79,7 +79,7 @@ def _of_step(network: nn.Module, samples: Samples, step: Step, inputs: Inputs, t
     except InputError:
         raise
     except Exception as error:  # user code may raise anything
-        raise InputError(f"{place}: cannot be computed: {error_line(error)}{_device_remedy(samples)}") from None
+        raise InputError(f"{place}: cannot be computed: {error_line(error)}") from None
     if _parameters_of(value).isdisjoint(network.parameters()):
         raise InputError(f"{place}: its result does not depend on its first argument, which is the worker's model")
     _check_other_parameters(place, value, network)
@@ -109,10 +109,6 @@ def _parameters_of(value: torch.Tensor) -> set[nn.Parameter]:
         waiting += following
     leaves = (getattr(node, "variable", None) for node in nodes)
     return {leaf for leaf in leaves if isinstance(leaf, nn.Parameter)}
-
-
-def _device_remedy(samples: Samples) -> str:
-    return "; if the code works only on a CPU, set `device: cpu`" if is_gpu(samples.device) else ""
 
 
 def _leaves_shapes_to(loss: Loss, outputs: Any, samples: Samples, has_loss: bool) -> bool:
@@ -231,8 +227,8 @@ def _first_accepted(
             errors.append(error)
             if convention.takes_labels and not isinstance(error, TypeError):  # it does take labels, but not these
                 break
-    if remedy := _device_remedy(samples):
-        raise InputError(f"problem.model: fails on the GPU: {error_line(errors[0])}{remedy}")
+    if is_gpu(samples.device):
+        raise InputError(f"problem.model: fails on the GPU: {error_line(errors[0])}") from errors[0]
     if isinstance(inputs, dict):
         shapes = ", ".join(f"{name} {tuple(value.shape[1:])}" for name, value in (inputs | {"labels": targets}).items())
         raise InputError(f"problem.model: does not accept samples with the keys {shapes}: {error_line(errors[0])}")

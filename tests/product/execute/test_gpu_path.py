@@ -300,3 +300,35 @@ def test_a_loss_with_deterministic_kernels_must_repeat_exactly(role):
     with pytest.raises(InputError, match="called again") as raised:
         gossim.run(using(drifting, role))
     assert "device: cpu" not in str(raised.value)
+
+
+def with_cpu_tensor(outputs, targets=None):
+    return (outputs * torch.ones(outputs.shape[-1])).mean()
+
+
+class WithCpuTensor(nn.Linear):
+    def __init__(self, in_training):
+        super().__init__(64, 10)
+        self.in_training = in_training
+
+    def forward(self, x):
+        outputs = super().forward(x.flatten(1))
+        return outputs * torch.ones(10) if self.training == self.in_training else outputs
+
+
+ONLY_ON_A_CPU = {
+    "loss": lambda: using(with_cpu_tensor, "loss"),
+    "objective": lambda: using(with_cpu_tensor, "objective"),
+    "step": lambda: short(MODELS["mlp"] | {"step": lambda model, batch: with_cpu_tensor(model(batch[0]))}),
+    "measure": lambda: short(MODELS["mlp"], probe={"every_s": 1, "measures": {"mine": with_cpu_tensor}}),
+    "training": lambda: short({"model": WithCpuTensor(True)}),
+    "evaluation": lambda: short({"model": WithCpuTensor(False)}),
+}
+
+
+@pytest.mark.usefixtures("gpu")
+@pytest.mark.parametrize("code", ONLY_ON_A_CPU)
+def test_code_that_works_only_on_a_cpu_gets_the_remedy_once(code):
+    with pytest.raises(InputError) as raised:
+        gossim.run(ONLY_ON_A_CPU[code]())
+    assert str(raised.value).count("set `device: cpu`") == 1
