@@ -236,6 +236,10 @@ def _optimizer(value: Any) -> Any:
     return optimizer_section(objects[0], scheduler, keys, [module for module in modules if module is not None])
 
 
+def _device(value: Any) -> Any:
+    return str(value) if _is_a(value, "torch", "device") else value
+
+
 CONVERSIONS: dict[str, Callable[[Any], Any]] = {
     "problem": _problem,
     "problem.step": _step,
@@ -244,5 +248,6 @@ CONVERSIONS: dict[str, Callable[[Any], Any]] = {
     "problem.data": _data,
     "problem.loss": _loss,
     "optimizer": _optimizer,
+    "device": _device,
 }
 """The conversion for the value at the end of each path. It returns other values unchanged."""

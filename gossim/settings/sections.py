@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Sequence
 from typing import Annotated, Any, Literal, Self
 
@@ -31,7 +32,7 @@ from ..schema.fields import (
     Frozen,
     named,
 )
-from ..schema.violations import MISSING, broken_at
+from ..schema.violations import MISSING, broken_at, rule_error
 from .probes import AGREEMENT, ProbeSettings, Until
 
 NEEDS_OPTIMIZER = "is required if there is a problem"
@@ -41,6 +42,14 @@ NEEDS_NETWORK = "is required if there is more than one worker"
 
 def _none_is_null(value: Any) -> Any:
     return None if value == "none" else value
+
+
+def _reject_gpu_index(value: Any) -> Any:
+    if isinstance(value, str) and (match := re.fullmatch(r"cuda:(\d+)", value)):
+        raise rule_error(
+            f"write cuda, and choose the GPU with the environment variable CUDA_VISIBLE_DEVICES={match[1]}"
+        )
+    return value
 
 
 class Settings(Frozen):
@@ -88,7 +97,7 @@ class Settings(Frozen):
     probe: ProbeSettings
     save_models: Annotated[str, named("choice", ("none", "mean", "all"))] = "none"
     dtype: Annotated[str, named("dtype", ("float32", "float64", "tf32"))] = "float32"
-    device: Annotated[str, named("device", ("auto", "cpu", "cuda"))] = "auto"
+    device: Annotated[str, named("device", ("auto", "cpu", "cuda")), BeforeValidator(_reject_gpu_index)] = "auto"
 
     @model_validator(mode="after")
     def _check_consistency(self) -> Self:

@@ -332,3 +332,12 @@ def test_code_that_works_only_on_a_cpu_gets_the_remedy_once(code):
     with pytest.raises(InputError) as raised:
         gossim.run(ONLY_ON_A_CPU[code]())
     assert str(raised.value).count("set `device: cpu`") == 1
+
+
+@pytest.mark.usefixtures("gpu")
+def test_a_device_may_be_an_object_but_has_no_index():
+    settings = short(MODELS["mlp"], device=torch.device("cpu"))
+    assert gossim.run(settings, device=torch.device("cuda")).manifest["device"] == "cuda"
+    for device in ("cuda:1", torch.device("cuda", 1)):
+        with pytest.raises(InputError, match="CUDA_VISIBLE_DEVICES=1"):
+            gossim.run(settings, device=device)
