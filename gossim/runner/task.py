@@ -296,8 +296,12 @@ def input_changes(before: Mapping[str, str], now: Mapping[str, str]) -> list[str
             continue  # an arm was added or removed
         elif NO_SOURCE_FILE in both:
             changes.append(f"the code in {name} may have changed, which cannot be checked because it is not in a file")
+        elif name.endswith(")"):
+            changes.append(f"what {name} returns has changed")
+        elif name in before:
+            changes.append(f"the file {name} has changed")
         else:
-            changes.append(f"what {name} returns has changed" if name.endswith(")") else f"the file {name} has changed")
+            changes.append(f"the stored work has no record of the file {name}")
     return changes or value_changes(list(filter(is_value, names)), before, now)
 
 

@@ -189,6 +189,12 @@ def test_a_writer_is_no_input(writer, code):
     assert not Path("out/earlier").exists()
 
 
+def test_a_file_without_a_stored_digest_is_not_said_to_have_changed(code, caplog):
+    for algorithm in ("dpsgd", code.Sub()):  # gossim 0.7 stored the second under the name of the first
+        gossim.run(BASE | {"arms": {"a": algorithm}}, "out")
+    assert "has no record of the file ways.py" in caplog.text
+
+
 def test_an_edited_stored_scenario_is_an_edit(folder):
     gossim.run(BASE | {"arms": ["dpsgd"]}, "out")
     file = Path("out/scenario.yaml")
