@@ -141,6 +141,11 @@ def cautions(settings: ProblemSettings, problem: Problem, workers: int, seed: in
         if hasattr(problem.network, "training_step") and not (settings.loss or settings.step):
             step = '"step": lambda model, batch: model.training_step(batch, 0)'
             warnings.append(f"problem.model: its `training_step` is not used; to train it, write `{step}`")
+        if problem.method and problem.method.trial.in_float16:
+            warnings.append(
+                "problem: computes in float16 without loss scaling, so small gradients become 0; use bfloat16, as "
+                "with `problem.autocast: bfloat16`"
+            )
     if problem.dtype == torch.float32:
         for place, points in _given_points(settings, problem.dim, workers, seed).items():
             warning = check_float32_points(place, points)

@@ -36,6 +36,7 @@ class ModelTraits(NamedTuple):
         kept_bytes: The size of the activations saved for the backward pass.
         sample_bytes: The size of the activations that each further sample adds, for the memory estimate.
         failed: Whether the computation raised an exception.
+        in_float16: Whether the backward pass uses float16 tensors.
     """
 
     from_torch: bool
@@ -43,6 +44,7 @@ class ModelTraits(NamedTuple):
     kept_bytes: int
     sample_bytes: int = 0
     failed: bool = False
+    in_float16: bool = False
 
 
 class _AutogradDetector(TorchFunctionMode):
@@ -118,7 +120,8 @@ def _try_gradient(
     redrawn = isinstance(draws, Masks) and draws.drawn != drawn
     generator_used = before != seeded_states()
     sizes = (tensor.untyped_storage().nbytes() for place, tensor in kept.items() if place not in parameters)
-    return ModelTraits(redrawn or generator_used, detector.used, sum(sizes))
+    in_float16 = any(tensor.dtype == torch.float16 for tensor in kept.values())
+    return ModelTraits(redrawn or generator_used, detector.used, sum(sizes), in_float16=in_float16)
 
 
 def _is_dense(tensor: torch.Tensor) -> bool:

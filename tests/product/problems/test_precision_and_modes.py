@@ -103,3 +103,13 @@ def test_autocast_is_rejected_where_it_would_have_no_effect():
         gossim.run(training(*MODELS["mlp"], AUTOCAST))
     with pytest.raises(InputError, match="the model 'quadratic' is not a neural network"):
         training({"name": "quadratic", "dim": 2}, None, AUTOCAST)
+
+
+@pytest.mark.parametrize("dtype", [torch.float16, torch.bfloat16])
+def test_float16_gets_a_warning_about_loss_scaling(dtype, caplog):
+    def step(model, batch):
+        with torch.autocast("cpu", dtype):
+            return entropy(model, batch)
+
+    gossim.run(training("logistic", DIGITS, {"step": step}, dtype="float32"))
+    assert ("use bfloat16" in caplog.text) == (dtype == torch.float16)
