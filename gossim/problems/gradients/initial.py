@@ -24,7 +24,7 @@ from ..models._fingerprint import filled_memory, tensor_digests
 from ..threads import one_thread
 from .frozen import copy_sharing_frozen, frozen_parameters, independent_copy, share_frozen
 from .generators import generator_states
-from .layers import OnOneDevice, cast_floats
+from .layers import OnOneDevice, cast_floats, disable_compilation
 from .lazy import materialize_lazy_layers
 
 COLLECTED_BYTES = 2**24
@@ -84,6 +84,7 @@ class Blueprint:
         network = self.spec.network(self.shape, self.classes)
         if type(network) is nn.DataParallel:
             network = OnOneDevice(network.module)
+        disable_compilation(network)
         materialize_lazy_layers(network, self.shape, self.tokens)
         if self.start:
             start_from(cast_floats(network, self.start.dtype), self.start.path)

@@ -13,6 +13,7 @@ from torch.nn.utils.spectral_norm import SpectralNorm
 from torch.nn.utils.weight_norm import WeightNorm
 
 from ...errors import InputError
+from ...process.call_cache import warn_once
 from .norms import KINDS, can_be_frozen, freeze, is_frozen
 
 HOOKS = ("_forward_hooks", "_forward_pre_hooks", "_backward_hooks", "_backward_pre_hooks")
@@ -21,6 +22,8 @@ HALF_PRECISION_HINT = (
     "make it float32, for example with from_pretrained(..., dtype=torch.float32), and set problem.autocast: bfloat16 "
     "for mixed precision"
 )
+
+RUNS_EAGERLY = "problem.model: compiled modules run eagerly; torch.compile has no effect"
 
 
 class OnOneDevice(nn.Module):
@@ -33,6 +36,22 @@ class OnOneDevice(nn.Module):
 
     def forward(self, *inputs: Any, **named: Any) -> Any:
         return self.module(*inputs, **named)
+
+
+def disable_compilation(network: nn.Module) -> None:
+    """Make compiled modules run eagerly, with the same parameter names.
+
+    The copies, modes and batch sizes of a run would use up PyTorch's recompilations, and rounding would then depend on
+    which calls came first.
+    """
+    for module in network.modules():
+        if "dynamo_ctx" in vars(module):  # the result of `torch.compile(module)`
+            eager = torch.compiler.disable(module._orig_mod)
+            vars(module).update(dynamo_ctx=eager.dynamo_ctx, forward=eager.forward)
+            warn_once(RUNS_EAGERLY)
+        if module._compiled_call_impl is not None:  # set by `module.compile()`
+            module._compiled_call_impl = None
+            warn_once(RUNS_EAGERLY)
 
 
 def has_hooks_or_custom_forward(module: nn.Module) -> bool:

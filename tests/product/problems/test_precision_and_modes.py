@@ -113,3 +113,27 @@ def test_float16_gets_a_warning_about_loss_scaling(dtype, caplog):
 
     gossim.run(training("logistic", DIGITS, {"step": step}, dtype="float32"))
     assert ("use bfloat16" in caplog.text) == (dtype == torch.float16)
+
+
+def failing_backend(graph, inputs):
+    raise AssertionError("it was compiled")
+
+
+def compiled(how):
+    torch.manual_seed(0)
+    model = nn.Sequential(nn.Flatten(), nn.Linear(64, 10))
+    if how == "layer":
+        model[1] = torch.compile(model[1], backend=failing_backend)
+    if how == "in place":
+        model.compile(backend=failing_backend)
+    return torch.compile(model, backend=failing_backend) if how == "whole" else model
+
+
+@pytest.mark.parametrize("how", ["object", "whole", "layer", "in place"])
+def test_compiled_modules_run_eagerly(how, caplog, pretend):
+    pretend.all_models_are_large()  # so that threads copy the module
+    expected = gossim.run(training({"name": compiled, "how": "not"}, DIGITS)).probes
+    model = compiled("whole") if how == "object" else {"name": compiled, "how": how}
+    probes = gossim.run(training(model, DIGITS)).probes
+    assert list(probes.test_loss) == pytest.approx(list(expected.test_loss), rel=1e-12)
+    assert caplog.text.count("run eagerly") == 1
