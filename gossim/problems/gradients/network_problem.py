@@ -39,6 +39,9 @@ PENDING_CHUNKS = 16
 PENDING_OUTPUTS = 2**24
 """The maximum number of chunks, and of output elements, that threads evaluate before the results are consumed."""
 
+PENDING_READS = 4
+"""The same limit for samples that are read from a `Dataset`, as a multiple of `READ_BYTES`."""
+
 Chunks = Iterable[tuple[Inputs, torch.Tensor]]
 """Batches of inputs and targets."""
 
@@ -194,6 +197,7 @@ class NetworkProblem(Problem):
             parts = self._parts(x)
             remaining = iter(chunks)
             count = max(1, min(PENDING_CHUNKS, PENDING_OUTPUTS // (self.chunk * self.objective.convention.outputs)))
+            count = min(count, max(1, PENDING_READS * self.samples.read_limit // self.chunk))
             while group := [(parts, *chunk, statistics) for chunk in islice(remaining, count)]:
                 if isinstance(self.loss, Step):  # it may use the global generator
                     with one_thread():

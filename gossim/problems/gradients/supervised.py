@@ -139,6 +139,10 @@ class SupervisedProblem(SampledProblem):
             self._fit_waves(max(sizes) * sum(self.dense.widths) * self.dtype.itemsize)
         else:
             self._choose_gradient_method(max(sizes), method)
+        if self.objective.convention.is_scalar and getattr(self.loss, "reduction", "mean") is None:
+            self.chunk = min(self.chunk, SCALAR_CHUNK)
+        else:
+            self.chunk = min(self.chunk, samples.read_limit)
         self.large_operations = self.convolutions or self.unbatched is not None
         if not spec.known:
             record_footprint(spec, samples.shape, self._footprint())
@@ -160,8 +164,6 @@ class SupervisedProblem(SampledProblem):
         if self.unbatched and self.convolutions:
             cached = CONVOLUTION_BYTES * TRIAL_SAMPLES // max(1, trial.kept_bytes)
             self.chunk = max(CONVOLUTION_CHUNK, min(self.chunk, cached))
-        if self.objective.convention.is_scalar and getattr(self.loss, "reduction", "mean") is None:
-            self.chunk = min(self.chunk, SCALAR_CHUNK)
 
     def _has_deterministic_kernels(self) -> bool:
         if not is_gpu(self.device):

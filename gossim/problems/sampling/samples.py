@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 import warnings
 import zlib
 from collections.abc import Callable, Iterator, Mapping
@@ -16,7 +17,7 @@ from ...limits import EVALUATED_SAMPLES
 from ..data import Dataset, DataSpec, load_data
 from ..data._conversion import is_mapped
 from ..data._fields import main_key
-from ..data._on_demand import OnDemand, read_together
+from ..data._on_demand import OnDemand, read_together, seen
 from ..data._targets import CLASS_ATTRIBUTES
 from ..data._targets import IGNORED as IGNORED
 from ..device import is_gpu
@@ -26,6 +27,9 @@ from ..threads import one_thread
 from .memory_mapped import FileState, Mapped, require_unchanged
 from .memory_mapped import Inputs as Inputs
 from .views import apply_views, center_view
+
+READ_BYTES = 2**25
+"""The maximum size of a chunk that is read from a `Dataset` for evaluation, unless two samples are larger."""
 
 VIEW_CHUNK = 1000
 """The number of images that are transformed at a time for evaluation."""
@@ -152,6 +156,15 @@ class Samples:
         self.shape = data.input_shape
         self._limits_labels = False
         self.views = data.views.count_for(data.shape) if data.views else None if self.train.on_demand else 1
+
+    @property
+    def read_limit(self) -> int:
+        """The number of samples that fit `READ_BYTES`. Stored samples have no limit, because a chunk is a view."""
+        lazy = [part for part in self.measured.values() if part.on_demand]
+        if not lazy:
+            return sys.maxsize
+        sample_bytes = sum(seen(field.array)[:1].nbytes for field in lazy[0] if isinstance(field, Mapped))
+        return max(2, READ_BYTES // sample_bytes)
 
     def limit_labels(self) -> None:
         """Make later reads raise InputError for a label beyond `classes`, for a model that has no further outputs."""

@@ -2,15 +2,19 @@
 
 import itertools
 from collections import UserDict
+from unittest import mock
 
 import numpy as np
 import pytest
 import torch
 from torch.utils.data import DataLoader, IterableDataset
 
+import gossim
 from gossim import InputError
 from gossim.problems.data import DataFactory, _survey
 from gossim.problems.data._base import _read
+from gossim.problems.data._reader import Reader
+from gossim.problems.sampling import samples
 
 IDS, LABELS = np.arange(24).reshape(6, 4), np.array([0, 2, 2, -100, 0, 2])
 
@@ -140,3 +144,19 @@ def test_a_dataset_may_reuse_a_buffer(load):
     buffer = np.zeros(2)
     dataset = Computed(5, lambda index: (np.add(np.zeros(2), index, out=buffer), index % 2))
     assert load(dataset, dataset).train_x[:, 0].tolist() == [0, 1, 2, 3, 4]
+
+
+@pytest.mark.parametrize("model", ["logistic", "support.networks:small_cnn"])
+def test_reads_for_evaluation_are_bounded_in_bytes(model, monkeypatch):
+    monkeypatch.setattr(_survey, "LIMITS", _survey.Limits(0, 2000))
+    images = Computed(60, lambda index: (np.full((1, 8, 8), index / 60, np.float32), index % 2))
+    monkeypatch.setitem(globals(), "images", lambda: (images, images))
+    problem = {"model": model, "data": f"{__name__}:images", "batch_size": 2}
+    scenario = {"workers": 1, "until": {"steps": 1}, "problem": problem, "optimizer": {"learning_rate": 0.1}}
+    expected = gossim.run(scenario | {"arms": ["sgd"]}).probes.test_loss
+
+    monkeypatch.setattr(samples, "READ_BYTES", 10 * (64 * 4 + 8))
+    with mock.patch.object(Reader, "read", autospec=True, side_effect=Reader.read) as read:
+        losses = gossim.run(scenario | {"arms": ["sgd"]}).probes.test_loss
+    assert max(len(call.args[1]) for call in read.call_args_list) == 10
+    assert list(losses) == pytest.approx(list(expected))
