@@ -161,14 +161,22 @@ def _require_repeatable(reader: Reader, blocks: Sequence[np.ndarray], checksums:
 
 def _listed_labels(dataset: Any, indices: np.ndarray, labels: np.ndarray) -> np.ndarray | None:
     """Return the attribute `targets`, as torchvision's data sets have it, if it agrees with the inspected labels."""
-    listed = getattr(dataset, "targets", None)
-    if labels.ndim != 1 or not hasattr(listed, "__len__") or len(listed) != len(dataset):  # type: ignore[arg-type]
+    if labels.ndim != 1:
         return None
     try:
-        targets = np.array(np.asarray(listed), labels.dtype.kind if labels.dtype.kind in "SU" else labels.dtype)
-    except (TypeError, ValueError, RuntimeError):
+        targets = np.array(_targets_of(dataset), labels.dtype.kind if labels.dtype.kind in "SU" else labels.dtype)
+    except (AttributeError, IndexError, TypeError, ValueError, RuntimeError):
         return None
-    return targets if np.array_equal(targets[indices], labels) else None
+    return targets if targets.shape == (len(dataset),) and np.array_equal(targets[indices], labels) else None
+
+
+def _targets_of(dataset: Any) -> np.ndarray:
+    """Return the attribute `targets`, also through a `Subset` or a `ConcatDataset`. Raises AttributeError."""
+    if hasattr(dataset, "targets"):
+        return np.asarray(dataset.targets)
+    if hasattr(dataset, "cumulative_sizes"):
+        return np.concatenate([_targets_of(part) for part in dataset.datasets])
+    return _targets_of(dataset.dataset)[np.asarray(dataset.indices)]
 
 
 def _needs_renumbering(reader: Reader, x: np.ndarray, labels: np.ndarray) -> bool:

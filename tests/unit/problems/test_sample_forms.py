@@ -7,7 +7,7 @@ from unittest import mock
 import numpy as np
 import pytest
 import torch
-from torch.utils.data import DataLoader, IterableDataset
+from torch.utils.data import DataLoader, IterableDataset, Subset
 
 import gossim
 from gossim import InputError
@@ -138,6 +138,17 @@ def test_a_large_dataset_is_only_sampled_and_may_list_its_labels(load, monkeypat
     assert (data.classes, data.classes_known, data.notes) == (3, True, ())
     assert np.array_equal(data.train_labels, labels)
     assert train.reads < 2000
+
+
+def test_listed_labels_are_found_through_subsets_and_concatenations(load, monkeypatch):
+    monkeypatch.setattr(_survey, "INSPECTED", 10)
+    monkeypatch.setattr(_survey, "MAX_READ", 10)
+    whole = Computed(10_000, lambda index: (np.ones(3), index % 3))
+    whole.targets = [index % 3 for index in range(len(whole))]
+    odd = Subset(whole, range(1, len(whole), 2))
+    data = load(odd + Subset(odd, [2, 0]), Subset(whole, [0, 1]))
+    assert list(data.train_labels) == [*whole.targets[1::2], 2, 1]
+    assert whole.reads < 1000
 
 
 def test_a_dataset_may_reuse_a_buffer(load):
