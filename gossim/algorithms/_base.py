@@ -30,7 +30,7 @@ from ._compression import LowRank
 from ._preview import is_built_in as is_built_in
 from ._preview import preview
 from ._rules import (
-    ROUND_METHODS,
+    GOSSIP_METHODS,
     Objection,
     compressions,
     declared_weight_use,
@@ -151,6 +151,10 @@ class Algorithm(Frozen):
         """Return the calls that the algorithm is known to make, as far as a preview shows them."""
         return preview(self, settings).calls
 
+    def _expected_methods(self, settings: Settings) -> set[str]:
+        """Return the methods that a preview calls."""
+        return preview(self, settings).methods
+
     def _objections(self, settings: Settings) -> list[Objection]:
         """Return what the rules of its methods have against these settings, before the run."""
         return objections(self, settings, preview(self, settings).calls, self._calls(settings))
@@ -190,8 +194,8 @@ class Algorithm(Frozen):
     def peers_each(self, settings: Settings) -> float:
         """Return the number of neighbours to which a worker sends per round, or 0 if there are no such rounds."""
         calls = self._calls(settings)
-        rounds = [call.options for call in calls if call.method in ROUND_METHODS]
-        may_have_rounds = not calls and methods_used(type(self)) & ROUND_METHODS
+        rounds = [call.options for call in calls if call.method in GOSSIP_METHODS]
+        may_have_rounds = not calls and methods_used(type(self)) & GOSSIP_METHODS
         if may_have_rounds or any(options.get("weights") is None for options in rounds):
             return settings.topology.mean_degree(settings.workers)
         return float(max((len(options["weights"]) for options in rounds), default=0))

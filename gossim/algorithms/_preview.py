@@ -1,7 +1,8 @@
 """Start the real timing plane for a moment, so that the rules of its calls can reject a scenario before any work.
 
 A preview has real workers on a cluster without faults, and no data. It is short, so it may miss a late call. The run
-checks every call again, and no result depends on a preview.
+checks every call again. Only under `optimizer.progress: run` does a result depend on the preview, which tells whether
+the first steps belong to a round.
 """
 
 from __future__ import annotations

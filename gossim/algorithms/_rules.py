@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 Options = Mapping[str, Any]
 
-ROUND_METHODS = methods_with(Trait.WAITS_FOR_ROUND)
+GOSSIP_METHODS = methods_with(Trait.WAITS_FOR_ROUND)
 
 WAITS_FOR_ALL = "starts before the participants are known, so it cannot be combined with faults, timeout_s or backup"
 TOLERATE_FAILURES = "gosgd_push, and adpsgd or dpsgd with a timeout_s, continue without failed workers"
@@ -123,7 +123,7 @@ def _requirements(algorithm: Algorithm, settings: Settings, methods: set[str]) -
     if algorithm.static and not topology.is_static:
         rule = "changes from round to round, but this algorithm needs a fixed graph"
         yield Objection(f"the topology '{topology.name}' {rule}", "strict")
-    sends_one_way = bool(methods & {*ROUND_METHODS, "push", "send", "spread", "tell"}) and "ask" not in methods
+    sends_one_way = bool(methods & {*GOSSIP_METHODS, "push", "send", "spread", "tell"}) and "ask" not in methods
     if algorithm.undirected and topology.is_directed and (sends_one_way or not topology.carries_replies):
         rule = "is directed, but this algorithm needs links in both directions"
         yield Objection(f"the topology '{topology.name}' {rule}", "strict")
@@ -215,7 +215,7 @@ def _push_sum_by_gossip(algorithm: Algorithm, settings: Settings) -> Iterator[Ob
 
 def _rounds_with_group(settings: Settings, calls: Sequence[Call]) -> Iterator[Objection]:
     has_deadline = any(call.method == "group" and call.options["timeout_s"] is not None for call in calls)
-    if settings.loses_messages and has_deadline and any(call.method in ROUND_METHODS for call in calls):
+    if settings.loses_messages and has_deadline and any(call.method in GOSSIP_METHODS for call in calls):
         rule = "timeout_s also closes the global average, which a worker can miss after waiting for lost messages"
         yield Objection(rule, "warn")
 

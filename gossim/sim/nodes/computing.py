@@ -136,6 +136,7 @@ class Computing(Recovering):
         context = self.context
         if self.optimizer and self.optimizer.settings.progress == "run":
             self._pace_in_run = context.steps.taken // self.workers + 1, self.taken + 1
+            context.has_shifted_rates |= self._position_of(self.taken) != self.taken
             if context.positions is not None and not context.has_rounds:
                 context.positions[self.index, self.gradients - 1] = self._position_of(self.taken)
 

@@ -29,6 +29,7 @@ def observed_mistakes(context: Context, workers: Sequence[Worker]) -> list[str]:
         *uncollected,
         *_unused_settings(context),
         *_recoveries(context, workers),
+        *_unforeseen_rounds(context),
         *_uneven_schedule(context, workers),
         *_lost_periods(context),
     ]
@@ -56,6 +57,19 @@ def _unused_settings(context: Context) -> Iterator[str]:
         )
     if optimizer.clip_norm is not None and context.clips_mean and not observed.clipped:
         yield "optimizer.clip_norm has no effect, because `clips_mean` moves it into `w.step`, which is never called"
+
+
+def _has_schedule_in_steps(context: Context) -> bool:
+    optimizer = context.recipe.optimizer if context.with_gradients else None
+    return optimizer is not None and "steps" in optimizer.schedule.units
+
+
+def _unforeseen_rounds(context: Context) -> Iterator[str]:
+    if context.has_rounds and context.has_shifted_rates and _has_schedule_in_steps(context):
+        yield (
+            "the schedule followed the run until the first round, so fast and slow workers had different learning "
+            "rates in that round; set `optimizer.progress: own`"
+        )
 
 
 def _uneven_schedule(context: Context, workers: Sequence[Worker]) -> Iterator[str]:

@@ -133,6 +133,9 @@ class Context:
             else None
         )
         self.has_rounds = self.restarts is not None  # also from the first call of one of the `ROUND_METHODS` on
+        if settings.optimizer and settings.optimizer.progress == "run" and not is_preview:
+            self.has_rounds |= not ROUND_METHODS.isdisjoint(self._as_given._expected_methods(settings))
+        self.has_shifted_rates = False  # whether a worker has followed the run to another position than its own
         self.positions: dict[tuple[int, int], int] | None = None  # in the schedule, by worker and gradient, if wanted
         self.stalls: Stalls | None = None
         self.updates = Updates()

@@ -1,5 +1,7 @@
 """A schedule, a limit or a module means what it means in a training script, or gossim says that it does not."""
 
+from pathlib import Path
+
 import numpy as np
 import pytest
 import torch
@@ -39,10 +41,43 @@ def test_own_steps_remain_the_default_with_a_warning(caplog):
     assert "set `optimizer.progress: run`" in caplog.text
 
 
+class InRounds(gossim.Algorithm):
+    gossips: bool = True
+
+    def worker(self, w):
+        while True:
+            yield from w.local_steps(5)
+            if self.gossips:
+                w.x = yield from w.gossip(w.x)
+
+
 def test_workers_in_rounds_and_servers_keep_their_rates():
-    arms = ["allreduce", "dpsgd", {"name": "local_sgd", "period": 5}, "downpour"]
+    arms = ["allreduce", "dpsgd", {"name": "local_sgd", "period": 5}, "downpour", InRounds]
     own, run = (gossim.run(UNEVEN | {"optimizer": LINEAR | {"progress": p}, "arms": arms}) for p in ("own", "run"))
     assert own.probes.equals(run.probes)
+
+
+def test_a_round_that_is_never_called_changes_no_rate():
+    arms = ["sgd", InRounds(gossips=False)]
+    losses = gossim.run(UNEVEN | {"optimizer": LINEAR | {"progress": "run"}, "arms": arms}).summary()["train_loss"]
+    assert losses.iloc[0] == pytest.approx(losses.iloc[1])
+
+
+class Unforeseen(InRounds):
+    def worker(self, w):
+        Path("started").touch()  # an effect outside the run rules out a preview
+        yield from super().worker(w)
+
+
+@pytest.mark.usefixtures("folder")
+@pytest.mark.parametrize(
+    ("algorithm", "duration", "warns"),
+    [(Unforeseen, "over_steps", True), (Unforeseen, "over_s", False), (InRounds, "over_steps", False)],
+)
+def test_rounds_that_begin_after_the_rates_have_moved_warn(algorithm, duration, warns, caplog):
+    optimizer = LINEAR | {"progress": "run", "schedule": {"name": "linear", duration: 20}}
+    gossim.run(UNEVEN | {"optimizer": optimizer, "arms": [algorithm]})
+    assert ("progress: own" in caplog.text) == warns
 
 
 @pytest.mark.parametrize(
