@@ -2,7 +2,8 @@
 # regression on MNIST. The optimizer, the proximal term and the local epochs are theirs. The rounds are not: they sample
 # 10 of 1,000 clients in each, whose shares follow a power law, and let most of these do less work. This scenario has
 # ten clients with two digits each, on a smaller MNIST, and all take part in every round. With more clients, add
-# `clients_per_round`.
+# `clients_per_round`, and replace `until.steps`, which counts every client, by `until.gradient_steps`: rounds ×
+# `clients_per_round` × the steps of a period.
 workers: 10
 until: {steps: 40000}  # 100 rounds of ten epochs
 problem:

@@ -31,6 +31,7 @@ def observed_mistakes(context: Context, workers: Sequence[Worker]) -> list[str]:
         *_recoveries(context, workers),
         *_unforeseen_rounds(context),
         *_uneven_schedule(context, workers),
+        *_extra_rounds(context, workers),
         *_lost_periods(context),
     ]
 
@@ -91,6 +92,22 @@ def _uneven_schedule(context: Context, workers: Sequence[Worker]) -> Iterator[st
         yield f"fast and slow workers ended far apart in the learning-rate schedule; to decay together, {remedy}"
     elif isinstance(optimizer.schedule, Scheduler) and max(steps) - 2 > (1 + NOTICEABLE_SHARE) * mean:
         yield f"some workers took more than {math.ceil(mean):,} steps, and their schedulers continued beyond that step"
+
+
+def _extra_rounds(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
+    """Say if sampled clients, whose schedule follows the rounds, have gone beyond the limit for each worker."""
+    until = context.settings.until
+    if not ((until.steps or until.epochs) and _has_schedule_in_steps(context)):
+        return
+
+    expected = context.steps.limit / len(workers)
+    reached = max((worker.taken + worker.skipped_steps for worker in workers if worker.skipped_steps), default=0)
+    if reached > (1 + NOTICEABLE_SHARE) * expected:
+        total = round(context.steps.taken * expected / reached)
+        yield (
+            f"only some clients train in each round, so the learning-rate schedule ran to step {reached:,} instead of "
+            f"{math.ceil(expected):,}; to end there, write `until: {{gradient_steps: {total}}}`"
+        )
 
 
 def _lost_periods(context: Context) -> Iterator[str]:

@@ -122,6 +122,14 @@ def test_a_limit_that_loses_a_long_round_warns(period, until, remedy, caplog):
     assert remedy in caplog.text if remedy else "until" not in caplog.text
 
 
+def test_sampled_clients_that_outrun_the_schedule_get_the_right_limit(caplog):
+    scenario = UNEVEN | {"optimizer": LINEAR, "arms": [{"name": "local_sgd", "period": 5, "clients_per_round": 2}]}
+    gossim.run(scenario | {"until": {"gradient_steps": 40}})
+    assert "until" not in caplog.text
+    gossim.run(scenario)
+    assert "step 40 instead of 20; to end there, write `until: {gradient_steps: 40}`" in caplog.text
+
+
 def trained(model, x, y, **problem):
     data = torch.utils.data.TensorDataset(x, y)
     problem |= {"model": model, "data": (data, data), "batch_size": "all"}
