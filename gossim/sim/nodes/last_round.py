@@ -48,12 +48,12 @@ class LastRound:
         clock.after_next_instant(self._check)
 
     def cut(self) -> None:
-        """End the run now, as the other step limits do, and warn if that loses the average of a long round."""
+        """End the run now, as the other step limits do, and warn if that loses the average of one of few rounds."""
         context = self.context
         steps, rest = divmod(context.steps.taken, len(self.workers))
         rounds = self.workers[0].round_calls
-        is_long = 0 < rounds < min(steps, 1 / NOTICEABLE_SHARE)
-        if context.with_gradients and is_long and not rest and not self.is_over():
+        is_noticeable = 0 < rounds < 1 / NOTICEABLE_SHARE
+        if context.with_gradients and is_noticeable and not rest and not self.is_over():
             remedy = f"to include it, write `until: {{steps: {steps}}}`"
             context.mistakes[f"the run ended before the average of its last round; {remedy}"] = None
         self.finish(context.clock.now_s)

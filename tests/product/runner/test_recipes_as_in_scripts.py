@@ -111,7 +111,8 @@ def test_a_scheduler_has_the_mean_rate_of_its_script(make, every, until):
         (3, {"gradient_steps": 24}, "until: {steps: 6}"),
         (3, {"steps": 6}, None),
         (3, {"gradient_steps": 300}, None),
-        (1, {"gradient_steps": 24}, None),
+        (1, {"gradient_steps": 24}, "until: {steps: 6}"),
+        (1, {"gradient_steps": 100}, None),
         ("1 epoch", {"epochs": 10}, "allowed 6 of 10 periods"),
     ],
 )
