@@ -50,7 +50,7 @@ class LastRound:
     def cut(self) -> None:
         """End the run now, as the other step limits do, and warn if that loses the average of one of few rounds."""
         context = self.context
-        steps, rest = divmod(context.steps.taken, len(self.workers))
+        steps, rest = divmod(context.steps.taken, context.settings.workers)
         rounds = self.workers[0].round_calls
         is_noticeable = 0 < rounds < 1 / NOTICEABLE_SHARE
         if context.with_gradients and is_noticeable and not rest and not self.is_over():

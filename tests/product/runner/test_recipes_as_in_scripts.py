@@ -123,6 +123,12 @@ def test_a_limit_that_loses_a_long_round_warns(period, until, remedy, caplog):
     assert remedy in caplog.text if remedy else "until" not in caplog.text
 
 
+def test_the_remedy_counts_all_workers_in_lockstep(caplog):
+    even = {"compute": {"time_s": 1}, "optimizer": {"learning_rate": 0.1}, "until": {"gradient_steps": 40}}
+    gossim.run(UNEVEN | even | {"arms": [InRounds]})
+    assert "until: {steps: 10}" in caplog.text
+
+
 def test_sampled_clients_that_outrun_the_schedule_get_the_right_limit(caplog):
     scenario = UNEVEN | {"optimizer": LINEAR, "arms": [{"name": "local_sgd", "period": 5, "clients_per_round": 2}]}
     gossim.run(scenario | {"until": {"gradient_steps": 40}})
