@@ -91,7 +91,7 @@ def shrink_commands(patch: pytest.MonkeyPatch, benchmark: dict) -> None:
         "decide.advice.candidates.timing_totals": totals,
         "decide.advice.selection.CandidateSelector.candidates": candidates,
         "decide.advice.training.PILOT_ROUNDS": 8,
-        "decide.advice.training.PROBES": 4,
+        "decide.advice.training.EVEN_PROBES": 2,
         "decide.advice.training.FACTORS": (1,),
         "decide.advice.training.PILOT_FACTORS": (1, 1e300),
     }.items():

@@ -284,7 +284,7 @@ def workload_of(searches: Sequence[Search], prunes: bool) -> Workload:
     trials = Workload.of_runs(search.trial(search.first) for search in searches).tasks
     finals = Workload.of_runs(search.scenario for search in searches).tasks
     counts = [round(sum(count for _, count in tasks)) for tasks in (trials, finals)]
-    change = "before grids are widened or trials pruned" if prunes else "before grids are widened"
+    change = "unless grids are widened or trials pruned" if prunes else "unless grids are widened"
     summary = f"{counted(counts[0], 'trial')} and {counted(counts[1], 'final run')} ({change})"
     remedy = f"lower {SHORTER}, tune fewer values (--over) on fewer seeds (--seeds), or omit any --controls"
     return Workload(summary, [*trials, *finals], remedy)

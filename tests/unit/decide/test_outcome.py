@@ -12,6 +12,7 @@ from gossim.decide.advice import sentences
 from gossim.decide.advice.answer import Answer
 from gossim.decide.advice.candidates import Candidate, Change
 from gossim.decide.advice.outcome import Outcome
+from gossim.settings import ProbeSettings
 
 CHANGES = {
     "accumulate": Change.LARGER_BATCH,
@@ -31,7 +32,7 @@ def outcome(times, *, trained=True, ends=None, diverged=(), step_s=None, cost=No
         for seed in seeds
     ]
     probes = pd.DataFrame([run | {"time_s": (ends or {}).get(run["arm"], 1000), "gradient_steps": 100} for run in runs])
-    arms = dict.fromkeys(times, SimpleNamespace(probe=SimpleNamespace(every_s=0.1)))
+    arms = dict.fromkeys(times, SimpleNamespace(probe=ProbeSettings(every_s=0.1)))
     target = SimpleNamespace(hold_probes=1, words="validation loss 0.2")
     scenario = SimpleNamespace(arms=arms, seeds=seeds, repeats=len(seeds), target=target)
     results = SimpleNamespace(scenario=scenario, probes=probes, manifest={"runs": runs})

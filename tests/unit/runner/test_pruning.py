@@ -199,6 +199,26 @@ def test_an_interrupted_screening_resumes_and_a_finished_one_is_not_repeated(tmp
     assert files(tmp_path / "resumed/earlier/1") == files(tmp_path / "whole")
 
 
+@pytest.mark.parametrize("goal", [0.2, 1e-30], ids=["reached", "missed"])
+@pytest.mark.parametrize("steps", [NEVER, 0], ids=["alone", "grouped"])
+def test_a_trial_resumes_from_its_checkpoint(goal, steps, tmp_path, pretend, monkeypatch):
+    pretend.limits(steps_to_share=steps)
+    monkeypatch.setattr(early_stopping, "WINDOW_GRADIENTS", 2)
+    monkeypatch.setattr("gossim.runner.checkpoint.Checkpoints.is_due", lambda _: True)
+    data = DATA | {"target": {"train_loss": goal, "hold_probes": 3}}
+    counts = pretend.gradients_are_counted()
+    rates = {RATE: [0.1, 0.05, 0.01]}  # resumed trials do not take turns, so only an earlier one can stop a later one
+    tune(data, rates, tmp_path / "whole", seeds=1)
+    whole = sum(counts)
+
+    with pytest.raises(KeyboardInterrupt):
+        tune(data, rates, tmp_path / "resumed", seeds=1, progress=lambda _: nullcontext(Stopped(0, 2.5)))
+    before = sum(counts) - whole
+    tune(data, rates, tmp_path / "resumed", seeds=1)
+    assert files(tmp_path / "resumed") == files(tmp_path / "whole")
+    assert sum(counts) - 2 * whole < before / 3, "the checks are repeated, and a loser may be stopped later"
+
+
 @pytest.mark.slow
 def test_stored_full_trials_are_reused_unless_forced(tmp_path: Path) -> None:
     full = tune(DATA, out=tmp_path, prune=False)

@@ -9,8 +9,7 @@ from gossim.runner import progress_bars
 from support.scenarios import scenario
 
 
-def test_the_remaining_time_is_printed_every_20_seconds(monkeypatch):
-    """Four trials take 15 s each, so only the second ends more than 20 s after the last line with time left."""
+def test_a_line_follows_each_trial_of_15_seconds(monkeypatch):
     clock = SimpleNamespace(now_s=0.0)
     monkeypatch.setattr(progress_bars, "time", SimpleNamespace(perf_counter=lambda: clock.now_s))
     trials = scenario(repeats=4)
@@ -20,4 +19,7 @@ def test_the_remaining_time_is_printed_every_20_seconds(monkeypatch):
         progress.arm("arm", seed, trials.arms["arm"], 40)
         clock.now_s += 15
         progress.done(None)
-    assert output.getvalue() == "  about 0:00:30 left of this stage\n"
+    assert output.getvalue().splitlines()[1:3] == [
+        "  0 steps so far, about 0:00:30 left in this stage",
+        "  0 steps so far, about 0:00:15 left in this stage",
+    ]
