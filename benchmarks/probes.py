@@ -16,8 +16,12 @@ import gossim
 
 STEP_S = 0.1
 EPOCHS = (4, 10, 40)
-TARGET_STEPS = np.geomspace(30, 500, 25).astype(int)
-"""Each target is the best test loss or error that gossip has had after this many steps."""
+TARGET_STEPS = [30, 500]
+TARGETS = 50
+"""The targets of the test loss and of the error are evenly spaced between gossip's values after these steps.
+
+They are not values of either curve, because an arm would meet its own records only at single steps.
+"""
 
 SCENARIO: dict[str, Any] = {
     "workers": 8,
@@ -30,7 +34,7 @@ SCENARIO: dict[str, Any] = {
     "network": {"latency_s": 0, "bandwidth_bytes_per_s": None},
     "arms": {"gossip": {"name": "gosgd_push", "push_probability": 0.5}, "allreduce": "allreduce"},
 }
-CLUSTERS = {
+CLUSTERS: dict[str, dict[str, Any]] = {
     "2× straggler": {
         "compute.stragglers": [{"workers": [-1], "factor": 2}],
         "arms.allreduce.optimizer.learning_rate": 0.2,
@@ -58,7 +62,8 @@ def speedups(probes: pd.DataFrame, times_s: np.ndarray) -> np.ndarray:
         curves = {
             arm: rows.pivot(index="time_s", columns="seed", values=measure) for arm, rows in probes.groupby("arm")
         }
-        for goal in curves["gossip"].cummin().median(axis=1).iloc[TARGET_STEPS]:
+        easiest, hardest = curves["gossip"].cummin().median(axis=1).iloc[TARGET_STEPS]
+        for goal in np.linspace(easiest, hardest, TARGETS):
             slow_s, fast_s = (median_time_s(curves[arm], times_s, goal) for arm in ("allreduce", "gossip"))
             found.append(slow_s / fast_s)
     return np.array(found)
