@@ -13,7 +13,6 @@ from ..problems.scoring.metrics import of_mean_model
 from ..problems.settings import DEFAULT_LOSS
 from ..scenario.arm import Arm
 from ..scenario.scenario import Scenario
-from .dataset import load_dataset
 from .target import is_higher_better
 
 PSEUDO_COUNT = 0.05
@@ -62,7 +61,7 @@ def _scorable_data(arm: Arm) -> Dataset | None:
     problem = arm.problem
     if not (problem and problem.data) or problem.step:
         return None
-    data = load_dataset(arm)
+    data = problem.labelled_data()
     return None if data.in_files or problem.loss not in (None, DEFAULT_LOSS[data.task]) else data
 
 

@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from ..decide.advice.advisor import Advisor
+from ..decide.advice.answer import Answer
 from ..decide.advice.training import Training
 from ..formatting import round_significant
 from ..scenario.overrides import Sections
+from .sampling_0_8 import with_earlier_sampling
 
 
 class Training08(Training):
@@ -23,3 +28,7 @@ class Training08(Training):
 
 class Advisor08(Advisor):
     TRAINING = Training08
+
+    def answer(self, what_if: Mapping[str, Any]) -> Answer:
+        self.request.sections = with_earlier_sampling(self.request.sections)
+        return super().answer(what_if)

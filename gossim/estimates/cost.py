@@ -20,7 +20,7 @@ from ..cluster.times_of import Kind
 from ..cluster.topology.base import GraphSettings
 from ..cluster.topology.matchings import Matchings
 from ..cluster.topology.redrawn import RedrawnRegular
-from ..problems.data import outputs_of, task_of
+from ..problems.data import load_data, outputs_of, task_of
 from ..problems.footprint import Footprint, footprint_of
 from ..problems.models._base import LARGE_ROW_BYTES
 from ..scenario.arm import Arm
@@ -280,8 +280,11 @@ def data_memory(arm: Arm, dim: int, on_gpu: bool) -> Amounts:
             activations *= min(arm.workers, torch_threads(), concurrent_gradients(activations + dim * itemsize))
         in_memory = batch * min(arm.workers, 8) + (data.train_samples if data.is_resident(on_gpu) else 0)
         samples = batch * arm.workers * MINIBATCHES * 8 + max(activations, footprint.evaluation * itemsize)
-        samples += (1 if on_gpu else 3) * math.prod(data.shape) * itemsize * in_memory  # loading makes copies
+        samples += (1 if on_gpu else 3) * abs(math.prod(data.shape)) * itemsize * in_memory  # loading makes copies
     memory = {"for data and minibatches (workers, problem.batch_size, problem.data, problem.model)": samples}
+    if problem and problem.data and problem.data.in_files and not on_gpu:
+        processes = max((loader.num_workers for loader in load_data(problem.data).loaders.values()), default=0)
+        memory["for reading samples (num_workers of the DataLoader)"] = processes * PYTHON_BYTES
     if footprint.frozen:
         memory["for frozen parameters (problem.model)"] = footprint.frozen * itemsize
     return memory

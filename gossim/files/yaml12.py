@@ -169,7 +169,7 @@ def _represent_string(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
 
 
 _Dumper.add_representer(str, _represent_string)
-_Dumper.add_representer(Implied, _represent_string)
+_Dumper.add_multi_representer(Implied, _represent_string)
 
 
 def _error(message: str, node: yaml.Node | yaml.Event) -> yaml.MarkedYAMLError:

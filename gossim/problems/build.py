@@ -110,7 +110,7 @@ def build(
             "the file, use a custom model with a fixed number of outputs"
         ) from None
     require_start_size(settings, workers, problem.dim)
-    if settings.metrics and not (problem.objective.convention.is_standard and problem.loss.known):
+    if settings.metrics and (samples.batches or not (problem.objective.convention.is_standard and problem.loss.known)):
         _require_defined_metrics(problem)
     problem.l2 = settings.l2
     problem.has_test_split = settings.data.has_test_split
@@ -123,7 +123,10 @@ def _require_defined_metrics(problem: SupervisedProblem) -> None:
     (prediction,) = problem.predictions(x, statistics, [problem.samples.read(problem.samples.test, slice(2))])
     for name in problem.metric_names.values():
         if problem.objective.for_metric(name, prediction) is None:
-            raise InputError(f"problem.metrics = {name}: is not defined for the outputs of this model and its targets")
+            rule = "is not defined for the outputs of this model and its targets"
+            if problem.objective.convention.is_ragged:
+                rule = "needs targets of the same shape in all batches; pad them to one length, or remove this metric"
+            raise InputError(f"problem.metrics = {name}: {rule}")
 
 
 def cautions(settings: ProblemSettings, problem: Problem, workers: int, seed: int) -> list[str]:

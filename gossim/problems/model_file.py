@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from functools import cache
 from itertools import chain
-from typing import Any
+from typing import Any, Literal
 
 import safetensors.torch
 import torch
@@ -44,12 +44,12 @@ class Signature(BaseModel):
     """What a model is built from besides its settings, so that rebuilding it needs no data.
 
     Attributes:
-        shape: The shape of one sample.
+        shape: The shape of one sample, with −1 for a dimension that varies between batches.
         outputs: The number of outputs per sample.
         tokens: Whether the inputs are integers.
     """
 
-    shape: tuple[PositiveInt, ...]
+    shape: tuple[PositiveInt | Literal[-1], ...]
     outputs: PositiveInt
     tokens: bool
 

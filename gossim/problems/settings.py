@@ -91,7 +91,7 @@ class ProblemSettings(Frozen):
         batch_size: The number of samples per gradient: one number, a list with one per worker, or `all` for each
             worker's whole share, without shuffling.
         sampling: How a worker draws minibatches from its local data. `with_replacement` samples uniformly. `shuffled`
-            uses each sample once per epoch, in random order.
+            uses each sample once per epoch, in random order. A `DataLoader` changes the default to `shuffled`.
         reshuffle_every: With `shuffled`, the number of minibatches after which a worker shuffles again and starts
             over, as a loop over a `DataLoader` does. If its samples run out in the last of them, that one is short.
         weighting: The global objective. `equal` minimizes (1/M) Σ_m L^m, where L^m is the mean loss on the local data
@@ -423,7 +423,7 @@ class ProblemSettings(Frozen):
             return []
         data = self.labelled_data()
         is_binary = self._is_binary_loss and data.has_binary_targets
-        if not (data.task == "classification" or is_binary) or (self.step and data.classes == 1):
+        if not (data.task == "classification" or is_binary) or (self.step and not data.train_labels.any()):
             return []
         labels = class_labels(data) if is_binary else data.train_labels
         return [
@@ -443,6 +443,8 @@ class ProblemSettings(Frozen):
         if self.data is None:
             return
         reason = self.model.unfit(self.data.shape, task_of(self.data))
+        if self.model.known and self.data.in_files and load_data(self.data).batches:
+            reason = "a built-in model cannot take the batches of a collate_fn; pass a module"
         if reason:
             raise InputError(f"problem.model = {self.model.name}: {reason}")
 

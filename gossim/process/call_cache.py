@@ -69,6 +69,13 @@ def one_call() -> Iterator[None]:
     finally:
         _last = cache
         _current.reset(token)
+        for cleanup in cache.pop(at_end_of_call, ()):
+            cleanup()
+
+
+def at_end_of_call(cleanup: Callable[[], object]) -> None:
+    """Call a function when the current call ends, also after an exception."""
+    call_cache().setdefault(at_end_of_call, []).append(cleanup)
 
 
 def use_process_wide_cache() -> None:

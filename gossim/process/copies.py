@@ -25,6 +25,16 @@ COPIES: dict[str, Callable[[], Any]] = {}
 """A function that returns each object, by `module:name`."""
 
 
+class PartlyNamed:
+    """An object of which only the `identity` can affect results, and so only that enters its name and its digests."""
+
+    identity: object
+
+
+def identity_of(value: Any) -> Any:
+    return value.identity if isinstance(value, PartlyNamed) else value
+
+
 def is_copy(name: str) -> bool:
     return bool(SUFFIX.search(name))
 
@@ -40,7 +50,7 @@ def named_copy(value: Any, label: str, is_data: bool = False) -> str:
     """
     from .pickles import Snapshot, describe_content  # imports cloudpickle
 
-    digest, modules = describe_content(value)
+    digest, modules = describe_content(identity_of(value))
     module = "__main__" if "__main__" in modules else min(modules, default=WITHOUT_CODE)
     name = f"{module}:{label.strip('<>')}__{digest[:DIGITS]}"
     COPIES[name] = Snapshot(value, is_data).load

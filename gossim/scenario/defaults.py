@@ -9,16 +9,18 @@ from typing import Any, NamedTuple
 from ..cluster.compute.compute_time import ComputeSettings
 from ..cluster.network.section import NetworkSettings
 from ..files.yaml12 import Implied
+from ..problems.partition import IID, Disjoint
 from ..settings import Settings
 from .compared import Compared
 from .default_probes import EVERY, FINAL_TRAIN_SAMPLES, PROBE_KEYS, default_probes, even_interval_s
+from .loaders import SAMPLING
 from .overrides import LEARNING_RATE, Sections, get_path, plain_copy, set_path
 
 NO_CLUSTER: Sections = {"compute": {"time_s": 1.0}, "network": {"latency_s": 0.0, "bandwidth_bytes_per_s": None}}
 
 NO_CLUSTER_NOTE = "No cluster: a step takes one second and messages are free, so time counts steps."
 
-IMPLIED_KEYS = ("optimizer.progress",)
+IMPLIED_KEYS = ("optimizer.progress", SAMPLING)
 DERIVED_KEYS = (*PROBE_KEYS, *IMPLIED_KEYS)
 """The keys whose defaults are derived, and may differ between versions. A directory keeps those with which it began."""
 
@@ -124,6 +126,10 @@ def fingerprint(settings: Settings, *ignored: str) -> str:
     for key in (*DERIVED_KEYS, *ignored, "times_of", "save_models"):
         if get_path(dumped, key) is not None:
             set_path(dumped, key, None, "scenario")
+
+    # Which of these two partitions a loader implies depends on the sampling.
+    if settings.problem and settings.problem.data and settings.problem.data.partition in (IID(), Disjoint()):
+        del dumped["problem"]["data"]["partition"]
     return json.dumps(dumped, sort_keys=True)
 
 

@@ -26,6 +26,7 @@ from .compared import Compared, unlike_definitions
 from .default_probes import THIN_AFTER, TRAIN_SAMPLES
 from .defaults import FixedDefaults, derived_defaults, has_no_cluster, with_defaults
 from .hints import missing_sections, with_hint
+from .loaders import with_loader_keys
 from .overrides import (
     Sections,
     difference,
@@ -101,7 +102,7 @@ class Scenario(Compared):
     @one_call()
     def _parse(cls, data: Any, source: str, alone: bool, fixed: FixedDefaults) -> Scenario:
         _require_scenario_data(data, source)
-        given, shared, arms = _shared_and_arms(with_named_sections(with_names(data)), source)
+        given, shared, arms = _shared_and_arms(with_named_sections(with_names(data)), source, fixed)
         merged = {**shared, "arms": arms}
         scenario = cls.model_validate(merged)
 
@@ -363,7 +364,7 @@ def _require_storable_hyperparameters(arms: Mapping[str, Arm]) -> None:
 
 
 def _shared_and_arms(
-    written: Mapping[str, Any], source: str
+    written: Mapping[str, Any], source: str, fixed: FixedDefaults
 ) -> tuple[Mapping[str, Any], Sections, dict[str, Sections]]:
     """Return the scenario without quoted numbers, its shared sections, and each arm with the sections it inherits.
 
@@ -371,7 +372,7 @@ def _shared_and_arms(
         ScenarioError: If any section or arm is invalid. The error lists all problems found.
     """
     data = with_absolute_indices(with_defaults(written))
-    shared = {key: value for key, value in data.items() if key != "arms"}
+    shared = with_loader_keys({key: value for key, value in data.items() if key != "arms"}, fixed.shared)
     found = classified_violations(Shared, shared)
     if found:
         found += [(error, MISSING) for error in missing_sections(shared) if (error, MISSING) not in found]
@@ -382,14 +383,14 @@ def _shared_and_arms(
         shown = arms if "arms" in data else None
         errors.append(Violation(("arms",), shown, "must be a mapping with at least one arm: `name: {algorithm: ...}`"))
         arms = {}
-    sections = {key: value for key, value in shared.items() if key in Settings.model_fields}
+    sections = {key: value for key, value in data.items() if key in Settings.model_fields}
     merged = {}
     for name, overrides in arms.items():
         malformed = _malformed_arm(name, overrides)
         if malformed is not None:
             errors.append(malformed)
             continue
-        merged[str(name)] = merged_arm(sections, overrides)
+        merged[str(name)] = with_loader_keys(merged_arm(sections, overrides), fixed.shared)
         # Inherited sections were checked above, so their errors are reported only once, at the shared path.
         found += [
             (error._replace(path=("arms", str(name), *error.path)), kind)
@@ -397,7 +398,7 @@ def _shared_and_arms(
             if (error.path, error.rule) not in known
         ]
     if converted := with_numbers(written, found):
-        return _shared_and_arms(converted, source)
+        return _shared_and_arms(converted, source, fixed)
     if found or errors:
         raise ScenarioError(source, [*(with_hint(error, kind, shared, merged) for error, kind in found), *errors])
     if shared.get("trace") is not None and not any(Arm.model_validate(arm).uses_trace for arm in merged.values()):

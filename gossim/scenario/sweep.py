@@ -15,10 +15,12 @@ from typing import Any
 from ..errors import ScenarioError, nearest
 from ..files.trust import trusting
 from ..limits import SWEEP_POINTS
+from ..problems.data import DataFactory
 from ..problems.data._targets import Tasks, inferred_tasks
 from ..process.call_cache import one_call
 from ..schema.quantities import convert_grid_values
 from ..schema.violations import Violation, short
+from ..settings import Settings
 from .compared import SPLIT_LOSSES, unlike
 from .defaults import derived_values
 from .overrides import (
@@ -136,13 +138,15 @@ class Sweep:
                 reason = "" if point.name == other.name else ": every arm overrides the values that differ"
                 raise ScenarioError(source, [f"sweep: {other} and {point} are the same run{reason}"])
         sweep = cls(tuple(grid), tuple(points), {**base, "sweep": grid}, dict(inferred_tasks()), probes or {})
+        if probes:
+            return sweep
         return sweep.with_scenarios(with_common_probes([point.scenario for point in points], {}))
 
     def with_scenarios(self, scenarios: Sequence[Scenario]) -> Sweep:
         """Return the sweep with the same scenarios under other defaults, and record those for readers without data."""
         points = tuple(Point(point.values, each) for point, each in zip(self.points, scenarios, strict=True))
-        probes = {str(number): _as_stated(each) for number, each in enumerate(scenarios) if each._defaults}
-        return replace(self, points=points, probes={**self.probes, **probes})
+        probes = {str(number): stated for number, each in enumerate(scenarios) if (stated := _as_stated(each))}
+        return replace(self, points=points, probes=probes)
 
     def part(self, number: int, parts: int) -> tuple[Point, ...]:
         """Return part `number` of `parts`, counted from 1. A part consists of every `parts`-th point."""
@@ -235,7 +239,17 @@ def _as_stated(scenario: Scenario) -> dict[str, Any]:
     stated = dict(scenario._defaults)
     for name, arm in scenario.arms.items():
         stated |= {f"arms.{name}.{key}": value for key, value in derived_values(arm).items() if key in stated}
+
+    # Only calling a factory shows what its loader implies.
+    for prefix, settings in [("", scenario), *((f"arms.{name}.", arm) for name, arm in scenario.arms.items())]:
+        if settings.problem and any(map(_has_factory, (scenario, settings))):
+            dumped = settings.problem.model_dump(mode="json", include={"data", "batch_size", "sampling"})
+            stated |= {f"{prefix}problem.{key}": value for key, value in dumped.items()}
     return stated
+
+
+def _has_factory(settings: Settings) -> bool:
+    return bool(settings.problem and isinstance(settings.problem.data, DataFactory))
 
 
 def _standalone_point(point: Point, source: str) -> Point:

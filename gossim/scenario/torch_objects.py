@@ -12,9 +12,12 @@ from numbers import Integral
 from typing import Any, NamedTuple
 
 from ..errors import InputError, error_line
-from ..problems.data._containers import in_worker_order, is_loader, samples_of, shares_in
+from ..files.yaml12 import Implied
+from ..problems.data._containers import in_worker_order, shares_in
+from ..problems.data._loaders import GivenSplits, Split, first_rank, is_loader, split_of
 from ..process.call_cache import warn_once
 from ..process.copies import is_copy, named_copy, named_reference
+from .loaders import NameOfSplits
 from .overrides import get_path
 
 SPLITS = 'write `"data": (train, test)`'
@@ -132,17 +135,35 @@ def _data(value: Any) -> Any:
     return {**section, "name": _factory("problem.data", source)} if callable(source) else value
 
 
-def _joined(split: Any) -> tuple[Any, list[int]]:
-    """Return the samples of a split, and the size of each worker's share if it consists of shares."""
-    given = shares_in(split, _surroundings.get().workers)
+def _joined(split: Any) -> tuple[Split, list[int]]:
+    """Return a split, and the size of each worker's share if it consists of shares."""
+    given = shares_in(first_rank(split), _surroundings.get().workers)
     if given is None:
-        return samples_of(split, "problem.data"), []
+        return split_of(split, "problem.data"), []
     from torch.utils.data import ConcatDataset
 
-    shares = [samples_of(share, "problem.data") for share in given]
-    if not all(hasattr(share, "__len__") for share in shares):
+    from ..process.pickles import describe_content  # imports cloudpickle
+
+    shares = [split_of(share, "problem.data") for share in given]
+    if not all(hasattr(share.samples, "__len__") for share in shares):
         raise InputError("problem.data: the Dataset of each worker needs __len__ and __getitem__")
-    return ConcatDataset(shares), [len(share) for share in shares]
+    loaders = [share.options for share in shares if share.options]
+    if any(loader.replicas for loader in loaders):
+        raise InputError("problem.data: a DistributedSampler divides the samples itself; pass only one rank's loader")
+    functions = {id(share.collate_fn): share.collate_fn for share in shares}.values()
+    has_other_functions = len(functions) > 1 and len({describe_content(function)[0] for function in functions}) > 1
+    if has_other_functions or len({loader.replacement for loader in loaders}) > 1:
+        raise InputError(
+            "problem.data: the loaders of all workers need the same collate_fn, and the same `replacement`"
+        )
+
+    # The first loader stands for all, apart from what needs a warning.
+    options = None
+    if loaders:
+        unused = tuple(name for loader in loaders for name in loader.unused)
+        options = loaders[0]._replace(shuffle=all(loader.shuffle for loader in loaders), unused=unused)
+    samples = [share.samples for share in shares]
+    return Split(ConcatDataset(samples), options, shares[0].collate_fn), list(map(len, samples))
 
 
 def _class_numbers(samples: Any) -> Iterator[Mapping[str, int]]:
@@ -163,8 +184,8 @@ def _splits(splits: Sequence[Any], section: Mapping[str, Any]) -> dict[str, Any]
         raise InputError(
             f"problem.data: has {len(splits)} items; {SPLITS}, where `train` may be a list with one per worker"
         )
-    samples, (sizes, *_) = zip(*map(_joined, splits), strict=True)
-    implied: dict[str, Any] = {"partition": "disjoint"}
+    joined, (sizes, *_) = zip(*map(_joined, splits), strict=True)
+    implied: dict[str, Any] = {"partition": Implied("disjoint")}
     if len(splits) == 3:
         implied["validation"] = "own"
         if isinstance(splits, list) and _surroundings.get().workers == 3 and not sizes:
@@ -174,15 +195,24 @@ def _splits(splits: Sequence[Any], section: Mapping[str, Any]) -> dict[str, Any]
         if "partition" in section:
             raise InputError("problem.data.partition: each worker already has its own Dataset; remove this key")
         implied["partition"] = {"name": "consecutive", "sizes": sizes}
-    numberings = [numbers for split in samples for numbers in _class_numbers(split)]
+    numberings = [numbers for split in joined for numbers in _class_numbers(split.samples)]
     if any(numbers != numberings[0] for numbers in numberings):
         warn_once("problem.data: the data sets differ in `class_to_idx`, so one label may mean different classes")
-    factory = partial(_unchanged, samples)
+    return {**implied, **section, "name": _name_of(joined)}
+
+
+def _name_of(splits: tuple[Split, ...]) -> NameOfSplits:
+    """Copy the splits. Their name depends on the samples and on each `collate_fn`, but not on how they are read."""
+    collation: list[Any] = [split.collate_fn for split in splits if split.collate_fn]
+    if collation:  # the batch size of the last loader is then that of the evaluation
+        collation.append([split.options.batch_size for split in splits if split.options][-1])
+    factory = GivenSplits(splits, partial(_unchanged, tuple(split.samples for split in splits), *collation))
     try:
-        name = copied("problem.data", factory, "data")
+        name = NameOfSplits(copied("problem.data", factory, "data"))
     except InputError:  # such as an open file; stored work identifies data by their samples too
-        name = named_reference(factory, "data")
-    return {**implied, **section, "name": name}
+        name = NameOfSplits(named_reference(factory, "data"))
+    name.loader = splits[0].options
+    return name
 
 
 def _step(value: Any) -> Any:

@@ -32,6 +32,7 @@ from .arm import Arm
 from .compared import SPLIT_LOSSES, Compared
 from .default_probes import EVERY, FINAL_TRAIN_SAMPLES, THIN_AFTER, TRAIN_SAMPLES
 from .derived import expected_steps
+from .loaders import loader_warnings
 from .overrides import get_path
 from .unused import empty_selections, rules, unused_settings
 
@@ -53,6 +54,7 @@ def scenario_warnings(scenario: Compared) -> list[Violation]:
         *(_in_arms(scenario, _weight_warnings) if trust.current_trust().files else ()),
         *(_in_arms(scenario, _cautions) if trust.current_trust().files else ()),
         *(_in_arms(scenario, _scheduler_unit) if trust.current_trust().files else ()),
+        *(_in_arms(scenario, loader_warnings) if trust.current_trust().files else ()),
         *_large_problem_defaults(scenario),
         *_in_arms(scenario, _without_effect),
         *_in_arms(scenario, _bucket_warnings),

@@ -35,7 +35,7 @@ def samples_of(section):
 def copied_splits(scenario):
     """Return the copy that a scenario holds of data that were given as objects."""
     factory = COPIES[scenario.problem.data.name]()
-    return factory()
+    return [split.samples for split in factory()]
 
 
 def check_network(problem):

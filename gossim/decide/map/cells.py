@@ -15,6 +15,7 @@ from typing import Any
 import pandas as pd
 
 from ...compat.controls import ControlRules05
+from ...compat.sampling_0_8 import RELEASES, with_earlier_sampling
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible
 from ...files.atomic import delete, delete_drafts, make_folder, write_text
@@ -90,8 +91,12 @@ def map_of_grid(
     if limits:
         for cell in cells.values():
             require_feasible(without_slowdown(scenario, cell), stored=True)
+
     places: dict[str, Place] = {}
     store = Store(out, places.__getitem__, set_aside)
+    if not force and any(store.was_begun_by(folder, *RELEASES) for folder in cells):
+        scenario = scenario._with_sections(with_earlier_sampling(scenario.written()), "the map", alone=False)
+
     contests = {}
     processes = []
     for folder, cell in cells.items():

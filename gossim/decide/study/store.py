@@ -153,12 +153,12 @@ class Store:
             return []
         return [(cell, file.stem) for cell in cells for file in sorted((self.path / cell).glob("[!.]*.json"))]
 
-    def was_begun_by(self, cell: str, release: str) -> bool:
-        """Return whether a release of gossim, such as `0.5`, has entered any arm in a cell."""
+    def was_begun_by(self, cell: str, *releases: str) -> bool:
+        """Return whether one of these releases of gossim, such as `0.5`, has entered any arm in a cell."""
         for entry in self.entries_in([cell]):
             with suppress(InputError):  # a damaged file is reported if it is needed
                 version = get_path(read_mapping(self._file(entry)), f"{ENVIRONMENT}.versions.gossim")
-                if str(version).startswith(f"{release}."):
+                if str(version).startswith(tuple(f"{release}." for release in releases)):
                     return True
         return False
 

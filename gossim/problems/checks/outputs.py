@@ -57,7 +57,10 @@ def _mismatch(loop: TorchLoop, points: list[torch.Tensor]) -> str | None:
     inputs, targets = problem.samples.read(problem.samples.test, slice(count))
     size = PIECE if len(targets) > PIECE else 1
     spans = [slice(first, first + size) for first in range(0, len(targets), size)]
-    small_batches = [(map_inputs(itemgetter(span), inputs), targets[span]) for span in spans]
+    if problem.samples.batches:  # they cannot be sliced, and are always evaluated at the loader's batch size
+        small_batches = [(inputs, targets)]
+    else:
+        small_batches = [(map_inputs(itemgetter(span), inputs), targets[span]) for span in spans]
     for x in (point.to(problem.dtype) for point in points):
         statistics = problem.statistics(x)
         whole, *pieces = problem.predictions(x, statistics, [(inputs, targets), *small_batches])

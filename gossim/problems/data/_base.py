@@ -265,7 +265,7 @@ def class_labels(data: Dataset) -> np.ndarray:
     labels = data.train_labels
     if data.task == "regression" and data.has_binary_targets:
         return labels[:, 0].astype(np.int64)
-    if data.task == "regression" or (data.train_x.dtype.names and not labels.any()):
+    if data.task == "regression" or ((data.train_x.dtype.names or data.batches) and not labels.any()):
         raise InputError("problem.data.partition: needs a class label for each sample, but the samples have none")
     return labels
 

@@ -1,4 +1,4 @@
-"""Recognize what holds a user's samples: a DataLoader, and one share for each worker."""
+"""Recognize what holds a user's samples: one share for each worker, or columns."""
 
 from __future__ import annotations
 
@@ -8,46 +8,9 @@ from typing import Any
 
 import numpy as np
 
-from ...errors import InputError
 from ...process.global_rng import seeded
 from ._conversion import to_array
-
-
-def is_loader(value: Any) -> bool:
-    torch_data = sys.modules.get("torch.utils.data")
-    return torch_data is not None and isinstance(value, torch_data.DataLoader)
-
-
-def samples_of(split: Any, place: str) -> Any:
-    """Return the samples that a DataLoader's sampler selects, and any other split unchanged. Raises InputError."""
-    if not is_loader(split):
-        return split
-    from torch.utils import data
-
-    if isinstance(split.dataset, data.IterableDataset):
-        return split.dataset  # reading it reports that
-    if type(split.batch_sampler) is not data.BatchSampler:
-        kind = "batch_size=None" if split.batch_sampler is None else f"a {type(split.batch_sampler).__name__}"
-        raise InputError(f"{place}: a DataLoader with {kind} forms its own batches, but each worker must draw its own")
-    stacking = [data.default_collate, getattr(sys.modules.get("transformers"), "default_data_collator", None)]
-    if split.collate_fn not in stacking:
-        name = getattr(split.collate_fn, "__name__", type(split.collate_fn).__name__)
-        remedy = "if it pads them, pad all samples to one length beforehand, and remove it"
-        raise InputError(f"{place}: the collate_fn {name} is not supported: gossim stacks equal shapes; {remedy}")
-    sampler = split.batch_sampler.sampler
-    indices: Any = None
-    if type(sampler) is data.SequentialSampler or (type(sampler) is data.RandomSampler and not sampler.replacement):
-        indices = range(len(sampler)) if len(sampler) == len(sampler.data_source) else None
-    elif type(sampler) is data.SubsetRandomSampler:
-        indices = [int(index) for index in sampler.indices]
-    elif isinstance(sampler, list | tuple | range) or hasattr(sampler, "shape"):
-        indices = [int(index) for index in sampler]
-    if indices == range(len(split.dataset)):
-        return split.dataset
-    if indices is None or len(set(indices)) < len(indices):
-        rule = "gossim needs a fixed set of samples, without weights, repetitions or shards"
-        raise InputError(f"{place}: the sampler {type(sampler).__name__} is not supported: {rule}")
-    return data.Subset(split.dataset, indices)
+from ._loaders import is_loader
 
 
 def in_worker_order(collection: Any) -> list[Any]:

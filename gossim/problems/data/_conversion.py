@@ -43,7 +43,7 @@ def to_array(values: Any) -> np.ndarray:
     return np.asarray(values)
 
 
-def inputs_and_target(sample: Any) -> tuple[Any, Any]:
+def inputs_and_target(sample: Any, subject: str = "a sample") -> tuple[Any, Any]:
     """Split a pair or a dictionary into inputs and target. Raises TypeError for anything else."""
     if isinstance(sample, (tuple, list)) and len(sample) == 2:
         return sample[0], sample[1]
@@ -54,7 +54,7 @@ def inputs_and_target(sample: Any) -> tuple[Any, Any]:
         return {key: sample[key] for key in sample if key not in LABEL_KEYS}, sample[label]
     size = f" of {len(sample)} items" if isinstance(sample, tuple | list) else ""
     kind = f"{type(sample).__name__}{size}"
-    raise TypeError(f"a sample is a {kind}, not (input, label) or a dictionary with 'labels'; {WITH_STEP}")
+    raise TypeError(f"{subject} is a {kind}, not (input, label) or a dictionary with 'labels'; {WITH_STEP}")
 
 
 def unused_keys(sample: Any) -> list[str]:
@@ -122,7 +122,7 @@ def different_shapes(name: str, first: tuple[int, ...], other: tuple[int, ...]) 
     """Describe a value whose shape differs between samples."""
     return (
         f"'{name}' has the shape {first} in one sample and {other} in another; resize or pad all samples to one shape, "
-        "for example with a tokenizer's padding='max_length' and truncation=True"
+        "for example with a tokenizer's padding='max_length' and truncation=True, or use a DataLoader with a collate_fn"
     )
 
 

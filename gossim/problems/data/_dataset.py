@@ -16,6 +16,7 @@ from ..task import Task
 from ._augment import Views
 from ._conversion import is_mapped
 from ._fields import main_field
+from ._loaders import LoaderOptions
 from ._on_demand import OnDemand, converted, has_unread_labels, seen
 from ._targets import IGNORED, label_range
 
@@ -59,6 +60,10 @@ class Dataset:
     rows: np.ndarray | None = None
     """If gossim has held out samples, the index of each training sample among the `given_samples`."""
     given_samples: int = 0
+    loaders: Mapping[str, LoaderOptions] = field(default_factory=dict)
+    """The options of each split that was given as a `DataLoader`."""
+    batches: Any = None
+    """With a `collate_fn`, its `Batches`. The inputs are then the numbers of the samples, and the targets are 0."""
 
     def keeping(self, kept: slice | np.ndarray) -> Dataset:
         """Record that only these training samples remain."""
@@ -110,11 +115,11 @@ class Dataset:
     @cached_property
     def train_labels(self) -> np.ndarray:
         """The targets of all training samples, even if a `Dataset` must be read for them."""
-        return np.asarray(self.train_y)
+        return np.asarray(self.batches.classes_of(self.train_x[:, 0]) if self.batches else self.train_y)
 
     @property
     def has_binary_targets(self) -> bool:
-        return self.train_y.shape[1:] == (1,) and bool(np.isin(seen(self.train_y), (0, 1)).all())
+        return not self.batches and self.train_y.shape[1:] == (1,) and bool(np.isin(seen(self.train_y), (0, 1)).all())
 
     @property
     def classes_known(self) -> bool:
@@ -124,6 +129,8 @@ class Dataset:
     @cached_property
     def ignores_labels(self) -> bool:
         """Whether a label may be `IGNORED`."""
+        if self.batches:
+            return True
         if self.task != "tokens" and not self.train_x.dtype.names and not self.keeps_labels:
             return False
         targets = [y for _, y in self.splits.values() if y.dtype.kind == "i"]
@@ -148,7 +155,7 @@ class Dataset:
     @property
     def shape(self) -> tuple[int, ...]:
         """The shape of one input, or of the main input of a dictionary sample."""
-        return main_field(seen(self.train_x)).shape[1:]
+        return self.batches.shape if self.batches else main_field(seen(self.train_x)).shape[1:]
 
     @property
     def input_shape(self) -> tuple[int, ...]:
@@ -158,7 +165,7 @@ class Dataset:
     @property
     def integer_inputs(self) -> bool:
         """Whether the inputs, or the main inputs of dictionary samples, are integers, such as tokens."""
-        return main_field(seen(self.train_x)).dtype.kind != "f"
+        return self.batches.integer_inputs if self.batches else main_field(seen(self.train_x)).dtype.kind != "f"
 
     @property
     def mapped_files(self) -> set[str]:
@@ -170,7 +177,7 @@ class Dataset:
     @property
     def in_files(self) -> bool:
         """Whether the training inputs are read on demand, and so do not count toward the memory of the process."""
-        return isinstance(self.train_x, np.memmap | OnDemand)
+        return isinstance(self.train_x, np.memmap | OnDemand) or self.batches is not None
 
     @cached_property
     def digest(self) -> str:
@@ -188,7 +195,7 @@ class Dataset:
         return any(isinstance(x, OnDemand) and not x.survey.complete for x, _ in self.splits.values())
 
     def _hash(self, whole: bool) -> str:
-        sha256 = hashlib.sha256()
+        sha256 = hashlib.sha256(self.batches.digest.encode() if self.batches else b"")
         for x, y in self.splits.values():
             for array, dtype in ((x, x.dtype), (y, torch_type(y.dtype) if is_mapped(y) else y.dtype)):
                 if isinstance(array, OnDemand) and not (whole or array.survey.complete):

@@ -7,23 +7,27 @@ import inspect
 import sys
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
+from functools import partial
 from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
 from pydantic import ConfigDict, PrivateAttr, model_serializer
 
 from ...errors import InputError, error_line
+from ...files.trust import current_trust
 from ...process.call_cache import call_cache, is_in_call
 from ...process.global_rng import UNSEEDED, seeded
 from ..imported import import_named
 from ..task import Task
 from ._arrays import Pair, from_arrays, with_validation
 from ._base import ReadSpec
-from ._containers import Zipped, is_lazy, samples_of
+from ._containers import Zipped, is_lazy
 from ._conversion import from_columns, from_samples, inputs_and_target, unused_keys
 from ._dataset import Dataset
 from ._fields import main_field
+from ._loaders import LoaderOptions, Split, split_of
 from ._on_demand import OnDemand, converted, seen
+from ._processes import Processes
 from ._reader import Reader
 from ._splits import RULE, is_validation
 from ._survey import arrays_of
@@ -39,7 +43,14 @@ class Parts(NamedTuple):
     validation: Pair | None
     test: Pair | None
     notes: tuple[str, ...]
+    loaders: Mapping[str, LoaderOptions]
     form: Any = None
+    batches: Any = None
+
+    @property
+    def are_lazy(self) -> bool:
+        """Whether samples are read during the run."""
+        return bool(self.batches) or any(isinstance(part[0], OnDemand) for part in self[:3] if part)
 
 
 class Reading(NamedTuple):
@@ -53,7 +64,7 @@ class DataFactory(ReadSpec):
     """A custom data set: a function `package.module:factory` that returns `(train, test)`.
 
     The other keys of the section are passed as keyword arguments, except `partition` and `task`, which mean the same as
-    for `npz`. Each split is a map-style `Dataset`, a pair (inputs, labels) of arrays or tensors, or a dictionary of
+    for `npz`. Each split is a map-style `Dataset`, a `DataLoader`, a pair (inputs, labels), or a dictionary of
     columns. A sample is a pair (input, label), or a dictionary with the key `labels` or `label`. If `test` is None, 20%
     of the samples are held out, as for `npz`. The global random generators of PyTorch, NumPy and Python are seeded
     identically in every process before the function is called.
@@ -117,14 +128,19 @@ class DataFactory(ReadSpec):
         key = "parts", self._call_string
         shared = call_cache().setdefault(OnDemand, {}) if is_in_call() else {}
         parts = call_cache().pop(key, None) or shared.get(key) or self._seeded_parts()
-        if isinstance(parts.train[0], OnDemand):  # arms with another partition share the samples that were read
+        if parts.are_lazy:  # arms with another partition share the samples that were read
             shared[key] = parts
+        if parts.batches:
+            data = from_arrays(self._error_prefix, parts.train, parts.test, parts.batches.task)
+            data = replace(data, validation=parts.validation, loaders=parts.loaders, batches=parts.batches)
+            return data if data.task == "regression" else replace(data, classes=parts.batches.classes)
+
         train, validation, test = map(self._marked, parts[:3])
         ignores = self._reading.ignored_label != IGNORED
         data = from_arrays(self._error_prefix, train, test, self.task, ignores=ignores)
         targets = seen(train[1])
         form = parts.form or TargetForm(targets.dtype, targets.shape[1:])
-        data = replace(data, notes=(*data.notes, *parts.notes), form=form)
+        data = replace(data, notes=(*data.notes, *parts.notes), form=form, loaders=parts.loaders)
         return with_validation(self._error_prefix, data, validation) if validation else data
 
     def _marked(self, part: Any) -> Any:
@@ -136,20 +152,28 @@ class DataFactory(ReadSpec):
 
     def tasks(self) -> Tasks:
         if ("tasks", self._call_string) not in call_cache():
-            train, _, test, *_ = call_cache()["parts", self._call_string] = self._seeded_parts()
+            train, _, test, *_, batches = call_cache()["parts", self._call_string] = self._seeded_parts()
             inputs = main_field(seen(train[0]))
             targets = [seen(part[1]) for part in (train, test) if part]
             are_tokens = inputs.dtype.kind in "iu" and inputs.shape[1:] == targets[0].shape[1:]
             tasks = tasks_of(targets, are_tokens)
             if train[0].dtype.names and targets[0].dtype.kind in "iu" and "classification" in tasks.possible:
                 tasks = tasks._replace(usual="classification")  # as Hugging Face's models read integer labels
-            call_cache()["tasks", self._call_string] = tasks
+            call_cache()["tasks", self._call_string] = Tasks((batches.task,)) if batches else tasks
         inferred: Tasks = call_cache()["tasks", self._call_string]
         return inferred
 
     def _seeded_parts(self) -> Parts:
-        with seeded(UNSEEDED):  # the factory may draw random numbers; every process must get the same data
-            return self._parts()
+        # Validation asks many times, and each attempt would start processes and read up to the faulty sample.
+        key = "failure", self._call_string, current_trust()
+        if is_in_call() and key in call_cache():
+            raise call_cache()[key]
+        try:
+            with seeded(UNSEEDED):  # the factory may draw random numbers; every process must get the same data
+                return self._parts()
+        except InputError as error:
+            call_cache()[key] = error
+            raise
 
     @property
     def _call_string(self) -> str:
@@ -159,7 +183,17 @@ class DataFactory(ReadSpec):
     def _error_prefix(self) -> str:
         return f"{self.KEY} = {self.name!r}"
 
-    def _parts(self) -> Parts:
+    def training_loader(self) -> LoaderOptions | None:
+        """Return the options of the training split, if it is a loader, without reading a sample. Raises InputError."""
+        key = self.read_for(Reading())._call_string
+        if ("loader", key) not in call_cache():
+            with seeded(UNSEEDED):
+                call_cache()["splits", key] = self._splits()  # until `_parts` takes them
+            call_cache()["loader", key] = call_cache()["splits", key]["train"].options
+        options: LoaderOptions | None = call_cache()["loader", key]
+        return options
+
+    def _splits(self) -> dict[str, Split]:
         factory = self.imported()
         place = self._error_prefix
         try:
@@ -172,18 +206,53 @@ class DataFactory(ReadSpec):
                 f": it has {len(returned)} items; use three with validation: own" if isinstance(returned, tuple) else ""
             )
             raise InputError(f"{place}: returned a {type(returned).__name__}, not ({', '.join(parts)}){hint}")
+        splits = {name: split_of(given, f"{place}: {name} set") for name, given in zip(parts, returned, strict=True)}
+        return {name: split for name, split in splits.items() if name != "test" or split.samples is not None}
+
+    def _parts(self) -> Parts:
+        key = self.read_for(Reading())._call_string
+        splits: dict[str, Split] = call_cache().pop(("splits", key), None) or self._splits()
+        loaders = {name: split.options for name, split in splits.items() if split.options}
+        call_cache()["loader", key] = loaders.get("train")
+
+        reader_of = partial(self._reader, splits)
+        num_workers = max((loader.num_workers for loader in loaders.values()), default=0)
+        processes = Processes.of(num_workers, reader_of)
+        in_parallel = {name: processes for name, loader in loaders.items() if loader.num_workers}
+
         notes: list[str] = []
         arrays = {}
-        form = None
-        for name, given in zip(parts, returned, strict=True):
-            if name == "test" and given is None:
-                continue
-            where = f"{place}: {name} set"
-            split = samples_of(given, where)
-            if self._reading.whole_samples:
-                split, form = _whole_samples(where, split)
-            arrays[name] = _read_split(where, name, split, notes)
-        return Parts(arrays["train"], arrays.get("validation"), arrays.get("test"), tuple(notes), form)
+        form = batches = None
+        if any(split.collate_fn for split in splits.values()):
+            from ._collated import Batches  # imports torch
+
+            readers = [reader_of(name, in_parallel.get(name)) for name in splits]
+            batches = Batches(splits, readers, self._reading.whole_samples)
+            arrays = dict(zip(splits, batches.arrays(), strict=True))
+        else:
+            for name, split in splits.items():
+                where = f"{self._error_prefix}: {name} set"
+                samples = split.samples
+                if self._reading.whole_samples:
+                    samples, form = _whole_samples(where, samples)
+                arrays[name] = _read_split(where, name, samples, notes, in_parallel.get(name))
+
+        parts = Parts(arrays["train"], arrays.get("validation"), arrays.get("test"), (*notes,), loaders, form, batches)
+        if processes and not parts.are_lazy:
+            processes.close()
+        return parts
+
+    def _reader(self, splits: Mapping[str, Split], name: str, processes: Processes | None = None) -> Any:
+        """Return the reader of a split of data that have a loader."""
+        from ._collated import RawReader  # imports torch
+
+        place = f"{self._error_prefix}: {name} set"
+        samples = splits[name].samples
+        _require_map_style(place, samples)
+        if any(split.collate_fn for split in splits.values()):
+            is_pair = splits[name].options is None and _is_pair(samples)
+            return RawReader(place, name, Zipped(*samples) if is_pair else samples, processes)
+        return Reader(place, name, _whole_samples(place, samples)[0] if self._reading.whole_samples else samples)
 
 
 def _whole_samples(place: str, split: Any) -> tuple[Any, Any]:
@@ -197,7 +266,7 @@ def _whole_samples(place: str, split: Any) -> tuple[Any, Any]:
         raise InputError(f"{place}: its samples cannot be collated: {error_line(error)}") from None
 
 
-def _read_split(place: str, name: str, split: Any, notes: list[str]) -> Pair:
+def _read_split(place: str, name: str, split: Any, notes: list[str], processes: Processes | None) -> Pair:
     """Return the inputs and the targets of one split, and add any warnings to `notes`. Raises InputError."""
     torch_data = sys.modules.get("torch.utils.data")
     if torch_data and type(split) is torch_data.TensorDataset and len(split.tensors) == 2:
@@ -214,7 +283,7 @@ def _read_split(place: str, name: str, split: Any, notes: list[str]) -> Pair:
             arrays = from_samples([inputs_and_target(sample) for sample in split])
             unused = unused_keys(split[0])
         else:
-            reader = Reader(place, name, Zipped(*split) if _is_pair(split) else split)
+            reader = Reader(place, name, Zipped(*split) if _is_pair(split) else split, processes)
             arrays = arrays_of(reader)
             unused = reader.unused
             notes += [f"{place}: {FIXED_DRAW}"] if reader.draws and name != "train" else []

@@ -38,7 +38,7 @@ class Generators:
         kinds: tuple[type, ...] = (random.Random, np.random.RandomState, np.random.Generator)
         if torch := sys.modules.get("torch"):
             self.all.append(torch.default_generator)
-            self.of_gpus += torch.cuda.default_generators
+            self.of_gpus += torch.cuda.default_generators if torch.cuda.is_initialized() else ()  # not after a fork
             kinds = (*kinds, torch.Generator)
         # A function such as `random.random` is a method of the global generator.
         known = [*self.all, random.random.__self__, np.random.random.__self__]  # type: ignore[attr-defined]

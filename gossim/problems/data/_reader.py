@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import time
 import zlib
 from collections.abc import Sequence
+from concurrent.futures import BrokenExecutor
+from contextlib import suppress
 from typing import Any
 
 import numpy as np
@@ -13,8 +16,12 @@ from ..indices import derived_keys
 from ._conversion import different_shapes, from_samples, inputs_and_target, snapshot, unused_keys
 from ._fields import fields_of
 from ._generators import Generators
+from ._processes import Processes, Read, Request, warn_of_serial_reads
 
 FLOAT32_MAX = float(np.finfo(np.float32).max)
+
+SENDING_S = 2e-4
+"""A sample that takes less time than this is read here, because sending it from another process would cost more."""
 
 Arrays = tuple[np.ndarray, np.ndarray]
 """The inputs and the targets of some samples."""
@@ -27,12 +34,15 @@ class Reader:
         place: The name of the split in messages.
         split: `train`, `validation` or `test`. Each has different keys for evaluation.
         dataset: An object with `__len__` and `__getitem__`.
+        processes: Those of its loader's `num_workers`.
 
     Attributes:
         unused: The keys of dictionary samples that are not read.
     """
 
-    def __init__(self, place: str, split: str, dataset: Any):
+    def __init__(self, place: str, split: str, dataset: Any, processes: Processes | None = None):
+        self.processes = processes
+        self._sample_s = 0.0  # the time of one sample in the latest read
         self.place = place
         self.dataset = dataset
         self.split = split
@@ -42,7 +52,7 @@ class Reader:
         with self._generators.borrowed():
             self._generators.seed(0)
             try:
-                self.unused = unused_keys(dataset[0])
+                self.unused = self._unused_keys(dataset[0])
             except Exception as error:  # user code may raise anything
                 raise InputError(f"{place}: sample 0 cannot be read: {error_line(error)}") from None
         self._generators = Generators(dataset)  # the first read may have created a generator, or imported torch
@@ -64,7 +74,7 @@ class Reader:
         Raises:
             InputError: If a sample cannot be read, differs in form from the first, or is not finite.
         """
-        samples = self._samples(indices.tolist(), derived_keys(self._key, indices) if keys is None else keys)
+        samples = self.samples(indices, derived_keys(self._key, indices) if keys is None else keys)
         try:
             arrays = from_samples(samples)
             self._first = self._first or (arrays[0][:1].copy(), arrays[1][:1].copy())
@@ -74,26 +84,62 @@ class Reader:
         self._require_finite(indices, arrays)
         return arrays
 
-    def _samples(self, indices: Sequence[int], keys: np.ndarray) -> list[tuple[Any, Any]]:
+    @property
+    def uses_processes(self) -> bool:
+        return self.processes is not None and self.processes.is_open and self._sample_s > SENDING_S
+
+    def samples(self, indices: np.ndarray, keys: np.ndarray) -> list[Any]:
+        """Return a copy of the sample at each index, read with the generators seeded by its key. Raises InputError."""
+        requests = list(zip(indices.tolist(), keys.tolist(), strict=True))
+        if self.processes and self.uses_processes:
+            try:
+                read = self.processes.take(self.split, requests)
+            except Exception as error:  # user code may raise anything
+                read = self.read_here(requests)  # if the fault is the sample's, this reports it
+                self.processes.close()
+                warn_of_serial_reads(f"one of them failed ({error_line(error)})")
+        else:
+            read = self.read_here(requests)
+        self._used |= read.used
+        self._sample_s = read.seconds
+        return read.samples
+
+    def read_ahead(self, indices: np.ndarray, keys: np.ndarray) -> None:
+        """Have the processes begin to read samples that will probably be needed."""
+        assert self.processes is not None
+        with suppress(BrokenExecutor):  # the next read reports it
+            self.processes.start(self.split, list(zip(indices.tolist(), keys.tolist(), strict=True)))
+
+    def read_here(self, requests: Sequence[Request]) -> Read:
+        """Read samples in this process. If they turn out to use a further generator, they are read again."""
         generators = self._generators
         with generators.borrowed():
             while True:
                 generators.seed(0)
                 before = generators.states()
+                begun_s = time.perf_counter()
                 samples = []
-                for index, key in zip(indices, keys.tolist(), strict=True):
+                for index, key in requests:
                     if self._used:
                         generators.seed(key, self._used)
                     samples.append(self._sample(index))
+                seconds = (time.perf_counter() - begun_s) / len(requests)
+
                 moved = {number for number, state in enumerate(generators.states()) if state != before[number]}
                 if moved <= self._used:
-                    return samples
+                    return Read(samples, self._used, seconds)
                 self._used |= moved
 
-    def _sample(self, index: int) -> tuple[Any, Any]:
+    def _unused_keys(self, sample: Any) -> list[str]:
+        return unused_keys(sample)
+
+    def _copied(self, sample: Any) -> Any:
+        inputs, target = inputs_and_target(sample)
+        return snapshot(inputs), snapshot(target)
+
+    def _sample(self, index: int) -> Any:
         try:
-            inputs, target = inputs_and_target(self.dataset[index])
-            return snapshot(inputs), snapshot(target)
+            return self._copied(self.dataset[index])
         except Exception as error:  # user code may raise anything
             raise InputError(f"{self.place}: sample {index} cannot be read: {error_line(error)}") from None
 

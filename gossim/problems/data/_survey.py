@@ -53,7 +53,12 @@ TARGET_BYTES = 16 * MIB
 
 EXTRA_PASSES = 32
 EXTRA_S = 0.25
-"""Limits on the number and the CPU time of the additional passes that look for samples that rarely change."""
+"""Limits on the number and the duration of the additional passes that look for samples that rarely change."""
+
+NOT_REPEATABLE = (
+    "changes between reads with the same seeds; a random transform must draw from the global generator of PyTorch, "
+    "NumPy or Python, or from a generator that the Dataset keeps, and must not modify the stored samples"
+)
 
 
 def arrays_of(reader: Reader, all_labels: bool = False) -> tuple[Any, Any]:
@@ -71,7 +76,7 @@ def arrays_of(reader: Reader, all_labels: bool = False) -> tuple[Any, Any]:
     limits = TOKEN_LIMITS if are_tokens else LIMITS
     complete = all_labels or (count <= MAX_READ and count * sample_bytes <= limits.read)
     small = count <= MAX_READ and count * sample_bytes <= limits.stored
-    indices = np.arange(count) if complete else _chosen(count, min(INSPECTED, limits.read // sample_bytes))
+    indices = np.arange(count) if complete else chosen_indices(count, min(INSPECTED, limits.read // sample_bytes))
     size = int(np.clip(BLOCK_BYTES // sample_bytes, 1, BLOCK_SAMPLES))
     blocks = np.split(indices, range(size, len(indices), size))
     keeps_targets = all_labels or small or (not are_tokens and len(indices) * y.nbytes <= TARGET_BYTES)
@@ -113,7 +118,7 @@ def arrays_of(reader: Reader, all_labels: bool = False) -> tuple[Any, Any]:
         return arrays_of(reader, all_labels=True)
     files = {str(array.filename) for array in reachable(reader.dataset, (np.memmap,)) if array.filename}
     existing = tuple(sorted(filter(os.path.isfile, files)))
-    survey = Survey(len(indices), complete, size, sha256.hexdigest(), existing, _declared_classes(reader))
+    survey = Survey(len(indices), complete, size, sha256.hexdigest(), existing, declared_classes(reader))
     lazy_x, lazy_y = (
         OnDemand(reader, field, in_order(count), values, survey, partial(_as_type, reader.place, values.dtype))
         for field, values in enumerate((x, y))
@@ -121,7 +126,7 @@ def arrays_of(reader: Reader, all_labels: bool = False) -> tuple[Any, Any]:
     return lazy_x, lazy_y
 
 
-def _chosen(count: int, most: int) -> np.ndarray:
+def chosen_indices(count: int, most: int) -> np.ndarray:
     """Return the first and the last index and random others, because labels may be sorted or alternating."""
     drawn = stream(0, Purpose.TRANSFORMS).choice(count, min(count, max(0, most - 2)), replace=False)
     return np.unique([0, count - 1, *drawn])
@@ -147,16 +152,12 @@ def _require_repeatable(reader: Reader, blocks: Sequence[np.ndarray], checksums:
     one_pass = list(zip(blocks, checksums, strict=True))
     for number, (block, expected) in enumerate(one_pass * (1 + EXTRA_PASSES)):
         if number == len(blocks):
-            deadline = time.process_time() + EXTRA_S
-        if time.process_time() > deadline:
+            deadline = time.monotonic() + EXTRA_S
+        if time.monotonic() > deadline:
             break
         changed = block[_checksums(reader.read(block)) != expected]
         if len(changed):
-            raise InputError(
-                f"{reader.place}: sample {changed[0]} changes between reads with the same seeds; a random transform "
-                "must draw from the global generator of PyTorch, NumPy or Python, or from a generator that the Dataset "
-                "keeps, and must not modify the stored samples"
-            )
+            raise InputError(f"{reader.place}: sample {changed[0]} {NOT_REPEATABLE}")
 
 
 def _listed_labels(dataset: Any, indices: np.ndarray, labels: np.ndarray) -> np.ndarray | None:
@@ -187,10 +188,10 @@ def _needs_renumbering(reader: Reader, x: np.ndarray, labels: np.ndarray) -> boo
     if reader.draws or x.dtype.names or labels.size != len(labels) or labels.dtype.kind not in "iu":
         return False
     values = np.unique(labels)
-    return bool(values[0] < 0 or values[-1] >= (_declared_classes(reader) or len(values)))
+    return bool(values[0] < 0 or values[-1] >= (declared_classes(reader) or len(values)))
 
 
-def _declared_classes(reader: Reader) -> int:
+def declared_classes(reader: Reader) -> int:
     values = (getattr(reader.dataset, name, None) for _, name in CLASS_ATTRIBUTES.values())
     return next((int(value) for value in values if isinstance(value, int | np.integer)), 0)
 

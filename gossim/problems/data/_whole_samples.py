@@ -49,7 +49,7 @@ class WholeSamples:
     def __getitem__(self, index: int) -> tuple[dict[str, Any], int]:
         sample = self._sample(index)
         leaves = self._structure.flatten_up_to(sample)  # matches dictionaries by key
-        return {str(number): leaf for number, leaf in enumerate(leaves)}, _class_of(sample)
+        return {str(number): leaf for number, leaf in enumerate(leaves)}, class_of(sample)
 
     def form(self) -> BatchForm:
         """Return the form of a batch. Raises TypeError if it would hold anything but tensors."""
@@ -70,7 +70,7 @@ def _plain(sample: Any) -> Any:
     return dict(sample) if isinstance(sample, Mapping) else sample
 
 
-def _class_of(sample: Any) -> int:
+def class_of(sample: Any) -> int:
     label = None
     if isinstance(sample, Mapping):
         label = next((sample[key] for key in LABEL_KEYS if key in sample), None)

@@ -43,7 +43,7 @@ def find_convention(network: nn.Module, samples: Samples, loss: Loss, is_built_i
     with in_eval_mode(network):
         convention, returned = _first_accepted(network, samples, inputs, targets)
         outputs = outputs_in(returned)
-        misfit = _misfit(returned, samples, len(targets))
+        misfit = _misfit(returned, samples, targets)
         has_loss = convention.takes_labels and _has_loss(returned)
         if not (misfit or has_loss or is_built_in):
             misfit = _ambiguous_class_axis(outputs, loss)
@@ -70,8 +70,15 @@ def find_convention(network: nn.Module, samples: Samples, loss: Loss, is_built_i
     return convention
 
 
+def _for_batches(convention: Convention, samples: Samples) -> Convention:
+    if samples.batches is None:
+        return convention
+    return convention._replace(is_collated=True, is_ragged=-1 in samples.batches.target_shape)
+
+
 def _of_step(network: nn.Module, samples: Samples, step: Step, inputs: Inputs, targets: torch.Tensor) -> Convention:
     convention = Convention(is_scalar=True, is_standard=False, is_opaque=True, form=samples.form)
+    convention = _for_batches(convention, samples)
     place = f"problem.step = {step.name!r}"
     try:
         with in_eval_mode(network), torch.enable_grad(), seeded(0, samples.device):
@@ -215,7 +222,8 @@ def _first_accepted(
 ) -> tuple[Convention, Any]:
     """Return the first convention with which the model accepts a batch, and what it returned."""
     errors: list[Exception] = []
-    for convention in _candidates(network, inputs):
+    for candidate in _candidates(network, inputs):
+        convention = _for_batches(candidate, samples)
         try:
             return convention, reject_cached_draws(
                 "problem.model: the model",
@@ -229,13 +237,16 @@ def _first_accepted(
                 break
     if is_gpu(samples.device):
         raise InputError(f"problem.model: fails on the GPU: {error_line(errors[0])}") from errors[0]
+    if samples.batches:
+        remedy = "to call it in another way, use `problem.step`"
+        raise InputError(f"problem.model: does not accept the collated inputs: {error_line(errors[0])}; {remedy}")
     if isinstance(inputs, dict):
         shapes = ", ".join(f"{name} {tuple(value.shape[1:])}" for name, value in (inputs | {"labels": targets}).items())
         raise InputError(f"problem.model: does not accept samples with the keys {shapes}: {error_line(errors[0])}")
     raise forward_call_error(samples.shape, samples.integer_inputs, errors[0])
 
 
-def _misfit(returned: Any, samples: Samples, count: int) -> str:
+def _misfit(returned: Any, samples: Samples, targets: torch.Tensor) -> str:
     """Say how the outputs differ from the standard shape. More logits than labels fit, as in a large vocabulary."""
     outputs = outputs_in(returned)
     if not isinstance(outputs, torch.Tensor):
@@ -244,9 +255,9 @@ def _misfit(returned: Any, samples: Samples, count: int) -> str:
             f"problem.model: returns a {type(returned).__name__}{keys}, not a tensor of logits or an object with "
             "the attribute or key 'logits'; compute the loss in `problem.step`, a function of the model and the batch"
         )
-    *leading, least = count, *samples.output_shape
+    count = len(targets)
     is_regression = samples.task == "regression"
-    least = least if is_regression else samples.least_outputs
+    *leading, least = targets.shape if is_regression else (*targets.shape, samples.least_outputs)
     width = outputs.shape[-1] if outputs.dim() else 0
     fits = list(outputs.shape[:-1]) == leading and (width == least if is_regression else width >= least)
     if not fits or not outputs.is_floating_point():
@@ -301,7 +312,7 @@ def _check_alignment(samples: Samples, convention: Convention, loss: Loss) -> No
     """Reject labels that nothing shifts, and warn about labels that would be shifted twice."""
     inputs, labels = samples.read(samples.train, slice(COMPARED_SAMPLES))
     tokens = main_input(inputs)
-    if tokens.shape != labels.shape or tokens.is_floating_point():
+    if getattr(tokens, "shape", None) != labels.shape or tokens.is_floating_point():
         return
     if _agree(labels, tokens):
         if not (convention.has_loss or isinstance(loss, CustomLoss)):

@@ -156,7 +156,8 @@ class NetworkProblem(Problem):
             if name == "test" and not self.has_test_split:
                 continue
             meters = {column: make() for column, make in self.meters.items() if name != "train"}
-            least = 2 if self.objective.convention.is_scalar else 1  # `squeeze` would drop the axis of one sample
+            # `squeeze` would drop the axis of one sample. Collated batches stay those of the loader.
+            least = 2 if self.objective.convention.is_scalar and not self.samples.batches else 1
             predictions = self.predictions(x, statistics, self.samples.chunks(part, self.chunk, least))
             loss = self.mean_loss(predictions, meters)
             if loss is None and name != "share":

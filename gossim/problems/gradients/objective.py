@@ -42,6 +42,8 @@ class Convention(NamedTuple):
         is_opaque: Whether there is no tensor of outputs: a step calls the model, or only the loss understands them.
         form: If it is set, the loss gets its targets, or a step its batch, in this form, in which the user gave them.
         labels: The user's label of each class, if `form` is set and they were renumbered.
+        is_collated: Whether a `collate_fn` makes the batches.
+        is_ragged: Whether the shape of a target then differs between batches.
     """
 
     passing: Passing = "whole"
@@ -54,6 +56,8 @@ class Convention(NamedTuple):
     is_opaque: bool = False
     form: Any = None
     labels: tuple[int, ...] = ()
+    is_collated: bool = False
+    is_ragged: bool = False
 
     def given(self, targets: torch.Tensor, outputs: Any) -> torch.Tensor:
         """Return stored targets as the loss gets them. Floating-point numbers get the precision of the outputs."""
@@ -79,7 +83,8 @@ class Convention(NamedTuple):
         assert isinstance(inputs, dict)
         if not self.takes_labels:
             return model(**inputs)
-        labels = targets.squeeze(1) if targets.is_floating_point() else targets  # one real target is a scalar
+        is_stored_real = targets.is_floating_point() and not self.is_collated
+        labels = targets.squeeze(1) if is_stored_real else targets  # one real target is a scalar
         return model(**inputs, labels=labels.clone())
 
 
@@ -163,6 +168,8 @@ class Objective:
         weight = self._weight_of_targets(targets) if may_ignore else len(targets)
         if loss is None:
             loss = self.loss.per_sample(outputs, self.convention.given(targets, outputs)).double().sum()
+            if self._counts_labels(targets):
+                loss = loss * targets[0].numel()
             if not self.convention.is_scalar or getattr(self.loss, "reduction", None) == "sum":
                 return loss, weight
         return torch.where(torch.as_tensor(weight) > 0, loss.double() * weight, 0.0), weight  # else the loss is NaN
@@ -171,9 +178,13 @@ class Objective:
         """Return the weight of the batch with these labels in a mean over several batches."""
         return self._weight_of_targets(self.aligned(labels))
 
+    def _counts_labels(self, targets: torch.Tensor) -> bool:
+        """Return whether a batch weighs as much as its labels, because the lengths of batches may differ."""
+        return self.convention.is_collated and not (isinstance(self.loss, CustomLoss) or targets.is_floating_point())
+
     def _weight_of_targets(self, targets: torch.Tensor) -> torch.Tensor | int:
         if not isinstance(self.loss, CustomLoss):
-            return scored_samples(targets)
+            return scored_samples(targets.flatten() if self._counts_labels(targets) else targets)
         if self.convention.is_scalar and not self.convention.is_opaque:
             return self.loss.divisor(self.convention.given(targets, None))
         return len(targets)
@@ -181,6 +192,8 @@ class Objective:
     def for_metric(self, metric: str, prediction: Prediction) -> tuple[torch.Tensor, torch.Tensor] | None:
         """Return the outputs and targets as a metric takes them, or None if it is not defined for them."""
         outputs, targets, _ = prediction
+        if self.convention.is_ragged and (metric not in METRICS or "regression" in METRICS[metric].tasks):
+            return None  # these metrics concatenate all batches
         if not isinstance(self.loss, CustomLoss):
             return outputs, targets
         if self.convention.is_opaque:
@@ -211,7 +224,7 @@ class Objective:
         convention = self.convention
         if isinstance(self.loss, Step):
             batch = convention.form.batch(inputs) if convention.form else [inputs, targets.clone()]
-            value = _call_step(self.loss, model, batch)
+            value = _call_step(self.loss, model, inputs if convention.is_collated else batch)
             return Prediction(value.reshape(1), targets, value.reshape(()))
         returned = convention.call(model, inputs, targets)
         if convention.is_opaque:

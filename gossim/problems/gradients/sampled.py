@@ -87,15 +87,25 @@ class SampledProblem(NetworkProblem):
 
     def batch(self, workers: Numbers, steps: Numbers) -> Batch:
         """Return the minibatches of these workers and steps, stacked along a first dimension."""
-        inputs, labels = self.samples.batch(*self.minibatches.indices(workers, steps))
+        inputs, labels = self._read(workers, steps)
         return Batch(
             inputs, labels, labels.new_zeros(len(workers)) if self.draws is None else self._keys(workers, steps)
         )
 
+    def _read(self, workers: Numbers, steps: Numbers) -> tuple[Inputs, torch.Tensor]:
+        self._read_ahead(workers, steps)
+        return self.samples.batch(*self.minibatches.indices(workers, steps))
+
+    def _read_ahead(self, workers: Numbers, steps: Numbers) -> None:
+        """Request these minibatches from the loader's processes, and the next ones, which they read meanwhile."""
+        for ahead in (0, 1) if self.samples.reads_ahead else ():
+            pairs = zip(workers, steps, strict=True)
+            self.samples.read_ahead(self.minibatches.indices([worker], [step + ahead]) for worker, step in pairs)
+
     def _stacked(self, workers: Numbers, steps: Numbers) -> tuple[Inputs, torch.Tensor]:
         """Return the samples of `batch`, which must not be modified: full batches are kept for the next step."""
         if self._full_batches is None:
-            return self.samples.batch(*self.minibatches.indices(workers, steps))
+            return self._read(workers, steps)
         key = np.asarray(workers).tobytes(), self.dtype
         if key not in self._full_batches:
             if self._kept_bytes > FULL_BATCH_BYTES:

@@ -15,7 +15,7 @@ Each problem uses the first of three methods that applies:
 The batched executor never stacks the rows of a large model. It calls `write_gradients`, which applies method 1 or 3 to
 each row separately.
 
-Dictionary samples, class labels that the loss ignores, a step and autocast always use method 3.
+Dictionary samples, class labels that the loss ignores, a `collate_fn`, a step and autocast always use method 3.
 
 Each method rounds sums differently, and results must be reproducible, so the choice never depends on a measured time.
 On a CPU it depends only on the scenario and the model. On a GPU it also depends on the device's memory.
@@ -123,6 +123,7 @@ class SupervisedProblem(SampledProblem):
         self.convolutions = any(isinstance(module, tuple(CONVOLUTIONS)) for module in self.network.modules())
         ignores_samples = samples.task == "classification" and samples.ignores_labels
         self.may_batch = not (samples.input_names or autocast or ignores_samples or self.objective.convention.is_opaque)
+        self.may_batch &= not samples.batches
         has_formulas = self.may_batch and samples.task == "classification" and type(loss) is CrossEntropy
         self.dense = Dense.of(self.network) if has_formulas else None
         # Regression on minibatches keeps `vmap`, so that stored runs resume with the same rounding.
@@ -139,7 +140,9 @@ class SupervisedProblem(SampledProblem):
             self._fit_waves(max(sizes) * sum(self.dense.widths) * self.dtype.itemsize)
         else:
             self._choose_gradient_method(max(sizes), method)
-        if self.objective.convention.is_scalar and getattr(self.loss, "reduction", "mean") is None:
+        if samples.batches:
+            self.chunk = samples.batches.size
+        elif self.objective.convention.is_scalar and getattr(self.loss, "reduction", "mean") is None:
             self.chunk = min(self.chunk, SCALAR_CHUNK)
         else:
             self.chunk = min(self.chunk, samples.read_limit)
@@ -271,6 +274,10 @@ class SupervisedProblem(SampledProblem):
             return self.gradients(x.repeat(2, 1), [*workers] * 2, [*steps] * 2)[:1]
         if self.dense:
             return self.dense.gradients(x, *self._dense_batch(workers, steps))
+        if self.samples.batches:  # they cannot be stacked
+            out = torch.empty_like(x)
+            self.write_gradients(x.unbind(), workers, steps, out.unbind())
+            return out
         batches = self.batch(workers, steps)
         if self.unbatched:
             out = torch.empty_like(x)
@@ -281,6 +288,7 @@ class SupervisedProblem(SampledProblem):
         return flat_gradients(self, x, batches, self.at_once)
 
     def write_gradients(self, x: Tensors, workers: Numbers, steps: Numbers, out: Tensors) -> None:
+        self._read_ahead(workers, steps)
         jobs = []
         for row, worker, step, gradient in zip(x, workers, steps, out, strict=True):
             if self.dense:

@@ -5,9 +5,9 @@ from __future__ import annotations
 import sys
 import warnings
 import zlib
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import pairwise
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 import torch
@@ -15,9 +15,11 @@ import torch
 from ...errors import InputError
 from ...limits import EVALUATED_SAMPLES
 from ..data import Dataset, DataSpec, load_data
+from ..data._collated import map_tensors
 from ..data._conversion import is_mapped
 from ..data._fields import main_key
 from ..data._on_demand import OnDemand, read_together, seen
+from ..data._reader import Reader
 from ..data._targets import CLASS_ATTRIBUTES
 from ..data._targets import IGNORED as IGNORED
 from ..device import is_gpu
@@ -56,8 +58,12 @@ def _stored(device: torch.device, array: np.ndarray, dtype: torch.dtype) -> torc
 
 
 def map_inputs(function: Callable[[torch.Tensor], torch.Tensor], inputs: Inputs) -> Inputs:
-    """Apply a function to a tensor, or to each tensor of a dictionary."""
-    return {name: function(part) for name, part in inputs.items()} if isinstance(inputs, dict) else function(inputs)
+    """Apply a function to a tensor, or to each tensor of a dictionary or of whatever a `collate_fn` returns."""
+    if isinstance(inputs, torch.Tensor):
+        return function(inputs)
+    if type(inputs) is dict:
+        return {name: map_inputs(function, part) for name, part in inputs.items()}  # type: ignore[misc]
+    return map_tensors(function, inputs)
 
 
 def main_input(inputs: Inputs) -> torch.Tensor:
@@ -125,6 +131,7 @@ class Samples:
         least_outputs: The number of outputs that the known labels need.
         classes_known: Whether all labels are known. Otherwise a model may need more than `least_outputs`.
         ignores_labels: Whether a label may be `IGNORED`.
+        batches: With a `collate_fn`, the `Batches` that are made of the stored numbers.
     """
 
     def __init__(self, data: Dataset, dtype: torch.dtype, device: torch.device):
@@ -147,7 +154,6 @@ class Samples:
         self.form = data.form
         self.original_labels = data.original_labels
         self.classes = data.outputs
-        self.output_shape = data.output_shape
         self.least_outputs = data.label_range[1] + 1 if data.label_range else data.outputs
         self.classes_known = data.classes_known
         self.ignores_labels = data.ignores_labels
@@ -155,7 +161,28 @@ class Samples:
         self.integer_inputs = data.integer_inputs
         self.shape = data.input_shape
         self._limits_labels = False
-        self.views = data.views.count_for(data.shape) if data.views else None if self.train.on_demand else 1
+        self.batches = data.batches
+        is_keyed = self.train.on_demand or self.batches
+        self.views = data.views.count_for(data.shape) if data.views else None if is_keyed else 1
+
+        # If training reads from a Dataset, these are its reader and the index of each sample in it.
+        self._source: tuple[Reader, Any] | None = None
+        if self.batches:
+            self._source = self.batches.readers[0], data.train_x[:, 0]
+        elif isinstance(x := data.train_x, OnDemand) and (x.reader.draws or not x.all_seen):
+            self._source = x.reader, x.places
+
+    @property
+    def reads_ahead(self) -> bool:
+        """Whether other processes read the training samples."""
+        return self._source is not None and self._source[0].uses_processes
+
+    def read_ahead(self, minibatches: Iterable[tuple[np.ndarray, np.ndarray]]) -> None:
+        """Have those processes begin to read the training samples with these indices and views."""
+        assert self._source is not None
+        reader, places = self._source
+        samples, views = (np.concatenate(parts, axis=None) for parts in zip(*minibatches, strict=True))
+        reader.read_ahead(np.asarray(places[samples]), views)
 
     @property
     def read_limit(self) -> int:
@@ -239,6 +266,11 @@ class Samples:
         self, part: Part, which: slice | np.ndarray, keys: np.ndarray | None = None
     ) -> tuple[Inputs, torch.Tensor]:
         inputs, targets = part.load(which, keys)
+        if self.batches:
+            rows = main_input(inputs)[:, 0].numpy(force=True)
+            inputs, targets = self.batches.evaluated(rows) if keys is None else self.batches.make(rows, keys)
+            return map_inputs(self._moved, inputs), self._moved(targets)
+
         if self._limits_labels:
             tokens = [main_input(inputs)] if self.task == "tokens" and self.integer_inputs else []
             highest = max(int(values.max()) for values in (targets, *tokens))
@@ -253,6 +285,10 @@ class Samples:
     def _cast(self, values: torch.Tensor) -> torch.Tensor:
         """Cast integers to int64, which layers expect."""
         return values if values.is_floating_point() or values.dtype == torch.bool else values.long()
+
+    def _moved(self, values: torch.Tensor) -> torch.Tensor:
+        """Copy a tensor of a collated batch to the device. Only floating-point numbers change their dtype."""
+        return values.to(self.device, self.dtype if values.is_floating_point() else None, copy=True)
 
     def _with_fixed_views(self, name: str, part: Part) -> Part:
         """Transform each image of a split with a draw that depends only on the split and the image's index."""

@@ -58,7 +58,7 @@ class CrossEntropy(Loss):
     """
 
     def mean(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
-        return cross_entropy(outputs.flatten(0, -2), targets.flatten())
+        return cross_entropy(outputs.flatten(0, -2), targets.flatten(0, outputs.dim() - 2))
 
     def mean_for_vmap(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
         """Compute the mean without `cross_entropy`, whose decomposition under `vmap` is slower."""
@@ -69,8 +69,8 @@ class CrossEntropy(Loss):
         return torch.where(scored, losses, 0.0).sum() / scored.sum().clamp(min=1)
 
     def per_sample(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
-        losses = cross_entropy(outputs.flatten(0, -2), targets.flatten(), reduction="none")
-        return losses if targets.dim() == 1 else losses.view_as(targets).mean(dim=1)
+        losses = cross_entropy(outputs.flatten(0, -2), targets.flatten(0, outputs.dim() - 2), reduction="none")
+        return losses if outputs.dim() == 2 else losses.view(len(targets), -1).mean(dim=1)
 
     def for_any_shape(self) -> CustomLoss:
         return CustomLoss("cross_entropy", cross_entropy)
@@ -86,7 +86,7 @@ class SquaredError(Loss):
         return (outputs - targets).square().mean()
 
     def per_sample(self, outputs: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
-        return (outputs - targets).square().mean(dim=1)
+        return (outputs - targets).square().reshape(len(targets), -1).mean(dim=1)
 
     def for_any_shape(self) -> CustomLoss:
         return CustomLoss("mse", _mse_without_broadcasting)

@@ -7,7 +7,6 @@ import os
 import pickle
 import signal
 import sys
-import threading
 import time
 import traceback
 from collections.abc import Callable, Iterator, Sequence
@@ -25,6 +24,7 @@ from ...estimates.grouping import MAX_RUNS
 from ...estimates.machine import cores, visible_gpus
 from ...process.activity import ProbeTimer, warn_of_slow_probes
 from ...process.call_cache import call_cache, use_process_wide_cache
+from ...process.children import JOBS, end_with_parent, kill_pool
 from ...process.signals import TERMINATION_SIGNALS, signal_blocked_in_children, signals_deferred
 from ...profiling import SHARES, NullStopwatch, Stopwatch
 from ...scenario.typed_code import define_code, packed_code
@@ -68,7 +68,7 @@ class Pool(ProcessPoolExecutor):
     def __init__(self, jobs: int, context: BaseContext, shared: Any = None):
         path = [folder or os.getcwd() for folder in sys.path]  # otherwise "" is where Python was started
         with starting_processes():
-            super().__init__(jobs, context, begin_process, (path, shared, context.Value("i", 0)))
+            super().__init__(jobs, context, begin_process, (path, shared, context.Value("i", 0), jobs))
 
     def submit(self, work: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Future[Any]:
         try:
@@ -78,13 +78,7 @@ class Pool(ProcessPoolExecutor):
             raise BrokenProcessPool from error
 
     def cancel(self) -> None:
-        with signals_deferred():  # a second Ctrl-C must not leave a process behind, because this one would wait for it
-            for process in list((self._processes or {}).values()):
-                process.kill()
-            # A process may have been killed while sending its result, and the pool would wait forever for the rest.
-            if self._result_queue:
-                self._result_queue._writer.close()  # type: ignore[attr-defined]
-            self.shutdown(cancel_futures=True)
+        kill_pool(self)
 
 
 class Processes(Pool, Backend):
@@ -272,17 +266,18 @@ def preload_packages(with_gradients: bool) -> None:
         forkserver.ensure_running()
 
 
-def begin_process(path: list[str], shared: Any, counter: Any = None) -> None:
+def begin_process(path: list[str], shared: Any, counter: Any = None, jobs: int = 1) -> None:
     """Initialize a child process. In a pool, it takes the next number from the shared `counter`."""
     for (
         number
     ) in TERMINATION_SIGNALS:  # a forked process has the handlers of `signals_deferred`, which would wait forever
         if signal.getsignal(number) is not signal.SIG_IGN:
             signal.signal(number, signal.SIG_DFL)
-    threading.Thread(target=_end_with_parent, daemon=True).start()
+    end_with_parent()
     sys.path[:] = path
     use_process_wide_cache()
     call_cache()["shared"] = shared
+    call_cache()[JOBS] = jobs
     if counter is not None:
         with counter.get_lock():
             call_cache()["process number"] = counter.value
@@ -300,13 +295,6 @@ def select_gpu() -> None:
 
         if gpus := visible_gpus():
             torch.cuda.set_device(number % gpus)
-
-
-def _end_with_parent() -> None:
-    """Exit when the parent does: the results would be lost, and another run might start in the same directory."""
-    if parent := multiprocessing.parent_process():
-        parent.join()
-        os._exit(1)
 
 
 @contextmanager

@@ -12,12 +12,14 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from ...analysis.verdicts.baselines import base_name
 from ...errors import InputError
 from ...files.json_files import read_mapping
 from ...files.trust import Trust, trusting
 from ...process.call_cache import warn_once
-from ...scenario.default_probes import EVERY
-from ...scenario.defaults import BY_VARIANT, FixedDefaults, arm_label, derived_values, fingerprint
+from ...scenario.default_probes import EVERY, PROBE_KEYS
+from ...scenario.defaults import BY_VARIANT, IMPLIED_KEYS, FixedDefaults, arm_label, derived_values, fingerprint
+from ...scenario.loaders import SAMPLING
 from ...scenario.scenario import Scenario, load
 from ...scenario.sweep import Sweep
 from ...scenario.vary import Values, vary_arms, with_common_probes
@@ -139,12 +141,16 @@ def _arms_of(scenario: Scenario) -> dict[str, str]:
 
 def _defaults_of(work: _StoredWork, scenario: Scenario) -> FixedDefaults:
     stored = derived_values(work.stages[0])
-    shared = {key: value for key, value in stored.items() if key in scenario._defaults}
+    shared = {key: stored[key] for key in PROBE_KEYS if key in scenario._defaults}
+    if work.is_current:  # any other difference is then an edit
+        return FixedDefaults(shared)
 
-    # In this version, an arm has other probes only if it states them.
+    shared |= {key: stored[key] for key in IMPLIED_KEYS if key in scenario._defaults}
     arms: dict[tuple[str, str], dict[str, Any]] = {}
-    for stage in () if work.is_current else work.stages:
+    for stage in work.stages:
         for name, arm in stage.arms.items():
+            if arm.problem and f"arms.{base_name(name)}.{SAMPLING}" in scenario._defaults:  # it may have its own loader
+                shared.setdefault(SAMPLING, arm.problem.sampling)
             values = arms.setdefault(arm_label(name, arm), derived_values(arm))
             if values[EVERY] != arm.probe.every_s:
                 values[EVERY] = BY_VARIANT

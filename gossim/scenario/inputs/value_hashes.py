@@ -9,7 +9,7 @@ from contextlib import suppress
 from ...errors import InputError
 from ...problems.imported import import_named
 from ...process.call_cache import call_cache
-from ...process.copies import COPIES, SUFFIX, UNKNOWN
+from ...process.copies import COPIES, SUFFIX, UNKNOWN, identity_of
 from ..scenario import Scenario
 from ..user_objects import attributes_of, unstored_fields
 
@@ -48,7 +48,7 @@ def _read_by(code: str, value: object, variant: object) -> dict[str, str]:
 
     key = READS, code, variant
     if key not in call_cache():
-        found = value_digests(SUFFIX.sub("", code.rpartition(":")[2]), value)
+        found = value_digests(SUFFIX.sub("", code.rpartition(":")[2]), identity_of(value))
         call_cache()[key] = {f"{code}{READS}{label}": digest for label, digest in found.items()}
     digests: dict[str, str] = call_cache()[key]
     return digests

@@ -370,20 +370,6 @@ def test_indices_refer_to_the_rows_before_the_test_split():
     assert counts["samples"].sum() == 0.8 * len(X)
 
 
-@pytest.mark.parametrize(
-    ("name", "options"),
-    [
-        ("WeightedRandomSampler", {"sampler": data.WeightedRandomSampler(torch.ones(180), 180)}),
-        ("DistributedSampler", {"sampler": data.DistributedSampler(X, 2, 0)}),
-        ("RandomSampler", {"sampler": data.RandomSampler(X, replacement=True)}),
-        ("collate_fn list", {"collate_fn": list}),
-    ],
-)
-def test_unsupported_loaders_are_named(name, options):
-    with pytest.raises(InputError, match=name):
-        gossim.load(scenario(network(), {"learning_rate": RATE}, data=(loader(0, **options), loader(1))))
-
-
 def test_ambiguous_data_are_reported(caplog):
     three = shares(X, Y)
     for share, name in zip(three, "abc", strict=True):

@@ -1,0 +1,114 @@
+"""The keys that a `DataLoader` implies, and those of its options that a scenario does not follow."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from typing import Any
+
+from pydantic import ValidationError
+
+from ..errors import InputError
+from ..files.trust import current_trust
+from ..files.yaml12 import Implied
+from ..problems.data import DataFactory, load_data
+from ..problems.data._loaders import LoaderOptions
+from ..schema.violations import Violation
+from .arm import Arm
+from .overrides import Sections, get_path
+
+SAMPLING = "problem.sampling"
+
+
+class NameOfSplits(Implied):
+    """The name of data that were given as objects. Equal samples have equal names, with or without a `loader`."""
+
+    loader: LoaderOptions | None = None
+
+
+def with_loader_keys(sections: Sections, fixed: Mapping[str, Any]) -> Sections:
+    """Return the sections of a scenario or an arm with the keys that its training loader implies, unless stated.
+
+    `fixed` has the sampling with which stored work began, if any.
+    """
+    problem = sections.get("problem")
+    data = get_path(problem, "data")
+    if not (isinstance(problem, Mapping) and isinstance(data, Mapping)):
+        return sections
+    has_partition = not isinstance(data.get("partition", Implied()), Implied)
+    if has_partition and {"sampling", "batch_size"} <= problem.keys():
+        return sections
+    loader = _training_loader(data)
+    if loader is None:
+        return sections
+
+    implied: Sections = {"batch_size": loader.batch_size}
+    is_ordered = problem.get("reshuffle_every") or get_path(data, "partition.redraw")
+    is_ordered = is_ordered or get_path(data, "partition.shuffle") is False  # these keys imply the sampling themselves
+    if not (loader.replacement or is_ordered or "sampling" in problem):
+        implied["sampling"] = Implied(fixed.get(SAMPLING, "shuffled"))
+    problem = implied | dict(problem)
+
+    # In one epoch, the workers together read each sample once. Without a DistributedSampler, that must not break a
+    # scenario that needs all samples on each worker, or in which too few remain after some are held out.
+    workers = sections.get("workers")
+    has_enough = isinstance(workers, int | float) and 2 * workers <= loader.samples
+    may_divide = has_enough and problem["batch_size"] != "all"
+    if not has_partition and loader.replicas and problem.get("sampling") != "with_replacement":
+        partition = {"name": "disjoint", "redraw": loader.shuffle, "shuffle": loader.shuffle}
+        problem["data"] = {**data, "partition": partition}
+    elif not has_partition and (loader.replicas or (may_divide and implied.get("sampling") == "shuffled")):
+        problem["data"] = {**data, "partition": "disjoint"}
+    return {**sections, "problem": problem}
+
+
+def _training_loader(data: Mapping[str, Any]) -> LoaderOptions | None:
+    name = data.get("name")
+    if isinstance(name, NameOfSplits):
+        return name.loader
+    if ":" in str(name) and current_trust().files:
+        with suppress(InputError, ValidationError):  # validating the scenario, or running it, reports these
+            return DataFactory.model_validate(data).training_loader()
+    return None
+
+
+def loader_warnings(arm: Arm) -> Iterator[Violation]:
+    """Name, in one line, the options of an arm's loaders that it does not follow."""
+    if arm.problem and isinstance(arm.problem.data, DataFactory):
+        with suppress(InputError):  # the run reports it
+            if unfollowed := "; ".join(_unfollowed(arm, load_data(arm.problem.data).loaders)):
+                yield Violation(("problem", "data"), None, f"unlike its DataLoader, {unfollowed}")
+
+
+def _unfollowed(arm: Arm, loaders: Mapping[str, LoaderOptions]) -> Iterator[str]:
+    if "train" in loaders:
+        yield from _unfollowed_in_training(arm, loaders["train"])
+    for name, loader in loaders.items():
+        drops_samples = loader.drop_last and loader.samples % loader.batch_size
+        if name != "train" and (drops_samples or loader.replacement):
+            yield f"probes score each {name} sample once ({'drop_last' if drops_samples else 'replacement'})"
+    if unused := dict.fromkeys(name for loader in loaders.values() for name in loader.unused):
+        yield f"gossim does not use {', '.join(unused)}"
+
+
+def _unfollowed_in_training(arm: Arm, loader: LoaderOptions) -> Iterator[str]:
+    problem = arm.problem
+    assert problem is not None
+    assert problem.data is not None
+    partition = problem.data.partition
+    if problem.batch_size != loader.batch_size and not isinstance(problem.batch_size, tuple):
+        yield f"batch_size is {problem.batch_size} instead of {loader.batch_size}"
+    if loader.replicas and (loader.replicas != arm.workers or not partition.sets_order):
+        yield f"{arm.workers} workers with the partition {partition.name} replace num_replicas={loader.replicas}"
+    if arm.has_full_batches:
+        return
+
+    if loader.replacement != (problem.sampling == "with_replacement"):
+        yield f"sampling is {problem.sampling}"
+    elif not loader.shuffle and getattr(partition, "shuffle", True):
+        yield "the samples are shuffled (for shuffle=False, set `partition: {name: disjoint, shuffle: false}`)"
+
+    counts = problem.sample_counts(arm.workers, 0)
+    has_remainder = any(count % size for count, size in zip(counts, arm.batch_sizes, strict=True))
+    if has_remainder and problem.sampling == "shuffled" and not problem.reshuffle_every:
+        yield f"a minibatch may span two epochs (for drop_last={loader.drop_last}, set problem.reshuffle_every)"
