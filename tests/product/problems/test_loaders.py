@@ -15,11 +15,11 @@ from torch.utils import data
 
 import gossim
 from gossim import InputError
-from gossim.results import SweepResults
 from support.commands import ENVIRONMENT, ROOT
 from support.interrupted import NEVER, Stopped
 from support.loaders import BATCH, RATE, TRAIN, WORKERS, Bag, Sentences, loaders, pad, scenario, watched_batches
 from support.processes import started
+from support.sweeps import SweepResults
 
 pytestmark = [pytest.mark.usefixtures("folder"), pytest.mark.filterwarnings("ignore:This DataLoader will create")]
 forks = pytest.mark.skipif(sys.platform != "linux", reason="only Linux reads in processes")
