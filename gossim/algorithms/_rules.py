@@ -304,6 +304,7 @@ def _unfit_aggregate(group: GroupOptions, settings: Settings) -> str | None:
     collective = group.collective
     if aggregate is None or not aggregate.is_robust:
         return None
+
     vectors = (settings.workers if group.members is None else len(group.members)) - group.backup
     if group.buckets is not None:
         rule = "is applied to whole gradients; remove buckets"
@@ -332,11 +333,13 @@ def unfit_group(group: GroupOptions, settings: Settings, gathers: bool | None = 
     if group.buckets is not None and group.backup:
         rule = "starts before the participants are known, so it cannot be combined with backup"
         return f"buckets = {short(group.buckets)}: {rule}"
+
     if (group.gathers if gathers is None else gathers) and gathering(collective) is collective:
         return (
             f"compression = {group.compression.name if group.compression else 'none'}: needs collective: ring, which "
             f"can all-gather compressed vectors; '{collective.name}' sums them in transit"
         )
+
     if not collective.in_front and group.goes_on_without(settings):
         return f"collective.barrier = false: {WAITS_FOR_ALL}"
     if settings.network and settings.network.has_jitter_or_loss and not collective.sends:
@@ -378,11 +381,13 @@ def _of_messages(algorithm: Algorithm, settings: Settings, calls: Sequence[Call]
         kind = "strict"
     elif any(getattr(part, "parts", 1) > 1 for part in parts):
         reason = "sends fragments"
+
     if most_faulty(settings.byzantine, settings.workers) and (why := reason or algorithm.composite_messages):
         for number, rule in enumerate(settings.byzantine):
             if not rule.is_linear and rule.count(settings.workers):
                 advice = "so it cannot be given an arbitrary vector to send; use sign_flipped or scaled"
                 yield Objection(f"'{algorithm.name}' {why}, {advice}", kind, ("byzantine", number, "name"), rule.name)
+
     if not settings.link_noise:
         return
     place = ("network", "noise")

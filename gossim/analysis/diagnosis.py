@@ -97,6 +97,7 @@ def diagnose(results: RunData) -> list[Finding]:
     drained = _drained_weights(results)
     by_arm: dict[str, dict[Kind, dict[int, Symptom]]] = {arm: {} for arm in results.scenario.arms}
     ends_s = _ends_s(results)
+
     for entry in sorted(results.manifest["runs"], key=lambda entry: entry["seed"]):
         task = entry["arm"], entry["seed"]
         symptoms = [
@@ -111,6 +112,7 @@ def diagnose(results: RunData) -> list[Finding]:
         ]
         for symptom in symptoms:
             by_arm[entry["arm"]].setdefault(symptom.kind, {})[entry["seed"]] = symptom
+
     seeds = Counter(entry["arm"] for entry in results.manifest["runs"])
     completed = _completed_probes(results)
     findings = []

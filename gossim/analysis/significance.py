@@ -178,14 +178,18 @@ def verdict(
     unscale = np.exp if ratio else np.positive
     one, other = scale(np.median(both, axis=1))
     estimate = 0.0 if one == other < math.inf else float(one - other)
+
     fewest = fewest_seeds(comparisons)
     if both.shape[1] < fewest:
         return Verdict(float(unscale(estimate)), math.nan, math.nan, "unresolved", fewest)
+
+    # A miss of the worse arm counts as the worst observed value, which can only understate the difference.
     present = np.isfinite(both)
     capped = np.minimum(both, both.max(initial=-math.inf, where=present))
     is_paired = present[int(other < one)].all() and np.isfinite(scale(capped)).all()
     ends = [math.nan, math.nan]
     is_resolved = False
+
     if is_paired:
         found = paired_mean(both, resolution, comparisons, ratio=ratio)
         noise = ROUNDING * (1 if ratio else np.abs(capped).max())
@@ -198,9 +202,12 @@ def verdict(
         )
         if present.all():
             ends = _interval_of_medians(found, estimate, is_resolved)
+
+    # Ranks remain defined where misses rule out a mean.
     if not (is_resolved or (is_paired and math.isfinite(estimate))):
         p_value, lead = _rank_test(_on_one_grid(both, resolution))
         is_resolved = p_value <= level(comparisons) and lead * estimate > 0
+
     estimate, low, high = (float(unscale(number)) for number in (estimate, *ends))
     if is_resolved:
         return Verdict(estimate, low, high, "lower" if one < other else "higher", None)

@@ -156,6 +156,8 @@ def per_seed_with_notes(results: RunData) -> tuple[pd.DataFrame, dict[str, str]]
     spent = _spent(results.scenario)
     target = scenario.target
     higher = target is not None and is_higher_better(scenario, target.measure)
+
+    # In pieces, because the table of a long run may not fit into memory.
     last_probes: dict[Any, pd.Series] = {}
     arrivals: dict[Any, TargetDetector] = {}
     for piece in results.pieces("probes"):
@@ -163,6 +165,7 @@ def per_seed_with_notes(results: RunData) -> tuple[pd.DataFrame, dict[str, str]]
             last_probes[key] = probes.iloc[-1]
             if target:
                 arrivals.setdefault(key, TargetDetector(target, higher)).add(probes)
+
     entries = {(entry["arm"], entry["seed"]): entry for entry in results.manifest["runs"]}
     rows = []
     idle = _idle_share(results)
@@ -171,6 +174,7 @@ def per_seed_with_notes(results: RunData) -> tuple[pd.DataFrame, dict[str, str]]
         row = {"arm": arm, "seed": seed, **{name: last[name] for name in final}}
         row["steps_per_s"] = last["gradient_steps"] / last["time_s"] if last["time_s"] else math.nan
         row["idle_share"] = idle[arm, seed]
+
         charge = Charge(math.nan, math.nan, math.nan, math.nan)
         if target and (probe := arrivals[arm, seed].probe):
             entry = entries.get((arm, seed), {"arm": arm, "seed": int(seed)})
@@ -183,6 +187,7 @@ def per_seed_with_notes(results: RunData) -> tuple[pd.DataFrame, dict[str, str]]
             row[to_target] = arrivals[arm, seed].spent(column)
             row[to_model] = row[to_target] + getattr(charge, column)
         rows.append(row)
+
     frame = pd.DataFrame(rows, columns=["arm", "seed", *final, "steps_per_s", "idle_share", *spent_columns(scenario)])
     if any(len(piece) for piece in results.pieces("logs", ["seed"])):
         frame = frame.join(last_logged(results), on=["arm", "seed"])

@@ -114,6 +114,7 @@ def main() -> None:
     configure_streams()
     handle_signals()
     reduce_gc_frequency()
+
     try:
         with one_call():
             if follow_rank_0(sys.argv[1:]):

@@ -102,12 +102,14 @@ def parse_vary_option(options: list[str], flag: str = "--vary") -> dict[str, lis
         prefix = varied_arm[0] if varied_arm else ""
         key, equals, values = map(str.strip, option.removeprefix(prefix).partition("="))
         key = prefix + key
+
         if not equals or not all(key.split(".")):
             raise InputError(f"{flag} {_truncate(option)}: must be KEY=V1,V2, as in {flag} workers=8,16")
         if key in grid:
             raise InputError(
                 f"{flag} {_truncate(option)}: '{key}' is already varied; give all its values in one {flag}"
             )
+
         try:
             grid[key] = yaml12.read(f"[{values}]")
         except yaml.YAMLError:

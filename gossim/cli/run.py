@@ -104,12 +104,15 @@ def run_command(
         from ..analysis.controls.arms import reject_with_controls
 
         reject_with_controls(**against_controls)
+
+    # The command that is suggested at the end repeats these options.
     repeated: dict[str, Any] = {"--set": changes, "--out": out, "--device": device, "--jobs": jobs}
     repeated |= {"--no-gradients": no_gradients, "--no-limits": no_limits}
     processes = real_processes(context, verify, patience) if real else None
     announce_reading(scenario, quiet)
     stopwatch = Stopwatch() if profile else None
     notes = new_console(stderr=True, quiet=quiet)
+
     with (stopwatch or NullStopwatch()).share("preparing"), _errors_prefixed_with_path(scenario):
         on_device = {} if device is None else {"device": device}
         flags = {"real": real, "times_of": times_of, "controls": controls}
@@ -123,6 +126,7 @@ def run_command(
             loaded = requested_scenario(scenario, out, load, grid, controls, times_of, str(scenario))
         else:  # bad input is reported before the slow imports
             loaded = load_with_changes(scenario, changes, on_device, grid)
+
         if split is None:
             reads = any(arm.algorithm.reads_values() for arm in loaded.arms.values())
             split = not (no_gradients or real or reads) and len(loaded.arms) * loaded.repeats < world_size()
@@ -130,6 +134,7 @@ def run_command(
         show_warnings(loaded.warnings, quiet)
         if not no_limits:
             require_memory_for_ranks(loaded, not no_gradients, split or real)
+
         from ..runner.progress_bars import LiveProgress
         from ..runner.run import prepare_run
 
@@ -146,18 +151,21 @@ def run_command(
                 raise
             notes.print("interrupted; the same command continues from the trials that have finished")
             raise typer.Exit(INTERRUPTED) from None
+
     if real or times_of:
         notes.print(preface(loaded, times_of), highlight=False, markup=False)
     store = plan.directory
     assert store is not None
     with _errors_prefixed_with_path(scenario):
         results, failure = _run_with_bars(plan, store, sources, notes)
+
     console = new_console(quiet=quiet)
     show_answer(console, results, details)
     if controls and plan.identity.with_gradients:
         console.print("Only the controls were tuned in this run, on separate seeds.")
     if isinstance(failure, Terminated):  # exit promptly; `gossim plot` can draw the figures later
         raise typer.Exit(INTERRUPTED)
+
     written, failure = _write(partial(write_files, results, store, jobs, report, log), failure, stopwatch, console)
     console.print()
     is_unusual = report or log or failure or results.manifest.get("device") == "cuda"
@@ -166,6 +174,7 @@ def run_command(
         console.print(f"{device}{written}tables in {store.path}", highlight=False, markup=False, soft_wrap=True)
     if written:
         show_overview(console, store, details)
+
     if isinstance(failure, KeyboardInterrupt):
         raise typer.Exit(INTERRUPTED)
     with_controls = None if any(against_controls.values()) else controls_command(scenario, repeated)

@@ -70,11 +70,13 @@ class ScipyDistribution(Distribution):
     def _check_parameters(self) -> ScipyDistribution:
         if known_valid(self.distribution, self.__pydantic_extra__):
             return self
+
         known = continuous_distributions()
         if self.distribution not in known:
             raise rule_error(
                 f"unknown distribution '{self.distribution}'{nearest(self.distribution, [*DISTRIBUTIONS, *known])}"
             )
+
         family = known[self.distribution]
         given = self.__pydantic_extra__
         shapes = [shape.strip() for shape in (family.shapes or "").split(",") if shape.strip()]
@@ -85,6 +87,7 @@ class ScipyDistribution(Distribution):
         missing = [shape for shape in shapes if shape not in given]
         if missing:
             raise rule_error(f"{self.distribution} needs {' and '.join(missing)}")
+
         try:
             with warnings.catch_warnings():
                 warnings.simplefilter("error")

@@ -109,6 +109,7 @@ def cost(
     steps, end_s = run_length(arm, size_bytes)
     probes = arm.probe.grid.intervals_until(end_s) + 2
     peers = arm.algorithm.peers_each(arm) if arm.workers > 1 else 0
+
     events = {
         "gradient steps (until, workers, compute.time_s)": steps * arm.accumulate + arm.workers,
         "messages (until, workers, compute.time_s, topology)": steps * peers if peers else 0,
@@ -117,6 +118,7 @@ def cost(
         "measurements of a worker (until, workers, probe.every_s)": probes * arm.workers,
         "failures and slow intervals (until, workers, faults, compute.stragglers)": _state_changes(arm, end_s),
     }
+
     per_probe = arm.workers * (1 + arm.probe.modes + arm.probe.pairwise * (arm.workers - 1) / 2)
     rows = min(probes * per_probe, STORED_ROWS + 2 * per_probe) if stored else seeds * probes * per_probe
     rows += min(steps, TIMELINE_INTERVALS) * INTERVAL_ROWS
@@ -126,6 +128,7 @@ def cost(
         "for workers and links (workers, topology)": arm.workers * (WORKER_BYTES + link_bytes),
         "for tables (probe.every_s, workers, until, repeats)": rows * TABLE_ROW_BYTES + seeds * TASK_BYTES,
     }
+
     work_s = TASK_S + sum(events.values()) * EVENT_S
     if gradients and arm.problem:
         memory["for torch (the scenario)"] = TORCH_BYTES

@@ -75,6 +75,7 @@ def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
         or methods_used(type(arm.algorithm)) & NEED_OWN_BUFFER
     ):
         return None
+
     row_bytes = parameter_bytes(arm)
     workers, size_bytes = ROOM[device]
     most = min(MAX_RUNS, min(workers, size_bytes // row_bytes) // arm.workers)
@@ -83,6 +84,7 @@ def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
     is_slow |= device == "cpu" and arm_footprint(arm).activations * arm.batch_sizes[0] > MAX_GROUPED_ACTIVATIONS
     if most < 2 or row_bytes >= LARGE_ROW_BYTES[device] or estimate.steps < MIN_GROUPED_STEPS or is_slow:
         return None
+
     rate = None if isinstance(arm.optimizer.learning_rate, tuple) else {"optimizer": {"learning_rate"}}
     return BatchingKey(
         arm.model_dump_json(include={"problem", "dtype", "device"}), arm.model_dump_json(exclude=rate), most

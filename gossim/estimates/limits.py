@@ -62,6 +62,7 @@ def require_feasible(
     hint = "; --no-limits runs it anyway" if has_override else ""
     if gradients:
         _require_values_fit(scenario, dims, hint)
+
     costs = {
         name: cost(arm, seeds, gradients, stored, dims.get(name), on_gpu=on_gpu) for name, arm in scenario.arms.items()
     }
@@ -70,6 +71,7 @@ def require_feasible(
         arms = {name: arm for name, arm in scenario.arms.items() if arm.problem and arm.device != "cpu"}
         memory = {name: gpu_memory(arm, dims.get(name), gpu_bytes()) for name, arm in arms.items()}
         _require_memory(memory, gpu_bytes(), "the GPU", hint)
+
     name = max(costs, key=lambda name: sum(costs[name].events.values()))
     events = seeds * sum(sum(arm_cost.events.values()) for arm_cost in costs.values())
     dominant = f"{_largest(costs[name].events, _count)} in arm '{name}'"
@@ -78,10 +80,12 @@ def require_feasible(
     if not events <= EVENTS.maximum:
         rule = f"would take about {_count(events)} events, but the limit is {_count(EVENTS.maximum)}"
         raise ScenarioRejected(f"{rule}: {dominant}{hint}")
+
     for name, arm_cost in costs.items():
         if not arm_cost.bytes_sent <= BYTES_SENT.maximum:
             rule = "more than tables can count (network.message_bytes, problem.model, until, workers)"
             raise ScenarioRejected(f"arm '{name}': would send about {arm_cost.bytes_sent:.2g} bytes, {rule}")
+
     seconds = seeds * sum(arm_cost.work_s for arm_cost in costs.values())
     needs = (
         f"about {_count(events)} events, {seconds / 3600:,.0f} hours of one core, {readable_bytes(needed)} of memory"

@@ -92,11 +92,13 @@ class ParameterBuffer:
             self._execute(batches, indices, list(schedule.rates))
 
     def _execute(self, batches: list[Batch], indices: Any, rates: list[tuple[Any, Any]]) -> None:
+        # One tensor holds the coefficients of the whole window, because creating one per batch is slow.
         sums = [batch for batch in batches if batch.kind is Combine]
         numbers = self._by_lane([number for batch in sums for number in batch.details])
         sizes = [len(batch.outs) for batch in sums for _ in range(len(batch.reads) // len(batch.outs))]
         coefficients = iter(numbers.split_with_sizes(sizes))
         steps = [self._common(factors) for factors in zip(*rates, strict=True)]
+
         for (_, kind, values, read_values, details), reads, outs in zip(batches, indices, indices, strict=True):
             if kind is Combine:
                 columns = [next(coefficients) for _ in range(len(read_values) // len(values))]

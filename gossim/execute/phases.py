@@ -22,6 +22,8 @@ class Phases:
     def of(self, op: Op) -> int:
         written = self.written
         read = self.read
+
+        # Rows are overwritten here, so an operation also waits for the last read of the row that it writes.
         if isinstance(op, LocalSteps):
             first = (max(written[op.row], read[op.row]) // WAVE + 1) * WAVE
             phase = first + (op.steps - 1) * WAVE

@@ -135,6 +135,7 @@ class Recorder:
         server = rows[-1] if stats.served else None
         rows = rows[: len(stats.by_worker.steps)]
         mean, distances, layers, squared_bias, pairwise, modes = spread(rows, stats, self.extras)
+
         model = mean if server is None else server
         problem = self._problem_at(stats)
         losses = self._losses(problem, model, stats)
@@ -143,6 +144,7 @@ class Recorder:
         measured = Measurements(
             distances, losses.columns(), layers=layers, squared_bias=squared_bias, pairwise=pairwise, modes=modes
         )
+
         if self.probe.running_average:
             measured = measured._replace(scored_model=model.to("cpu", copy=True).numpy())
         if self.probe.gradient_gap:
@@ -152,6 +154,7 @@ class Recorder:
             local = {m: problem.local_losses(stacked(rows[m]), m).columns() for m in scored}
             columns = losses.columns() | self._over_workers(local)
             measured = measured._replace(losses=columns, own_models=[*local.items()])
+
         if self.probe.suboptimality:
             gap = self.gap(to_numpy(model)) if self.gap else losses.train_loss
             measured = measured._replace(losses={**measured.losses, SUBOPTIMALITY: gap})
@@ -160,6 +163,7 @@ class Recorder:
             measured = measured._replace(losses={**measured.losses, **custom})
         if self.observed.with_values:
             measured = measured._replace(parameters=to_numpy(stacked(rows)))
+
         if stats.is_last and self.observed.with_final_scores and server is None and any(distances[m] for m in present):
             measured = measured._replace(final_scores=self._final_scores(rows, stats, measured))
         if stats.is_last and self.save_models != "none":

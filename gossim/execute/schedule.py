@@ -85,6 +85,9 @@ class Schedule:
         waves: dict[int, int] = defaultdict(int)  # the last wave of each worker
         probed = 0  # the phase of the last probe
         sums: dict[tuple[Any, ...], int] = {}  # the value of each linear combination
+
+        # Each result is a new value, and `rows` maps a row to its latest one. Nothing is overwritten, so an operation
+        # waits only for its inputs, and a copy is merely a second name.
         for op in ops:
             value = len(phases)
             if type(op) is Combine:
@@ -92,6 +95,7 @@ class Schedule:
                 if len(terms) == 1 and terms[0][0] == 1:
                     rows[out] = rows[terms[0][1]]
                     continue
+
                 phase = 1
                 reads = []
                 coefficients = []
@@ -101,33 +105,41 @@ class Schedule:
                     coefficients.append(coefficient)
                     if phases[read] >= phase:
                         phase = phases[read] + 1
+
+                # Workers that form the same combination, such as a common mean, share its value.
                 equal = sums.setdefault((*reads, *coefficients), value)
                 if equal != value:
                     rows[out] = equal
                     continue
                 groups[phase, Combine, len(reads)].append((value, reads, coefficients))
+
             elif type(op) is Grad:
                 out, at, worker, step = op
+                # Gradients wait for the next wave, so that those of many workers are computed in one call.
                 wave = max(phases[rows[at]] // WAVE, waves[worker]) + 1
                 waves[worker] = wave
                 phase = wave * WAVE
                 groups[phase, Grad, 1].append((value, (rows[at],), (first + worker, step)))
+
             elif type(op) is LocalSteps:
                 out, worker, step, count = op[:4]
                 wave = phases[rows[out]] // WAVE
                 rates = self.rates.setdefault(op[4:], len(self.rates))
                 self._local.append((wave + 1, count, value, rows[out], first + worker, step, rates))
                 phase = (wave + count) * WAVE
+
             elif type(op) is Apply:
                 out = op.out
                 reads = [rows[row] for row in op.rows]
                 phase = 1 + max([phases[read] for read in reads], default=0)
                 groups[phase, Apply, (type(op.function), len(op.rows))].append((value, reads, op.function))
+
             elif type(op) is Probe:
                 reads = [rows[row] for row in op.rows]
                 probed = max(probed, 1 + max([phases[read] for read in reads]))
                 self._probes.append(Batch(probed, Probe, (), reads, (tenant, op.stats)))
                 continue
+
             rows[out] = value
             phases.append(phase)
 
@@ -178,17 +190,22 @@ class Schedule:
         lengths = list(map(len, parts))
         count = len(self._phases)
         values = np.fromiter(itertools.chain.from_iterable(parts), np.int64, sum(lengths))
+
+        # A batch reads before it writes, so its results may take the slots of its inputs.
         part_times = np.arange(len(parts)).reshape(-1, 2)
         if combines_in_turn:
             sums = [number for number, batch in enumerate(batches) if batch.kind is Combine]
             part_times[sums] = part_times[sums, ::-1]
         times = np.repeat(part_times.ravel(), lengths)
+
         first = np.full(count, len(parts))
         last = np.full(count, -1)
         np.minimum.at(first, values, times)
         np.maximum.at(last, values, times)
         for tenant in tenants:
             last[list(tenant.rows.values())] = len(parts)
+
+        # The first and last uses in order of time. A complemented number stands for a last use.
         new = np.arange(self.slots, count)
         ending = np.flatnonzero(last < len(parts))
         order = np.argsort(np.concatenate([first[new], last[ending]]), kind="stable")
@@ -202,6 +219,7 @@ class Schedule:
             else:
                 slot_of[value] = self.slots
                 self.slots += 1
+
         for tenant in tenants:
             tenant.rows = {row: slot_of[value] for row, value in tenant.rows.items()}
         return np.array(slot_of)[values], lengths

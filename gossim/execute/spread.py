@@ -83,6 +83,7 @@ def spread(rows: Rows, stats: ProbeStats, extras: Extras) -> Spread:
     has_extras = extras.layers or extras.true_mean is not None or extras.pairwise or extras.modes is not None
     if not has_extras and _are_equal(rows):
         return Spread(rows[0] + 0.0, [0.0] * len(rows), {}, None, None, None)  # like any mean, it has no −0.0
+
     present = stats.participants
     xp = library_of(rows[0])
     mean = xp.empty_like(rows[0])
@@ -90,12 +91,15 @@ def spread(rows: Rows, stats: ProbeStats, extras: Extras) -> Spread:
     count = len(rows)
     dim = len(rows[0])
     shares = None if stats.counts_for is None else xp.asarray(stats.shares, **wide)
+
+    # Sums are taken in float64. A tile of columns at a time avoids such a copy of all parameters.
     tile = TILE_ELEMENTS * (64 if is_on_gpu(mean) else 1)
     width = dim if count * dim <= MAX_UNTILED_ELEMENTS else min(dim, max(MIN_COLUMNS, tile // count))
     begins = range(0, dim, width)
     ends = itertools.accumulate(extras.layers.values())
     spans = dict(zip(extras.layers, itertools.pairwise([0, *ends]), strict=True))
     layer_norms = {name: list[Array]() for name in spans}
+
     # All allocated before the loop: small tensors that outlive an iteration would fragment the heap.
     buffer = xp.empty(count * width, **wide)
     norms = xp.empty((len(begins), count), **wide)
@@ -104,11 +108,13 @@ def spread(rows: Rows, stats: ProbeStats, extras: Extras) -> Spread:
     bias = xp.zeros(1, **wide)
     apart = xp.zeros(pairs if extras.pairwise else 0, **wide)
     along = xp.zeros(0 if extras.modes is None else count, **wide)
+
     with one_thread_for(mean):
         for number, begin in enumerate(begins):
             columns = slice(begin, min(begin + width, dim))
             offsets = _fill(buffer[: count * (columns.stop - begin)].reshape(count, -1), rows, columns)
             first, drift = vectors[:, : columns.stop - begin]
+
             # Offsets from the first row, so that equal rows have a distance of exactly 0, whatever their number.
             first[:] = offsets[present[0]]
             offsets -= first
@@ -123,6 +129,7 @@ def spread(rows: Rows, stats: ProbeStats, extras: Extras) -> Spread:
             mean[columns] = first
             offsets -= drift
             norms[number] = xp.linalg.vector_norm(offsets, axis=1)
+
             if extras.true_mean is not None:
                 bias += xp.square(first - extras.true_mean[columns]).sum()
             if extras.modes is not None:
@@ -131,6 +138,7 @@ def spread(rows: Rows, stats: ProbeStats, extras: Extras) -> Spread:
                 if start < columns.stop and begin < stop:
                     part = offsets[present, max(start - begin, 0) : stop - begin]
                     layer_norms[name].append(xp.linalg.vector_norm(part, axis=1))
+
     return Spread(
         mean,
         _joined(norms).tolist(),

@@ -148,15 +148,19 @@ def _plot_disagreement(
     apart = disagreement(results, frame, measure)
     if apart is None:
         return None
+
     figure, axes = single_panel()
     draw_disagreement(results, apart, axes)
     axes.set(xlabel="; ".join(filter(None, [results.time_label, band(apart.curves)])), ylabel=label)
     axes.set_title(title(results, measure.replace("_", " ").capitalize()))
+
     if measure == "consensus_distance" and (hidden := hidden_sawteeth(results, apart.curves)):
         note = f"{', '.join(hidden)}: 0 after each average, which the curve misses"
         axes.set_xlabel(f"{axes.get_xlabel()}\n{as_text(note)}")
     if theory:
         _draw_predictions(results, axes, set(frame.loc[frame[measure] > 0, "arm"].unique()))
+
+    # A logarithmic axis cannot show 0, so the legend reports it.
     subject = "a seed " if results.scenario.repeats > 1 else ""
     for line in axes.get_lines():
         for arm, time_s in apart.agreed_s.items():

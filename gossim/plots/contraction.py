@@ -30,6 +30,7 @@ def contraction(results: RunData) -> Figure | None:
             measured.setdefault(name, {})[seed] = factors
     if not measured:
         return None
+
     import seaborn as sns  # slow to import
 
     figure, axes = single_panel()
@@ -42,16 +43,19 @@ def contraction(results: RunData) -> Figure | None:
         sns.lineplot(
             rows.reset_index(drop=True), x="steps", y="factor", units="seed", estimator=None, ax=axes, **faint, **marks
         )
+
         late = np.mean([late_factor(factors) for factors in measured[name].values()])
         axes.plot(
             [], [], **marks, color=look["color"], label=as_label(f"{name}: measured, {late:.4f} in the second half")
         )
+
         entries = [entry for entry in results.manifest["runs"] if entry["arm"] == name]
         if predicted := [entry["spectral_factor"] for entry in entries if entry.get("spectral_factor") is not None]:
             factor = float(np.mean(predicted))
             darker = [0.55 * part for part in look["color"]]
             label = as_label(f"{name}: spectral prediction, {factor:.4f}")
             axes.axhline(factor, color=darker, linestyle="--", linewidth=points(2), label=label)
+
     notes = ["steps per worker"]
     if any(len(by_seed) > 1 for by_seed in measured.values()):
         notes.append("one line per seed")

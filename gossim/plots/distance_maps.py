@@ -91,6 +91,7 @@ def pairwise_distances(results: RunData) -> Figure | None:
     shown = {name: maps for name in arms if arms[name].probe.pairwise and (maps := _snapshots(results, name, count))}
     if not shown:
         return None
+
     columns = max(map(len, shown.values()))
     figure = Figure(figsize=inches(max(8, 5 * columns), 1.2 + (4 if columns > 1 else 5) * len(shown)))
     for row, (name, maps) in zip(figure.subplots(len(shown), columns, squeeze=False), shown.items(), strict=True):
@@ -103,6 +104,7 @@ def pairwise_distances(results: RunData) -> Figure | None:
             )
         for axes in row[len(maps) :]:
             axes.remove()
+
     figure.suptitle(title(results, "Distances between workers"))
     absent = _absent_note(cells for maps in shown.values() for cells in maps.values())
     notes = ["worker", r"colour: $\|x_m - x_n\|$, scaled per panel", f"seed {results.scenario.seed}"]

@@ -66,11 +66,13 @@ def loss_by_steps(results: RunData) -> Figure | None:
     curves = by_steps(results, results.probes, measure)
     if curves.empty:
         return None
+
     workers = curves["arm"].map({arm: settings.workers for arm, settings in results.scenario.arms.items()})
     curves["steps_per_worker"] = curves["gradient_steps"] / workers
     counts = sorted(set(workers))
     if len(counts) > 1:
         return _two_panels(results, curves, measure)
+
     M = counts[0]
     figure, axes = single_panel()
     lines(results, curves, axes, "steps_per_worker", measure)

@@ -147,6 +147,7 @@ def _curves(results: RunData, arms: list[str]) -> _Section | None:
     curves = by_time(results, probes, measure)
     if curves.empty:
         return None
+
     panels: list[Callable[[Axes], None]] = []
     subjects = []
     apart = disagreement(results, probes, "consensus_distance")
@@ -154,9 +155,11 @@ def _curves(results: RunData, arms: list[str]) -> _Section | None:
         apart = apart._replace(
             curves=by_time(results, probes, apart.measure), logarithmic=None, agreeing=[], agreed_s={}
         )
+
     if measure != "gradient_steps" or not apart:
         panels.append(partial(_draw_progress, results, curves, measure))
         subjects.append(_name_of(measure))
+
     drawn = set(curves["arm"])
     note = ""
     if apart:
@@ -164,6 +167,7 @@ def _curves(results: RunData, arms: list[str]) -> _Section | None:
         note = _about_zeros(results, apart)
         panels.append(partial(_draw_distance, results, apart))
         subjects.append("consensus distance")
+
     subject = " and ".join(subjects)
     heading = _heading(subject[0].upper() + subject[1:], band(curves), _some_of(shown, arms))
     return _Section(heading, 3.9, panels, partial(_arm_entries, results, shown, drawn), note)

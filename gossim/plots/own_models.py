@@ -29,6 +29,7 @@ def own_models(results: RunData) -> Figure | None:
     curves = {name: rows for name in PANELS if name in probes and len(rows := by_time(results, probes, name))}
     if "own_test_loss" not in curves:
         return None
+
     figure, grid = panels(len(curves), 12, 3.6)
     grid[1].sharey(grid[0])
     for axes, (name, aligned) in zip(grid, curves.items(), strict=True):
@@ -42,6 +43,7 @@ def own_models(results: RunData) -> Figure | None:
                 axes.fill_between(
                     arm_rows["time_s"], arm_rows[name], arm_rows[worst], color=colour, alpha=0.2, linewidth=0
                 )
+
     for axes, name in zip(grid, curves, strict=True):
         axes.set_title(PANELS[name][0])
         label_measure(results, axes, name, PANELS[name][1])

@@ -114,6 +114,7 @@ def style(width_inches: float | None = None, look: Look | None = None) -> Iterat
         installed = set(fontManager.get_font_names())
         latex = _look.get().latex
         families = [font for font in LATEX_FONTS if font in installed] if latex else ["sans-serif"]
+
         with (
             _STYLE_LOCK,
             matplotlib.style.context(["seaborn-v0_8-whitegrid", sizes]),  # importing seaborn itself takes a second

@@ -31,6 +31,7 @@ def time_shares(results: RunData) -> Figure | None:
     shares = {arm: fractions for arm, fractions in shares.items() if not fractions.empty}
     if not shares:
         return None
+
     figure, grid = panels(
         len(shares), width=12, height=None, ratios=[max(len(fractions), 2) + 1.5 for fractions in shares.values()]
     )
@@ -40,12 +41,14 @@ def time_shares(results: RunData) -> Figure | None:
         axes.set(yticks=range(len(fractions)), yticklabels=fractions.index)
         axes.set_ylim(len(fractions) - 0.4, -0.6)
         axes.grid(axis="y", visible=False)
+
     grid[-1].xaxis.set_major_formatter(PercentFormatter(1))
     counts = results.activities.groupby("arm")["seed"].nunique()
     seeds = f", all {format_counts(counts)} seeds together" if counts.max() > 1 else ""
     for axes in bottom_panels(grid):
         axes.set_xlabel(f"share of the {results.time_words}{seeds}; bold numbers: share spent computing")
     figure.suptitle(title(results, "How the workers spend their time"))
+
     seen = {kind for fractions in shares.values() for kind in fractions.columns[fractions.any()]}
     patches = {kind: mpl.patches.Patch(color=colour) for kind, colour in ACTIVITIES.items() if kind in seen}
     return finish_figure(figure, patches)
@@ -93,6 +96,7 @@ def _draw_stacked_bars(axes: Axes, fractions: pd.DataFrame) -> None:
             linewidth=points(0.8),
         )
         left += fractions[kind]
+
     for row, share in enumerate(fractions["computing"]):
         axes.annotate(
             ">99%" if 0.995 <= share < 1 else f"{share:.0%}",

@@ -72,11 +72,14 @@ def build(
     torch_dtype = DTYPES[dtype]
     if isinstance(spec, Formula):
         return _formula_problem(spec, settings.batch_sizes(workers), seed, torch_dtype, device, settings.given_start())
+
     assert settings.data is not None
     settings.require_samples()
     autocast = getattr(torch, settings.autocast) if settings.autocast else None
     if autocast and torch_dtype == torch.float64:
         raise InputError(f"problem.autocast = {settings.autocast}: has no effect on float64; set dtype: float32")
+
+    # Samples do not depend on the seed, so problems that run together share one copy on the device.
     if isinstance(like, SupervisedProblem):
         samples = like.samples
     else:
@@ -86,15 +89,18 @@ def build(
         samples.measure_on(dict(settings.evaluate))
         if spec.known:
             samples.limit_labels()
+
     order: Sampling = Reshuffled(settings.reshuffle_every) if settings.reshuffle_every else settings.sampling
     if settings.batch_size == "all":
         order = "in_order"
     sampling = settings.batch_sizes(workers, seed), order
+
     objective = settings.loss_function(), settings.measured_metrics
     ignored = getattr(objective[0], "ignored", None)
     if ignored not in (None, IGNORED) and samples.original_labels:
         rule = "the labels of a file are renumbered; pass the data as arrays instead"
         raise InputError(f"problem.loss: ignore_index = {ignored} cannot be applied, because {rule}")
+
     assigned = worker_indices(settings.data, workers, seed)
     try:
         with repeatable(device, "float32"):  # its trial gradients are compared with tolerances that TF32 would exceed
@@ -109,6 +115,7 @@ def build(
             f"{error}; {renumbering(data)}, and the model is built for {data.classes} classes. To keep the classes of "
             "the file, use a custom model with a fixed number of outputs"
         ) from None
+
     require_start_size(settings, workers, problem.dim)
     if settings.metrics and (samples.batches or not (problem.objective.convention.is_standard and problem.loss.known)):
         _require_defined_metrics(problem)

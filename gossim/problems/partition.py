@@ -276,9 +276,11 @@ class Classes(Partition):
                 f"{rule} {workers} workers would have {workers * self.per_worker} of {len(classes)} classes, but every "
                 "sample must belong to a worker"
             )
+
         random = stream(seed, Purpose.PARTITION)
         order = random.permutation(classes)
         places = np.arange(workers * self.per_worker) % len(classes)
+
         shares: list[list[np.ndarray]] = [[] for _ in range(workers)]
         for place, label in enumerate(order):
             holders = np.flatnonzero(places == place) // self.per_worker

@@ -147,12 +147,14 @@ class ProblemSettings(Frozen):
         data = self.data
         if not isinstance(data, ReadSpec) or "task" not in type(data).model_fields or "task" in data.model_fields_set:
             return self
+
         inferred = inferred_tasks()
         keys = str(sorted(data.model_dump(exclude_unset=True, exclude={"partition"}).items()))
         if self.step and isinstance(data, DataFactory):
             return self
         with suppress(InputError):  # the run reports the error
             inferred[keys] = data.tasks()
+
         possible, usual = inferred.get(keys, ANY_TASK)
         candidates = [task for task in possible if self._supports(task)] or possible[:1]
         if usual not in candidates and self._is_class_loss:
@@ -216,6 +218,7 @@ class ProblemSettings(Frozen):
                 shown = [metric.name for metric in self.metrics]
                 raise broken_at(("metrics",), shown, f"the model '{self.model.name}' has no metrics; remove this key")
             return self
+
         task = task_of(self.data)
         task_names = {"classification": "classification", "regression": "regression", "tokens": "token prediction"}
         if task not in self.model.tasks:
@@ -225,6 +228,7 @@ class ProblemSettings(Frozen):
         if self.loss not in (None, DEFAULT_LOSS[task]) and ":" not in self.loss and not is_free:
             rule = f"{task_names[task]} needs {DEFAULT_LOSS[task]} or a custom loss, package.module:function"
             raise broken_at(("loss",), self.loss, rule)
+
         for place, metric in enumerate(self.metrics or ()):
             # The labels of a custom loss may be masks. The built problem checks that its outputs are their scores.
             may_have_masks = metric.name == "accuracy" and self._is_custom and self._has_any_shapes
@@ -237,6 +241,7 @@ class ProblemSettings(Frozen):
                 raise broken_at(
                     ("metrics", place), metric.name, f"an earlier metric already has the column {metric.column}"
                 )
+
         if self.data.partition.groups is not None and self.data.name not in ("csv", "npz"):
             rule = f"applies only to csv and npz; problem.data = {self.data.name} has no partition columns"
             raise broken_at(("data", "partition"), "column", rule)
@@ -326,12 +331,14 @@ class ProblemSettings(Frozen):
         for key in ("data", "batch_size"):
             if self.model.needs_data and getattr(self, key) is None:
                 raise broken_at((key,), None, f"is required by the model '{name}'", MISSING)
+
         if not self.model.learns and self.batch_size is not None:
             raise broken_at(("batch_size",), self.batch_size, f"the model '{name}' has no gradients; remove this key")
         if self.batch_size == "all" and self.data is None:
             raise broken_at(("batch_size",), "all", f"the model '{name}' has no samples; remove this key")
         if self.batch_size == "all" and self.reshuffle_every:
             raise broken_at(("reshuffle_every",), self.reshuffle_every, "has no effect with batch_size: all")
+
         if self.data is None and self.sampling != "with_replacement":
             raise broken_at(("sampling",), self.sampling, f"the model '{name}' has no samples; remove this key")
         if self.data is None and (every := self.reshuffle_every):
@@ -343,6 +350,7 @@ class ProblemSettings(Frozen):
         count = self.evaluate.validation_samples
         if count and self.data and self.data.validation is None:
             raise broken_at(("evaluate", "validation_samples"), count, "needs problem.data.validation")
+
         for key, advice in (("autocast", "remove this key"), ("start_from", "use problem.start")):
             if self.data is None and getattr(self, key):
                 raise broken_at((key,), getattr(self, key), f"the model '{name}' is not a neural network; {advice}")

@@ -124,18 +124,21 @@ class Checkpoints:
         self.resumed = resumed
         self.advance = advance
         self.further = further
+
         self._ends = deque([(0.0, 0)] * 2, maxlen=2)  # the time and the steps after the last two windows
         self.begun_s = time.monotonic()
         self.due_s = time.monotonic() + every_s
         self.windows = self.digest = 0
         self.is_quick = False
         self.chunk_s = min(REPORT_S, max(every_s / CHECKS_PER_INTERVAL, QUICK_S))
+
         self.values = np.zeros((0, 0))
         self.reads = array("d")
         self._replayed = 0  # the position in `reads` during the replay
         self._read_elements = 0  # of all vectors in `reads`
         self._can_save = record.parts is not None
         self.has_warned = False
+
         self.ahead: Position | None = agreed(self._load())
         if self.ahead and self.ahead.simulated != len(world.workers):
             raise OtherWorld
@@ -290,6 +293,7 @@ class Checkpoints:
         archive = parts.read(path, without=VALUES)
         if archive is None:
             return None
+
         with suppress(InputError, KeyError, TypeError, ValueError, OSError, zipfile.BadZipFile):
             about = json.loads(archive[ABOUT])
             rows = list(about["rows"])
@@ -300,11 +304,13 @@ class Checkpoints:
             position = Position(
                 int(about["windows"]), int(about["digest"]), rows, seconds, waves, [*copies.items()], simulated
             )
+
             with zipfile.ZipFile(path) as whole, whole.open(VALUES) as file:  # read in chunks, without a second copy
                 self.values = np.lib.format.read_array(file, allow_pickle=False)
             stored = set(rows) - copies.keys()
             frames = frames_in(archive, PROBED)
             pieces = parts.pieces(record.place, record.arm, record.seed, int(about["pieces"]))
+
             if pieces is not None and len(self.values) == len(stored) and stored.issuperset(copies.values()):
                 if AVERAGE in archive:
                     saved = np.lib.format.read_array(io.BytesIO(archive[AVERAGE]), allow_pickle=False)

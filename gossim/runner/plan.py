@@ -55,16 +55,20 @@ def plan_run(
         raise InputError(f"executor = {NUMPY!r}: runs only on this machine, so it accepts no cluster")
     if not real:
         check_backend(cluster, jobs)
+
     directory = checked_directory(out, log, checkpoint_every_s)
     if directory and (start := model_read_from(directory, scenario)):
         remedy = "copy that file elsewhere, or choose another --out"
         raise InputError(f"problem.start_from = {start!r}: a run in {out} would replace it; {remedy}")
+
     scenario = with_times_of(scenario, times_of, directory)
     identity = Identity.of(scenario, gradients, executor, real)
     if real or (isinstance(cluster, Backend) and cluster.splits):
         _reject_indivisible_arms(scenario, "--real" if real else "--split")
     if real:
         cluster = _real_processes(scenario, identity, cluster, jobs, verify)
+
+    # A finished run can be shown on a machine that is too small to compute it.
     is_stored = directory is not None and not force and stored_state(directory, scenario, identity) == "finished"
     if limits and not is_stored:
         require_feasible(scenario, identity.with_gradients, directory is not None)
@@ -102,10 +106,12 @@ class RunPlan:
             if directory.path.parent.name != TRIALS:
                 tell_once(f"{directory.path}: already holds this run; --force runs it again")
             return Results.of(directory.read(imports=True))
+
         with (self.resources.stopwatch or NullStopwatch()).share("preparing"):
             store, jobs = self.prepare(progress)
         store.sources = sources
         expect_work(lambda: Workload.of_runs([self.scenario]))
+
         on_gpu = store.identity.device == "cuda"
         with open_backend(self.cluster, jobs, on_gpu) as backend, directory.reserved() if directory else nullcontext():
             if directory and not self.force:  # another process may have started this run in the meantime
@@ -113,6 +119,7 @@ class RunPlan:
                 if state == "finished":
                     return Results.of(directory.read(imports=True))
                 store.resumes = state == "unfinished"
+
             try:
                 run_tasks([store], backend, progress, _raise_error)
             except (RunError, KeyboardInterrupt) as error:

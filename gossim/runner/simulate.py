@@ -79,6 +79,7 @@ def simulate(
     record = _recording(task, resources)
     raised: BaseException | None = None
     path = restart_reason
+
     try:
         path = (planes or partial(_run_planes, restart_reason=restart_reason))(task, resources, progress, record, entry)
         entry |= {"status": "complete", **_further_results(task, record)}
@@ -99,6 +100,7 @@ def simulate(
         else:
             entry["status"] = "interrupted" if isinstance(error, KeyboardInterrupt) else "failed"
             raised = error
+
     if isinstance(raised, OutOfMemory):
         release_memory()
     with (resources.stopwatch or NullStopwatch()).share("writing"):
@@ -135,6 +137,7 @@ def _run_planes(
     with plane.run_context(), task_threads(task, resources.threads):
         with watch.share("events"):
             world, path = lockstep.begin(task, plane, partial(new_world, task, arm), restart_reason)
+
         is_resuming = resources.parts is not None and resources.parts.checkpoint(task.place, task.seed).exists()
         try:
             _run_windows(task, resources, progress, world, plane, record)
@@ -292,6 +295,7 @@ def _run_together(clocks: list[list[_Member]]) -> None:
         for members, world, lanes in zip(clocks, worlds, buffer.lanes, strict=True):
             for member, lane in zip(members, lanes, strict=True):
                 member.begin(world, lane)
+
     ahead = [world.checked_windows(*window_size(len(world.workers), row_bytes), needs_own_buffer) for world in worlds]
     while active := [clock for clock, members in enumerate(clocks) if not all(member.outcome for member in members)]:
         with buffer.run_context(), task_threads(task, resources.threads):
@@ -299,6 +303,7 @@ def _run_together(clocks: list[list[_Member]]) -> None:
                 windows = {clock: window for clock in active if (window := next(ahead[clock], None)) is not None}
             with watch.share("combining"):
                 buffer.run((clock, window, rows_in_use(worlds[clock])) for clock, window in windows.items())
+
         with watch.share("writing"):
             for clock, members in enumerate(clocks):
                 for member in members:

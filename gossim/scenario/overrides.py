@@ -245,6 +245,7 @@ def set_path(data: Any, path: str, value: Any, source: str) -> None:
             rule = f"'{part}' is {short(inner)}, not a mapping or a list; set it as a whole"
             raise ScenarioError(source, [Violation((path,), value, rule)])
         node = inner
+
     if isinstance(node, list):
         if not (last.isdecimal() and int(last) < len(node)):
             raise ScenarioError(source, [f"{path}: the list has no item '{last}'"])

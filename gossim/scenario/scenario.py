@@ -377,12 +377,14 @@ def _shared_and_arms(
     if found:
         found += [(error, MISSING) for error in missing_sections(shared) if (error, MISSING) not in found]
     known = {(error.path, error.rule) for error, _ in found}
+
     errors = []
     arms = data.get("arms")
     if not isinstance(arms, Mapping) or not arms:
         shown = arms if "arms" in data else None
         errors.append(Violation(("arms",), shown, "must be a mapping with at least one arm: `name: {algorithm: ...}`"))
         arms = {}
+
     sections = {key: value for key, value in data.items() if key in Settings.model_fields}
     merged = {}
     for name, overrides in arms.items():
@@ -397,6 +399,8 @@ def _shared_and_arms(
             for error, kind in classified_violations(Arm, merged[str(name)])
             if (error.path, error.rule) not in known
         ]
+
+    # Only validation shows which quoted values stand for numbers.
     if converted := with_numbers(written, found):
         return _shared_and_arms(converted, source, fixed)
     if found or errors:

@@ -34,6 +34,7 @@ def with_names(data: Any, key: str = "", depth: int = 0, is_grid: bool = False) 
     if depth == 0:
         data = with_plain_topologies(data)
         note_surroundings(data)
+
     if isinstance(data, Mapping) and depth < MAX_DEPTH:
         is_grid = is_grid or key == "sweep"
         converted = {inner: _converted(f".{key}.{inner}", value, is_grid) for inner, value in data.items()}
@@ -44,6 +45,7 @@ def with_names(data: Any, key: str = "", depth: int = 0, is_grid: bool = False) 
         return _listed_arms(data, with_names(data, "algorithm", depth))
     if key == "algorithm" and isinstance(data, Algorithm):
         return _algorithm_section(as_given(data))
+
     if key not in SECTIONS + NAMES:
         if inspect.isclass(data) or inspect.isroutine(data):
             raise InputError(f"{key} = {data.__name__}: is stored with the run, so it must be a number, string or list")
@@ -53,6 +55,7 @@ def with_names(data: Any, key: str = "", depth: int = 0, is_grid: bool = False) 
         return named if isinstance(data, list) else tuple(named)
     if not callable(data):
         return data
+
     if not (inspect.isclass(data) or inspect.isroutine(data)):
         wanted = SIGNATURES.get(key, "a class or a function")
         raise InputError(f"{key}: is an instance of {type(data).__name__}; give {wanted}")

@@ -103,6 +103,7 @@ class Settings(Frozen):
     def _check_consistency(self) -> Self:
         if not trust.current_trust().files:  # files must not be opened; these checks passed when it was run
             return self
+
         if self.dtype == "tf32" and self.device == "cpu":
             raise broken_at(("dtype",), self.dtype, "requires a GPU, but device is cpu; use float32")
         if self.problem is not None and self.problem.model.learns and self.optimizer is None:
@@ -112,6 +113,7 @@ class Settings(Frozen):
                 f"the model '{self.problem.model.name}' has no gradients; remove this key, or set it to null in an arm"
             )
             raise broken_at(("optimizer",), self.optimizer.name, rule)
+
         if self.problem is None and self.network is not None and self.network.message_bytes is None:
             raise broken_at(("network", "message_bytes"), None, "is required if there is no problem", MISSING)
         for key in (
@@ -130,6 +132,7 @@ class Settings(Frozen):
             raise broken_at(("save_models",), self.save_models, "there is no model without a `problem`")
         if self.probe.own_models and not self.own_measures:
             raise broken_at(("probe", "own_models"), True, "this model has no loss to evaluate")
+
         if self.workers > 1 and self.network is None:
             raise broken_at(("network",), None, NEEDS_NETWORK, MISSING)
         if (
@@ -144,6 +147,7 @@ class Settings(Frozen):
         topology_error = self.topology.unfit(self.workers)
         if topology_error:
             raise broken_at(("topology",), self.topology.model_dump(mode="json"), topology_error)
+
         self._check_probe()
         self._check_worker_numbers(("compute", "stragglers"), self.compute.stragglers)
         self._check_worker_numbers(("faults",), self.faults)
@@ -153,6 +157,7 @@ class Settings(Frozen):
         self._check_replay()
         self._check_work_time()
         self._check_prices()
+
         if self.until.epochs is not None and (self.problem is None or self.problem.data is None):
             subject = f"the model '{self.problem.model.name}'" if self.problem else "a timing-only scenario"
             rule = f"{subject} has no data, so epochs cannot be counted"

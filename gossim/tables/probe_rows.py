@@ -102,6 +102,7 @@ class Observations:
         worker_scores = measured.own_models if measured else ()
         self.models = measured.models if measured else None
         self.final_scores = measured.final_scores if measured else None
+
         self.rows_seen += (
             1 + len(stats.by_worker.steps) + len(worker_scores) + (len(measured.gaps) + len(layers) if measured else 0)
         )
@@ -111,6 +112,7 @@ class Observations:
         if measured and measured.parameters is not None:
             parameters = label | _parameter_columns(measured.parameters)
             self.rows_seen += len(measured.parameters) + measured.parameters.nbytes // ROW_BYTES
+
         self.seen.append(
             ProbeRows(
                 probes=[label | _probe_row(stats, measured)],

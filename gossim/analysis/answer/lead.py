@@ -77,10 +77,12 @@ def _verdict(scores: Scores, pair: Pair) -> str:
     if not math.isfinite(pair.medians[winner]):
         outcome = "reaches the target" if scores.is_timed else "has a result"
         return f"Neither {winner} nor {loser} {outcome} in most seeds."
+
     start = _result(scores, winner)
     value = scores.median(loser, scores.measure)
     other = scores.scenario.format_time(value) if scores.is_timed and math.isfinite(value) else number(value)
     is_significant = pair.verdict.outcome != "unresolved"
+
     if not is_significant and scores.comparison.ended_early(*pair.names, scores.measure):
         ends = " and ".join(scores.scenario.format_time(scores.median(arm, "time_s")) for arm in (winner, loser))
         return f"{start}, but a comparison with {loser} needs longer runs: they end at {ends}."
@@ -89,6 +91,7 @@ def _verdict(scores: Scores, pair: Pair) -> str:
         miss = "has not held it" if unconfirmed_seeds(scores.scenario, scores.rows(loser)) else "misses it"
         outcome = scores.error(loser) or (miss if scores.is_timed else "has no result")
         return f"{start}; {loser} {outcome} in {missing.sum()} of {counted(len(missing), 'seed')}."
+
     if is_significant and scores.is_timed:
         return f"{start}, {pair.factor(winner, loser)}× faster than {loser}."
     if is_significant:
@@ -114,6 +117,7 @@ def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
             f"This is for the mean model of {winner}. Its workers' own models end at {words(scores.final)} "
             f"{number(own)}, and those of {loser} at {number(rival)}."
         )
+
     # Arms have different probes only if they state them, or if an earlier version began the run.
     fine_s, coarse_s = (arms[arm].probe.grid.interval_s(pair.medians[loser]) for arm in (winner, loser))
     if scores.is_timed and coarse_s > max(fine_s, COARSE_RESOLUTION * pair.medians[loser]):
@@ -122,7 +126,9 @@ def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
             f"Times are rounded up to the next probe, which favors {winner}: it has one every {fine}, and {loser} "
             f"every {coarse}. For a fair comparison, set one probe.every_s for both."
         )
+
     yield from _silence(scores, winner)
+
     # The note below the table covers a rate that differs alone, but a list of differences must be complete.
     differs_beyond_rate = differing_settings(arms[winner], arms[loser], with_rate=False)
     settings = differing_settings(arms[winner], arms[loser])
@@ -138,16 +144,20 @@ def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:
     if best not in pair.names and len(shown) > 1:
         yield f"The best median is another arm's: {_result(scores, best)}."
         yield from _silence(scores, best)
+
+    # Final scores can be compared only if the reader knows that the runs differ in length.
     if not scores.is_timed and scores.final != THROUGHPUT:
         first = min(scores.order, key=lambda arm: scores.median(arm, "time_s"))
         ends_s = {arm: scores.median(arm, "time_s") for arm in (*_ordered(pair), first)}
         ends = {arm: scores.scenario.format_time(end_s) for arm, end_s in ends_s.items() if math.isfinite(end_s)}
         if len(set(ends.values())) > 1:
             yield f"The runs last {joined([f'{end} for {arm}' for arm, end in ends.items()])}."
+
     for arm in scores.order:
         if slow := slow_single_worker(scores.comparison, arm, pair.names[0]):
             yield slow
             break
+
     silent = (arm for arm in scores.order[1:] if arm not in pair.names and scores.median(arm, "bytes_sent") == 0)
     for arm in () if scores.controls or scores.final == THROUGHPUT else silent:
         against = scores.pair(winner, arm)

@@ -46,10 +46,12 @@ class Scores:
         self.comparison = RunComparison(results)
         self.runs = self.comparison.runs
         self.arms = [arm for arm in self.scenario.arms if (self.runs["arm"] == arm).any()]
+
         self._typical_first = sorted(self.arms, key=self._mismatches)
         self.first = next(iter(self._typical_first or self.scenario.arms))
         self.controls = controls_in(self.scenario)
         self.with_output = arms_with_output(results)
+
         self.final = self._final_measure()
         trained = [arm for arm in self.arms if arm not in self.comparison.untrained]
         has_target = self.scenario.target is not None and self.final != THROUGHPUT
@@ -60,6 +62,7 @@ class Scores:
         if target and has_target and not self.is_timed and of_mean_model(target.measure) != target.measure:
             self.final = target.measure  # the user has asked about another model
         self.measure = self.comparison.time if self.is_timed else self.final
+
         self.pair = cache(self._pair)
         self.reference = cache(self._reference)
         comparable = [arm for arm in trained if arm == self.first or self.pair(self.first, arm)]

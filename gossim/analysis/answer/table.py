@@ -57,12 +57,14 @@ def _main_columns(scores: Scores) -> Columns:
     columns = {}
     if scores.is_timed:
         columns["time to\ntarget"] = [_time(scores, arm) for arm in scores.arms]
+
     references = set(filter(None, map(scores.reference, scores.arms)))
     reference = base_name(scores.baseline) if len(references) > 1 else scores.baseline
     interval = "95% CI" if scores.is_timed else "difference, 95% CI"
     columns[f"vs {reference if len(reference) <= LONGEST_REFERENCE else 'the baseline'}\n({interval})"] = [
         _versus(scores, arm) for arm in scores.arms
     ]
+
     columns[_heading(scores.final)] = _medians(scores, scores.final)
     differing = [arm for arm in scores.arms if 0 < scores.median(arm, "consensus_distance") < math.inf]
     for column in dict.fromkeys([scores.final, "test_loss", "train_loss"]):
@@ -70,6 +72,7 @@ def _main_columns(scores: Scores) -> Columns:
             columns[_heading(column)] = _medians(scores, column)
             columns[OWN] = [number(scores.own(arm, column)) for arm in scores.arms]
             break
+
     if differing:
         columns[DISTANCE] = _medians(scores, "consensus_distance")
     if scores.scenario.target and not scores.is_timed:
@@ -82,6 +85,7 @@ def _further_columns(scores: Scores) -> Columns:
     columns = {f"time\n[{scenario.time_unit}]": _medians(scores, "time_s")}
     if scenario.target:
         columns[_heading(scenario.target.measure)] = _medians(scores, scenario.target.measure)
+
     for column in ("cost_to_model", "cost"):
         currency = f" [{scenario.currency}]" if scenario.currency else ""
         columns[_heading(column) + currency] = _medians(scores, column)
@@ -93,6 +97,7 @@ def _further_columns(scores: Scores) -> Columns:
         columns["acc.\n[%]"] = _medians(scores, "test_accuracy", 100)
     if scores.final == THROUGHPUT:
         columns["idle\n[%]"] = _medians(scores, "idle_share", 100)
+
     for column in scores.runs:
         if (name := logged_name(str(column))) is not None:
             columns[f"last\n{name}"] = _medians(scores, str(column))
@@ -122,19 +127,23 @@ def _versus(scores: Scores, arm: str) -> str:
         return "–"
     if any("failed" in scores.error(name) for name in pair.names):
         return "–"
+
     if pair.fallback and pair.fallback.verdict.outcome != "unresolved":
         return f"{'better' if pair.fallback.verdict.outcome == 'higher' else 'worse'} at the end"
+
     found = pair.verdict
     if not scores.is_timed:
         direction = -1 if found.outcome == "lower" else 1
         word = {"higher": "better", "lower": "worse"}.get(found.outcome, "n.s.")
         return word + _interval(pair, lambda end: direction * end, _two_digits)
+
     if found.outcome == "unresolved" and scores.comparison.ended_early(*pair.names, scores.measure):
         return "runs too short"
     if found.outcome == "unresolved" and not 0 < found.estimate < math.inf:
         return "–"
     if found.outcome == "unresolved":
         return "n.s." + _interval(pair, float, format_ratio)
+
     is_faster = found.outcome == "higher"
     factor = pair.factor(*(pair.names if is_faster else reversed(pair.names)))
     size = "" if factor in (None, "inf") else f"{factor}× ".replace("at least ", "≥")

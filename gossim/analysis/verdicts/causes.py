@@ -55,6 +55,7 @@ def where_time_went(comparison: RunComparison, name: str) -> str | None:
     workers = _workers_at_target(comparison, name)
     if not workers["time_s"].sum():
         return None
+
     shares = time_shares(results, name)
     computing = workers["busy_s"].sum() / workers["time_s"].sum()
     if shares and abs(shares["computing"] - computing) < NOTABLE_SHARE:
@@ -63,12 +64,14 @@ def where_time_went(comparison: RunComparison, name: str) -> str | None:
     else:  # the whole run is not typical of the part that counts, and probes record only these two shares
         waiting = 1 - computing
         text = f"Until the target, {name} spends {describe_shares({'computing': computing, 'not computing': waiting})}"
+
     if any("discarded" in entry for entry in results.manifest["runs"] if entry["arm"] == name):
         return f"{text}."  # the time of discarded gradients belongs to no step
     slowdowns = _slowdowns(workers)
     slow = slowdowns[slowdowns >= SLOW_FACTOR].dropna().mean(axis=1)
     if waiting < NOTABLE_SHARE or slow.empty:
         return f"{text}."
+
     factors = " to ".join(dict.fromkeys(map(_format_factor, (slow.min(), slow.max()))))
     verb = "takes" if len(slow) == 1 else "take"
     has_faster = slowdowns.mean(axis=1).min() <= 1 / SLOW_FACTOR  # a reader would take that worker as the reference

@@ -45,10 +45,12 @@ def speedup_of(comparison: RunComparison, arm: str, other: str) -> Speedup:
     assert target is not None
     if lacks(runs, target.measure) or lacks(other_runs, target.measure):
         return found
+
     time_s = median(runs[comparison.time])
     other_s = median(other_runs[comparison.time])
     if any((rows[TIME_TO_TARGET] == 0).any() for rows in (runs, other_runs)) or min(time_s, other_s) == math.inf:
         return found
+
     if max(time_s, other_s) < math.inf:
         found = found._replace(speedup=other_s / time_s)
     else:
@@ -59,6 +61,7 @@ def speedup_of(comparison: RunComparison, arm: str, other: str) -> Speedup:
         found = found._replace(at_least=bound) if sooner == arm else found._replace(at_most=1 / bound)
         if bound == math.inf:  # the other arm has diverged
             return found
+
     needed, per_s = _work(comparison, arm, runs, found.unit)
     other_needed, other_per_s = _work(comparison, other, other_runs, found.unit)
     if not (per_s and other_per_s):

@@ -109,15 +109,18 @@ def _controls_sentence(comparison: RunComparison) -> str | None:
     own = [arm for arm in found.verdicts if arm not in CONTROLS]
     if not own:
         return None
+
     controls = " and ".join(found.controls)
     if len(found.controls) > 1:
         controls = f"both {controls}"
     unequal = {arm: _other_causes(comparison.results, arm) for arm in found.winners if arm in own}
+
     # The momentum of sync_nesterov, which the two controls lack, may be the cause of its lead.
     fair = [arm for arm in found.winners if not unequal.get(arm) and arm != SYNC_NESTEROV]
     beat = f"{', '.join(fair)} {'beat' if len(fair) > 1 else 'beats'}"
     if set(fair) & set(own):
         return f"Communication matters on this problem: {beat} {controls}."
+
     synchronous = f" Among the controls, {beat} {controls}, so communication can help here." if fair else ""
     if unequal:
         arm, sections = next(iter(unequal.items()))

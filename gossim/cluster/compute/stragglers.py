@@ -195,6 +195,7 @@ class Bursty(Straggler):
         def finish(work_s: float, now_s: float) -> float:
             while ahead and ahead[0][1] <= now_s:
                 ahead.popleft()
+
             at_s = now_s
             for place in itertools.count():
                 if place == len(ahead):
@@ -202,6 +203,7 @@ class Bursty(Straggler):
                 slow, end_s = ahead[place]
                 if end_s <= at_s:
                     continue
+
                 pace = self.factor if slow else 1.0
                 if at_s + work_s * pace <= end_s:
                     break

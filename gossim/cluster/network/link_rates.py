@@ -100,10 +100,12 @@ class LinkRates:
         self.window_rate: Callable[[int, int], float] = cache(window.rate) if window else lambda *_: math.inf
         """Maps a sender and a receiver to the rate that the window allows their connection."""
         self._latency_group = latency_groups(window.latency if window else 0)
+
         self._now = now
         self._pairs = bandwidth
         self._efficiency = efficiency
         self._region = bandwidth.region_of() if isinstance(bandwidth, RegionBandwidth) else {}
+
         self.measured = measured_rates(bandwidth, seed, efficiency)
         """Maps a worker to its time-varying rates; None if all rates are constant."""
         self.worker: Callable[[int], Rates]
@@ -114,6 +116,7 @@ class LinkRates:
         else:
             rates = _worker_rates(bandwidth, seed) if self._has_pair_bandwidths else rates_of(bandwidth, seed, devices)
             self.worker = payload_rates(rates, efficiency)
+
         self._uplinks = self._has_pair_bandwidths and getattr(bandwidth, "uplink", None) is not None
         is_uniform = isinstance(bandwidth, int | float | None) and window is None
         self.same_rate = self.worker(0).up if is_uniform else None

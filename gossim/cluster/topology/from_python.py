@@ -89,6 +89,7 @@ def _converted(value: Any, path: tuple[str, ...], findings: Findings) -> Any:
     place = ".".join(path)
     keys = path[1:] if path[:1] == ("sweep",) else path
     keys = keys[2:] if keys[:1] == ("arms",) else keys
+
     if keys == ("topology", "matrix"):
         return _matrices(value, place, findings)
     if keys in POINTS:
@@ -97,6 +98,7 @@ def _converted(value: Any, path: tuple[str, ...], findings: Findings) -> Any:
         return {"matrix": packed_matrix(frame_text(value), place)}
     if keys[:2] in LINKS and keys[2:] == ("matrix",) and is_frame(value):
         return packed_matrix(frame_text(value), place)
+
     is_topology = keys in (("topology",), ("topology", "base"))
     if not (is_topology or keys in SECTIONS) or len(path) > 5:
         return value
@@ -104,6 +106,7 @@ def _converted(value: Any, path: tuple[str, ...], findings: Findings) -> Any:
         value = {"name": "edge_list", "edges": value}
     elif is_topology and (_is_array(value) or _is_rows(value)):
         value = {"name": "mixing_matrix", "matrix": value}
+
     if keys and isinstance(value, list):
         return [inner if _is_nested(inner, 5) else _converted(inner, path, findings) for inner in value]
     if not isinstance(value, Mapping) or (keys == ("problem", "model") and _is_custom(value.get("name"))):

@@ -223,12 +223,14 @@ def label_ends(figure: Figure, axes: Axes, entries: Mapping[str, Any]) -> bool:
     ends = {
         label: (line.get_transform() - axes.transAxes).transform(line.get_xydata()[-1]) for label, line in drawn.items()
     }
+
     size = _legend_font_size()
     width, height = 72 * figure.get_size_inches()
     gap = 1.3 * size / (PANEL_HEIGHT_FRACTION * height)
     fits = len(ends) * gap < 1 and all("\n" not in label and text_width(label, size) < width / 4 for label in ends)
     if not fits or not all(x > 0.9 and 0 <= y <= 1 for x, y in ends.values()):
         return False
+
     labels = sorted(ends, key=lambda label: ends[label][1])
     for label, y in zip(labels, _separate_heights(np.array([ends[label][1] for label in labels]), gap), strict=True):
         colour = to_rgb(drawn[label].get_color())

@@ -40,6 +40,7 @@ def find_convention(network: nn.Module, samples: Samples, loss: Loss, is_built_i
     inputs, targets = samples.read(samples.test, slice(2))
     if isinstance(loss, Step):
         return _of_step(network, samples, loss, inputs, targets)
+
     with in_eval_mode(network):
         convention, returned = _first_accepted(network, samples, inputs, targets)
         outputs = outputs_in(returned)
@@ -50,9 +51,11 @@ def find_convention(network: nn.Module, samples: Samples, loss: Loss, is_built_i
         if misfit and not _leaves_shapes_to(loss, outputs, samples, has_loss):
             raise InputError(misfit)
         shifts = has_loss and samples.task == "tokens" and _ignores_first_label(network, convention, inputs, targets)
+
     is_opaque = not isinstance(outputs, torch.Tensor)
     convention = convention._replace(has_loss=has_loss, shifts=shifts, is_standard=not misfit, is_opaque=is_opaque)
     convention = convention._replace(outputs=1 if is_opaque else math.prod(outputs.shape[1:]))
+
     if misfit or isinstance(loss, CustomLoss):
         as_given = convention if is_built_in and not misfit else _with_given_targets(convention, samples)
         aligned = Objective(loss, convention).aligned(targets)
@@ -65,6 +68,7 @@ def find_convention(network: nn.Module, samples: Samples, loss: Loss, is_built_i
             copied = passed if is_opaque else passed.clone()
             value = loss.for_any_shape()(copied, convention.given(aligned, passed).clone())
         _check_other_parameters("problem.loss", value, network)
+
     if samples.task == "tokens" and (isinstance(inputs, dict) or outputs is not returned):
         _check_alignment(samples, convention, loss)
     return convention
@@ -235,6 +239,7 @@ def _first_accepted(
             errors.append(error)
             if convention.takes_labels and not isinstance(error, TypeError):  # it does take labels, but not these
                 break
+
     if is_gpu(samples.device):
         raise InputError(f"problem.model: fails on the GPU: {error_line(errors[0])}") from errors[0]
     if samples.batches:

@@ -91,10 +91,12 @@ def require_supported_layers(network: nn.Module) -> None:
             "problem.model: global module hooks are registered (register_module_forward_hook or similar), which other "
             "processes of a run may not have; register them on the layers of the model instead"
         )
+
     for name, module in network.named_modules(remove_duplicate=False):
         reason = _unsupported_reason(module)
         if reason:
             raise InputError(f"problem.model: {layer_name(name, module)} {reason}")
+
     for name, parameter in network.named_parameters():
         if not parameter.is_floating_point():
             raise InputError(

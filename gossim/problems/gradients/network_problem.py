@@ -77,18 +77,21 @@ class NetworkProblem(Problem):
         self.spec = spec
         self.loss = loss
         self.seed = seed
+
         integer_inputs = samples.integer_inputs
         start = StartFile(start_from, self.dtype) if start_from else None
         self.blueprint = Blueprint(spec, samples.shape, samples.classes, seed, lambda: integer_inputs, start)
         self.from_torch = False
         self.has_custom_metrics = any(":" in metric.name for metric in metrics)
         self.known = spec.known and loss.known and not self.has_custom_metrics
+
         self._make()
         if not self.parameters:
             raise InputError("problem.model: the model has no parameters to learn")
         self.sizes = [p.numel() for p in self.parameters.values()]
         self.shapes = [p.shape for p in self.parameters.values()]
         self.dim = sum(self.sizes)
+
         # A new module, because a custom model may modify its parameters.
         convention = convention or find_convention(self.fresh()[0], samples, loss, spec.known)
         self.objective = Objective(loss, convention, autocast)
@@ -152,6 +155,7 @@ class NetworkProblem(Problem):
         statistics = self.statistics(x, worker)
         values = {}
         self.samples.require_unchanged()
+
         for name, part in parts.items():
             if name == "test" and not self.has_test_split:
                 continue
@@ -162,11 +166,13 @@ class NetworkProblem(Problem):
             loss = self.mean_loss(predictions, meters)
             if loss is None and name != "share":
                 raise InputError(f"problem.data: all labels of the {name} samples that are evaluated are {IGNORED}")
+
             values[f"{name}_loss"] = math.nan if loss is None else loss
             if name in ("train", "share"):
                 values[f"{name}_loss"] += self.penalty(x)
             for column in self.meters if name != "train" else ():
                 values[on_part(name, column)] = meters[column].value() if column in meters else math.nan
+
         train_loss = values.pop("train_loss", None)
         test_loss = values.pop("test_loss", None)
         return Losses(train_loss, test_loss, values.pop("test_accuracy", None), values)

@@ -120,6 +120,7 @@ class SupervisedProblem(SampledProblem):
         )
         sizes, sampling = batching
         self._assign(assigned, sizes, sampling)
+
         self.convolutions = any(isinstance(module, tuple(CONVOLUTIONS)) for module in self.network.modules())
         ignores_samples = samples.task == "classification" and samples.ignores_labels
         self.may_batch = not (samples.input_names or autocast or ignores_samples or self.objective.convention.is_opaque)
@@ -130,6 +131,7 @@ class SupervisedProblem(SampledProblem):
         is_least_squares = self.may_batch and type(loss) is SquaredError and sampling == "in_order"
         if self.dense is None and isinstance(spec, Logistic) and (has_formulas or is_least_squares):
             self.dense = OneLayer(cast(nn.Linear, self.network.get_submodule("1")), spec.binary)
+
         self.large_rows = self.dim * self.dtype.itemsize >= LARGE_ROW_BYTES["cuda" if is_gpu(self.device) else "cpu"]
         self._parts_by_row = WeakIdKeyDictionary()
         self.at_once = 2**62  # the maximum number of rows in one `vmap` call
@@ -140,12 +142,14 @@ class SupervisedProblem(SampledProblem):
             self._fit_waves(max(sizes) * sum(self.dense.widths) * self.dtype.itemsize)
         else:
             self._choose_gradient_method(max(sizes), method)
+
         if samples.batches:
             self.chunk = samples.batches.size
         elif self.objective.convention.is_scalar and getattr(self.loss, "reduction", "mean") is None:
             self.chunk = min(self.chunk, SCALAR_CHUNK)
         else:
             self.chunk = min(self.chunk, samples.read_limit)
+
         self.large_operations = self.convolutions or self.unbatched is not None
         if not spec.known:
             record_footprint(spec, samples.shape, self._footprint())
@@ -270,14 +274,17 @@ class SupervisedProblem(SampledProblem):
             for positions, rows, minibatches in self._split_rows(parts, x, workers, steps):
                 out[positions] = self.gradients(rows, *minibatches)
             return out
+
         if self._needs_padding(workers):
             return self.gradients(x.repeat(2, 1), [*workers] * 2, [*steps] * 2)[:1]
+
         if self.dense:
             return self.dense.gradients(x, *self._dense_batch(workers, steps))
         if self.samples.batches:  # they cannot be stacked
             out = torch.empty_like(x)
             self.write_gradients(x.unbind(), workers, steps, out.unbind())
             return out
+
         batches = self.batch(workers, steps)
         if self.unbatched:
             out = torch.empty_like(x)

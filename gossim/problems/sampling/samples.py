@@ -138,6 +138,7 @@ class Samples:
         self.augmentation = data.views
         self.dtype = dtype
         self.device = device
+
         self.measured = {
             name: Part(*(_stored(device, array, dtype) for array in xy)) for name, xy in data.splits.items()
         }
@@ -148,6 +149,7 @@ class Samples:
         self.test = self.measured["test"]
         self.train_x, self.train_y = self.train
         self.test_x, self.test_y = self.test
+
         self.in_files = data.in_files
         self._files = {file: FileState.of(file) for file in data.mapped_files}
         self.task = data.task
@@ -161,6 +163,7 @@ class Samples:
         self.integer_inputs = data.integer_inputs
         self.shape = data.input_shape
         self._limits_labels = False
+
         self.batches = data.batches
         is_keyed = self.train.on_demand or self.batches
         self.views = data.views.count_for(data.shape) if data.views else None if is_keyed else 1

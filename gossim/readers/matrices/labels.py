@@ -165,6 +165,7 @@ def label_conflicts(inputs: Mapping[str, Sequence[str]]) -> Iterator[str]:
                 f"{source}: workers with names are numbered as they are listed ({listed(labels)}), not by the numbers "
                 "in their names; sort them, or use the numbers alone as labels"
             )
+
     for one, other in combinations(named, 2):
         misplaced = misplaced_label(named[one], named[other])
         if misplaced is None:

@@ -34,6 +34,8 @@ def obstacle(task: Task) -> str | None:
         return f"the algorithm may have effects outside its run: {cause}"
     if not task.with_gradients or task.identity.device == "cuda" or task.identity.executor == "reference":
         return "it does not use the default executor on a CPU"
+
+    # Lockstep simulates one worker for all, so they must do the same things at the same times.
     if arm.workers == 1 or arm.network is None:
         return "it has one worker"
     if not isinstance(arm.compute.time_s, int | float) or arm.compute.stragglers or arm.times_of:
@@ -43,6 +45,7 @@ def obstacle(task: Task) -> str | None:
     for key in ("faults", "byzantine", "restart", "prices", "watts"):
         if getattr(arm, key):
             return f"the scenario has `{key}`"
+
     if isinstance(arm.optimizer, TorchSettings):
         return "it calls a PyTorch optimizer"
     if arm.optimizer and not arm.optimizer.one_rate:

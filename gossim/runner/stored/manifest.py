@@ -46,6 +46,7 @@ def new_manifest(scenario: Scenario, identity: Identity, device_name: str) -> di
     classes = {name: names for name, arm in arms if arm.problem and (names := arm.problem.class_names())}
     weights = initial_weights(scenario, scenario.seeds) if identity.with_gradients else {}
     optional = {"classes": classes, "initial_weights": weights, LOADED: combined(identity.loaded)}
+
     return {
         "schema_version": SCHEMA_VERSION,
         "status": "running",

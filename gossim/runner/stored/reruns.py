@@ -80,9 +80,11 @@ class Rerun:
         existing = self._existing()
         for path in existing:
             finish_moving(RunDirectory(path))
+
         edits = {path: self.edit(RunDirectory(path)) for path in existing}
         latest = {edit.kind: path for path, edit in edits.items()}
         edited = [path for path, edit in edits.items() if edit.kind in ("change", "fixed")]
+
         self._check = check
         if force or "none" in latest:
             self.out = latest.get("none", self.out)
@@ -99,6 +101,7 @@ class Rerun:
             self.set_aside(edits[self.out].changes)
         elif "fixed" in latest:
             self._check = None
+
         others = [path for path in reversed(existing) if path != self.out]
         self._mark_as_latest(others)
         others += [run for path in reversed(existing) for run in earlier_runs(path)]

@@ -292,6 +292,7 @@ def check_arms(
         InputError: If an arm cannot run.
     """
     training = {name: arm for name, arm in scenario.arms.items() if identity.with_gradients and arm.problem}
+    # This machine may lack the GPU that the cluster has, so such arms are checked on any device.
     on_gpus = {name: arm for name, arm in training.items() if remote and arm.device == "cuda"}
     for name, arm in on_gpus.items():
         training[name] = arm.model_copy(update={"device": "auto", "dtype": f"float{arm.number_bits}"})
@@ -313,10 +314,12 @@ def check_arms(
             if limits and isinstance(planes, TrainingFactory) and arm.problem and arm.problem.parameters() is None:
                 planes.measure(arm, scenario.seeds[0])
                 require_feasible(scenario, True, stored, dims)  # before the checks compute whole minibatches
+
     if planes.device == "cuda":  # the sizes of custom models and of the GPU's memory are known only now
         planes = factory()
         if limits:
             require_feasible(scenario, True, stored, dims)
+
     for name, arm in scenario.arms.items():
         with _errors_of(name):
             if name in training:
@@ -325,6 +328,7 @@ def check_arms(
                 reject_reads(arm, "a timing-only run", "give it a `problem`, and run it with gradients")
             if arm.compute.time_s == "measured" and not (arm.times_of or (identity.real and name in training)):
                 raise InputError("compute.time_s = measured: needs --real with gradients, or --times-of")
+
             arm.work_s(0)
             recipe = Recipe(arm, arm.algorithm, scenario.seeds[0])
             if name in training:

@@ -53,6 +53,7 @@ def inputs(scenario: Scenario) -> dict[str, str]:
         data = arm.problem and arm.problem.data
         for measure in arm.probe.measures:
             digests |= code_digests(measure.function.partition(":")[0])
+
         for key, text in strings_in(arm.model_dump(mode="json", exclude={"probe"})):
             if key in ("name", "loss", "metrics") or (key == "step" and ":" in text):
                 is_code = ":" in text and not (data and text == data.name)  # data are hashed by their samples
@@ -64,6 +65,7 @@ def inputs(scenario: Scenario) -> dict[str, str]:
                 continue
             elif os.path.isfile(text):
                 files[text] = Path(text)
+
         files |= {
             path.as_posix(): path
             for folder in _parameter_directories(arm)
@@ -73,6 +75,7 @@ def inputs(scenario: Scenario) -> dict[str, str]:
         if arm.problem and data:
             files |= data.files()
             digests |= _factory_digests(arm.problem, data)
+
     digests = {name: file_digest(str(path)) for name, path in files.items()} | digests
     return {name: digest for name, digest in sorted(digests.items()) if digest is not None}
 

@@ -94,6 +94,7 @@ def settle(shares: Iterable[Share[Flow]]) -> Iterable[Share[Flow]]:
         changed[share] = None
         if len(share.flows) > 1 or share.level != share.capacity:  # otherwise its level cannot change
             pending[share] = None
+
     while pending:
         share = next(iter(pending))
         del pending[share]
@@ -103,6 +104,7 @@ def settle(shares: Iterable[Share[Flow]]) -> Iterable[Share[Flow]]:
             continue
         share.level = level
         changed[share] = None
+
         if share.limits is not None:
             continue
         lower = level if level < before else before

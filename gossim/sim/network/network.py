@@ -55,6 +55,7 @@ class Network:
         self.settings = settings
         self.seed = seed
         self.release = release
+
         rates = settings.bandwidth_bytes_per_s
         self.links = LinkRates(rates, seed, devices, settings.efficiency, lambda: clock.now, settings.window(seed))
         self.rates: Callable[[int], Rates] = self.links.worker
@@ -64,23 +65,28 @@ class Network:
         self._same_latency_s = float(settings.latency_s) if isinstance(settings.latency_s, int | float) else None
         self._may_lose = settings.loss is not None or bool(settings.partitions)
         self.idle = IdleConnections(clock, settings) if settings.after_idle_s else None
+
         self.bytes_sent = 0
         self.bytes_between_regions: float = 0
         self.regions: dict[int, int] = {}  # the region of each node, if traffic between regions is priced separately
+
         self.add_noise: Callable[[Message], None] | None = None
         self.on_sent: Callable[[], None] | None = None
         self.on_lost: Callable[[Message], None] | None = None
         self.on_idle: Callable[[], None] | None = None  # called when the last transfer has ended
+
         self.bytes_carried: float = 0  # bytes that have crossed their links
         self.messages_sent = self.messages_lost = 0
         self.alpha_lost: Any = 0
         self.unit: Any = 1  # the scale factor of all weights, which keeps them from underflowing
         self.ages = StalenessTracker()
+
         self.in_flight: dict[Message, None] = {}  # in order of sending, from sending until merged or lost
         self.exchanges: dict[Direction, Exchange] = {}  # for links on which anything was sent
         self.by_formula: Counter[tuple[Collective, tuple[int, ...], int]] = Counter()
         """The number of finished collectives that were timed by a formula, by collective, members and vector size."""
         self._transfers: dict[Transfer, None] = {}
+
         self._latency_s: dict[tuple[int, int], float] = {}
         self._latencies: dict[int, StepFunction] = {}  # for each sender, if latency changes
         self._jitter_s: dict[tuple[int, int], Iterator[float]] = {}

@@ -116,14 +116,18 @@ def _checked_method(name: str, keyword: str | None) -> Callable[..., Any]:
     def checked(worker: CheckedWorker, *arguments: Any, **options: Any) -> Any:
         caller = sys._getframe(1)
         context = worker.context
+
         # A helper may pass a timeout in some of its calls only. `f_code` would call the audit hook, which is slow.
         site = name, caller.f_lineno, caller.f_lasti, options.get("timeout_s") is None
         if site not in context.checked_sites:
             _check_site(worker, name, keyword, caller, arguments, options)
             context.checked_sites.add(site)
+
         if ends_round and worker.taken != worker._last_round_step:
             worker._last_round_step = worker.taken
             worker.round_calls += 1
+
+        # An algorithm that loops without taking simulated time would never end.
         now = context.clock.now
         if now != worker._instant:
             worker._instant = now

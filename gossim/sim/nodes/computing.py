@@ -317,6 +317,7 @@ class Computing(Recovering):
         if is_step and self.context.steps.is_closed:
             self._step_ends = NEVER
             return NEVER
+
         try:
             seconds = self.pace(clock.now_s)
         except RecordingExhausted:
@@ -325,6 +326,7 @@ class Computing(Recovering):
         lasts = ticks(seconds)
         if not lasts:
             raise RunError(f"a gradient of {seconds} s is shorter than a picosecond, the resolution of the clock")
+
         begins = max(clock.now, self.busy_until)
         if share is not None:
             lasts = max(1, round(lasts * share))
@@ -373,6 +375,7 @@ class Computing(Recovering):
                 self._follow_optimizer()
             if self.optimizer:
                 self.optimizer.step(lease.row, as_factor(scale), self._position_of(self.optimizer.steps))
+
             if self.shared_mean is not None and self.shared_mean() is gradient and scale == 1:
                 self.context.observed.stepped_with_mean = True
             else:
@@ -381,6 +384,7 @@ class Computing(Recovering):
                 self.has_altered_mean |= self.shared_mean is not None
             self.shared_mean = None
             return
+
         self.context.record_step()
         if self.takes_part:  # otherwise its group is restoring it
             self.context.record_own_update()
@@ -389,6 +393,7 @@ class Computing(Recovering):
         if self.optimizer:
             self.optimizer.step(gradient, scale, self._position_of(self.optimizer.steps))
         self.give_back(gradient)
+
         if own:
             self.count_step()
         else:

@@ -129,8 +129,10 @@ class WithGradients(WithLocalSteps):
             context.leases.add_up_sums()
         if not self._is_stepped and self.optimizer:
             self._unscheduled_steps = self.taken + self.skipped_steps - self.optimizer.steps
+
         point = None if at is None else as_vector(at, "`at`", context.leases).lease()
         point_row = self.row if point is None else point.row
+
         if isinstance(batch, str) and batch == "next":
             if self.hooks:
                 row = self.hooks.gradient() if at is None else self.hooks.gradient(at=point_row)
@@ -140,6 +142,7 @@ class WithGradients(WithLocalSteps):
             self._write_gradient(row, point_row, self.gradients * self._accumulate)
             self.gradients += 1
             return context.leases.adopt(row), self._compute()
+
         selection = self._select(batch)
         gradient = self._gradient_on(selection, point_row)
         share = self._share_of(selection)

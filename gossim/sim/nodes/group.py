@@ -175,6 +175,7 @@ class Group:
             averaging.add(self._averaging)
         if part is not None:
             part = unless_whole(part)
+
         if self._round is None:
             number = self.enter()
             if self.options.backup and 0 <= self._next_number < number:
@@ -184,6 +185,7 @@ class Group:
             worker.context.record_own_update()
         if worker.context.call_sites is not None and self.options.size is None:
             worker.context.call_sites.check_round(worker, round_)
+
         compressor = self._compressor(part)
         size_bytes = compressor.size_bytes if vector.size_bytes is None else vector.size_bytes
         row = self._contribution(vector, part, compressor)
@@ -191,10 +193,12 @@ class Group:
             worker.context.observed.averaged_other_vectors = True
         if worker.context.averages_ahead and worker.context.observed.averaged_other_vectors:
             raise AlgorithmError("--real cannot run an algorithm that changes its gradient only in later rounds")
+
         rest = None
         if keeps_rest and (part is not None or compressor.compression is not None):
             rest = vector - worker.vector(row)
         del vector  # its row can be freed when the round closes
+
         averaged = self._averaging.arrive(round_, worker, row, self.options.weighted, size_bytes, not wait)
         if not wait:
             yield None
@@ -202,6 +206,7 @@ class Group:
             averaged = self._averaging.wait_for(round_, worker)
         mean_row = yield averaged
         self._end_round(compressor, is_late=worker in round_.late)
+
         if self.options.weighted:  # the all-reduce has assigned it together with the weights
             return worker.x
         worker.drafts.pop(mean_row, None)

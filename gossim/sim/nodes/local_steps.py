@@ -40,17 +40,21 @@ class WithLocalSteps(RowMethods):
         if proximal_mu:
             yield from self._proximal_steps(count, proximal_mu, group)
             return
+
         if group is not None:
             group.enter_unless_in_round()
         overlaps = group is not None and group.options.buckets is not None and bool(count)
         if count and overlaps:
             count -= 1
+
         self.listens = False
         while count is None or count > 0:
             steps = self._begin_steps(count)
             yield steps
             taken = self._end_steps(steps)
             count = None if count is None else count - taken
+
+        # The last step is taken separately, because the buckets of the all-reduce start during its backward pass.
         if group is not None and overlaps:
             stepper = self.hooks or self
             gradient = stepper.gradient()

@@ -56,6 +56,7 @@ class Mailbox(Valued):
             raise AlgorithmError(f"alpha = {alpha!r:.60}: must be a Python number, such as `w.alpha / 2`")
         if reliable and round is not None:
             raise AlgorithmError("a message of a `round` cannot be `reliable`; set network.resend instead")
+
         context = self.context
         receiver = self._receiver(peer)
         if len(values) == 1 and type(values[0]) is Vector and values[0].leases is context.leases:  # the common case
@@ -72,6 +73,7 @@ class Mailbox(Valued):
             message = Message(self.index, receiver.index, (), alpha, context.clock.now, round, None, note, self)
             self._load(message, [as_value(context.leases, value) for value in values])
             self._prepare(message)
+
         size_bytes = self._total_bytes(message) if size_bytes is None else checked_size(size_bytes)
         if round is not None:
             self._send_in_round(message, size_bytes, receiver)

@@ -37,6 +37,7 @@ def long_waits(workers: Sequence[Worker]) -> list[Wait]:
     usual_s = max(longest_s, *(worker.activity.busy_s / max(1, worker.gradients) for worker in workers))
     computing = [worker.taken for worker in workers if worker.activity.kind == "computing"]
     fewest_steps = min(computing, default=None)
+
     barriers = _barriers(workers[0])
     groups: dict[tuple[str, str], list[Worker]] = defaultdict(list)
     awaited: dict[tuple[str, str], set[int]] = defaultdict(set)
@@ -54,6 +55,7 @@ def long_waits(workers: Sequence[Worker]) -> list[Wait]:
             key = phrase, waiting_place(worker)
             groups[key].append(worker)
             awaited[key].update(nodes)
+
     waits = []
     for (phrase, place), group in groups.items():
         blocked = {worker.index for worker in group}

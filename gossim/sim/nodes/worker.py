@@ -212,17 +212,20 @@ class Worker(Gossiping):
             size,
             lead,
         )
+
         if members is not None:
             self._check_members(members)
         context = self.context
         if brings_back and (size is not None or trigger is not None):
             raise AlgorithmError("`brings_back` needs fixed members and a barrier, so it takes no `size` or `trigger`")
+
         context.brings_back |= bool(brings_back)
         context.observed.had_backups |= bool(backup)
         if clips_mean and not context.clips_mean:
             context.clips_mean = True
             for node in (*self.peers.workers, *self.peers.servers):
                 cast(Valued, node).clip_in_step()
+
         used = gathering(options.collective) if options.gathers else options.collective
         if trigger is not None:
             partial = self.partial_allreduce(used, trigger == "majority")
@@ -231,6 +234,7 @@ class Worker(Gossiping):
             return group
         if size is not None:
             return Group(self, options, (yield Worker.find_group(self, size, lead, used, timeout_s)))
+
         averaging = self.allreduce(used, backup, reduction_s_per_byte, timeout_s, members, options.overlap)
         group = Group(self, options, averaging)
         if (brings_back or context.algorithm.brings_back) and not averaging.includes(self):

@@ -87,20 +87,24 @@ class Context:
         self.seed = seed
         self.message_bytes = message_bytes
         self.with_gradients = with_gradients
+
         self.machines = machines or (MeasuredMachines(settings.times_of, seed) if settings.times_of else None)
         self.clock = self.machines.clock if self.machines else Clock()
         self.program = Program() if with_gradients else NoProgram()
         shapes = self.recipe.shapes if with_gradients else dict
         self.leases = Leases(self.program, self.clock, seed, shapes, machines is not None)
         self.readings = Readings(self.clock, settings.workers)
+
         self.logs = Logs()
         self.output: Lease | None = None
         self.mistakes: dict[str, None] = {}  # warnings about the algorithm's code, as an ordered set
         self.call_sites = CallSites(self.mistakes) if settings.faults else None
+
         # For each worker, the function that computes its start; empty if all start at the initial row.
         self.starts = start_functions(settings.problem, settings.workers, seed) if with_gradients else []
         self.topology = settings.topology.build(settings.workers, seed)
         self.timeline = Timeline(self.clock, timeline_limit)
+
         # A scenario with one worker may have no network settings. It sends nothing through this placeholder.
         links = settings.network or NetworkSettings(latency_s=0.0, bandwidth_bytes_per_s=None)
         devices = settings.trace.devices() if settings.trace else ()
@@ -115,6 +119,7 @@ class Context:
             self.network.regions = links.regions()
         # Whether a message that a worker waits for may never arrive. If not, rounds need no bookkeeping for it.
         self.may_miss_messages = bool(settings.faults or links.can_lose_messages or machines)
+
         self.capabilities = capabilities_of(algorithm)
         # A step may use several gradients. `until.epochs` then allows fewer steps, which is found out during the run.
         by_steps = Capability.EPOCHS_BY_STEPS in self.capabilities
@@ -127,6 +132,7 @@ class Context:
         can_plan = can_plan and (links.is_bandwidth_limited or not asks_workers)
         stepwise = stepwise or machines is not None or not can_plan
         self.steps = Steps(self.clock, self.network, gradient_steps, stepwise, finish)
+
         self.restarts = (
             Restarts(settings.restart, self.clock, self.program)
             if settings.restart and algorithm.uses_restart()
@@ -137,6 +143,7 @@ class Context:
             self.has_rounds |= not ROUND_METHODS.isdisjoint(self._as_given._expected_methods(settings))
         self.has_shifted_rates = False  # whether a worker has followed the run to another position than its own
         self.positions: dict[tuple[int, int], int] | None = None  # in the schedule, by worker and gradient, if wanted
+
         self.stalls: Stalls | None = None
         self.updates = Updates()
         self.checked_sites: set[tuple[object, ...]] = set()  # see `gossim.sim.nodes.checked_worker`
@@ -146,19 +153,23 @@ class Context:
         self.observed = Observed()
         if settings.optimizer and not settings.optimizer.one_rate:
             self.record_own_update()
+
         # `Worker.group` can set these two later.
         self.brings_back = algorithm.brings_back
         self.clips_mean = algorithm.clips_mean
         self.has_restored = False  # whether `Worker.group` has brought a worker back
         self.averages_ahead = False  # whether real processes all-reduce each gradient without waiting for a command
+
         self.finished_workers = 0
         self.asleep_until = 0  # the tick at which the latest `wait` of any node ends
         self.on_worker_ended: Callable[[], None] = lambda: None  # called when one finishes or fails
         self.awaited_round = -1  # the latest round for whose messages a worker has waited
+
         self.watches = Watches(self.clock)
         self.ties = Ties(seed)
         self.turns = Turns(self.clock, self.ties)
         self.lottery = Lottery(self.clock, self.ties)
+
         problem = settings.problem if with_gradients else None
         self.counts_for = problem.worker_weights(settings.workers, seed) if problem else None
         self.weights_due = 0  # the number of steps at which `enlarge_weights` checks again

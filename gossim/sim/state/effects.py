@@ -121,12 +121,14 @@ def _search(algorithm: type, instance: object, held: list[object]) -> Effects:
     containers = {key: value for key, value in own.items() if isinstance(value, WATCHED_CONTAINERS)}
     functions, references, names = _reach(algorithm, list(own.values()))
     values = list({id(value): value for value in references}.values())
+
     impure = [value for value in values if id(value) not in containers and not _is_pure(value, packages)]
     uses_torch = any(_module_of(value).partition(".")[0] == "torch" for value in values)
     draws = set(filter(_is_random_in_torch, names)) if uses_torch else set()  # by a method of a tensor
     stores = {name for function in functions for name in _stored_state(function)}
     is_frozen = getattr(algorithm, "model_config", {}).get("frozen")
     suspects = draws | stores | (names & NAMESPACES)
+
     cause = "" if is_frozen else "its class is not frozen"
     if suspects or impure:
         owners = [*values, instance]
@@ -215,6 +217,7 @@ def _parts(value: Any, names: set[str], packages: set[str]) -> Iterator[object]:
         yield type(value)
         if not isinstance(value, type):
             yield from _held_by(value)
+
     if isinstance(value, type) and is_users(value, packages):
         yield from value.__bases__  # a library's class may call methods that the code does not name
         yield from _members(value, names, packages)
@@ -295,6 +298,7 @@ def _is_pure(value: object, packages: set[str]) -> bool:
         return True
     if inspect.ismemberdescriptor(value) or type(value).__name__ == "_tuplegetter":  # a field of each instance
         return True
+
     if isinstance(value, FunctionType) and not isinstance(inspect.unwrap(value), FunctionType):
         return False  # a wrapper has the module of what it wraps
     is_our_cache = hasattr(type(value), "cache_info") and _module_of(value).startswith("gossim.")
@@ -304,6 +308,7 @@ def _is_pure(value: object, packages: set[str]) -> bool:
         return True
     if not isinstance(value, type | FunctionType | BuiltinFunctionType) and type(value).__name__ != "ufunc":
         return False
+
     module = _module_of(value)
     package = module.partition(".")[0]
     name = getattr(value, "__name__", "")
@@ -313,6 +318,7 @@ def _is_pure(value: object, packages: set[str]) -> bool:
         return False
     if module.startswith("torch.") and module != "torch.functional" and not isinstance(value, BuiltinFunctionType):
         return False  # layers, initializers and distributions draw random numbers
+
     # A function such as `random.random` is a method of a hidden generator.
     owner = None if isinstance(value, type) else getattr(value, "__self__", None)
     return package in PURE_PACKAGES and (owner is None or isinstance(owner, ModuleType | type))
