@@ -27,12 +27,12 @@ from ..schema.chosen import ChosenBy
 from ..schema.plain_data import with_sorted_sets
 from ..settings import Settings
 from ..sim.collectives.base import Averaging
+from ..sim.inspection.capabilities import Capability, capabilities_of, declare
 from ..sim.network.message import Message
 from ..sim.nodes.group import Group, gathering
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.server import Server
 from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, capabilities_of, declare
 from ..sim.state.protocols import Process
 from ..sim.vectors.values import Scalar, Vector
 from . import _by_path

@@ -14,15 +14,15 @@ from ..process.call_cache import warn_once
 from ..schema.fields import Frozen
 from ..schema.periods import reject_keys_for_epochs
 from ..settings import Settings
+from ..sim.inspection.capabilities import STANDARD_FIELDS, Capability, capabilities_of
+from ..sim.inspection.code import methods_used
 from ..sim.network.message import Message
 from ..sim.nodes.group import GroupOptions
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.server import has_server_process
 from ..sim.nodes.traits import Trait
 from ..sim.nodes.worker import Worker, methods_with
-from ..sim.state.capabilities import STANDARD_FIELDS, Capability, capabilities_of
 from ..sim.state.context import Call
-from ..sim.state.inspection import methods_used
 from ..sim.state.protocols import Process
 from ..sim.state.recipe import Recipe
 from ..sim.vectors.values import Value

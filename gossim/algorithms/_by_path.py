@@ -14,8 +14,8 @@ from ..files import trust
 from ..process.copies import COPIES, is_copy
 from ..process.global_rng import import_seeded
 from ..schema.violations import broken_at
+from ..sim.inspection.capabilities import declare, declared_capabilities
 from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import declare, declared_capabilities
 from ._base import Algorithm, Process
 
 _renamed_classes: dict[type[Algorithm], type[Algorithm]] = {}

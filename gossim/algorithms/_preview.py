@@ -15,10 +15,10 @@ from ..errors import RunError
 from ..schema.periods import periods_in_epochs
 from ..settings import Settings
 from ..sim.core.summary import Observed
+from ..sim.inspection.code import methods_used
+from ..sim.inspection.effects import effects_of
+from ..sim.inspection.watch import SharedStateError, SharedStateWatch
 from ..sim.state.context import Call
-from ..sim.state.effects import effects_of
-from ..sim.state.inspection import methods_used
-from ..sim.state.watch import SharedStateError, SharedStateWatch
 from ..sim.world import World
 
 REDUCED_WORKERS = 256

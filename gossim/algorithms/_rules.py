@@ -14,10 +14,10 @@ from ..cluster.topology import WeightUse
 from ..schema.violations import short
 from ..settings import Settings
 from ..sim.collectives.registry import NO_NOISE_IN_COLLECTIVES
+from ..sim.inspection.capabilities import is_strict
 from ..sim.nodes.group import BACKWARD_SHARE, GroupOptions, gathering
 from ..sim.nodes.traits import Trait
 from ..sim.nodes.worker import methods_with
-from ..sim.state.capabilities import is_strict
 from ..sim.state.context import Call
 from ._compression import Compression, LowRank
 

@@ -31,8 +31,8 @@ from ..scenario.scenario import Scenario
 from ..settings import AGREEMENT, Until
 from ..sim.collectives.timing import CollectiveRun
 from ..sim.core.summary import Observed
+from ..sim.inspection.capabilities import Capability, declared_capabilities
 from ..sim.state.accounting import accounting_totals
-from ..sim.state.capabilities import Capability, declared_capabilities
 from ..sim.state.context import Context
 from ..units import PER_SECOND, ticks
 

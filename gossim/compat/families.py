@@ -15,12 +15,12 @@ from ..schema.fields import SomeProbability, Timeout
 from ..schema.periods import Period
 from ..settings import Settings
 from ..sim.collectives.base import Averaging
+from ..sim.inspection.capabilities import Capability, declare
 from ..sim.network.message import Message
 from ..sim.nodes.group import GroupOptions, gathering
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.server import Server
 from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import Capability, declare
 from ..sim.state.context import Call
 from ..sim.state.protocols import Process
 from .compressing import Compressing, Compressor

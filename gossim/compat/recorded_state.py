@@ -18,7 +18,7 @@ from ..algorithms import Algorithm
 from ..algorithms._base import HANDED_BACK
 from ..process.call_cache import call_cache, warn_once
 from ..scenario.overrides import get_path, with_named_sections
-from ..sim.state.effects import is_self_contained
+from ..sim.inspection.effects import is_self_contained
 from ..sim.state.own_copy import namespaces_of, own_copy
 
 Arguments = ParamSpec("Arguments")

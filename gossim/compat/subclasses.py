@@ -15,9 +15,9 @@ from typing import Any
 from ..algorithms._base import Algorithm, is_built_in, samples_clients
 from ..errors import RunError
 from ..settings import Settings
+from ..sim.inspection.capabilities import is_strict
+from ..sim.inspection.code import methods_used
 from ..sim.nodes.worker import Worker
-from ..sim.state.capabilities import is_strict
-from ..sim.state.inspection import methods_used
 from ..sim.vectors.values import Vector
 from .compressing import Compressing, WithErrorFeedback
 from .families import (

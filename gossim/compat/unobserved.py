@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ..algorithms._base import averages_every_gradient
 from ..scenario.arm import Arm
-from ..sim.state.inspection import methods_used
+from ..sim.inspection.code import methods_used
 
 
 def was_model_held(arm: Arm) -> bool:

@@ -16,7 +16,7 @@ from ..problems.models._base import LARGE_ROW_BYTES
 from ..process.call_cache import call_cache
 from ..scenario.arm import Arm
 from ..scenario.derived import parameter_bytes
-from ..sim.state.inspection import methods_used
+from ..sim.inspection.code import methods_used
 from .cost import arm_footprint, cost
 
 Run = TypeVar("Run")

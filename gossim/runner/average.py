@@ -21,9 +21,9 @@ from ..scenario.user_objects import with_names
 from ..scenario.warnings import log_warnings
 from ..schema.violations import short
 from ..sim.core.summary import Observed
+from ..sim.inspection.code import methods_used
 from ..sim.nodes.traits import Trait
 from ..sim.nodes.worker import methods_with
-from ..sim.state.inspection import methods_used
 from .run import run
 
 SOURCE = "gossim.average"

@@ -28,9 +28,9 @@ from ..scenario.derived import message_bytes, parameter_bytes, steps_limit, wind
 from ..scenario.inputs.loaded_files import LOADED
 from ..sim.core.summary import Summary
 from ..sim.core.timeline import TIMELINE_INTERVALS
+from ..sim.inspection.capabilities import Capability
+from ..sim.inspection.watch import SharedStateError
 from ..sim.network.transport import Machines
-from ..sim.state.capabilities import Capability
-from ..sim.state.watch import SharedStateError
 from ..sim.world import World
 from ..tables.manifest import WarningKind, add_warnings
 from ..tables.parts import Part

@@ -24,7 +24,7 @@ from ..scenario.default_probes import scored_samples
 from ..scenario.derived import message_bytes, parameter_bytes, steps_limit
 from ..scenario.scenario import Scenario
 from ..settings import ProbeSettings
-from ..sim.state.effects import is_self_contained
+from ..sim.inspection.effects import is_self_contained
 from ..sim.world import World
 
 LONG_S = 600.0

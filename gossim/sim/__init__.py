@@ -5,6 +5,7 @@ it emits a program (`gossim.program`) for the numeric plane to execute, and a su
 built. Numbers come back only if an algorithm reads a value.
 
 Each subsystem imports only from those after it in this list: `world` (builds and runs one simulation), `nodes` (workers
-and servers), `collectives` (all-reduces), `state` (shared context and counters), `network` (messages and links),
-`vectors` (the values with which algorithms compute), and `core` (simulated time).
+and servers), `collectives` (all-reduces), `state` (shared context and counters), `inspection` (what an algorithm's code
+may do), `network` (messages and links), `vectors` (the values with which algorithms compute), and `core` (simulated
+time).
 """

@@ -15,7 +15,7 @@ from ...process.call_cache import call_cache
 from ...scenario.arm import Arm
 from ...scenario.defaults import NO_CLUSTER
 from ...scenario.derived import message_bytes, parameter_bytes, window_size
-from ...sim.state.effects import effects_of, is_self_contained
+from ...sim.inspection.effects import effects_of, is_self_contained
 from ...sim.world import World
 from ..task import Task
 from .executor import NumpyMatrices, TorchMatrices

@@ -28,7 +28,7 @@ from ...program.lanes import ops_in_lane
 from ...scenario.derived import parameter_bytes, window_size
 from ...scenario.inputs.loaded_files import Loaded
 from ...scenario.scenario import Scenario
-from ...sim.state.watch import SharedStateError
+from ...sim.inspection.watch import SharedStateError
 from ...sim.vectors.readings import Evaluate
 from ...sim.world import World
 from .. import lockstep

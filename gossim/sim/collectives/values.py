@@ -11,7 +11,7 @@ import simpy
 from ...cluster.collectives.standard import Collective, RingCollective
 from ...errors import AlgorithmError
 from ...units import ticks
-from ..state.call_sites import Call, senior_of
+from ..inspection.call_sites import Call, senior_of
 from ..state.context import Context
 from ..state.protocols import Member
 from ..vectors.leases import Lease
@@ -37,7 +37,7 @@ class MeanCall(NamedTuple):
 class MeanOfValues(AllReduceMean):
     """An all-reduce that drops a worker when it fails, and readmits it at its next call.
 
-    Only the calls that match that of the longest-running member are averaged; see `gossim.sim.state.call_sites`. A
+    Only the calls that match that of the longest-running member are averaged; see `gossim.sim.inspection.call_sites`. A
     worker that has made another call repeats it in the next round, or keeps its own value if that call will not recur.
     A recovered worker also keeps its own value if the others stop calling `all_mean` while it waits, as they do at the
     end of a warm-up.

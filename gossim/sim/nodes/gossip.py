@@ -9,8 +9,8 @@ from typing import Any, NamedTuple, cast
 import simpy
 
 from ...errors import AlgorithmError, user_place
+from ..inspection.call_sites import Call
 from ..network.message import Message
-from ..state.call_sites import Call
 from ..state.protocols import Aggregate, Compression, Part
 from ..vectors.values import Scalar, Vector, as_value
 from .gradients import WithGradients

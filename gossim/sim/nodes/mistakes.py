@@ -8,8 +8,8 @@ from fractions import Fraction
 
 from ...errors import RunError
 from ...optimizers.schedules import Scheduler
+from ..inspection.code import accesses
 from ..state.context import Context
-from ..state.inspection import accesses
 from .worker import Worker
 
 LIKE_X = ("X", "model", "parameters", "params", "theta", "w", "weights")

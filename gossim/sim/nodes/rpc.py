@@ -19,8 +19,8 @@ from typing import Any, cast
 import simpy
 
 from ...errors import RunError, nearest
+from ..inspection.code import handler_names
 from ..network.message import Message
-from ..state.inspection import handler_names
 from ..state.protocols import DistributedAlgorithm
 from ..vectors.values import Value
 from .node import Node

@@ -1,5 +1,4 @@
 """The state that all nodes of one simulation share: the context, step counters, costs and probe statistics.
 
 `protocols` defines the interfaces through which collectives and nodes refer to each other and to the algorithm.
-`capabilities` defines the guarantees that an algorithm can declare.
 """

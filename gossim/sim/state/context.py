@@ -16,15 +16,15 @@ from ..core.failure_detector import Watches
 from ..core.summary import Observed
 from ..core.tie_breaking import Lottery, Ties, Turns
 from ..core.timeline import Timeline
+from ..inspection.call_sites import CallSites
+from ..inspection.capabilities import Capability, capabilities_of, is_strict
+from ..inspection.code import methods_used
 from ..network.network import Network
 from ..network.noise import LinkNoise
 from ..network.transport import MachineLinks, Machines, MeasuredMachines
 from ..vectors.leases import Lease, Leases
 from ..vectors.readings import Logs, Readings
 from .accounting import Stalls
-from .call_sites import CallSites
-from .capabilities import Capability, capabilities_of, is_strict
-from .inspection import methods_used
 from .own_copy import own_copy
 from .protocols import DistributedAlgorithm
 from .recipe import Recipe

@@ -2,7 +2,7 @@
 
 Lockstep, planned steps, shared buffers and the preview change how often, or in which order, the code of the workers
 runs, so they require this. The search checks that everything the code can reach is constant. What only a run can show
-is left to `gossim.sim.state.watch`.
+is left to `gossim.sim.inspection.watch`.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from typing import Any
 from pydantic import BaseModel
 
 from ...process.call_cache import cache_for_class, call_cache
-from .inspection import (
+from .code import (
     ACCESSES,
     code_objects,
     first_use,

@@ -12,8 +12,8 @@ from enum import Flag, auto
 from typing import Any, Literal, NamedTuple, TypeVar, get_origin
 
 from ...process.call_cache import cached_for_class
+from .code import accesses, has_waiting_handlers, methods_used
 from .effects import is_self_contained
-from .inspection import accesses, has_waiting_handlers, methods_used
 
 AlgorithmClass = TypeVar("AlgorithmClass", bound=type)
 
