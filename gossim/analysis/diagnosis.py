@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from typing import Any, Literal, NamedTuple
+from typing import Any, Final, Literal, NamedTuple
 
 import numpy as np
 import pandas as pd
@@ -15,6 +15,7 @@ from ..scenario.arm import Arm
 from ..scenario.warnings import log_warnings, observed_warnings
 from ..schema.violations import short
 from ..sim.core.summary import Observed
+from ..tables.manifest import TaskEntry
 from ..tables.run_data import RunData
 from .consensus_notes import weight_totals
 from .learning import judged_columns, target_not_held, untrained_seeds
@@ -61,7 +62,7 @@ Kind = Literal[
     "target_not_held",
 ]
 
-ERRORS = ("failed", "diverged")
+ERRORS: Final = ("failed", "diverged")
 """The kinds that a run also raises as errors."""
 
 UNTRAINED = ("learned_nothing", "collapsed")
@@ -204,14 +205,14 @@ def _ends_s(results: RunData) -> dict[Any, float]:
     return ends_s
 
 
-def _error(entry: Mapping[str, Any]) -> Iterator[Symptom]:
+def _error(entry: TaskEntry) -> Iterator[Symptom]:
     status = entry["status"]
     if status in ERRORS:
         error = (entry.get("error") or status).removeprefix(f"arm '{entry['arm']}', seed {entry['seed']}: ")
         yield Symptom(status, status, error)
 
 
-def _stalled(entry: Mapping[str, Any], end_s: float) -> Iterator[Symptom]:
+def _stalled(entry: TaskEntry, end_s: float) -> Iterator[Symptom]:
     """Name the workers that were blocked at the end of a task, and what they waited for."""
     waits = [wait for wait in entry.get("waits", ()) if end_s - wait["since_s"] > STALLED_FACTOR * wait["usual_s"]]
     clauses = []
@@ -253,7 +254,7 @@ def _is_growing(distances: np.ndarray, early_peak: float, elapsed: np.ndarray) -
     return bool(has_grown and has_grown_lately and (is_rising or was_high))
 
 
-def _discarded(entry: Mapping[str, Any], arm: Arm) -> Iterator[Symptom]:
+def _discarded(entry: TaskEntry, arm: Arm) -> Iterator[Symptom]:
     """Report discarded updates. If the algorithm is meant to drop some, only the loss of a worker's data counts."""
     counts = entry.get("discarded")
     if not counts:
@@ -275,7 +276,7 @@ def _discarded(entry: Mapping[str, Any], arm: Arm) -> Iterator[Symptom]:
         yield Symptom("discarded_updates", f"{format_share(share)} of updates discarded", text)
 
 
-def _apart_after_recovery(entry: Mapping[str, Any], results: RunData) -> Iterator[Symptom]:
+def _apart_after_recovery(entry: TaskEntry, results: RunData) -> Iterator[Symptom]:
     """Report workers that were equal until one recovered, and whose distance the later steps leave unchanged."""
     observed = Observed.of_entry(entry)
     if observed is None or observed.recovered_alone_s is None:
@@ -307,7 +308,7 @@ def _drained_weights(results: RunData) -> dict[Any, Symptom]:
     return symptoms
 
 
-def _stranded(entry: Mapping[str, Any]) -> Iterator[Symptom]:
+def _stranded(entry: TaskEntry) -> Iterator[Symptom]:
     share = entry.get("stranded_weight") or 0.0
     if share >= STRANDED_SHARE:
         text = f"{format_share(share)} of the mixing weight was sent to workers that had finished, and was never merged"

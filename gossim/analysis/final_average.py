@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import pandas as pd
 from pydantic import BaseModel
@@ -34,13 +34,14 @@ from ..sim.core.summary import Observed
 from ..sim.inspection.capabilities import Capability, declared_capabilities
 from ..sim.state.accounting import accounting_totals
 from ..sim.state.context import Context
+from ..tables.manifest import TaskEntry
 from ..units import PER_SECOND, ticks
 
 MAX_ALL_PAIRS = 64
 MAX_RING = 1024
 """The most workers for which about M² messages are timed one by one, and for which a ring is timed by its rounds."""
 
-RECORDED = "final_average"
+RECORDED: Final = "final_average"
 """The key under which a task's entry in the manifest holds its charge, and the time `start_s` of its probe."""
 
 Pieces = Callable[[str], Iterable[pd.DataFrame]]
@@ -97,7 +98,7 @@ def lean_collectives(network: NetworkSettings, members: int) -> list[Collective]
     return [kind(events=events) for kind in (*kinds, Rabenseifner, Tree)]
 
 
-def charge_at(scenario: Scenario, entry: Mapping[str, Any], probe: Mapping[str, Any], pieces: Pieces) -> Charge:
+def charge_at(scenario: Scenario, entry: TaskEntry, probe: Mapping[str, Any], pieces: Pieces) -> Charge:
     """Return the charge for the model that the scenario's target scores at a `probe` of the task with this `entry`."""
     if _is_held_in(scenario, entry, probe, pieces):
         return Charge()
@@ -112,7 +113,7 @@ def charge_at(scenario: Scenario, entry: Mapping[str, Any], probe: Mapping[str, 
 
 
 def stored_charge(
-    scenario: Scenario, manifest: Mapping[str, Any], entry: Mapping[str, Any], probe: Mapping[str, Any], pieces: Pieces
+    scenario: Scenario, manifest: Mapping[str, Any], entry: TaskEntry, probe: Mapping[str, Any], pieces: Pieces
 ) -> Charge:
     """Return the charge that a task's `entry` records, or else compute it.
 
@@ -162,7 +163,7 @@ def is_held(arm: Arm, measure: str, observed: Observed, time_s: float, distances
     return not (distances[-1] if is_of_mean else any(distances))
 
 
-def _is_held_in(scenario: Scenario, entry: Mapping[str, Any], probe: Mapping[str, Any], pieces: Pieces) -> bool:
+def _is_held_in(scenario: Scenario, entry: TaskEntry, probe: Mapping[str, Any], pieces: Pieces) -> bool:
     assert scenario.target is not None
     arm = scenario.arms[entry["arm"]]
     measure = scenario.target.measure

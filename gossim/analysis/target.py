@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from statistics import median_high
 from typing import Any
 
@@ -13,6 +13,7 @@ import pandas as pd
 from ..scenario.scenario import Scenario
 from ..settings import Target
 from ..settings.probe_grid import ProbeGrid
+from ..tables.manifest import TaskEntry
 from .final_average import NEVER, RECORDED, Pieces, charge_at
 
 
@@ -113,7 +114,7 @@ class TargetDetector:
         return math.nan if self.probe is None else float(self.probe[column])
 
 
-def final_average_entry(scenario: Scenario, entry: Mapping[str, Any], pieces: Pieces) -> dict[str, Any]:
+def final_average_entry(scenario: Scenario, entry: TaskEntry, pieces: Pieces) -> TaskEntry:
     """Return what a task that has reached the target adds to its entry in the manifest: the charge for its model.
 
     The charge is recorded because it may depend on files and code that a reader of the run directory does not have.

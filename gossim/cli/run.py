@@ -135,12 +135,23 @@ def run_command(
         if not no_limits:
             require_memory_for_ranks(loaded, not no_gradients, split or real)
 
+        from ..runner.plan import RunOptions
         from ..runner.progress_bars import LiveProgress
         from ..runner.run import prepare_run
 
-        options: dict[str, Any] = {"force": force, "limits": not no_limits, "jobs": jobs, "gradients": not no_gradients}
-        options |= {"executor": "batched", "stopwatch": stopwatch, "checkpoint_every_s": checkpoint_every}
-        options |= {"log": log, "cluster": backend, "real": real, "verify": verify, "times_of": times_of}
+        options = RunOptions(
+            force=force,
+            limits=not no_limits,
+            jobs=jobs,
+            gradients=not no_gradients,
+            stopwatch=stopwatch,
+            checkpoint_every_s=checkpoint_every,
+            log=log,
+            cluster=backend,
+            real=real,
+            verify=verify,
+            times_of=times_of,
+        )
         warn = partial(show_warnings, quiet=quiet)
         tell = new_console(quiet=quiet, highlight=False, markup=False, soft_wrap=True).print
         bars = partial(LiveProgress, console=notes)

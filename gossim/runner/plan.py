@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import NamedTuple
 
 from ..analysis.export.trackers import require_trackers
 from ..errors import InputError, RunError
@@ -30,57 +30,60 @@ from .task import CHECKPOINT_EVERY_S, REAL, Identity, Resources, Task, parse_exe
 from .workload import Workload, expect_work
 
 
-def plan_run(
-    scenario: Scenario,
-    out: str | Path | None,
-    *,
-    force: bool,
-    limits: bool,
-    jobs: int | None,
-    executor: str = "batched",
-    gradients: bool = True,
-    stopwatch: Stopwatch | None = None,
-    checkpoint_every_s: float = CHECKPOINT_EVERY_S,
-    log: Sequence[str] = (),
-    cluster: AnyCluster = None,
-    real: bool = False,
-    verify: bool = False,
-    times_of: str | Path | None = None,
-) -> RunPlan:
+class RunOptions(NamedTuple):
+    """How a scenario is run. These are the arguments of `gossim.run`, with the same defaults."""
+
+    force: bool = False
+    limits: bool = True
+    jobs: int | None = 1
+    executor: str = "batched"
+    gradients: bool = True
+    stopwatch: Stopwatch | None = None
+    checkpoint_every_s: float = CHECKPOINT_EVERY_S
+    log: Sequence[str] = ()
+    cluster: AnyCluster = None
+    real: bool = False
+    verify: bool = False
+    times_of: str | Path | None = None
+
+
+def plan_run(scenario: Scenario, out: str | Path | None, options: RunOptions) -> RunPlan:
     """Validate the options of `run` and this machine's limits, without writing anything. Raises InputError."""
-    executor, real = parse_executor(REAL if real else executor)
-    if verify and not real:
+    cluster = options.cluster
+    executor, real = parse_executor(REAL if options.real else options.executor)
+    if options.verify and not real:
         raise InputError("--verify: checks a real run, so it needs --real")
     if executor == NUMPY and cluster is not None:
         raise InputError(f"executor = {NUMPY!r}: runs only on this machine, so it accepts no cluster")
     if not real:
-        check_backend(cluster, jobs)
+        check_backend(cluster, options.jobs)
 
-    directory = checked_directory(out, log, checkpoint_every_s)
+    directory = checked_directory(out, options.log, options.checkpoint_every_s)
     if directory and (start := model_read_from(directory, scenario)):
         remedy = "copy that file elsewhere, or choose another --out"
         raise InputError(f"problem.start_from = {start!r}: a run in {out} would replace it; {remedy}")
 
-    scenario = with_times_of(scenario, times_of, directory)
-    identity = Identity.of(scenario, gradients, executor, real)
+    scenario = with_times_of(scenario, options.times_of, directory)
+    identity = Identity.of(scenario, options.gradients, executor, real)
     if real or (isinstance(cluster, Backend) and cluster.splits):
         _reject_indivisible_arms(scenario, "--real" if real else "--split")
     if real:
-        cluster = _real_processes(scenario, identity, cluster, jobs, verify)
+        cluster = _real_processes(scenario, identity, cluster, options.jobs, options.verify)
 
     # A finished run can be shown on a machine that is too small to compute it.
-    is_stored = directory is not None and not force and stored_state(directory, scenario, identity) == "finished"
-    if limits and not is_stored:
+    is_stored = bool(directory and not options.force and stored_state(directory, scenario, identity) == "finished")
+    if options.limits and not is_stored:
         require_feasible(scenario, identity.with_gradients, directory is not None)
-    resources = Resources(checkpoint_every_s=checkpoint_every_s, stopwatch=stopwatch)
-    return RunPlan(scenario, identity, directory, resources, cluster, jobs, force, limits, verify, is_stored)
+    resources = Resources(checkpoint_every_s=options.checkpoint_every_s, stopwatch=options.stopwatch)
+    return RunPlan(scenario, identity, directory, resources, cluster, options, is_stored)
 
 
 @dataclass(frozen=True)
 class RunPlan:
-    """A run whose options have been validated. The attributes not listed below are those options.
+    """A run whose options have been validated.
 
     Attributes:
+        cluster: That of the options, or the processes of a real run.
         is_stored: Whether `directory` already holds the finished run.
     """
 
@@ -89,10 +92,7 @@ class RunPlan:
     directory: RunDirectory | None
     resources: Resources
     cluster: AnyCluster
-    jobs: int | None
-    force: bool
-    limits: bool
-    verify: bool
+    options: RunOptions
     is_stored: bool
 
     def execute(self, progress: Progress, sources: Sequence[RunDirectory] = ()) -> Results:
@@ -114,7 +114,7 @@ class RunPlan:
 
         on_gpu = store.identity.device == "cuda"
         with open_backend(self.cluster, jobs, on_gpu) as backend, directory.reserved() if directory else nullcontext():
-            if directory and not self.force:  # another process may have started this run in the meantime
+            if directory and not self.options.force:  # another process may have started this run in the meantime
                 state = stored_state(directory, store.scenario, store.identity)
                 if state == "finished":
                     return Results.of(directory.read(imports=True))
@@ -133,7 +133,7 @@ class RunPlan:
             raise RunError(errors, results)
         arms = results.scenario.arms
         entries = results.manifest["runs"]
-        if self.verify and any("verified" not in entry and arms[entry["arm"]].problem for entry in entries):
+        if self.options.verify and any("verified" not in entry and arms[entry["arm"]].problem for entry in entries):
             path = self.directory and self.directory.path
             raise InputError(f"{path}: ran without --verify, so its program was not kept; --force runs it again")
         return results
@@ -149,8 +149,8 @@ class RunPlan:
         if expected_device == "cuda":
             select_gpu()  # `gossim rank` executes whole runs in pool processes
         is_remote = self.cluster is not None and not identity.real
-        begun_on = None if self.force else stored_device(self.directory)
-        device = check_arms(scenario, identity, self.limits, self.directory is not None, is_remote, begun_on)
+        begun_on = None if self.options.force else stored_device(self.directory)
+        device = check_arms(scenario, identity, self.options.limits, self.directory is not None, is_remote, begun_on)
         requested, jobs = self._jobs_on(device[0])
         if jobs < requested:
             progress.warn(f"running {jobs} at a time instead of {requested}: there is not enough memory for more")
@@ -162,9 +162,9 @@ class RunPlan:
         """Return the number of local processes wanted for this device type, and how many of them fit into memory."""
         scenario = self.scenario
         gradients = self.identity.with_gradients
-        wanted = 1 if self.cluster else self.jobs or self._default_jobs(device)
+        wanted = 1 if self.cluster else self.options.jobs or self._default_jobs(device)
         wanted = min(wanted, len(scenario.arms) * scenario.repeats)
-        return wanted, affordable_jobs(scenario, gradients, wanted) if self.limits and wanted > 1 else wanted
+        return wanted, affordable_jobs(scenario, gradients, wanted) if self.options.limits and wanted > 1 else wanted
 
     def _default_jobs(self, device: str) -> int:
         scenario = self.scenario
@@ -175,11 +175,11 @@ class RunPlan:
         return fewer if fewer < jobs and all(map(exchanges_in_lockstep, tasks)) else jobs
 
 
-def check_run(scenario: Scenario, **options: Any) -> None:
-    """Raise InputError if a run with these options of `plan_run` could not start. Nothing is written."""
-    if options["limits"]:
-        require_feasible(scenario, options.get("gradients", True), stored=True)
-    plan_run(scenario, None, **options | {"limits": False}).prepare(NoProgress())
+def check_run(scenario: Scenario, options: RunOptions) -> None:
+    """Raise InputError if a run with these options could not start. Nothing is written."""
+    if options.limits:
+        require_feasible(scenario, options.gradients, stored=True)
+    plan_run(scenario, None, options._replace(limits=False, log=(), times_of=None)).prepare(NoProgress())
 
 
 def model_read_from(directory: RunDirectory, scenario: Scenario) -> str | None:

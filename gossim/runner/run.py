@@ -24,7 +24,7 @@ from ..scenario.vary import Values, vary_arms
 from ..scenario.warnings import log_warnings, real_run_warnings
 from ..tables.run_directory import RunDirectory
 from .figures import draw_run
-from .plan import RunPlan, check_run, checked_directory, plan_run, with_times_of
+from .plan import RunOptions, RunPlan, check_run, checked_directory, plan_run, with_times_of
 from .progress import PlainProgress, Progress
 from .scheduler import AnyCluster
 from .stored.defaults import with_stored_defaults
@@ -114,10 +114,23 @@ def run(
         is_real = real or executor == REAL
         if controls:
             reject_with_controls(vary=vary, real=is_real, times_of=times_of, cluster=cluster)
-        options: dict[str, Any] = {"force": force, "limits": limits, "jobs": jobs, "gradients": gradients}
-        options |= {"executor": executor, "stopwatch": stopwatch, "checkpoint_every_s": checkpoint_every_s}
-        options |= {"log": log, "cluster": cluster, "real": is_real, "verify": verify, "times_of": times_of}
+
+        options = RunOptions(
+            force=force,
+            limits=limits,
+            jobs=jobs,
+            executor=executor,
+            gradients=gradients,
+            stopwatch=stopwatch,
+            checkpoint_every_s=checkpoint_every_s,
+            log=log,
+            cluster=cluster,
+            real=is_real,
+            verify=verify,
+            times_of=times_of,
+        )
         plan, sources = prepare_run(loaded, out, options, controls, lambda notes: log_warnings([] if quiet else notes))
+
     if plan.identity.real and not quiet:
         log_warnings(real_run_warnings(plan.scenario.arms))
     try:
@@ -126,6 +139,7 @@ def run(
         if error.results is not None and not quiet:  # a finding may name the cause
             log_diagnosis(error.results)
         raise
+
     if not quiet:
         log_diagnosis(results)
     if plan.directory and figures:
@@ -162,7 +176,7 @@ def requested_scenario(
 def prepare_run(
     scenario: Scenario,
     out: str | Path | None,
-    options: Mapping[str, Any],
+    options: RunOptions,
     controls: bool,
     warn: Callable[[list[str]], None],
     tell: Callable[[str], None] | None = None,
@@ -171,23 +185,25 @@ def prepare_run(
 ) -> tuple[RunPlan, list[RunDirectory]]:
     """Choose the directory, tune the controls, and return the plan with the stored runs that may supply tasks.
 
-    `options` are those of `plan_run`. `tell` and `is_default` are as in `Rerun`. Raises InputError.
+    `tell` and `is_default` are as in `Rerun`. Raises InputError.
     """
-    directory = checked_directory(out, options["log"], options["checkpoint_every_s"])
+    directory = checked_directory(out, options.log, options.checkpoint_every_s)
     rerun = None
-    if out is not None and not options["real"]:
-        timed = with_times_of(scenario, options["times_of"], directory)
+    if out is not None and not options.real:
+        timed = with_times_of(scenario, options.times_of, directory)
         search = CONTROLS if controls else None
-        rerun = Rerun(timed, Path(out), is_default, search, options["gradients"], options["executor"])
+        rerun = Rerun(timed, Path(out), is_default, search, options.gradients, options.executor)
         rerun.tell = tell or (lambda note: warn([note]))
-        rerun.choose_directory(options["force"], partial(check_run, timed, **{**options, "log": (), "times_of": None}))
+        rerun.choose_directory(options.force, partial(check_run, timed, options))
         out = rerun.out
     if controls:
-        of_trials = {name: options[name] for name in ("force", "limits", "jobs", "gradients", "checkpoint_every_s")}
-        plan_run(scenario, None, **of_trials)  # reports bad input before any trial
+        of_trials = {
+            name: getattr(options, name) for name in ("force", "limits", "jobs", "gradients", "checkpoint_every_s")
+        }
+        plan_run(scenario, None, RunOptions(**of_trials))  # reports bad input before any trial
         scenario, warnings = tune_controls(scenario, out, progress=bars, rerun=rerun, **of_trials)
         warn(warnings)
-    plan = plan_run(scenario.trusted(), out, **options)
+    plan = plan_run(scenario.trusted(), out, options)
     if rerun:
         rerun.record_search()
     return plan, rerun.sources if rerun else []

@@ -32,7 +32,7 @@ from ..sim.inspection.capabilities import Capability
 from ..sim.inspection.watch import SharedStateError
 from ..sim.network.transport import Machines
 from ..sim.world import World
-from ..tables.manifest import WarningKind, add_warnings
+from ..tables.manifest import TaskEntry, WarningKind, add_warnings
 from ..tables.parts import Part
 from ..tables.recording import Recording
 from ..tables.utilisation import overload_warnings
@@ -75,7 +75,7 @@ def simulate(
     A real run passes `planes`, a function that replaces the simulation. `restart_reason` says why an earlier attempt
     could not continue in lockstep, or with planned steps.
     """
-    entry: dict[str, Any] = {"arm": task.name, "seed": task.seed, "status": "failed"}
+    entry: TaskEntry = {"arm": task.name, "seed": task.seed, "status": "failed"}
     record = _recording(task, resources)
     raised: BaseException | None = None
     path = restart_reason
@@ -117,7 +117,7 @@ def _run_planes(
     resources: Resources,
     progress: Progress,
     record: Recording,
-    entry: dict[str, Any],
+    entry: TaskEntry,
     restart_reason: str | None,
 ) -> str:
     """Simulate a task, and return its `Outcome.path`."""
@@ -270,8 +270,8 @@ class _Member:
             self.record.parts.save(self.task.place, Part(self.outcome.entry, self.outcome.recorded))
         self.saved = None
 
-    def end(self, status: dict[str, Any], raised: BaseException | None = None) -> Outcome:
-        entry = {"arm": self.task.name, "seed": self.task.seed, LOADED: self.task.loaded(), **status}
+    def end(self, status: TaskEntry, raised: BaseException | None = None) -> Outcome:
+        entry: TaskEntry = {"arm": self.task.name, "seed": self.task.seed, LOADED: self.task.loaded(), **status}
         if self.world:
             summary = self.world.summary()
             add_totals(summary, entry)
@@ -361,15 +361,19 @@ def _recording(task: Task, resources: Resources) -> Recording:
     return record
 
 
-def _further_results(task: Task, record: Recording) -> dict[str, Any]:
+def _further_results(task: Task, record: Recording) -> TaskEntry:
     """Return the final scores of local models, and what a reader could only compute from topology or data files."""
-    factor = spectral_factor(task.arm, task.seed) if task.with_gradients else None
-    constant = constant_scores(task.arm) if task.with_gradients else None
-    results = {"spectral_factor": factor, "constant_scores": constant, "final_own_models": record.observed.final_scores}
-    return {key: value for key, value in results.items() if value is not None}
+    results: TaskEntry = {}
+    if task.with_gradients and (factor := spectral_factor(task.arm, task.seed)) is not None:
+        results["spectral_factor"] = factor
+    if task.with_gradients and (constant := constant_scores(task.arm)) is not None:
+        results["constant_scores"] = constant
+    if record.observed.final_scores is not None:
+        results["final_own_models"] = record.observed.final_scores
+    return results
 
 
-def _diverged(task: Task, error: Diverged) -> dict[str, Any]:
+def _diverged(task: Task, error: Diverged) -> TaskEntry:
     return {"status": "diverged", "error": f"{task}: {error}; earlier results are kept"}
 
 
@@ -400,7 +404,7 @@ def _explain_one_thread(arm: Arm, problem: Problem) -> None:
     tell_once(f"{subject} trains on one core, so that its results do not depend on the number of cores; {remedy}")
 
 
-def add_totals(summary: Summary, entry: dict[str, Any]) -> None:
+def add_totals(summary: Summary, entry: TaskEntry) -> None:
     """Add the final statistics of the timing plane to the manifest's `entry`."""
     entry["staleness_steps"] = summary.staleness_steps
     entry["staleness_s"] = summary.staleness_s

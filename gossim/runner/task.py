@@ -29,6 +29,7 @@ from ..scenario.scenario import Scenario, load
 from ..scenario.warnings import log_warnings
 from ..scenario.yaml_file import read_scenario
 from ..schema.violations import short
+from ..tables.manifest import TaskEntry
 from ..tables.parts import Parts, RecordedTables
 from ..tables.run_directory import RunDirectory
 
@@ -195,7 +196,7 @@ class Outcome(NamedTuple):
     why it did not.
     """
 
-    entry: dict[str, Any]
+    entry: TaskEntry
     recorded: RecordedTables
     raised: BaseException | None = None
     path: str | None = None

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from enum import StrEnum
 from itertools import zip_longest
 from pathlib import Path
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, TypedDict
 
 from pydantic import AllowInfNan, ConfigDict, Field
 
@@ -19,6 +19,7 @@ from ..schema.fields import AS_TUPLE, Frozen
 from ..schema.violations import violations
 
 Status = Literal["running", "complete", "interrupted", "failed"]
+TaskStatus = Literal["complete", "diverged", "failed", "interrupted"]
 
 StringMap = dict[str, str]
 Number = Annotated[float, AllowInfNan(True)]
@@ -56,14 +57,41 @@ class StoredObserved(Frozen):
     output_changes_s: Annotated[tuple[float, ...], AS_TUPLE] = ()
 
 
+class TaskEntry(TypedDict, total=False):
+    """An item of `runs`, as gossim writes and reads it. Every task has `arm`, `seed` and `status`."""
+
+    arm: str
+    seed: int
+    status: TaskStatus
+    error: str
+    staleness_steps: float | None
+    staleness_s: float | None
+    messages_lost: int
+    messages_per_step: float | None
+    spectral_factor: float
+    waits: list[dict[str, Any]]
+    discarded: dict[str, Any]
+    cautions: Sequence[str]
+    warnings: list[str]
+    warning_kinds: list[str]
+    observed: Mapping[str, Any]
+    chosen_samples: bool
+    stranded_weight: float
+    constant_scores: dict[str, float]
+    final_own_models: Mapping[str, float]
+    final_average: dict[str, float]
+    verified: dict[str, float]
+    loaded: dict[str, StringMap]
+
+
 class Entry(Frozen):
-    """The outcome of one task. Later versions may add keys."""
+    """Validates a stored `TaskEntry`. Later versions may add keys."""
 
     model_config = ConfigDict(extra="allow")
 
     arm: str
     seed: int
-    status: Literal["complete", "diverged", "failed", "interrupted"]
+    status: TaskStatus
     error: str | None = None
     staleness_steps: Number | None = None
     staleness_s: Number | None = None
@@ -176,15 +204,15 @@ class WarningKind(StrEnum):
     REAL_RUN = "real_run"
 
 
-def add_warnings(entry: dict[str, Any], kind: WarningKind, texts: Sequence[str], first: bool = False) -> None:
+def add_warnings(entry: TaskEntry, kind: WarningKind, texts: Sequence[str], first: bool = False) -> None:
     """Add warnings of one kind to a task's entry in the manifest, after the others or, with `first`, before them."""
     if not texts:
         return
-    for key, added in (("warnings", list(texts)), ("warning_kinds", [kind.value] * len(texts))):
-        earlier = entry.get(key, [])
-        entry[key] = added + earlier if first else earlier + added
+    place = 0 if first else len(entry.get("warnings", ()))
+    entry.setdefault("warnings", [])[place:place] = texts
+    entry.setdefault("warning_kinds", [])[place:place] = [kind.value] * len(texts)
 
 
-def warnings_of(entry: Mapping[str, Any]) -> list[tuple[str | None, str]]:
+def warnings_of(entry: TaskEntry) -> list[tuple[str | None, str]]:
     """Return the kind and the text of each warning in a task's entry. gossim 0.3 and earlier recorded no kinds."""
     return list(zip_longest(entry.get("warning_kinds") or (), entry.get("warnings") or ()))

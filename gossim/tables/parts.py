@@ -23,7 +23,7 @@ from ..errors import InputError, RunError
 from ..files.atomic import atomic_path, delete, make_folder
 from ..scenario.inputs.loaded_files import LOADED, Loaded, checked_record
 from .frames import table
-from .manifest import Entry
+from .manifest import Entry, TaskEntry
 from .model_files import ModelFiles, Models
 from .parquet import read_frame, write_table
 
@@ -75,7 +75,7 @@ class RecordedTables(NamedTuple):
 class Part(NamedTuple):
     """A finished task: its `entry` in the manifest, and its tables."""
 
-    entry: dict[str, Any]
+    entry: TaskEntry
     recorded: RecordedTables
 
 

@@ -14,7 +14,7 @@ from gossim.estimates import limits
 from gossim.files.trust import Trust, trusting
 from gossim.runner import merge as merging
 from gossim.runner import tune as tuning
-from gossim.runner.plan import plan_run
+from gossim.runner.plan import RunOptions, plan_run
 from gossim.scenario.inputs import input_hashes
 from gossim.tables.frames import table
 from support.registry import TABLES
@@ -86,7 +86,7 @@ class Here:
 
 def check_request(scenario, out):
     """Check a run against the one in `out` without moving that, as `--real` does. Raises InputError."""
-    plan_run(scenario, out, force=False, limits=True, jobs=1)
+    plan_run(scenario, out, RunOptions(limits=True))
 
 
 def detailed_columns(results):

@@ -22,7 +22,7 @@ from ...files.atomic import delete, delete_drafts, make_folder, write_text
 from ...files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
 from ...formatting import counted, listed
 from ...process.call_cache import one_call
-from ...runner.plan import plan_run
+from ...runner.plan import RunOptions, plan_run
 from ...runner.progress import NoProgress
 from ...runner.run import run
 from ...runner.stored.manifest import finished_results, stale_dependencies
@@ -176,7 +176,7 @@ def _require_usable(out: Path, folders: Sequence[Path], force: bool) -> None:
 def _checked(contest: Contest, limits: bool, jobs: int | None) -> tuple[Place, int]:
     """Check that a cell can run, and write nothing. Also returns the number of processes that the machine allows."""
     cluster = contest.cluster
-    tasks, allowed = plan_run(contest.everyone, None, force=False, limits=limits, jobs=jobs).prepare(NoProgress())
+    tasks, allowed = plan_run(contest.everyone, None, RunOptions(limits=limits, jobs=jobs)).prepare(NoProgress())
     return Place(cluster, tasks.identity.device or "cpu"), allowed
 
 

@@ -17,6 +17,7 @@ from ...process.call_cache import one_call, warn_once
 from ...process.copies import UNKNOWN
 from ...scenario.inputs.value_hashes import is_ignored, is_value, label_of, source_of, without_values
 from ...scenario.scenario import Scenario
+from ...tables.manifest import TaskEntry
 from ...tables.recording import Recording
 from ..progress import NoProgress, Progress, announce
 from ..simulate import Job, simulate, simulate_group
@@ -204,7 +205,7 @@ def simulate_remotely(order: SerializedTask) -> Outcome:
     try:
         outcome = simulate(order.same_task(), Resources(threads=1), NoProgress())
     except Exception as error:  # a user's module may raise anything
-        entry = {"arm": order.name, "seed": order.seed, "status": "failed"}
+        entry: TaskEntry = {"arm": order.name, "seed": order.seed, "status": "failed"}
         outcome = Outcome(entry, Recording(order.name, order.seed).recorded(), error)
     raised = outcome.raised
     task = f"arm '{order.name}', seed {order.seed}"

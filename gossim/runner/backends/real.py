@@ -37,7 +37,7 @@ from ...real.wire import SWITCH_INTERVAL_S, RendezvousInfo, require_tcp_transpor
 from ...scenario.scenario import Scenario
 from ...scenario.typed_code import define_code, packed_code, require_named_classes
 from ...tables.frames import concat_tables, table
-from ...tables.manifest import WarningKind, add_warnings
+from ...tables.manifest import TaskEntry, WarningKind, add_warnings
 from ...tables.pieces import PIECE_ROWS
 from ...tables.recording import Recording
 from ..progress import Progress, announce
@@ -83,9 +83,7 @@ class RealProcesses(ThisProcess):
         announce(progress, task.name, task.seed, task.arm)
         return self.submit(simulate, task, resources, progress, self._run)
 
-    def _run(
-        self, task: Task, resources: Resources, progress: Progress, record: Recording, entry: dict[str, Any]
-    ) -> None:
+    def _run(self, task: Task, resources: Resources, progress: Progress, record: Recording, entry: TaskEntry) -> None:
         problem = _problem(task)
         folder = resources.parts.folder.parent if resources.parts else None
         controller = None
@@ -151,7 +149,7 @@ def _computing(task: Task, device: torch.device) -> Iterator[None]:
         yield
 
 
-def _add_timing(controller: Controller, record: Recording, entry: dict[str, Any]) -> None:
+def _add_timing(controller: Controller, record: Recording, entry: TaskEntry) -> None:
     """Record the tables and warnings that do not depend on parameter values."""
     world = controller.world
     warnings = [*controller.lost.values(), *controller.unended()[:1]]

@@ -14,6 +14,7 @@ from ...columns import TABLES
 from ...errors import InputError
 from ...scenario.scenario import Scenario
 from ...tables.frames import table
+from ...tables.manifest import TaskEntry
 from ...tables.model_files import relative_path
 from ...tables.parts import Part, Parts, RecordedTables
 from ...tables.run_directory import RunDirectory, digest
@@ -21,7 +22,7 @@ from ..task import Task
 
 
 def lost_model(
-    directory: RunDirectory, scenario: Scenario, entry: Mapping[str, Any], workers: Iterable[pd.DataFrame]
+    directory: RunDirectory, scenario: Scenario, entry: TaskEntry, workers: Iterable[pd.DataFrame]
 ) -> Path | None:
     """Return the first model file that a task with gradients should have and does not, or None.
 
@@ -58,7 +59,7 @@ def has_lost_models(directory: RunDirectory, manifest: Mapping[str, Any], scenar
     return any(lost_model(directory, scenario, entry, _workers_of(directory, entry)) for entry in manifest["runs"])
 
 
-def _workers_of(directory: RunDirectory, entry: Mapping[str, Any]) -> Iterator[pd.DataFrame]:
+def _workers_of(directory: RunDirectory, entry: TaskEntry) -> Iterator[pd.DataFrame]:
     """Yield the rows of one task in the stored table `workers`."""
     stored = directory.table("workers")
     for rows in [stored] if isinstance(stored, pd.DataFrame) else stored.pieces(None, entry["arm"]):

@@ -144,7 +144,8 @@ def _fitted(part: Part, task: Task) -> Part:
         frames[name] = frames[name].filter(items=[*(column.name for column in TABLES[name]), *metrics])
     if not task.with_values:
         frames["parameters"] = frames["parameters"].iloc[:0]
-    entry = {key: value for key, value in part.entry.items() if key != RECORDED}
+    entry = part.entry.copy()
+    entry.pop(RECORDED, None)
     return Part(entry, part.recorded._replace(frames=frames))
 
 

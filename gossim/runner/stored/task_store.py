@@ -166,7 +166,7 @@ class TaskStore:
             self._keep(task, part, is_saved)
 
     def _keep(self, task: Task, part: Part, is_saved: bool) -> None:
-        entry = dict(part.entry)
+        entry = part.entry.copy()
         self._add_loaded(entry.pop(LOADED, None))
         recorded = part.recorded._replace(models=None)
         if entry["status"] == "complete":

@@ -13,7 +13,7 @@ import math
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import pandas as pd
 
@@ -33,15 +33,12 @@ from ...sim.vectors.readings import Evaluate
 from ...sim.world import World
 from .. import lockstep
 from ..checkpoint import NotRepeated, rows_in_use
-from ..plan import plan_run
+from ..plan import RunOptions, plan_run
 from ..progress import NoProgress
 from ..simulate import Job, needs_own_buffer, new_world, task_threads, world_in_group
 from ..task import OutOfMemory, Resources, Task
 from .search import SortKey, sort_key
 from .trial import Trial, TrialProgress
-
-if TYPE_CHECKING:  # torch
-    pass
 
 WINDOW_GRADIENTS = 16
 """Gradients per worker between two decisions. A trial runs up to this much longer than necessary."""
@@ -107,7 +104,7 @@ def run_batch(batch: TrialBatch, job: Job) -> BatchResult:
 def run_batch_locally(scenario: Scenario, batch: TrialBatch, limits: bool = True) -> BatchResult:
     """Race arms of a scenario in this process. Raises InputError like a run, and whatever stops the batch."""
     progress = NoProgress()
-    store, _ = plan_run(scenario, None, force=False, limits=limits, jobs=1).prepare(progress)
+    store, _ = plan_run(scenario, None, RunOptions(limits=limits)).prepare(progress)
     task = Task(scenario, store.identity, batch.names[0], scenario.seed)
     result = run_batch(batch, Job(task, Resources(), progress))
     if result.raised:

@@ -54,7 +54,7 @@ class Screening:
         keys: The decided variants by name, as in `BatchResult`. In a finished screening, only leaders have a key.
 
     Raises:
-        InputError: If the folder holds the results of a different screening, and `plan.force` is not set.
+        InputError: If the folder holds the results of a different screening, and `plan.options.force` is not set.
     """
 
     def __init__(
@@ -74,7 +74,7 @@ class Screening:
             self.arms.setdefault(variant.arm, []).append(variant.name)
         self.keys: dict[str, SortKey | None] = {}
         self.header: dict[str, Any] = {}
-        if folder and not plan.force:
+        if folder and not plan.options.force:
             self._load(folder)
         if folder and self.is_finished:
             folder.delete_leftovers()

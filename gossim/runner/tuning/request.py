@@ -23,7 +23,7 @@ from ...scenario.scenario import Scenario
 from ...scenario.sources import Source
 from ...scenario.user_objects import with_names
 from ...scenario.vary import Values, Variant
-from ..plan import check_run
+from ..plan import RunOptions, check_run
 from ..scheduler import AnyCluster, check_backend
 from ..stored.defaults import with_stored_defaults
 from ..stored.reruns import Rerun
@@ -122,7 +122,7 @@ class TuneOptions(NamedTuple):
         def check() -> None:
             self.check_backend(options["cluster"], options["jobs"])
             self.prepare(scenario, None, is_stored=True)
-            check_run(scenario, limits=self.limits, **options)
+            check_run(scenario, RunOptions(limits=self.limits, **options))
 
         rerun = Rerun(scenario, out, is_default, self._recorded(), tell=tell)
         rerun.choose_directory(options["force"], check)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, cast
+from typing import cast
 
 import pandas as pd
 
@@ -21,7 +21,7 @@ from ...process.call_cache import one_call
 from ...results import Results
 from ...scenario.scenario import Scenario
 from ...tables.run_directory import TRIALS, TRIALS_TABLE, RunDirectory
-from ..plan import RunPlan, plan_run, usable_directory
+from ..plan import RunOptions, RunPlan, plan_run, usable_directory
 from ..progress import NoProgress, PlainProgress, Progress
 from ..scheduler import AnyCluster, check_backend
 from ..stored.manifest import OtherWork, finished_results, has_all_tasks, reject_overwrite, stored_state
@@ -123,8 +123,8 @@ class Stages:
         return screening.leaders()
 
     def _plan(self, scenario: Scenario, out: Path | None, cluster: AnyCluster) -> RunPlan:
-        options: dict[str, Any] = {"force": self.force, "limits": self.limits, "jobs": self.jobs}
-        return plan_run(scenario, out, cluster=cluster, checkpoint_every_s=self.checkpoint_every_s, **options)
+        options = RunOptions(self.force, self.limits, self.jobs, checkpoint_every_s=self.checkpoint_every_s)
+        return plan_run(scenario, out, options._replace(cluster=cluster))
 
     def _has_full_trials(self) -> bool:
         """Return whether the directory holds a search without pruning, which is then resumed as it was started."""

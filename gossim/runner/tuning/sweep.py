@@ -38,7 +38,7 @@ from ...tables.earlier_runs import keep_files, next_earlier
 from ...tables.run_directory import EARLIER, TRIALS, RunDirectory, digest
 from ..backends.base import Backend
 from ..backends.processes import preload_packages
-from ..plan import plan_run
+from ..plan import RunOptions, plan_run
 from ..progress import NoProgress, PlainProgress
 from ..scheduler import AnyCluster, Work, open_backend, run_tasks, run_work
 from ..stored.defaults import sweep_with_stored_defaults
@@ -318,7 +318,7 @@ class _Rounds:
             if not variants:
                 continue
             bounds = {arm: race.bounds[arm]} if arm in race.bounds else {}
-            plan = plan_run(search.trial(variants), None, force=False, limits=self.limits, jobs=1)
+            plan = plan_run(search.trial(variants), None, RunOptions(limits=self.limits))
             folder = tuning.folder(f"{race.folder}_arm_{place}")
             try:
                 screening = Screening(search, variants, bounds, plan, folder)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 from pydantic import TypeAdapter
 
@@ -13,7 +13,7 @@ from ...process.file_audit import file_digest, imported_files, observed_files
 from ..scenario import Scenario
 from .code_hashes import locate, source_file
 
-LOADED = "loaded"
+LOADED: Final = "loaded"
 """The key of the record in stored work."""
 
 Loaded = dict[str, dict[str, str]]

@@ -21,7 +21,7 @@ from gossim.profiling import Stopwatch
 from gossim.runner.checkpoint import Checkpoints
 from gossim.runner.lockstep import LOCKSTEP
 from gossim.runner.lockstep.executor import Matrices
-from gossim.runner.plan import plan_run
+from gossim.runner.plan import RunOptions, plan_run
 from support.interrupted import table_bytes
 from support.runs import tune
 
@@ -355,5 +355,5 @@ def test_a_large_ring_needs_no_dense_matrix():
 @pytest.mark.parametrize(("changes", "jobs"), [({}, 1), ({"until.steps": 10**5}, 3), ({"problem.batch_size": 4}, 3)])
 def test_a_run_that_is_short_in_lockstep_starts_no_processes(changes, jobs, pretend, tmp_path):
     pretend.cores(4, tmp_path)
-    plan = plan_run(gossim.load("convex").override(changes), None, force=False, limits=False, jobs=None)
+    plan = plan_run(gossim.load("convex").override(changes), None, RunOptions(limits=False, jobs=None))
     assert plan._default_jobs("cpu") == jobs
