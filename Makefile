@@ -34,7 +34,7 @@ CPU_TORCH = [ "$$(uname)" = Linux ] && ! command -v nvidia-smi > /dev/null && $(
 # Compiled modules are kept. Without them, each process that a test starts compiles everything again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: run lint quick test test-system test-all fuzz kill docs playground notebooks gallery benchmark validation lock clean
+.PHONY: run lint quick test test-system test-slow test-all fuzz kill docs playground notebooks gallery benchmark validation lock clean
 
 run: $(RUNS)
 	$(BIN)/gossim run scenarios/straggler.yaml
@@ -64,6 +64,10 @@ test: lint
 
 test-system: $(READY)
 	$(PYTEST) -m 'system and not slow'
+
+# TESTS=tests/theory runs one part.
+test-slow: $(READY)
+	$(PYTEST) -m slow $(TESTS)
 
 test-all: $(READY)
 	@echo "This takes hours of processor time. It needs Chromium, pdflatex, Debian's dataset-fashion-mnist, CIFAR-10,"

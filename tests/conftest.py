@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import gc
 import os
+import re
 import sys
 from collections.abc import Iterator
 from contextlib import nullcontext
@@ -19,7 +20,7 @@ os.environ.setdefault("OMP_NUM_THREADS", "1")
 import pytest
 from hypothesis import settings
 
-from support.algorithms import ALGORITHMS, WEIGHTED
+from support.algorithms import ALGORITHMS, NEW, WEIGHTED
 
 gc.disable()  # until the tests are collected
 
@@ -46,15 +47,20 @@ def pytest_report_collectionfinish():
 
 @pytest.hookimpl(wrapper=True)
 def pytest_pycollect_makeitem():
-    """Mark as slow all cases of a test that its mark `sample` does not name, by their id or their place from 0."""
+    """Mark as slow the cases whose ids a test's mark `sample` does not name. No case of a new algorithm is slow."""
     cases = yield
-    if isinstance(cases, list) and cases and (sample := cases[0].get_closest_marker("sample")):
-        unknown = set(sample.args)
-        for place, case in enumerate(cases):
-            if unknown.isdisjoint(names := {place, case.callspec.id}):
-                case.add_marker("slow")
-            unknown -= names
-        assert not unknown, f"{cases[0].originalname} has no such cases"
+    if not (isinstance(cases, list) and cases and hasattr(cases[0], "callspec")):
+        return cases
+
+    sample = cases[0].get_closest_marker("sample")
+    unknown = sample and set(sample.args) - {case.callspec.id for case in cases}
+    assert not unknown, f"{cases[0].originalname} has no cases {unknown}"
+
+    for case in cases:
+        if NEW and NEW.intersection(re.findall(r"\w+", f"{case.callspec.id} {case.callspec.params}")):
+            case.own_markers = [mark for mark in case.own_markers if mark.name != "slow"]
+        elif sample and case.callspec.id not in sample.args:
+            case.add_marker("slow")
     return cases
 
 

@@ -20,6 +20,7 @@ jobs:
           cache: pip
           cache-dependency-path: requirements.lock
       - run: make test
+      - run: make test-system
 
   newest-python:
     runs-on: ubuntu-latest

@@ -171,7 +171,7 @@ def drawn_cluster(number):
 
 
 @pytest.mark.system
-@pytest.mark.sample(0)
+@pytest.mark.sample("0")
 @pytest.mark.parametrize("number", range(20))
 def test_no_synchronous_control_is_clearly_faster_than_the_reference(advise, number, monkeypatch):
     """Both run on the same step times, which the advice has not seen. It keeps its baseline unless 5% is gained."""

@@ -71,6 +71,16 @@ ALGORITHMS: dict[str, dict[str, Any]] = {
 }
 """Each registered algorithm with parameters under which it communicates; test_registry keeps it complete."""
 
+SAMPLED = """
+    acid adpsgd allreduce async_local_sgd choco d2 decentlam decoupled_diloco demo diloco downpour dpsgd
+    dynamic_averaging eager_sgd easgd el_oracle epidemic event_triggered exact_diffusion extra fedasync fedbuff
+    gosgd_pull gosgd_push gossip_pga gossipgrad gradient_tracking hierarchical hop local_sgd moshpit noloco osgp
+    prague qg_dsgdm relay_sgd rennala ringleader ringmaster scaffold sgd sgp shatter slowmo sparta ssp swift
+"""
+"""The algorithms of which `make test` runs only some cases. A release adds those that have passed all of theirs."""
+
+NEW = ALGORITHMS.keys() - SAMPLED.split()
+
 READING = ["dynamic_averaging", "event_triggered"]
 """The algorithms that read values, so that their timing cannot be simulated without gradients."""
 

@@ -39,7 +39,7 @@ def losses(results):
     return results.probes.groupby("seed")["train_loss"].last().tolist()
 
 
-@pytest.mark.sample(0, 3, 4)
+@pytest.mark.sample("dict-Recording", "load-local_object", "<lambda>-Recording")
 @pytest.mark.parametrize("create", [Recording, local_object])
 @pytest.mark.parametrize("form", [dict, gossim.load, lambda data: gossim.load(data).override({"title": "other"})])
 def test_no_task_inherits_what_the_object_shows(create, form, tmp_path):

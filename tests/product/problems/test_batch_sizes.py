@@ -28,7 +28,7 @@ def problem_of(model: dict[str, Any], batch_size: Any, sampling: str = "with_rep
     return gradients_of(scenario(problem=own).arms["arm"], workers=4)
 
 
-@pytest.mark.sample(0, 4)
+@pytest.mark.sample("{'name': 'logistic'}-with_replacement", "{'name': 'support.networks:small_cnn'}-with_replacement")
 @pytest.mark.parametrize("sampling", ["with_replacement", "shuffled"])
 @pytest.mark.parametrize("model", MODELS, ids=str)
 def test_gradients_are_those_of_workers_with_that_size(model: dict[str, Any], sampling: str) -> None:

@@ -50,7 +50,14 @@ def sample_weights(weighting="equal"):
     return np.repeat(1 / 3 / sizes, sizes) if weighting == "equal" else np.full(60, 1 / 60)
 
 
-@pytest.mark.sample(0, 3, 5, 6, 8, 11)
+@pytest.mark.sample(
+    "binary-False-equal",
+    "binary-True-samples",
+    "softmax-False-samples",
+    "softmax-True-equal",
+    "ridge-False-equal",
+    "ridge-True-samples",
+)
 @pytest.mark.parametrize("weighting", ["equal", "samples"])
 @pytest.mark.parametrize("bias", [False, True])
 @pytest.mark.parametrize("kind", ["binary", "softmax", "ridge"])

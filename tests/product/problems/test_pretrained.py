@@ -72,7 +72,7 @@ def of_pair(model, batch):
     return cross_entropy(getattr(output, "logits", output).flatten(0, 1), batch[1].flatten())
 
 
-@pytest.mark.sample(0)
+@pytest.mark.sample("Pretrained")
 @pytest.mark.parametrize("model", [Pretrained, bigram, {"name": bigram, "logits": 64}])
 def test_pairs_are_not_shifted_and_may_have_ignored_labels_and_unused_logits(model):
     settings = training(model, pairs)

@@ -143,7 +143,7 @@ def test_optimizers(name):
     assert_trains_as(scenario(model, make(model)), plain_loop(model, make))
 
 
-@pytest.mark.sample(0, 3, 4, 7)
+@pytest.mark.sample("from zero-AdamW", "cosine-NAdam", "one cycle-AdamW", "sequential-NAdam")
 @pytest.mark.parametrize("kind", [optim.AdamW, optim.NAdam])
 @pytest.mark.parametrize("name", SCHEDULERS)
 def test_schedulers_apply_and_stay_unchanged(name, kind):

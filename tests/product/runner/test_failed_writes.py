@@ -93,7 +93,7 @@ def test_a_failure_at_each_write(home, name):
             command.fail_at(number, how)
 
 
-@pytest.mark.sample(0)
+@pytest.mark.sample("worker_1.safetensors-once")
 @pytest.mark.parametrize(("file", "how"), [("worker_1.safetensors", "once"), ("1-0-under-way.part", "killed")])
 def test_a_failure_at_the_last_write_of_a_file(home, file, how):
     command = undisturbed(home, "run")
@@ -197,7 +197,7 @@ def test_edited_tables_are_not_taken_over_when_a_model_is_restored(home):
     command.check_repetition()
 
 
-@pytest.mark.sample(0)
+@pytest.mark.sample("sections0")
 @pytest.mark.parametrize(
     "sections",
     [
@@ -216,7 +216,7 @@ def test_a_model_that_a_run_does_not_save_is_not_missed(tmp_path, sections):
 # --force.
 
 
-@pytest.mark.sample(0)
+@pytest.mark.sample("run-models")
 @pytest.mark.parametrize(
     ("name", "folder"),
     [

@@ -121,7 +121,7 @@ def children(process: subprocess.Popen[str]) -> list[int]:
     return found
 
 
-@pytest.mark.sample(0)
+@pytest.mark.sample("all-2-130")
 @pytest.mark.system
 @pytest.mark.skipif(not Path("/proc/self/stat").exists(), reason="asks /proc which processes there are")
 @pytest.mark.parametrize(("whom", "number", "status"), [

@@ -157,7 +157,7 @@ def test_work_without_custom_code_records_nothing():
 
 
 @pytest.mark.system
-@pytest.mark.sample(0, 3)
+@pytest.mark.sample("sweep-sections0", "tune-sections3")
 @pytest.mark.parametrize(
     ("command", "sections"),
     [

@@ -57,6 +57,12 @@ def test_workers_in_rounds_and_servers_keep_their_rates():
     assert own.probes.equals(run.probes)
 
 
+def test_invited_clients_keep_the_rates_of_their_round():
+    arms = [{"name": "local_sgd", "period": 5, "clients_per_round": 2}]
+    own, run = (gossim.run(UNEVEN | {"optimizer": LINEAR | {"progress": p}, "arms": arms}) for p in ("own", "run"))
+    assert own.probes.equals(run.probes)
+
+
 def test_a_round_that_is_never_called_changes_no_rate():
     arms = ["sgd", InRounds(gossips=False)]
     losses = gossim.run(UNEVEN | {"optimizer": LINEAR | {"progress": "run"}, "arms": arms}).summary()["train_loss"]

@@ -249,7 +249,7 @@ def test_a_worker_with_a_slow_link_is_left_out():
 
 
 @pytest.mark.system
-@pytest.mark.sample(0)
+@pytest.mark.sample("run --controls --no-gradients-sections0")
 @pytest.mark.parametrize(
     ("command", "sections"),
     [

@@ -246,9 +246,20 @@ def test_a_mean_of_gradients_is_used_when_its_collective_is_over(momentum: float
     assert found.sums["a_sum"].iloc[-1] == 0
 
 
-@pytest.mark.sample(0, 7, 15, 30, 38, 46, 61, 69, 77, 80)
+@pytest.mark.sample(
+    "acid-{}-0.0",
+    "async_local_sgd-{}-0.3",
+    "downpour-{}-0.3",
+    "fedasync-{}-0.0",
+    "gossip_pga-{}-0.0",
+    "hop-{}-0.0",
+    "relay_sgd-{}-0.3",
+    "scaffold-{}-0.3",
+    "slowmo-{}-0.3",
+    "swift-{}-0.0",
+)
 @pytest.mark.parametrize("loss", [0.0, 0.3])
-@pytest.mark.parametrize(("name", "more"), [*((name, {}) for name in LINEAR), ("allreduce", {"backup": 1})])
+@pytest.mark.parametrize(("name", "more"), [*((name, {}) for name in LINEAR), ("allreduce", {"backup": 1})], ids=str)
 def test_as_many_gradients_are_used_as_steps_are_taken(name: str, more: dict[str, Any], loss: float) -> None:
     """Lost on the way, brought too late, or not yet arrived: none of these is used."""
     network = {"latency_s": 0.07, "bandwidth_bytes_per_s": None, "loss": loss, "resend_timeout_s": 0.05}

@@ -191,7 +191,13 @@ def uneven(nodes: int, measured: Path) -> dict[str, dict[str, Any]]:
     }  # fmt: skip
 
 
-@pytest.mark.sample(9, 16, 18, 26, 31)
+@pytest.mark.sample(
+    "tree-measurements",
+    "recursive_doubling-measured latency, bandwidth by region",
+    "rabenseifner-latency by region",
+    "direct-a slow worker",
+    "one_hop-latencies of each link",
+)
 @pytest.mark.parametrize("differs", uneven(5, Path("")))
 @pytest.mark.parametrize("name", [name for name, kind in COLLECTIVES.items() if issubclass(kind, MessageCollective)])
 def test_where_links_differ_a_formula_takes_the_time_of_its_messages(name: str, differs: str, tmp_path: Path) -> None:

@@ -36,7 +36,7 @@ def test_a_heavy_tail_gets_more_seeds_and_the_full_length(monkeypatch):
     assert (heavy.seeds(10), heavy.length(ALLREDUCE, 10).rounds) == (10, 321)
 
 
-@pytest.mark.sample(0, 3)
+@pytest.mark.sample("stalled0-0", "stalled1-0")
 @pytest.mark.parametrize("position", [0, 300, -1])
 @pytest.mark.parametrize("stalled", [slice(1), slice(None)])
 def test_a_stall_has_the_weight_that_it_has_in_the_log(tmp_path, monkeypatch, position, stalled):

@@ -131,7 +131,7 @@ def test_message_sizes_are_right_for_every_model_and_data_set(data: dict[str, An
         )
 
 
-@pytest.mark.sample(0, 2)
+@pytest.mark.sample("hundred-{'name': 'logistic'}", "hundred-{'name': 'support.networks:told_shape'}")
 @pytest.mark.parametrize("model", [{"name": "logistic"}, {"name": "mlp", "hidden": [6]}, *OWN_KEYS], ids=str)
 @pytest.mark.parametrize("data", ["hundred", "silent"])
 def test_a_hundred_classes_give_a_hundred_logits(model: dict[str, Any], data: str) -> None:

@@ -279,7 +279,12 @@ def test_a_loss_may_count_its_calls():
     assert own.losses(plain.initial()) == plain.losses(plain.initial())
 
 
-@pytest.mark.sample(1, 2, 5, 6)
+@pytest.mark.sample(
+    "loss-of_the_batch-the loss of a sample depends on the other samples of its minibatch",
+    "loss-noisy_when_evaluated-problem.loss = .*: draws from torch's global generator",
+    "metrics-seeded_bootstrap-draws from torch's global generator, or seeds it",
+    "metrics-unseeded-gives a different result when it is called again",
+)
 @pytest.mark.parametrize(
     ("key", "name", "said"),
     [

@@ -271,7 +271,7 @@ def without_faster_paths():
     return patch("gossim.sim.inspection.effects._is_pure", return_value=False)
 
 
-@pytest.mark.sample(0, 1, 6, 11)
+@pytest.mark.sample("lockstep-class-200", "lockstep-class-1", "planned steps-function-1", "shared buffer-enum-1")
 @pytest.mark.parametrize(("kind", "first_step"), [("class", 200), *((kind, 1) for kind in SHARED_OBJECTS)])
 @pytest.mark.parametrize("cluster", CLUSTERS)
 def test_an_assignment_that_only_the_run_shows_restarts_it(kind, cluster, first_step):
@@ -299,7 +299,7 @@ class Posts(gossim.Algorithm):
             w.x = (1 - 1 / len(self.board["steps"])) * (yield from w.gossip(w.x))
 
 
-@pytest.mark.sample(0)
+@pytest.mark.sample("lockstep")
 @pytest.mark.parametrize("cluster", CLUSTERS)
 def test_a_modified_hyperparameter_has_the_changes_of_the_event_loop(cluster):
     def run():

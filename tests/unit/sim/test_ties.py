@@ -83,7 +83,7 @@ def test_without_a_tie_nothing_is_drawn() -> None:
         assert world.context.ties._random.bit_generator.state == random_stream(0, "ties").bit_generator.state
 
 
-@pytest.mark.sample(1)
+@pytest.mark.sample("{'name': 'allreduce', 'backup': 1, 'timeout_s': 0.1}")
 @pytest.mark.parametrize(
     "algorithm",
     [
