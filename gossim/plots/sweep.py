@@ -184,7 +184,7 @@ def _measure_label(results: SweepData, measure: str) -> str:
         target = None
     if measure in TIMES:
         average = "with" if measure == TIME_TO_MODEL else "without"
-        counts_steps = all(point.scenario.time_unit == "steps" for point in results.sweep.points)
+        counts_steps = results.sweep.time_unit == "steps"
         unit = "steps" if counts_steps else "simulated seconds"
         return f"{unit} to {target.words if target else 'the target'},\n{average} the final average"
     if measure in _custom_measures(results):

@@ -13,6 +13,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ..estimates.cost import FLOPS_PER_S, MOVE_FLOPS, cost, run_length
+from ..estimates.device_choice import device_of_run
 from ..estimates.machine import cores
 from ..execute.planes import TrainingFactory
 from ..formatting import counted, duration
@@ -86,6 +87,7 @@ class Workload(NamedTuple):
         """Pass a line to `tell` if the work is long."""
         seconds = 0.0
         with suppress(Exception):  # a user's code may raise anything, which its task then reports
+            device = device or device_of_run({arm.algorithm.name: arm for arm, _ in self.tasks})
             seconds = self.seconds(device)
         if seconds > LONG_S:
             where = "one GPU" if device == "cuda" else f"one core (this machine has {cores()})"

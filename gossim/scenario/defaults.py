@@ -113,6 +113,11 @@ def _is_stated(sections: Sections, key: str) -> bool:
     return name in (get_path(sections, parent) or {})
 
 
+def stated_keys(given: Sections) -> list[str]:
+    """Return those of the `DERIVED_KEYS` that the shared sections state."""
+    return [key for key in DERIVED_KEYS if _is_stated(given, key) and not isinstance(get_path(given, key), Implied)]
+
+
 def derived_values(settings: Settings) -> Sections:
     """Return the values of the `DERIVED_KEYS` in the sections that these settings have."""
     dumped = settings.model_dump(include={"probe", "problem", "optimizer"})

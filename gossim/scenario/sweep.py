@@ -97,6 +97,11 @@ class Sweep:
         """The scenario of the first point, for what all points share: arms, seeds and title."""
         return self.points[0].scenario
 
+    @property
+    def time_unit(self) -> str:
+        """`steps` if time counts steps at every point, and otherwise `s`."""
+        return "steps" if all(point.scenario.time_unit == "steps" for point in self.points) else "s"
+
     @classmethod
     @one_call()
     def parse(cls, data: Any, source: str = "scenario", probes: Mapping[str, Any] | None = None) -> Sweep:

@@ -136,6 +136,7 @@ class Manifest(Frozen):
     loaded: dict[str, StringMap] | None = None
     initial_weights: StringMap | None = None
     arm_keys: dict[str, StringMap] | None = None
+    stated: Annotated[tuple[str, ...], AS_TUPLE] = ()
     versions: StringMap | None = None
     platform: str | None = None
 

@@ -35,7 +35,7 @@ def sweep_answer(results: SweepData, width: int) -> Iterator[str]:
         return
 
     yield from (wrapped(warning, width) for warning in sweep_warnings(results))
-    unit = results.scenario.time_unit
+    unit = results.sweep.time_unit
     if measure == TIME_TO_TARGET:
         yield _medians(results, time_column(table), f"time to the target [{unit}]", width)
     else:

@@ -131,7 +131,10 @@ class Contest:
                 screening = self._result(name, SCREENING)
                 if not screening.spent:
                     notes.append(f"{name}: no setting works: {screening.notes[0]}")
-            notes += [f"{family}: {note}" for note in self._score(family).notes if self._score(family).spent]
+            for note in self._score(family).notes if self._score(family).spent else ():
+                is_shared = all(note in self._score(other).notes for other in self.families)
+                notes.append(note if is_shared else f"{family}: {note}")
+
         problem = self.cluster.problem
         if part_of(next(iter(trial_criteria(self.cluster)[1]))) == "test" and problem and problem.data:
             remedy = "add --set problem.data.validation=0.2"

@@ -17,8 +17,17 @@ from ...errors import InputError
 from ...files.json_files import read_mapping
 from ...files.trust import Trust, trusting
 from ...process.call_cache import warn_once
-from ...scenario.default_probes import EVERY, PROBE_KEYS
-from ...scenario.defaults import BY_VARIANT, IMPLIED_KEYS, FixedDefaults, arm_label, derived_values, fingerprint
+from ...scenario.default_probes import EVERY, MAX_EVEN_PROBES, PROBE_KEYS, THIN_AFTER
+from ...scenario.defaults import (
+    BY_VARIANT,
+    DERIVED_KEYS,
+    IMPLIED_KEYS,
+    FixedDefaults,
+    arm_label,
+    derived_values,
+    fingerprint,
+    stated_keys,
+)
 from ...scenario.loaders import SAMPLING
 from ...scenario.scenario import Scenario, load
 from ...scenario.sweep import Sweep
@@ -37,12 +46,14 @@ class _StoredWork(NamedTuple):
         request: The scenario that was requested, or None for a search that has not recorded it.
         search: The options of a search that has recorded them.
         is_current: Whether this version began it, so that an edit can reuse its tasks.
+        stated: The keys whose values were no defaults, if it has recorded them.
     """
 
     stages: list[Scenario]
     request: Scenario | None
     search: Mapping[str, Any] | None
     is_current: bool
+    stated: Sequence[str]
 
 
 def with_stored_defaults(
@@ -69,7 +80,9 @@ def with_stored_defaults(
     if first is None:
         return current
 
-    # A new point of a sweep is compared with the stored ones, so it follows them.
+    # A new point of a sweep is compared with the stored ones, so it follows them. A far longer one still thins out.
+    if not first.shared.get(THIN_AFTER) and current[0]._defaults.get(THIN_AFTER):
+        first = first._replace(shared={**first.shared, THIN_AFTER: MAX_EVEN_PROBES // 4})
     kept = [scenario._with_fixed(own or first) for scenario, own in zip(current, fixed, strict=True)]
     _name_kept_defaults(out, current, kept, [work for work in found if work and not work.is_current])
     return kept
@@ -102,23 +115,31 @@ def _read(directory: RunDirectory) -> _StoredWork:
     # A kill may have left the latest stage without its header.
     files = (folder.checked_path(name) for folder in folders for name in ("manifest.json", "screening.json"))
     headers = [file for file in files if file.is_file()]
-    is_current = read_mapping(headers[0])["versions"]["gossim"] == versions()["gossim"]
+    header = read_mapping(headers[0])
+    is_current = header["versions"]["gossim"] == versions()["gossim"]
+    stated = header.get("stated", ())
 
     file = directory.checked_path(f"{TRIALS}/{SEARCH}")
     if not file.exists():
-        return _StoredWork(stages, None if trials else stages[0], None, is_current)
+        return _StoredWork(stages, None if trials else stages[0], None, is_current, stated)
     request = read_mapping(file)
-    return _StoredWork(stages, Scenario.parse(request["scenario"]), request["options"], is_current)
+    return _StoredWork(stages, Scenario.parse(request["scenario"]), request["options"], is_current, stated)
 
 
 def _continued(
     scenario: Scenario, candidates: list[_StoredWork], grid: Values, search: Mapping[str, Any] | None
 ) -> _StoredWork | None:
     """Return the work that a request continues, among the `candidates` with its shared sections."""
+    stated = stated_keys(scenario._given)
+    stated_values = {key: value for key, value in derived_values(scenario).items() if key in stated}
 
     def is_continued(work: _StoredWork) -> bool:
+        # Deleting or changing a stated key is an edit like any other.
+        if not ({*work.stated} <= {*stated} and stated_values.items() <= derived_values(work.stages[0]).items()):
+            return False
         if work.request is None:
             return True
+
         varied = scenario
         if grid and not search:
             with suppress(InputError):  # the command reports it, with the name of the file
@@ -161,14 +182,19 @@ def _name_kept_defaults(
     out: str | Path, current: list[Scenario], kept: list[Scenario], earlier: list[_StoredWork]
 ) -> None:
     """Warn about the defaults that a new directory would not have. `earlier` is the work of earlier versions."""
+    pairs = [(arm, new.arms[name]) for new, old in zip(current, kept, strict=True) for name, arm in old.arms.items()]
+
+    # Earlier versions derived the values for each variant, so only the stored arms have them.
+    arms = [(name, arm) for work in earlier for stage in work.stages for name, arm in stage.arms.items()]
+    stored = [(arm, current[0].arms.get(base_name(name), current[0])) for name, arm in arms]
+    unstated = {key for key in DERIVED_KEYS if any(path.endswith(key) for path in current[0]._defaults)}
     values: dict[str, set[Any]] = {}
-    for new, old in zip(current, kept, strict=True):
-        for name, arm in old.arms.items():
-            for key, value in derived_values(arm).items() - derived_values(new.arms[name]).items():
+    for old_arm, new_arm in stored or pairs:
+        for key, value in derived_values(old_arm).items() - derived_values(new_arm).items():
+            if key in unstated or not stored:
                 values.setdefault(key, set()).add(value)
 
-    arms = (arm for work in earlier for stage in work.stages for arm in stage.arms.values())
-    intervals_s = {arm.probe.every_s for arm in arms}
+    intervals_s = {arm.probe.every_s for _, arm in arms}
     are_unequal = len(intervals_s) > 1 and EVERY in current[0]._defaults
     if are_unequal:
         values[EVERY] = intervals_s

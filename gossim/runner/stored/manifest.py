@@ -17,6 +17,7 @@ from ...files.schema_version import SCHEMA_VERSION
 from ...process.call_cache import call_cache
 from ...process.copies import SUFFIX
 from ...results import Results
+from ...scenario.defaults import stated_keys
 from ...scenario.inputs.input_hashes import changed_weights, initial_weights
 from ...scenario.inputs.loaded_files import LOADED, Loaded, combined, loaded_by, own_packages
 from ...scenario.scenario import Scenario
@@ -63,6 +64,7 @@ def new_manifest(scenario: Scenario, identity: Identity, device_name: str) -> di
         "figures_drawn": False,
         "inputs": dict(identity.inputs),
         ARM_KEYS: arm_keys(scenario),
+        "stated": stated_keys(scenario._given),
         "versions": versions(),
         "platform": platform.platform(),
         "executor": identity.stored_executor,

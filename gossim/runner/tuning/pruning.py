@@ -36,7 +36,7 @@ from .search import Search, SortKey
 STATE = "screening.json"
 """The file next to the scenario of a screening. It has `IDENTITY_KEYS`, `loaded`, `bounds`, and the `keys` so far."""
 
-IDENTITY_KEYS = ("schema_version", "device", "executor", "inputs", "initial_weights", "versions", ARM_KEYS)
+IDENTITY_KEYS = ("schema_version", "device", "executor", "inputs", "initial_weights", "versions", ARM_KEYS, "stated")
 """The keys of a run's manifest that a screening also stores."""
 
 
