@@ -38,7 +38,12 @@ def with_loader_keys(sections: Sections, fixed: Mapping[str, Any]) -> Sections:
     has_partition = not isinstance(data.get("partition", Implied()), Implied)
     if has_partition and {"sampling", "batch_size"} <= problem.keys():
         return sections
-    loader = _training_loader(data)
+    try:
+        loader = _training_loader(data)
+    except InputError:
+        if "batch_size" not in problem:  # validation would only report that this key is missing
+            raise
+        return sections  # the run reports it
     if loader is None:
         return sections
 
@@ -52,7 +57,9 @@ def with_loader_keys(sections: Sections, fixed: Mapping[str, Any]) -> Sections:
     # In one epoch, the workers together read each sample once. Without a DistributedSampler, that must not break a
     # scenario that needs all samples on each worker, or in which too few remain after some are held out.
     workers = sections.get("workers")
-    has_enough = isinstance(workers, int | float) and 2 * workers <= loader.samples
+    held_out = data["validation"] if isinstance(data.get("validation"), int | float) else 0
+    remaining = loader.samples - (held_out * loader.samples if held_out < 1 else held_out)
+    has_enough = isinstance(workers, int | float) and 2 * workers <= remaining
     may_divide = has_enough and problem["batch_size"] != "all"
     if not has_partition and loader.replicas and problem.get("sampling") != "with_replacement":
         partition = {"name": "disjoint", "redraw": loader.shuffle, "shuffle": loader.shuffle}
@@ -67,7 +74,7 @@ def _training_loader(data: Mapping[str, Any]) -> LoaderOptions | None:
     if isinstance(name, NameOfSplits):
         return name.loader
     if ":" in str(name) and current_trust().files:
-        with suppress(InputError, ValidationError):  # validating the scenario, or running it, reports these
+        with suppress(ValidationError):  # validating the scenario reports it
             return DataFactory.model_validate(data).training_loader()
     return None
 
@@ -107,8 +114,13 @@ def _unfollowed_in_training(arm: Arm, loader: LoaderOptions) -> Iterator[str]:
         yield f"sampling is {problem.sampling}"
     elif not loader.shuffle and getattr(partition, "shuffle", True):
         yield "the samples are shuffled (for shuffle=False, set `partition: {name: disjoint, shuffle: false}`)"
+    if partition.name == "iid" and problem.sampling == "shuffled" and arm.workers > 1:
+        yield "an epoch repeats samples, because every worker has all (to divide them, set `partition: disjoint`)"
 
     counts = problem.sample_counts(arm.workers, 0)
-    has_remainder = any(count % size for count, size in zip(counts, arm.batch_sizes, strict=True))
-    if has_remainder and problem.sampling == "shuffled" and not problem.reshuffle_every:
-        yield f"a minibatch may span two epochs (for drop_last={loader.drop_last}, set problem.reshuffle_every)"
+    batches = [divmod(count, size) for count, size in zip(counts, arm.batch_sizes, strict=True)]
+    if any(rest for _, rest in batches) and problem.sampling == "shuffled" and not problem.reshuffle_every:
+        keeps_short = not loader.drop_last and len(set(arm.batch_sizes)) == 1
+        every = min(whole + (keeps_short and rest > 1) for whole, rest in batches)
+        remedy = f"set problem.reshuffle_every={every}" if every else "lower the batch size"
+        yield f"a minibatch may span two epochs (for drop_last={loader.drop_last}, {remedy})"

@@ -117,6 +117,10 @@ def loaders(kind="shuffle", num_workers=0, **options):
     )
 
 
+def shuffled():
+    return loaders()
+
+
 def scenario(given, is_packed=False, **sections):
     problem = {"model": Bag(), "data": given}
     return {

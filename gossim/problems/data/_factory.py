@@ -131,6 +131,9 @@ class DataFactory(ReadSpec):
         if parts.are_lazy:  # arms with another partition share the samples that were read
             shared[key] = parts
         if parts.batches:
+            if "task" in self.model_fields_set and self.task != parts.batches.task and not self._reading.whole_samples:
+                rule = f"the targets of the collate_fn are those of {parts.batches.task}; convert them there"
+                raise InputError(f"problem.data.task = {self.task}: {rule}")
             data = from_arrays(self._error_prefix, parts.train, parts.test, parts.batches.task)
             data = replace(data, validation=parts.validation, loaders=parts.loaders, batches=parts.batches)
             return data if data.task == "regression" else replace(data, classes=parts.batches.classes)

@@ -47,7 +47,7 @@ def find_convention(network: nn.Module, samples: Samples, loss: Loss, is_built_i
         misfit = _misfit(returned, samples, targets)
         has_loss = convention.takes_labels and _has_loss(returned)
         if not (misfit or has_loss or is_built_in):
-            misfit = _ambiguous_class_axis(outputs, loss)
+            misfit = _ambiguous_class_axis(outputs, loss, convention.is_ragged)
         if misfit and not _leaves_shapes_to(loss, outputs, samples, has_loss):
             raise InputError(misfit)
         shifts = has_loss and samples.task == "tokens" and _ignores_first_label(network, convention, inputs, targets)
@@ -273,12 +273,14 @@ def _misfit(returned: Any, samples: Samples, targets: torch.Tensor) -> str:
     return ""
 
 
-def _ambiguous_class_axis(outputs: torch.Tensor, loss: Loss) -> str:
+def _ambiguous_class_axis(outputs: torch.Tensor, loss: Loss, is_ragged: bool) -> str:
     """Like `_misfit`, for a sequence with as many positions as classes. Warns if the loss does not settle the axis."""
     if outputs.dim() != 3 or outputs.shape[1] != outputs.shape[2]:
         return ""
     if isinstance(loss, CustomLoss) and loss.ignored is not None:
         return "PyTorch's loss takes the classes from dimension 1"
+    if is_ragged:  # a batch of another length fails if the axis is the wrong one
+        return ""
     readers = "the built-in metrics take" if isinstance(loss, CustomLoss) else "gossim's cross-entropy takes"
     warn_once(
         f"problem.model: its outputs have as many positions as classes, and {readers} the classes from the last "

@@ -18,7 +18,7 @@ from ...errors import InputError
 from ...process.global_rng import seeded
 from ..sampling.samples import IGNORED, Inputs, main_input
 from ..scoring.arranged import as_classes, as_numbers, without_ignored
-from ..scoring.losses import CustomLoss, Loss, Step, described, scored_samples
+from ..scoring.losses import CrossEntropy, CustomLoss, Loss, Step, described, scored_samples
 from ..scoring.metrics import METRICS
 
 Model = Callable[..., Any]
@@ -194,6 +194,8 @@ class Objective:
         outputs, targets, _ = prediction
         if self.convention.is_ragged and (metric not in METRICS or "regression" in METRICS[metric].tasks):
             return None  # these metrics concatenate all batches
+        if isinstance(self.loss, CrossEntropy) and targets.is_floating_point() and metric in METRICS:
+            return outputs, targets.argmax(dim=-1)  # a collate_fn such as mixup has made probabilities of the labels
         if not isinstance(self.loss, CustomLoss):
             return outputs, targets
         if self.convention.is_opaque:

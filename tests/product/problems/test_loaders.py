@@ -19,7 +19,6 @@ from support.commands import ENVIRONMENT, ROOT
 from support.interrupted import NEVER, Stopped
 from support.loaders import BATCH, RATE, TRAIN, WORKERS, Bag, Sentences, loaders, pad, scenario, watched_batches
 from support.processes import started
-from support.sweeps import SweepResults
 
 pytestmark = [pytest.mark.usefixtures("folder"), pytest.mark.filterwarnings("ignore:This DataLoader will create")]
 forks = pytest.mark.skipif(sys.platform != "linux", reason="only Linux reads in processes")
@@ -185,8 +184,8 @@ def test_searches_and_sweeps_train_as_runs_do(make):
     rates = {"optimizer.learning_rate": [RATE / 100, RATE]}
     tuned = gossim.tune(described, rates, "tuned", seeds=1, strict=False, quiet=True)
     assert tuned.results.probes["test_loss"].iloc[-1] == loss
-    gossim.sweep(described, rates, "swept", quiet=True)
-    assert SweepResults.open("swept").table["test_loss"].iloc[-1] == loss
+    for _ in range(2):  # the second call opens the stored sweep
+        assert gossim.sweep(described, rates, "swept", quiet=True).table["test_loss"].iloc[-1] == loss
 
 
 @pytest.mark.parametrize("kind", ["mask", "pack"])
@@ -207,6 +206,37 @@ def test_an_override_implies_the_same_keys_and_stated_keys_win():
         assert changed.override({"problem.sampling": "with_replacement"}).problem.sampling == "with_replacement"
 
 
+@pytest.mark.parametrize("changes", [{"problem.reshuffle_every": 3}, {"workers": 12, "problem.data.validation": 0.6}])
+def test_a_factory_whose_samples_are_not_divided_says_so(changes):
+    warnings = gossim.load(scenario({"name": "support.loaders:shuffled"})).override(changes).warnings
+    assert any("every worker has all" in line for line in warnings)
+
+
+def test_a_failing_factory_is_not_reported_as_a_missing_batch_size():
+    with pytest.raises(InputError, match="cannot be called: TypeError"):
+        gossim.load(scenario(named("pad", unknown=1)))
+
+
+def soften(samples):
+    words, labels = pad(samples)
+    return words, functional.one_hot(labels, 3).double()
+
+
+def test_soft_training_labels_have_the_accuracy_of_their_classes():
+    accuracies = []
+    for collate_fn in (pad, soften):
+        train = data.DataLoader(Sentences(TRAIN), BATCH, shuffle=True, collate_fn=collate_fn)
+        described = scenario({"name": (train, loaders("pad")[1]), "validation": 0.5})
+        accuracies.append(list(gossim.run(described).probes["validation_accuracy"]))
+    assert accuracies[0] == accuracies[1]
+    assert max(accuracies[0]) > 0
+
+
+def test_a_task_that_the_batches_contradict_is_rejected():
+    with pytest.raises(InputError, match="are those of classification"):
+        gossim.run(scenario(named("pad", task="regression")))
+
+
 def with_options(**options):
     return scenario((data.DataLoader(Sentences(TRAIN, 4), **options), loaders()[1]))
 
@@ -215,7 +245,8 @@ def with_options(**options):
     ("options", "words"),
     [
         ({"shuffle": False}, "shuffle=False"),
-        ({"batch_size": 5, "drop_last": True}, "drop_last=True"),
+        ({"batch_size": 5, "drop_last": True}, "drop_last=True, set problem.reshuffle_every=2"),
+        ({"batch_size": 5}, "drop_last=False, set problem.reshuffle_every=3"),
         ({"worker_init_fn": print, "pin_memory": True}, "worker_init_fn, pin_memory"),
         ({"generator": torch.Generator()}, "generator"),
         ({"sampler": data.DistributedSampler(range(TRAIN), 8, 0)}, "num_replicas=8"),
