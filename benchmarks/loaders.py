@@ -60,8 +60,7 @@ def wall_s(job: Callable[..., None], wait_s: float, num_workers: int, samples: i
     for count, is_train in ((samples, True), (samples // 8, False)):
         images = SlowImages(count, is_augmented=is_train)
         images.wait_s = wait_s
-        with warnings.catch_warnings(action="ignore"):  # about more processes than cores
-            loaders.append(DataLoader(images, BATCH_SIZE, shuffle=is_train, num_workers=num_workers))
+        loaders.append(DataLoader(images, BATCH_SIZE, shuffle=is_train, num_workers=num_workers))
     model = nn.Sequential(nn.Flatten(), nn.Linear(784, 32), nn.ReLU(), nn.Linear(32, 10))
 
     began = time.perf_counter()
@@ -71,6 +70,7 @@ def wall_s(job: Callable[..., None], wait_s: float, num_workers: int, samples: i
 
 def print_ratios() -> None:
     torch.set_num_threads(1)
+    warnings.filterwarnings("ignore", "This DataLoader will create")
     for job in (loop, simulation):  # for the imports
         wall_s(job, 0, 0, samples=512)
 

@@ -20,7 +20,7 @@ from ._processes import Processes, Read, Request, warn_of_serial_reads
 
 FLOAT32_MAX = float(np.finfo(np.float32).max)
 
-SENDING_S = 2e-4
+SENDING_S = 2.5e-4
 """A sample that takes less time than this is read here, because sending it from another process would cost more."""
 
 Arrays = tuple[np.ndarray, np.ndarray]
@@ -117,13 +117,16 @@ class Reader:
             while True:
                 generators.seed(0)
                 before = generators.states()
-                begun_s = time.perf_counter()
+                times_s = [time.perf_counter()]
                 samples = []
                 for index, key in requests:
                     if self._used:
                         generators.seed(key, self._used)
                     samples.append(self._sample(index))
-                seconds = (time.perf_counter() - begun_s) / len(requests)
+                    times_s.append(time.perf_counter())
+
+                # The median, because processes that share a core would otherwise make a cheap Dataset seem slow.
+                seconds = float(np.median(np.diff(times_s)))
 
                 moved = {number for number, state in enumerate(generators.states()) if state != before[number]}
                 if moved <= self._used:
