@@ -20,8 +20,13 @@ from ._processes import Processes, Read, Request, warn_of_serial_reads
 
 FLOAT32_MAX = float(np.finfo(np.float32).max)
 
-SENDING_S = 2.5e-4
-"""A sample that takes less time than this is read here, because sending it from another process would cost more."""
+SENDING_S = 2e-4
+PREPARING_S = 2.0
+SLOW_S = 1e-3
+"""Processes cost `SENDING_S` per sample and `PREPARING_S` once.
+
+They are used if one pass over the split repays that, or if a sample takes longer than `SLOW_S`.
+"""
 
 Arrays = tuple[np.ndarray, np.ndarray]
 """The inputs and the targets of some samples."""
@@ -86,7 +91,10 @@ class Reader:
 
     @property
     def uses_processes(self) -> bool:
-        return self.processes is not None and self.processes.is_open and self._sample_s > SENDING_S
+        if self.processes is None or not self.processes.is_open:
+            return False
+        saved_s = self._sample_s - SENDING_S
+        return self._sample_s > SLOW_S or saved_s * len(self.dataset) > PREPARING_S
 
     def samples(self, indices: np.ndarray, keys: np.ndarray) -> list[Any]:
         """Return a copy of the sample at each index, read with the generators seeded by its key. Raises InputError."""

@@ -25,7 +25,7 @@ forks = pytest.mark.skipif(sys.platform != "linux", reason="only Linux reads in 
 
 KINDS = ["shuffle", "random", "replacement", "distributed", "pad", "mask", "pack"]
 BATCHES = 2 * TRAIN // BATCH
-SLOW = {"wait_s": 0.0005, "is_random": True}
+SLOW = {"wait_s": 0.001, "is_random": True}
 
 
 def named(kind, **options):
