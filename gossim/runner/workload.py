@@ -40,6 +40,10 @@ TIMED_WORKERS = 8
 TIMED_EVENTS = 10_000
 """The most arms that are timed, gradients that are timed together, and events that show how long an arm waits."""
 
+MAX_TIMINGS = 10
+TIMING_S = 0.3
+"""A timing is repeated up to this often, and for this long."""
+
 SHORTER = "`repeats` or `until`"
 
 
@@ -160,11 +164,11 @@ def _timed_speed(arm: Arm, device: str | None) -> _Speed:
 
 
 def _least_s(work: Callable[[int], object]) -> float:
-    """Return the shorter time of two calls, because the first one fills caches."""
-    times_s = []
-    for number in range(2):
+    """Return the shortest time of several calls, because the first fills caches, and any may be disturbed."""
+    times_s: list[float] = []
+    while len(times_s) < 2 or (len(times_s) < MAX_TIMINGS and sum(times_s) < TIMING_S):
         begun_s = time.perf_counter()
-        work(number)
+        work(len(times_s))
         times_s.append(time.perf_counter() - begun_s)
     return min(times_s)
 
