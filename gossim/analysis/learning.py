@@ -125,6 +125,13 @@ def _end(values: np.ndarray) -> float:
     return float(np.median(values[-count:]))
 
 
+def _evenly_spaced(times_s: np.ndarray) -> np.ndarray:
+    """Return the indices of the probes at the longest interval, because a growing grid has most probes early on."""
+    interval_s = np.diff(times_s).max(initial=0) or 1.0
+    _, firsts = np.unique(np.floor(times_s / interval_s + 1e-3), return_index=True)
+    return np.union1d(firsts, [len(times_s) - 1])
+
+
 class _Curve:
     """The loss of one task. It is the training loss, if that is measured, so that overfitting is not a collapse."""
 
@@ -137,6 +144,7 @@ class _Curve:
         self.constant = constant if column in constant else {}
         self.words = column.replace("_", " ")
         self.losses = probes[column].to_numpy(dtype=float)
+        self.even_losses = self.losses[_evenly_spaced(probes["time_s"].to_numpy(dtype=float))]
         self.accuracies = probes["test_accuracy"].to_numpy(dtype=float)  # NaN if it is not measured
         self.start = float(self.losses[0])
         self.end = _end(self.losses)
@@ -165,7 +173,7 @@ class _Curve:
     def _hovers_near_start(self) -> bool:
         """Return whether a classifier gains no accuracy, and its loss is still well above its start at late probes."""
         margin = CLEAR_DECREASE * abs(self.start)
-        _, _, last = np.array_split(self.losses, 3)
+        _, _, last = np.array_split(self.even_losses, 3)
         is_unstable = (last > self.start + margin).sum() > 1 and (np.diff(last) > margin).any()
         return bool(is_unstable and not self.gains_accuracy and not math.isnan(self.accuracies[0]))
 
@@ -179,7 +187,7 @@ class _Curve:
             if _end(self.probes[loss].to_numpy(dtype=float)) < (1 - CONSTANT_MARGIN) * self.constant[loss]:
                 return False
         # The large early decrease would hide later progress, so this is relative to the final loss.
-        return bool(self.losses[(len(self.losses) - 1) // 2] - self.end < CLEAR_DECREASE * self.end)
+        return bool(self.even_losses[(len(self.even_losses) - 1) // 2] - self.end < CLEAR_DECREASE * self.end)
 
     def _has_collapsed(self) -> bool:
         largest = self.start - self.losses.min()
@@ -190,7 +198,7 @@ class _Curve:
         return bool(had_learned and has_returned and not keeps_accuracy)
 
     def _is_falling(self) -> bool:
-        first, middle, last = np.array_split(self.losses[1:], 3)
+        first, middle, last = np.array_split(self.even_losses[1:], 3)
         if not last.size:
             return self.end < self.start
         later = np.concatenate([middle, last])

@@ -71,3 +71,9 @@ def test_a_target_is_not_held_if_over_a_third_of_the_later_probes_of_all_seeds_m
 def test_a_loss_that_has_fallen_must_beat_a_constant_prediction(curve, is_reported):
     constant = {"train_loss": 0.66, "test_loss": 0.66, "test_accuracy": 0.63}
     assert bool(untrained_seeds(scenario(), "arm", {0: curve}, constant)) == is_reported
+
+
+def test_dense_early_probes_do_not_hide_that_a_loss_has_stopped_falling():
+    times_s = np.array([0, 1, 2, 3, 4, 6, 8, 12, 16, 24, 32, 48, 64])
+    curve = probes(0.66 + 30 * np.exp(-times_s / 3), time_s=times_s)
+    assert untrained_seeds(scenario(), "arm", {0: curve}, {"train_loss": 0.66})
