@@ -107,6 +107,7 @@ def test_a_sweep_and_a_search_name_coarse_probes_too(caplog):
     assert any("too coarse" in warning for warning in gossim.tune(coarse, rates, seeds=1, quiet=True).warnings)
 
 
+@pytest.mark.sample("large")
 @both_sizes
 def test_the_command_that_ran_the_arms(size):
     """The longer run would have coarser probes on its own, but it takes the same steps up to the target."""

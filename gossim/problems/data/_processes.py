@@ -118,6 +118,8 @@ def _begin(reader_of: Callable[[str], Any], files: Sequence[tuple[int, int, int]
 
     # Forked processes share their position in an open file, and would read each other's samples.
     for descriptor, mode, position in files:
+        if not os.path.isfile(descriptor):  # a library has closed it at the fork, as matplotlib does with fonts
+            continue
         own = os.open(f"{DESCRIPTORS}/{descriptor}", mode)
         os.lseek(own, position, os.SEEK_SET)
         os.dup2(own, descriptor)

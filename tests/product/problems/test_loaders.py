@@ -10,6 +10,7 @@ from pathlib import Path
 import psutil
 import pytest
 import torch
+from matplotlib.font_manager import findfont, get_font
 from torch.nn import functional
 from torch.utils import data
 
@@ -39,6 +40,7 @@ def run_and_batches(described):
     return gossim.run(described), batches[:BATCHES]
 
 
+@pytest.mark.sample("shuffle-named", "replacement-loaders", "distributed-loaders", "mask-loaders", "pack-named")
 @pytest.mark.parametrize("make", [loaders, named])
 @pytest.mark.parametrize("kind", KINDS)
 def test_allreduce_is_a_plain_loop_over_epochs(kind, make, caplog):
@@ -83,6 +85,7 @@ def test_every_algorithm_gets_the_same_masked_batches():
     assert len(sentences) > TRAIN, "each epoch has new masks"
 
 
+@pytest.mark.sample("mask")
 @forks
 @pytest.mark.parametrize("kind", ["distributed", "mask"])
 def test_processes_and_resuming_change_no_number(kind, pretend):
@@ -102,6 +105,7 @@ def test_processes_and_resuming_change_no_number(kind, pretend):
     assert not multiprocessing.active_children()
 
 
+@pytest.mark.slow
 @pytest.mark.system
 def test_jobs_change_no_number():
     described = scenario(loaders("mask", 2, **SLOW), repeats=2)
@@ -153,6 +157,7 @@ class InOpenFile(Sentences):
 
 @forks
 def test_processes_do_not_share_the_position_in_a_file():
+    get_font(findfont("DejaVu Sans"))  # matplotlib keeps this file open, and closes it in a forked process
     Path("labels").write_bytes(bytes(range(256)))
     plain, test = loaders("pad", **SLOW)
     with open("labels", "rb", buffering=0) as file:
@@ -177,6 +182,7 @@ def test_changed_batches_are_not_taken_for_stored_ones():
     assert not after.equals(before)
 
 
+@pytest.mark.sample("named")
 @pytest.mark.parametrize("make", [loaders, named])
 def test_searches_and_sweeps_train_as_runs_do(make):
     described = scenario(make("mask"))

@@ -136,6 +136,7 @@ SCHEDULERS = {
 }
 
 
+@pytest.mark.sample("SGD", "AdamW", "ASGD", "NAdam", "nesterov", "centered", "accumulator", "custom")
 @pytest.mark.parametrize("name", OPTIMIZERS)
 def test_optimizers(name):
     model = network()

@@ -38,6 +38,7 @@ def test_every_stored_row_and_column_is_read():
         assert_read_completely(DATA / run)
 
 
+@pytest.mark.sample("varied", "swept", "tuned")
 @pytest.mark.parametrize("out", COMMANDS)
 def test_finished_work_is_shown_without_running(out):
     before = computed(out)

@@ -50,6 +50,7 @@ def test_every_stored_row_and_column_is_read(original):
         assert_read_completely(original / run)
 
 
+@pytest.mark.sample("plain", "varied", "controls", "tuned_sweep", "small_tuned")
 @pytest.mark.parametrize(
     "out", [pytest.param(out, marks=[pytest.mark.system] if out == "advice" else []) for out in COMMANDS]
 )

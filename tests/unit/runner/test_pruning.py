@@ -199,6 +199,7 @@ def test_an_interrupted_screening_resumes_and_a_finished_one_is_not_repeated(tmp
     assert files(tmp_path / "resumed/earlier/1") == files(tmp_path / "whole")
 
 
+@pytest.mark.sample("alone-reached", "grouped-missed")
 @pytest.mark.parametrize("goal", [0.2, 1e-30], ids=["reached", "missed"])
 @pytest.mark.parametrize("steps", [NEVER, 0], ids=["alone", "grouped"])
 def test_a_trial_resumes_from_its_checkpoint(goal, steps, tmp_path, pretend, monkeypatch):
