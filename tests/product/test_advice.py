@@ -22,7 +22,7 @@ def advise(folder, monkeypatch):
     """Return `gossim.advise` with short runs, and without the report's own charts."""
     monkeypatch.setattr("gossim.report.page.charts", lambda _: [])
     monkeypatch.setattr("gossim.report.page.animation", lambda _: None)
-    for name, value in {"PILOT_ROUNDS": 60, "PROBES": 40, "FACTORS": (0.5, 1), "PILOT_FACTORS": (3, 10)}.items():
+    for name, value in {"PILOT_ROUNDS": 60, "EVEN_PROBES": 8, "FACTORS": (0.5, 1), "PILOT_FACTORS": (3, 10)}.items():
         monkeypatch.setattr(f"gossim.decide.advice.training.{name}", value)
     return lambda *files, **options: gossim.advise(*files, **{"jobs": 1, "quiet": True, "out": "advice"} | options)
 

@@ -80,7 +80,12 @@ def test_the_times_of_a_log_can_be_multiplied(advise):
 
 @pytest.mark.system
 def test_the_written_scenario_reproduces_the_answer(advise, monkeypatch):
-    for name, value in {"PILOT_ROUNDS": 15, "PROBES": 30, "FACTORS": (0.5, 1), "PILOT_FACTORS": (1, 10, 1e40)}.items():
+    for name, value in {
+        "PILOT_ROUNDS": 15,
+        "EVEN_PROBES": 8,
+        "FACTORS": (0.5, 1),
+        "PILOT_FACTORS": (1, 10, 1e40),
+    }.items():
         monkeypatch.setattr(f"gossim.decide.advice.training.{name}", value)
     keep_candidates(monkeypatch, "alone", "alone_momentum", "diloco_overlap", "adpsgd", "no_communication")
     done = advise(*TWO, "--model", "logistic", "--data", "digits", "--model-size", "3MB")
@@ -149,7 +154,7 @@ def test_step_times_represent_the_whole_log(advise, length, position, stalled):
 @pytest.mark.slow
 @pytest.mark.parametrize("position", [5, 900])
 def test_the_time_to_the_target_includes_its_share_of_stalls(advise, position, monkeypatch):
-    for name, value in {"PILOT_ROUNDS": 30, "PROBES": 30, "FACTORS": (0.5, 1), "PILOT_FACTORS": (1, 10)}.items():
+    for name, value in {"PILOT_ROUNDS": 30, "EVEN_PROBES": 8, "FACTORS": (0.5, 1), "PILOT_FACTORS": (1, 10)}.items():
         monkeypatch.setattr(f"gossim.decide.advice.training.{name}", value)
     write_log(1000, position, [True, True])
     scenario = "{workers: 2, compute: {time_s: {replay: steps.csv, worker: rank, column: seconds}}}"
