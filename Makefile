@@ -3,6 +3,7 @@
 # make quick      tests the invariants, both executors, closed forms and one command, in about half a minute
 # make test       lints, then tests each behaviour once, on all cores
 # make test-system runs those that need processes, a browser, a notebook or whole studies
+# make test-slow  runs only the further cases, in hours
 # make test-all   runs every test, whole grids and long statistics included
 # make docs       builds the pages and the reference into site/; open site/index.html
 # make playground builds the classroom page into site/playground/; it needs npm, and `make docs` removes it again
