@@ -47,6 +47,7 @@ class Generators:
             for generator in reachable(dataset, kinds)
             if not (isinstance(generator, random.SystemRandom) or any(generator is other for other in known))
         ]
+        self._of_torch = {number for number, generator in enumerate(self.all) if hasattr(generator, "manual_seed")}
 
     @contextmanager
     def borrowed(self) -> Iterator[None]:
@@ -66,13 +67,15 @@ class Generators:
         The generators of Python and NumPy are slow to seed, and are skipped if `used` lacks their numbers.
         """
         for number, generator in enumerate(self.all):
-            if used is not None and number not in used and not hasattr(generator, "manual_seed"):
-                continue
             seed = (key + number * SEED_STEP) % 2**32
-            if isinstance(generator, np.random.Generator):
+            if number in self._of_torch:
+                generator.manual_seed(seed)
+            elif used is not None and number not in used:
+                continue
+            elif isinstance(generator, np.random.Generator):
                 generator.bit_generator.state = type(generator.bit_generator)(seed).state
             else:
-                (generator.manual_seed if hasattr(generator, "manual_seed") else generator.seed)(seed)
+                generator.seed(seed)
         for generator in self.of_gpus:  # one seed for all, because processes differ in the GPU that they use
             generator.manual_seed((key - SEED_STEP) % 2**32)
 

@@ -25,7 +25,7 @@ class Survey(NamedTuple):
         inspected: The number of these samples.
         complete: Whether they were all of its samples.
         block: The number of samples to read at a time.
-        digest: The SHA-256 of the inspected samples.
+        digest: The SHA-256 of the inspected samples, unless they are complete.
         files: The memory-mapped files that the `Dataset` reads.
         classes: The number of classes or tokens that the `Dataset` declares, or 0.
     """

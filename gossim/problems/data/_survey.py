@@ -95,7 +95,8 @@ def arrays_of(reader: Reader, all_labels: bool = False) -> tuple[Any, Any]:
         x, y = reader.read(block)
         if number % step == 0:
             checksums.append(_checksums((x, y)))
-        sha256.update(x.tobytes() + y.tobytes())
+        if not complete:  # otherwise `Dataset.digest` hashes the samples themselves
+            sha256.update(x.tobytes() + y.tobytes())
         if keeps_inputs:
             inputs = inputs.astype(np.result_type(inputs, x), copy=False)
             inputs[block] = x
