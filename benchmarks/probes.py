@@ -25,6 +25,7 @@ They are not values of either curve, because an arm would meet its own records o
 
 SCENARIO: dict[str, Any] = {
     "workers": 8,
+    "seed": 100,  # the default number of probes was chosen on the seeds from 0 to 11
     "repeats": 3,
     "until": {"epochs": EPOCHS[0]},
     "target": {"test_accuracy": 0.75},

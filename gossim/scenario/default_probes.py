@@ -42,9 +42,12 @@ MAX_TRAIN_SAMPLES = 2000
 """The range of the default `probe.train_samples`, which is a tenth of the training split."""
 
 MIN_PROBES = 10
-MIN_PROBES_WITH_TARGET = 48
+MIN_PROBES_WITH_TARGET = 72
 MAX_PROBES = 128
-"""The range of the number of probes in a run of a large problem in which no worker waits."""
+"""The range of the number of probes in a run of a large problem in which no worker waits.
+
+Sparse probes miss the brief dips of a noisy curve, and so favor the smoother arm. `benchmarks.probes` measures this.
+"""
 
 MIN_EVEN_PROBES = 16
 """The default `probe.thin_after` is a quarter of the probes, but at least this many, or all of them."""

@@ -38,7 +38,7 @@ def probes_of(scenario):
 
 @pytest.mark.parametrize(
     ("steps", "target", "expected"),
-    [(1000, None, 18), (100, None, 10), (1000, {"test_loss": 0.5}, 48), (10**5, None, 128)],
+    [(1000, None, 18), (100, None, 10), (2000, {"test_loss": 0.5}, 72), (10**5, None, 128)],
 )
 def test_a_run_has_as_many_probes_as_its_training_outweighs(large, steps, target, expected):
     """A step of all workers trains on 32 samples, and a probe scores 1,700."""
