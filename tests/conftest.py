@@ -53,8 +53,8 @@ def pytest_pycollect_makeitem():
         return cases
 
     sample = cases[0].get_closest_marker("sample")
-    unknown = sample and set(sample.args) - {case.callspec.id for case in cases}
-    assert not unknown, f"{cases[0].originalname} has no cases {unknown}"
+    if sample:
+        _check_sample(sample.args, cases)
 
     for case in cases:
         if NEW and NEW.intersection(re.findall(r"\w+", f"{case.callspec.id} {case.callspec.params}")):
@@ -62,6 +62,17 @@ def pytest_pycollect_makeitem():
         elif sample and case.callspec.id not in sample.args:
             case.add_marker("slow")
     return cases
+
+
+def _check_sample(ids, cases):
+    test = cases[0].originalname
+    unknown = set(ids) - {case.callspec.id for case in cases}
+    assert not unknown, f"{test} has no cases {unknown}"
+
+    # pytest numbers the values that it cannot name, as in `keys0`. An inserted value would change what that selects.
+    for argument in cases[0].callspec.params:
+        numbered = [name for name in ids if re.search(rf"(^|-){argument}\d+($|-)", name)]
+        assert not numbered, f"{test} selects {numbered} by position; give `parametrize` the argument `ids`"
 
 
 def pytest_collection_finish() -> None:

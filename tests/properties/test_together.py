@@ -119,8 +119,8 @@ def test_points_of_a_sweep_share_a_clock(pretend):
     assert shapes == [(2, 3)]
 
 
-@pytest.mark.sample("optimizer2")
-@pytest.mark.parametrize("optimizer", OPTIMIZERS[1:])
+@pytest.mark.sample("adamw")
+@pytest.mark.parametrize("optimizer", OPTIMIZERS[1:], ids=["weight decay", "nesterov", "adamw"])
 def test_each_resumes_from_a_checkpoint_of_the_group(tmp_path, pretend, optimizer):
     described = asked(optimizer=optimizer, until={"time_s": 2})
     gossim.run(described, tmp_path / "alone")

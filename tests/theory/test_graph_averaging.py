@@ -54,9 +54,11 @@ def test_dpsgd_has_the_closed_form_consensus_distance(workers: int, topology: di
     assert error < 0.03
 
 
-@pytest.mark.sample("5-topology1-2-adapt_then_combine")
+@pytest.mark.sample("star-adapt_then_combine")
 @pytest.mark.parametrize("order", ORDERS)
-@pytest.mark.parametrize(("workers", "topology", "rounds"), [(8, {"name": "ring"}, 3), (5, {"name": "star"}, 2)])
+@pytest.mark.parametrize(
+    ("workers", "topology", "rounds"), [(8, {"name": "ring"}, 3), (5, {"name": "star"}, 2)], ids=["ring", "star"]
+)
 def test_dpsgd_spreads_from_the_start_as_the_closed_form(
     workers: int, topology: dict[str, Any], rounds: int, order: str
 ) -> None:

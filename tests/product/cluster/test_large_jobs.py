@@ -112,8 +112,10 @@ def test_restart_times_match_hand_calculation():
     assert last[["time_s", "gradient_steps", "goodput"]].tolist() == pytest.approx([18.5, 44, 10 / 18.5])
 
 
-@pytest.mark.sample("allreduce-optimizer0", "diloco-optimizer0")
-@pytest.mark.parametrize("optimizer", [{}, {"name": "adam", "schedule": {"name": "cosine", "over_steps": 40}}])
+@pytest.mark.sample("allreduce-sgd", "diloco-sgd")
+@pytest.mark.parametrize(
+    "optimizer", [{}, {"name": "adam", "schedule": {"name": "cosine", "over_steps": 40}}], ids=["sgd", "adam"]
+)
 @pytest.mark.parametrize("name", ["allreduce", "local_sgd", "diloco"])
 def test_restarts_do_not_change_the_training_result(name, optimizer):
     same = {

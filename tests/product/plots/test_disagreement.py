@@ -46,7 +46,6 @@ def on_page(results: Results, arm: str) -> tuple[str, list[list[float]]]:
     return figure["layout"]["yaxis"]["type"], np.column_stack([x, y]).tolist()
 
 
-@pytest.mark.sample("seeds0-linear-points0")
 @pytest.mark.parametrize(
     ("seeds", "scale", "points"),
     [

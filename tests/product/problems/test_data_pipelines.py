@@ -36,7 +36,7 @@ def sliding_windows(folder):
     path = token_file(folder / "train.bin", 10**6)
     data = {"name": "support.datasets:windows", "path": path, "partition": "disjoint"}
     problem = {"model": {"name": "support.datasets:bigram"}, "data": data, "sampling": "shuffled", "evaluate": FEW}
-    return problem, seeded_reads(datasets.event_loop(path)[0])
+    return problem, seeded_reads(datasets.windows(path)[0])
 
 
 def mapped_text(folder):

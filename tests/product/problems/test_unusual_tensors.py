@@ -67,7 +67,6 @@ def test_only_the_skipped_parameters_need_plain_sgd():
     assert losses(described) == torch_losses(network, X, Y, optimizer=torch.optim.SGD(groups, 0.05))
 
 
-@pytest.mark.sample("keys0")
 @pytest.mark.parametrize("keys", [{"momentum": 0.9}, {"weight_decay": 0.1}, {"name": "adam"}])
 def test_an_optimizer_that_moves_a_skipped_parameter_is_rejected(keys):
     with pytest.raises(InputError, match=r"'experts\..*' gets no gradient from some minibatches.*Only plain SGD"):

@@ -231,8 +231,12 @@ def test_global_module_hooks_are_rejected() -> None:
         hook.remove()
 
 
-@pytest.mark.sample("False-keys16", "True-keys5", "True-keys7", "True-keys13", "True-keys14")
-@pytest.mark.parametrize("keys", [{"name": "mlp", "hidden": [5]}, {"name": "own", "way": "clamp"}, *KEPT.values()])
+@pytest.mark.sample("False-padded", "True-log, conv", "True-in place, conv", "True-pruned by a mask", "True-tied")
+@pytest.mark.parametrize(
+    "keys",
+    [{"name": "mlp", "hidden": [5]}, {"name": "own", "way": "clamp"}, *KEPT.values()],
+    ids=["built-in", "clamp", *KEPT],
+)
 @pytest.mark.parametrize("conv", [False, True])
 def test_parameters_are_never_written_into(keys: dict[str, Any], conv: bool) -> None:
     if conv:

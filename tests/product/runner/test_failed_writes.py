@@ -197,7 +197,6 @@ def test_edited_tables_are_not_taken_over_when_a_model_is_restored(home):
     command.check_repetition()
 
 
-@pytest.mark.sample("sections0")
 @pytest.mark.parametrize(
     "sections",
     [

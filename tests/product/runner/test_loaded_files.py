@@ -157,7 +157,7 @@ def test_work_without_custom_code_records_nothing():
 
 
 @pytest.mark.system
-@pytest.mark.sample("sweep-sections0", "tune-sections3")
+@pytest.mark.sample("sweep", "tune")
 @pytest.mark.parametrize(
     ("command", "sections"),
     [
@@ -166,6 +166,7 @@ def test_work_without_custom_code_records_nothing():
         ("tune", {"sweep": {"workers": [3]}, "target": {"train_loss": 1e-9}}),
         ("tune", {"target": {"train_loss": 1e-9}}),
     ],
+    ids=["sweep", "tuned sweep", "tuned sweep with a target", "tune"],
 )
 def test_a_study_names_the_changed_file(command, sections, caplog):
     define(late=LOADS["import"])

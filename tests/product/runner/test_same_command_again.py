@@ -110,7 +110,6 @@ def test_a_diverged_run_is_not_run_again(tmp_path: Path) -> None:
     assert Results.open(tmp_path / "run").manifest["status"] == "complete"
 
 
-@pytest.mark.sample("change2-arms.allreduce was {algorithm: {name: allreduce")
 @pytest.mark.parametrize(
     ("change", "expected"),
     [

@@ -94,7 +94,7 @@ def test_an_average_of_parameters_overlaps_the_last_local_step(algorithm: dict[s
         assert world.clock.now_s == pytest.approx(2 * seconds + 1)
 
 
-@pytest.mark.sample("algorithm2-True")
+@pytest.mark.sample("diloco-True")
 @pytest.mark.parametrize("barrier", [True, False])
 @pytest.mark.parametrize(
     "algorithm",
@@ -103,6 +103,7 @@ def test_an_average_of_parameters_overlaps_the_last_local_step(algorithm: dict[s
         {"name": "local_sgd", "period": 3},
         {"name": "diloco", "period": 3, "outer": {"learning_rate": 0.7, "momentum": 0.9}},
     ],
+    ids=lambda algorithm: algorithm["name"],
 )
 def test_overlap_and_barrier_change_only_the_timing(algorithm: dict[str, Any], barrier: bool) -> None:
     """The parameters are those of the plain algorithm, bit by bit; the executors agree, and the clock alone as well."""
@@ -166,7 +167,7 @@ FAILING = {
 RESTART = {"checkpoint_every_s": 0.5, "save_s": 0.01, "load_s": 0.01}
 
 
-@pytest.mark.sample("0.1-algorithm0")
+@pytest.mark.sample("0.1-allreduce")
 @pytest.mark.parametrize(
     "algorithm",
     [
@@ -174,6 +175,7 @@ RESTART = {"checkpoint_every_s": 0.5, "save_s": 0.01, "load_s": 0.01}
         {"name": "local_sgd", "period": 2, "collective": {"name": "ring", "events": True}},
         {"name": "diloco", "period": 2, "outer": {"learning_rate": 0.7, "momentum": 0.9}},
     ],
+    ids=lambda algorithm: algorithm["name"],
 )
 @pytest.mark.parametrize("timeout_s", [0.02, 0.1, 1.0, None, "restart"])
 def test_with_failures_one_bucket_is_no_overlap_and_more_buckets_run(algorithm: Any, timeout_s: Any) -> None:

@@ -184,7 +184,6 @@ def test_operations_that_conflict_with_planned_steps_are_rejected(what: str, err
         trajectory(arm)
 
 
-@pytest.mark.sample("until1")
 @pytest.mark.parametrize("until", [{"time_s": 20}, {"gradient_steps": 700}])
 @pytest.mark.usefixtures("planned")
 def test_reading_a_worker_during_planned_steps_changes_nothing(until: dict[str, Any]) -> None:

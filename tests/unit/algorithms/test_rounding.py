@@ -99,20 +99,6 @@ def test_only_messages_between_groups_are_quantized() -> None:
     assert world.network.bytes_sent == 10 * 4 * (WHOLE + SMALL)
 
 
-@pytest.mark.sample(
-    "sign-d2",
-    "sign-easgd",
-    "sign-exact_diffusion",
-    "sign-gosgd_pull",
-    "sign-gradient_tracking",
-    "sign-moshpit",
-    "sign-qg_dsgdm",
-    "compression1-acid",
-    "compression1-epidemic",
-    "compression1-gossipgrad",
-    "compression1-prague",
-    "compression1-swift",
-)
 @pytest.mark.parametrize("name", ROUNDING)
 @pytest.mark.parametrize("compression", ["sign", {"name": "top_k", "fraction": 0.4}])
 def test_sparsifying_parameters_is_rejected(name: str, compression: Any) -> None:

@@ -180,7 +180,6 @@ def test_the_timeout_keeps_workers_that_are_slow_only_later_or_with_other_seeds(
     assert list(steps["tuned"]) == pytest.approx(list(steps["patient"]), abs=4)
 
 
-@pytest.mark.sample("arm0-True")
 @pytest.mark.parametrize(
     ("arm", "is_added"),
     [
@@ -249,7 +248,7 @@ def test_a_worker_with_a_slow_link_is_left_out():
 
 
 @pytest.mark.system
-@pytest.mark.sample("run --controls --no-gradients-sections0")
+@pytest.mark.sample("timing only")
 @pytest.mark.parametrize(
     ("command", "sections"),
     [
@@ -258,6 +257,7 @@ def test_a_worker_with_a_slow_link_is_left_out():
         ("tune --controls --seeds=1", {"sweep": {"network.latency_s": [0]}}),
         ("map --vary network.latency_s=1ms --seeds=5", {}),
     ],
+    ids=["timing only", "run", "tune", "map"],
 )
 def test_work_of_gossim_0_5_keeps_its_controls(command, sections, tmp_path, monkeypatch, caplog):
     (tmp_path / "task.yaml").write_text(yaml.safe_dump(TASK | ONE_SLOW_LINK | sections))

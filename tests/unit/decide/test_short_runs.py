@@ -36,9 +36,9 @@ def test_a_heavy_tail_gets_more_seeds_and_the_full_length(monkeypatch):
     assert (heavy.seeds(10), heavy.length(ALLREDUCE, 10).rounds) == (10, 321)
 
 
-@pytest.mark.sample("stalled0-0", "stalled1-0")
+@pytest.mark.sample("one worker-0", "all workers-0")
 @pytest.mark.parametrize("position", [0, 300, -1])
-@pytest.mark.parametrize("stalled", [slice(1), slice(None)])
+@pytest.mark.parametrize("stalled", [slice(1), slice(None)], ids=["one worker", "all workers"])
 def test_a_stall_has_the_weight_that_it_has_in_the_log(tmp_path, monkeypatch, position, stalled):
     monkeypatch.setattr(short_runs, "EXCHANGES", 1)
     logs = np.full((4, 700), 0.2)

@@ -58,8 +58,8 @@ def arrival(values: Any, arm: str, seed: int) -> dict[str, Any]:
     return {"time_to_target_s": slow * (1 if arm == "push" else 2) + 0.1 * seed}
 
 
-@pytest.mark.sample("keys0")
-@pytest.mark.parametrize("keys", [(LATENCY, BANDWIDTH), (BANDWIDTH, LATENCY)])
+@pytest.mark.sample("latency first")
+@pytest.mark.parametrize("keys", [(LATENCY, BANDWIDTH), (BANDWIDTH, LATENCY)], ids=["latency first", "bandwidth first"])
 def test_null_has_its_own_panel_in_the_figure_of_a_sweep(keys: tuple[str, str]) -> None:
     values: dict[str, list[Any]] = {LATENCY: [0.0, 0.1], BANDWIDTH: [None, 1000]}
     results = results_of({key: values[key] for key in keys}, arrival)

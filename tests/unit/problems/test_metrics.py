@@ -185,7 +185,7 @@ def test_r2_of_equal_targets_is_not_a_number() -> None:
     assert np.isnan(meter.value())
 
 
-@pytest.mark.sample("own0-huber")
+@pytest.mark.sample("huber")
 @pytest.mark.parametrize(
     ("own", "loss"),
     [
@@ -194,6 +194,7 @@ def test_r2_of_equal_targets_is_not_a_number() -> None:
         ({**DIGITS, "model": {"name": "mlp", "hidden": [6], "dropout": 0.2}}, "label_smoothed"),
         (DIGITS, "the_mean"),
     ],
+    ids=["huber", "label smoothing", "dropout", "mean"],
 )
 def test_training_with_a_custom_loss_matches_torch(own: dict[str, Any], loss: str) -> None:
     problem = problem_of({**own, "loss": f"{HERE}:{loss}"})

@@ -171,11 +171,6 @@ def test_report_command_writes_to_the_run_directory_or_to_out(tmp_path: Path) ->
     assert oct((out / "report.html").stat().st_mode)[-3:] == oct((out / "manifest.json").stat().st_mode)[-3:]
 
 
-@pytest.mark.sample(
-    "arguments0-.: is not a run directory",
-    "arguments1---out run/manifest.json: must end in .html",
-    "arguments2-cannot be written: Is a directory",
-)
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
