@@ -31,7 +31,7 @@ from .workload import Workload, expect_work
 
 
 class RunOptions(NamedTuple):
-    """How a scenario is run. These are the arguments of `gossim.run`, with the same defaults."""
+    """How a scenario is run. Each is an argument of `gossim.run`, with the same default."""
 
     force: bool = False
     limits: bool = True

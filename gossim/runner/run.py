@@ -200,7 +200,9 @@ def prepare_run(
         of_trials = {
             name: getattr(options, name) for name in ("force", "limits", "jobs", "gradients", "checkpoint_every_s")
         }
-        plan_run(scenario, None, RunOptions(**of_trials))  # reports bad input before any trial
+        # Report bad input before any trial: first for the final run, then for the trials, which are always simulated.
+        plan_run(scenario, None, options._replace(log=()))
+        plan_run(scenario, None, RunOptions(**of_trials))
         scenario, warnings = tune_controls(scenario, out, progress=bars, rerun=rerun, **of_trials)
         warn(warnings)
     plan = plan_run(scenario.trusted(), out, options)

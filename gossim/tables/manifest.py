@@ -85,7 +85,7 @@ class TaskEntry(TypedDict, total=False):
 
 
 class Entry(Frozen):
-    """Validates a stored `TaskEntry`. Later versions may add keys."""
+    """Validates a stored `TaskEntry`. Later versions may add keys, and `stored_charge` checks `final_average`."""
 
     model_config = ConfigDict(extra="allow")
 
@@ -101,10 +101,14 @@ class Entry(Frozen):
     waits: Annotated[tuple[StoredWait, ...], AS_TUPLE] = ()
     discarded: StoredDiscards | None = None
     cautions: Annotated[tuple[str, ...], AS_TUPLE] = ()
+    warnings: Annotated[tuple[str, ...], AS_TUPLE] | None = None
+    warning_kinds: Annotated[tuple[str, ...], AS_TUPLE] | None = None
     observed: StoredObserved | None = None
+    chosen_samples: bool = False
     stranded_weight: Number | None = None
     constant_scores: dict[str, float] | None = None
     final_own_models: dict[str, float] | None = None
+    verified: dict[str, Number | None] | None = None
     loaded: dict[str, StringMap] | None = None  # until the run takes it into the manifest's own record
 
 

@@ -198,6 +198,13 @@ def test_unsupported_real_runs_are_rejected(sections, options, rule):
         gossim.run(scenario(**sections), **options)
 
 
+@pytest.mark.parametrize("options", [{"verify": True}, {"real": True, "jobs": 2}], ids=str)
+def test_options_are_rejected_before_the_controls_are_tuned(options, tmp_path):
+    with pytest.raises(InputError, match="--real"):
+        gossim.run(scenario(), tmp_path / "out", controls=True, **options)
+    assert not list(tmp_path.iterdir())
+
+
 @pytest.mark.parametrize("system", ["Darwin", "Windows"])
 def test_platforms_without_the_tcp_transport_get_a_one_line_error(system, tmp_path):
     with patch("gossim.real.wire.platform", system=lambda: system):
