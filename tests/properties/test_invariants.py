@@ -38,6 +38,22 @@ def test_weights_sum_to_one_exactly_at_every_event(
         before = world.clock.now
 
 
+UNEVEN_GRAPHS = {
+    "unequal degrees": {"name": "star"},
+    "directed": {"name": "static_exponential"},
+    "rounds without a peer": {"name": "base_k", "degree": 1},  # with an odd number of workers
+}
+
+
+@pytest.mark.parametrize("graph", UNEVEN_GRAPHS)
+def test_weights_sum_to_one_on_uneven_graphs(weighted, graph):
+    workers = 5 * weighted.get("group_size", 1)
+    arm = only_arm(algorithm=weighted, workers=workers, topology=UNEVEN_GRAPHS[graph], until={"gradient_steps": 150})
+    world = world_of(arm, one=Fraction(1))
+    for _ in events_of(world):
+        assert sum(worker.alpha for worker in world.workers) + world.alpha_in_flight() == 1
+
+
 @pytest.mark.sample("hierarchical")
 @MANY
 @given(cluster=clusters(), seed=st.integers(0, 2**32))
