@@ -98,8 +98,9 @@ def net():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("whom", ["rank", "torchrun"])
-def test_finished_runs_are_kept_if_a_process_is_lost(whom: str, tmp_path: Path) -> None:
+def test_finished_runs_are_kept_if_a_process_is_lost(whom: str, tmp_path: Path, monkeypatch) -> None:
     """A rank that dies, and Ctrl-C at torchrun. The run goes on without torchrun."""
+    monkeypatch.setenv("GOSSIM_IGNORE_VALUES", "environ.RANK")  # the model reads it, and the second command has none
     (tmp_path / "own.py").write_text(OWN)
     problem = {"model": {"name": "own:net"}, "data": {"name": "digits"}, "batch_size": 8}
     data = {**RUNNING, "problem": problem, "workers": 2, "until": {"gradient_steps": 20}}
