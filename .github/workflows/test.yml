@@ -19,6 +19,7 @@ jobs:
           python-version: "3.11"
           cache: pip
           cache-dependency-path: requirements.lock
+      - run: sudo apt-get update && sudo apt-get install --yes dataset-fashion-mnist
       - run: make test
       - run: make test-system
 

@@ -15,8 +15,9 @@ from urllib.parse import urljoin
 import pytest
 
 import gossim
+from gossim.interactive import site
 from gossim.interactive.local_engine import BUDGETS_S as BUDGETS_S
-from gossim.interactive.site import build as build
+from gossim.interactive.stored_runs import stored_runs
 from support.browser import CHROMIUM
 from support.commands import gossim_command
 from support.speed import LONGEST_S
@@ -42,6 +43,18 @@ def static_host(folder: Path) -> Iterator[str]:
             yield f"http://127.0.0.1:{server.server_address[1]}/"
         finally:
             server.shutdown()
+
+
+def build(folder, stored_lessons=None):
+    """Build the site. Its stored runs take minutes, so they can be limited to those of some lessons."""
+
+    def fewer_runs(lessons):
+        return stored_runs([lesson for lesson in lessons if lesson.name in stored_lessons])
+
+    with pytest.MonkeyPatch.context() as patch:
+        if stored_lessons:
+            patch.setattr(site, "stored_runs", fewer_runs)
+        return site.build(folder)
 
 
 def launched(playwright: Any) -> Any:

@@ -35,10 +35,11 @@ def browser() -> Iterator[Any]:
 
 
 @pytest.fixture(scope="module")
-def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+def site(tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest) -> Iterator[str]:
     """The address of a new build, in a subfolder as in the manual."""
     folder = tmp_path_factory.mktemp("site")
-    build(folder / "playground")
+    has_slow_tests = any(test.get_closest_marker("slow") for test in request.session.items)
+    build(folder / "playground", None if has_slow_tests else ["start", "push_sum"])
     with static_host(folder) as url:
         yield f"{url}playground/"
 
