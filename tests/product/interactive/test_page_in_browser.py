@@ -108,6 +108,7 @@ def test_the_links_of_0_6_open_their_races(page):
 def test_the_switch_to_pull_keeps_the_slow_worker(without_python):
     page = without_python
     page.open("lesson=push_sum&question=2&click=slow_7_0")
+    page.show_everything()
     page.choose("arm", "pull")
     assert "arm=pull&click=slow_7_0" in page.page.url
     assert page.page.get_attribute("main", "aria-busy") == "false"
