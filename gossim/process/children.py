@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import multiprocessing
 import os
+import sys
 import threading
 from concurrent.futures import ProcessPoolExecutor
 
@@ -32,4 +33,7 @@ def kill_pool(pool: ProcessPoolExecutor) -> None:
         # A process may have been killed while sending its result, and the pool would wait forever for the rest.
         if pool._result_queue:
             pool._result_queue._writer.close()  # type: ignore[attr-defined]
+        # Older versions also wait forever to send a large task that no process reads (CPython issue 94777).
+        if sys.version_info < (3, 11, 5) and pool._call_queue:  # type: ignore[attr-defined]
+            pool._call_queue._reader.close()  # type: ignore[attr-defined]
         pool.shutdown(cancel_futures=True)
