@@ -112,8 +112,8 @@ def test_a_sweep_and_a_search_name_coarse_probes_too(caplog):
 def test_the_command_that_ran_the_arms(size):
     """The longer run would have coarser probes on its own, but it takes the same steps up to the target."""
     expected = answer(plain(size))
-    base = gossim.load(scenario(size, until={"steps": 400}))
-    grid = {"until.steps": [400, 100]}
+    base = gossim.load(scenario(size, until={"steps": 1300}))
+    grid = {"until.steps": [1300, 100]}
     assert base.probe.every_s > plain(size).scenario.probe.every_s
 
     varied = gossim.run(base, vary=grid)
