@@ -195,7 +195,7 @@ def row(results, arm):
 
 def test_the_best_arm_meets_the_baseline_in_any_order_and_a_cell_describes_its_row():
     arms = {"local": {"name": "local_sgd", "period": 4}, **SCENARIO["arms"]}
-    forward, backward = (run(arms=dict(order(arms.items())), repeats=5) for order in (list, reversed))
+    forward, backward = (str(run(arms=dict(order(arms.items())), repeats=5)) for order in (list, reversed))
     assert lead(forward) == lead(backward)
     assert re.match(r"pull reaches .* faster than allreduce", lead(forward))
     assert all(row(forward, arm) == row(backward, arm) for arm in arms)

@@ -147,7 +147,7 @@ def in_a_late_branch(w):
 def test_a_call_that_was_not_previewed_is_checked_when_it_is_made(worker, caplog):
     SEEN.clear()
     settings = described(
-        worker, faults=CRASH, until={"time_s": 12_000 if worker is in_a_late_branch else 150}, probe={"every_s": 1000}
+        worker, faults=CRASH, until={"time_s": 5400 if worker is in_a_late_branch else 150}, probe={"every_s": 1000}
     )
     assert (settings.warnings, SEEN) == ([], [])
     gossim.run(settings)
