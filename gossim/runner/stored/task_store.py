@@ -200,10 +200,17 @@ class TaskStore:
         """Write the tables and the final status. If the tables are complete, delete the per-task files."""
         self._sort_entries()
         errors = task_errors(self.manifest)
-        self.error = raised or (RunError(errors) if errors else None)
-        self.manifest |= {"status": "interrupted" if self.error else "complete", "ended": timestamp()}
-        if self.error and not isinstance(self.error, KeyboardInterrupt):
-            self.manifest |= {"status": "failed", "error": str(self.error) or type(self.error).__name__}
+        failed_tasks = RunError(errors) if errors else None
+        self.error = raised or failed_tasks
+
+        # After the last task, an interruption leaves nothing to resume, so no later command would update the status.
+        cause = self.error
+        if _is_interruption(cause) and has_all_tasks(self.manifest | {"recorded": len(self._recorded)}, self.scenario):
+            cause = failed_tasks
+        self.manifest |= {"status": "interrupted" if cause else "complete", "ended": timestamp()}
+        if cause and not _is_interruption(cause):
+            self.manifest |= {"status": "failed", "error": str(cause) or type(cause).__name__}
+
         self._write()
         if self.resources.parts and is_finished(self.manifest, self.scenario):
             self.resources.parts.clear()
@@ -363,3 +370,10 @@ def _errors_of(arm: str) -> Iterator[None]:
     except (MemoryError, RuntimeError) as error:
         cause = OutOfMemory.caused_by(error) if is_out_of_memory(error) else error_line(error)
         raise ScenarioRejected(f"arm '{arm}': problem: cannot be set up: {cause}") from None
+
+
+def _is_interruption(error: BaseException | None) -> bool:
+    """Return whether a run was stopped from outside: by a signal, or because the reader of its output has exited."""
+    if isinstance(error, SystemExit):
+        return isinstance(error.__context__, BrokenPipeError)  # rich exits when it cannot print
+    return isinstance(error, KeyboardInterrupt)

@@ -148,6 +148,17 @@ def test_ctrl_c_leaves_a_readable_run(small: Path) -> None:
     assert (out / "figures" / "consensus_distance.png").exists()
 
 
+@pytest.mark.system
+def test_a_closed_output_pipe_interrupts_a_run(small):
+    out = small.parent / "out"
+    with started([*GOSSIM, "run", small, "--set=until.time_s=100000", "--out", out]) as process:
+        assert any("0 of 1 task" in line for line in process.stderr)
+        process.stderr.close()
+        assert process.wait(LONGEST_S) != 0
+    manifest = gossim.Results.open(out).manifest
+    assert (manifest["status"], manifest["error"]) == ("interrupted", None)
+
+
 def test_help_and_list_show_what_gossim_has() -> None:
     assert "Simulate distributed SGD" in gossim_command("--help").stdout
     listed = gossim_command("list").stdout

@@ -207,6 +207,21 @@ def test_a_part_that_cannot_be_used_is_run_again(damage: Any, cut_off: Path, who
     assert table_bytes(cut_off) == whole
 
 
+def test_a_run_that_is_interrupted_after_its_last_task_is_complete(tmp_path, whole):
+    class StoppedAtTheEnd(Stopped):
+        left = len(asked().arms) * asked().repeats
+
+        def done(self, error):
+            self.left -= 1
+            if not self.left:
+                raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt):
+        gossim.run(asked(), out=tmp_path, progress=StoppedAtTheEnd(NEVER))
+    assert Results.open(tmp_path).manifest["status"] == "complete"
+    assert table_bytes(tmp_path) == whole
+
+
 def test_a_resumed_run_can_be_interrupted_again(cut_off: Path, whole: dict[str, bytes]) -> None:
     with pytest.raises(KeyboardInterrupt):
         gossim.run(asked(), out=cut_off, progress=Stopped(1))
