@@ -187,9 +187,7 @@ class _Tuning:
         prepared = self.prepared
         trials, best = yield from trial_rounds(prepared.search, prepared.widened, prepared.prunes)
         results = yield FullRun(prepared.search.final(best), RUN)
-        tuned = prepared.outcome(trials, best, results)
-        write_trials(self.folder(RUN), tuned.trials)
-        return tuned
+        return prepared.outcome(trials, best, results)
 
     def answer(self, answer: object) -> None:
         """Pass on the result of the current step."""
@@ -200,6 +198,10 @@ class _Tuning:
             self.tuned = end.value
         except InputError as error:  # no value works
             self.fail(error)
+
+        # A failed write must end the command. As a failure of this point, it would leave a gap in the comparison.
+        if self.tuned:
+            write_trials(self.folder(RUN), self.tuned.trials)
 
     def fail(self, error: BaseException) -> None:
         """End the search. The other points continue."""
@@ -267,14 +269,19 @@ class _Rounds:
                 if state == "finished":
                     folder.delete_leftovers()
                     tell_once("some runs were stored before, and are not computed again; --force repeats them")
-                    tuning.answer(Results.of(folder.read(imports=True)))
-                    continue
-                device = check_arms(scenario, identity, self.limits, True, self.is_remote, stored_device(folder))
+                    results = Results.of(folder.read(imports=True))
+                else:
+                    device = check_arms(scenario, identity, self.limits, True, self.is_remote, stored_device(folder))
             except OSError:
                 raise
             except Exception as error:  # a user's model, or lack of memory
                 tuning.fail(error)
                 continue
+
+            if state == "finished":
+                tuning.answer(results)
+                continue
+
             store = TaskStore(scenario, identity, device, folder, Resources(threads=1))
             store.resumes = _state(tuning, folder, scenario, store.identity) == "unfinished"  # now with the device
             store.sources = tuning.others(folder)

@@ -93,6 +93,16 @@ def test_a_failure_at_each_write(home, name):
             command.fail_at(number, how)
 
 
+@pytest.mark.parametrize("is_stored", [False, True])
+@pytest.mark.sample("False")
+def test_a_failed_write_leaves_no_gap_in_the_table_of_a_tuned_sweep(home, is_stored):
+    command = undisturbed(home, "tuned sweep")
+    if is_stored:
+        (command.out / "sweep.parquet").unlink()  # as after an interruption
+        command = undisturbed(home, "tuned sweep")
+    command.fail_at(min(n for n, (_, path) in enumerate(command.changes) if path.match("run/.lock")), "once")
+
+
 @pytest.mark.sample("worker_1.safetensors-once")
 @pytest.mark.parametrize(("file", "how"), [("worker_1.safetensors", "once"), ("1-0-under-way.part", "killed")])
 def test_a_failure_at_the_last_write_of_a_file(home, file, how):
