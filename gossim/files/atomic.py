@@ -23,7 +23,7 @@ from ..errors import RunError
 from .guards import reject_special_file
 
 TEMPORARY_NAME = re.compile(
-    r"\..+-[a-z0-9_]{8}\.(csv|html|json|parquet|part|pdf|png|safetensors|svg|yaml)|\.advice-[a-z0-9_]{8}\.txt"
+    r"\..+-[a-z0-9_]{8}\.(csv|html|json|parquet|part|pdf|png|safetensors|svg|tex|yaml)|\.advice-[a-z0-9_]{8}\.txt"
 )
 """Matches the temporary files that `atomic_path` creates in an output directory, which a killed process leaves."""
 
