@@ -31,6 +31,7 @@ COMMITS = {
     "0.6": "1103f748",
     "0.7": "b0ca0c8f",
     "0.8": "38172275",
+    "0.9": "d2d92821",
 }
 RELEASES = tuple(COMMITS)
 EXAMPLES = ("README.md", "docs/*.md", "analysis/*.ipynb", "analysis/*.py", "scenarios/**/*.py")

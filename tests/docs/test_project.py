@@ -63,9 +63,11 @@ def test_the_citation_is_complete() -> None:
     assert len(citation["references"]) == 2
 
 
-def test_the_version_is_stated_only_in_the_package() -> None:
+def test_the_citation_names_the_latest_release() -> None:
     assert PROJECT["dynamic"] == ["version"]
-    assert "version" not in read_yaml(text("CITATION.cff"))
+    citation = read_yaml(text("CITATION.cff"))
+    releases = re.findall(r"^## \[([\d.]+)\] - (.+)$", text("CHANGELOG.md"), re.MULTILINE)
+    assert (citation["version"], citation["date-released"]) == releases[0]
 
 
 def test_the_lock_file_names_every_dependency_in_a_version_that_is_allowed() -> None:
