@@ -12,6 +12,7 @@ import pytest
 import gossim
 from support.advice import keep_synchronous_candidates
 from support.browser import CHROMIUM, measured
+from support.stored import unpacked
 
 FAST = {"latency": 0, "bandwidth": "100Gbit/s", "model_size": "1kB"}
 DIGITS = {"model": "logistic", "data": "digits"}
@@ -126,7 +127,7 @@ def test_the_own_model_has_a_winner_only_if_the_seeds_resolve_it(advise):
 
 @pytest.mark.slow
 def test_timing_only_advice_of_the_previous_release_is_reused(advise, pretend):
-    shutil.copytree(Path(__file__).parents[1] / "data" / "0.2" / "timing_advice", "advice")
+    shutil.copytree(unpacked("0.2") / "timing_advice", "advice")
     before = Path("advice/run/probes.parquet").stat().st_mtime_ns
     pretend.versions(**gossim.Results.open("advice/run").manifest["versions"] | {"gossim": "99.0"})
     cluster = {"step_time": "1s", "workers": 2, "latency": "10ms", "bandwidth": "1MB/s", "model_size": "1MB"}

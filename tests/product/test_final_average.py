@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import math
 import shutil
-from pathlib import Path
 
 import numpy as np
 import pytest
@@ -13,6 +12,7 @@ import pytest
 import gossim
 from gossim.analysis import per_seed
 from support.scenarios import BASE
+from support.stored import unpacked
 
 M, SIZE, LATENCY_S, BANDWIDTH = 4, 100_000, 0.01, 1e6
 NETWORK = {"latency_s": LATENCY_S, "bandwidth_bytes_per_s": BANDWIDTH, "sharing": "fair", "message_bytes": SIZE}
@@ -112,7 +112,8 @@ def test_a_run_records_a_charge_that_depends_on_files(tmp_path):
 
 @pytest.mark.parametrize("stored", ["0.1/whole", "0.2/finished"])
 def test_runs_of_the_releases_get_the_column(stored, tmp_path):
-    results = gossim.Results.open(shutil.copytree(Path(__file__).parents[1] / "data" / stored, tmp_path / "run"))
+    release, run = stored.split("/")
+    results = gossim.Results.open(shutil.copytree(unpacked(release) / run, tmp_path / "run"))
     push = per_seed(results).query("arm == 'push'").dropna(subset="time_to_target_s")
     charges = push["time_to_model_s"] - push["time_to_target_s"]
     assert len(charges)

@@ -2,19 +2,37 @@
 
 from __future__ import annotations
 
+import atexit
 import json
 import logging
 import re
 import shutil
+import tarfile
+import tempfile
 from contextlib import contextmanager
+from functools import cache
 from pathlib import Path
 from unittest.mock import patch
 
 import pandas as pd
 
 from gossim import Results
-from support.commands import gossim_command
+from support.commands import ROOT, gossim_command
 from support.scenarios import another_key
+
+
+@cache
+def unpacked(name: str) -> Path:
+    """Return a temporary copy of a folder in `tests/data`, with its archive extracted. Tests may only read it."""
+    source = ROOT / "tests" / "data" / name
+    copy = Path(tempfile.mkdtemp(prefix="gossim-stored-"))
+    atexit.register(shutil.rmtree, copy, ignore_errors=True)
+
+    shutil.copytree(source, copy, ignore=shutil.ignore_patterns("work.tar.xz"), dirs_exist_ok=True)
+    with tarfile.open(source / "work.tar.xz") as archive:
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # early releases of Python 3.11 have none
+        archive.extractall(copy)
+    return copy
 
 
 def runs_in(data: Path) -> list[str]:

@@ -12,10 +12,11 @@ import gossim
 from gossim.report import animation_page
 from gossim.testing import events
 from support.algorithms import UNRELIABLE, WEIGHTED
-from support.commands import ROOT, gossim_command
+from support.commands import gossim_command
 from support.on_vectors import algorithm_of
 from support.reports import data_of, weight_at
 from support.scenarios import scenario
+from support.stored import unpacked
 
 LOSSY = {"latency_s": {"distribution": "expon", "scale": 0.05}, "bandwidth_bytes_per_s": None, "loss": 0.1}
 CHURN = [{"name": "churn", "mean_up_s": 1.0, "mean_down_s": 0.2, "parameters": "fetched"}]
@@ -68,7 +69,7 @@ def test_messages_without_latency_wait_in_the_mailbox():
 @pytest.mark.parametrize("release", ["0.1", "0.2", "0.3"])
 @pytest.mark.slow
 def test_runs_of_earlier_releases_are_replayed(release):
-    runs = [gossim.Results.open(path.parent) for path in (ROOT / "tests" / "data" / release).glob("*/timeline.parquet")]
+    runs = [gossim.Results.open(path.parent) for path in unpacked(release).glob("*/timeline.parquet")]
     arms = [arm for results in runs if not results.timeline.empty for arm in arms_of(results) if arm["weights"]]
     assert any("at_probes" not in arm["weights"] for arm in arms)
     for arm in arms:

@@ -16,10 +16,10 @@ from support.commands import ROOT, gossim_command
 from support.interrupted import NEVER, Stopped
 from support.record_forms import RECORD, recorded
 from support.runs import check_request
-from support.stored import kept_in_earlier
+from support.stored import kept_in_earlier, unpacked
 from support.sweeps import Watched
 
-DATA = ROOT / "tests" / "data" / "earlier_form"
+DATA = unpacked("earlier_form")
 VERSIONS = json.loads((DATA / "run" / "manifest.json").read_text())["versions"]
 CHANGES = {"repeats": 1, "until.time_s": 20, "problem.model": {"name": "logistic"}, "compute.time_s": 2}
 CHANGES |= {"probe.every_s": 5}

@@ -10,10 +10,10 @@ import pandas as pd
 import pytest
 
 from gossim import Results
-from support.commands import ROOT, gossim_command
+from support.commands import gossim_command
 from support.failing_disk import before_changes, shrink_commands
 from support.rankings import keep_benchmarks
-from support.stored import in_later_version, runs_in
+from support.stored import in_later_version, runs_in, unpacked
 
 SHORT = "--small --set until.gradient_steps=48 --set repeats=2 --set target.test_loss=2.27 --jobs 1 --out ranking"
 RANKINGS = {"0.2": SHORT, "0.3": SHORT, "0.4": f"--set workers=8 {SHORT} --set target.hold_probes=1"}
@@ -25,7 +25,7 @@ MAPS = {
 
 @pytest.fixture
 def stored(release, folder, pretend):
-    with in_later_version(ROOT / "tests" / "data" / release, folder, pretend):
+    with in_later_version(unpacked(release), folder, pretend):
         yield folder
 
 

@@ -14,13 +14,13 @@ import pytest
 
 import gossim
 from gossim import InputError, Results
-from support.commands import ROOT
 from support.interrupted import NEVER, Stopped
 from support.runs import merge, tune
 from support.scenarios import another_key
+from support.stored import unpacked
 from support.sweeps import Watched, curves_of_points
 
-DATA = ROOT / "tests" / "data" / "0.1"
+DATA = unpacked("0.1")
 RATES = {"optimizer.learning_rate": [0.1, 0.2]}
 VERSIONS = json.loads((DATA / "whole" / "manifest.json").read_text())["versions"]
 

@@ -14,11 +14,11 @@ import gossim
 from gossim import InputError, Results, Scenario
 from gossim.testing import trajectory
 from support.algorithms import ALGORITHMS
-from support.commands import ROOT
 from support.drawing import figure_of
 from support.interrupted import NEVER, Stopped, table_bytes
 from support.runs import is_on_the_disk, merge
 from support.scenarios import DIGITS, scenario
+from support.stored import unpacked
 
 START = np.array([[0.0, 1.0], [4.0, 0.0], [8.0, -3.0], [-2.0, 0.0]])
 
@@ -121,7 +121,7 @@ def test_a_run_without_values_says_why() -> None:
         gossim.run(averaging(probe={"every_s": 1, "values": False})).values()
     with pytest.raises(InputError, match="a timing-only run has no values"):
         gossim.run(averaging(), gradients=False).values()
-    earlier = Results.open(ROOT / "tests" / "data" / "0.3" / "averaging")
+    earlier = Results.open(unpacked("0.3") / "averaging")
     assert earlier.logs.empty
     with pytest.raises(InputError, match=r"probe\.values: true"):
         earlier.values(next(iter(earlier.scenario.arms)), earlier.scenario.seed)

@@ -8,7 +8,6 @@ import pandas as pd
 import pytest
 
 import gossim
-from support.commands import ROOT
 from support.interrupted import NEVER, Stopped
 from support.registry import ALL_TABLES
 from support.stored import (
@@ -19,10 +18,11 @@ from support.stored import (
     modification_times,
     runs_in,
     succeed,
+    unpacked,
 )
 from support.sweeps import Watched
 
-DATA = ROOT / "tests" / "data" / "0.2"
+DATA = unpacked("0.2")
 RUNS = runs_in(DATA)
 
 ADVISE = (

@@ -10,7 +10,6 @@ import torch
 
 import gossim
 from gossim import Results
-from support.commands import ROOT
 from support.interrupted import NEVER, Stopped
 from support.registry import ALL_TABLES
 from support.stored import (
@@ -21,9 +20,10 @@ from support.stored import (
     modification_times,
     runs_in,
     succeed,
+    unpacked,
 )
 
-DATA = ROOT / "tests" / "data" / "0.3"
+DATA = unpacked("0.3")
 RUNS = runs_in(DATA)
 
 ADVISE = (

@@ -10,12 +10,18 @@ import pytest
 
 import gossim
 from gossim import Results
-from support.commands import ROOT
 from support.interrupted import NEVER, Stopped
 from support.registry import ALL_TABLES
-from support.stored import assert_read_completely, blank_later_columns, in_later_version, modification_times, runs_in
+from support.stored import (
+    assert_read_completely,
+    blank_later_columns,
+    in_later_version,
+    modification_times,
+    runs_in,
+    unpacked,
+)
 
-DATA = ROOT / "tests" / "data" / "0.4"
+DATA = unpacked("0.4")
 RUNS = runs_in(DATA)
 
 ROUNDING = {"rtol": 1e-9, "atol": 1e-12}

@@ -11,10 +11,9 @@ import pytest
 
 import gossim
 from gossim import Results
-from support.commands import ROOT
-from support.stored import assert_read_completely, in_later_version, modification_times, runs_in, succeed
+from support.stored import assert_read_completely, in_later_version, modification_times, runs_in, succeed, unpacked
 
-DATA = ROOT / "tests" / "data" / "0.5"
+DATA = unpacked("0.5")
 POINT = "tuned/points/latency_s=0.001-fc68136b"
 CELL = Path("map/cells/latency_s=0.001-fc68136b")
 RUNS = [f"{POINT}/{name}" for name in ("run", "trials/1", "trials/2")]

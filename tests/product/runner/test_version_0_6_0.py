@@ -9,7 +9,6 @@ import pytest
 
 import gossim
 from gossim import Results
-from support.commands import ROOT
 from support.interrupted import NEVER, Stopped
 from support.stored import (
     assert_read_completely,
@@ -18,9 +17,10 @@ from support.stored import (
     modification_times,
     runs_in,
     succeed,
+    unpacked,
 )
 
-DATA = ROOT / "tests" / "data" / "0.6"
+DATA = unpacked("0.6")
 CONTROLS = "run slow_links.yaml --controls --jobs 1 --out controls"
 
 

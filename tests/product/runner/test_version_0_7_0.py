@@ -8,11 +8,10 @@ import pytest
 
 import gossim
 from gossim import Results
-from support.commands import ROOT
 from support.interrupted import NEVER, Stopped
-from support.stored import assert_read_completely, delete_final_run, in_later_version, runs_in, succeed
+from support.stored import assert_read_completely, delete_final_run, in_later_version, runs_in, succeed, unpacked
 
-DATA = ROOT / "tests" / "data" / "0.7"
+DATA = unpacked("0.7")
 COMMANDS = {
     "varied": "run large.yaml --vary until.steps=30,100",
     "controls": "run large.yaml --set target.test_loss=0.3 --controls",

@@ -1,7 +1,5 @@
 """The work that gossim 0.8.0 (commit 38172275) stored is reused, although the defaults have changed."""
 
-import shutil
-import tarfile
 from contextlib import nullcontext
 from importlib import import_module
 from pathlib import Path
@@ -11,27 +9,16 @@ import pytest
 
 import gossim
 from gossim import Results
-from support.commands import ROOT
 from support.interrupted import NEVER, Stopped
-from support.stored import assert_read_completely, delete_final_run, in_later_version, runs_in, succeed
+from support.stored import assert_read_completely, delete_final_run, in_later_version, runs_in, succeed, unpacked
 
-DATA = ROOT / "tests" / "data" / "0.8"
+DATA = unpacked("0.8")
 COMMANDS = {line.split()[-1]: f"{line} --jobs 1" for line in (DATA / "commands.txt").read_text().splitlines()}
 
 
-@pytest.fixture(scope="module")
-def original(tmp_path_factory):
-    path = tmp_path_factory.mktemp("stored")
-    shutil.copytree(DATA, path, dirs_exist_ok=True)
-    with tarfile.open(DATA / "work.tar.xz") as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # early releases of Python 3.11 have none
-        archive.extractall(path)
-    return path
-
-
 @pytest.fixture(autouse=True)
-def stored(original, folder, pretend):
-    with in_later_version(original, folder, pretend):
+def stored(folder, pretend):
+    with in_later_version(DATA, folder, pretend):
         yield
 
 
@@ -44,10 +31,10 @@ def assert_same_probes(results, run):
     pd.testing.assert_frame_equal(results.probes[[*before]], before, rtol=1e-9, atol=1e-12, check_dtype=False)
 
 
-def test_every_stored_row_and_column_is_read(original):
-    assert {"plain", "varied", "controls", "tuned", "loaders", "unfinished"} < set(runs_in(original))
-    for run in runs_in(original):
-        assert_read_completely(original / run)
+def test_every_stored_row_and_column_is_read():
+    assert {"plain", "varied", "controls", "tuned", "loaders", "unfinished"} < set(runs_in(DATA))
+    for run in runs_in(DATA):
+        assert_read_completely(DATA / run)
 
 
 @pytest.mark.sample("plain", "varied", "controls", "tuned_sweep", "small_tuned")
@@ -63,30 +50,30 @@ def test_finished_work_is_shown_without_running(out):
 
 
 @pytest.mark.parametrize("out", ["swept", "small_swept"])
-def test_a_continued_sweep_still_opens(out, original):
+def test_a_continued_sweep_still_opens(out):
     succeed(COMMANDS[out])
     succeed(f"merge {out} --import --out merged")
-    before = pd.read_parquet(original / out / "sweep.parquet")
+    before = pd.read_parquet(DATA / out / "sweep.parquet")
     assert pd.read_parquet("merged/sweep.parquet")["test_loss"].equals(before["test_loss"])
 
 
-def test_an_unfinished_run_continues_and_names_its_defaults(original, caplog):
+def test_an_unfinished_run_continues_and_names_its_defaults(caplog):
     progress = Stopped(NEVER)
     results = gossim.run("large.yaml", "unfinished", progress=progress)
     assert progress.before == [("allreduce", 0)]
-    assert_same_probes(results, original / "plain")
+    assert_same_probes(results, DATA / "plain")
     assert "`probe.every_s: 15.0 or 5.1`" in caplog.text
     assert "unequal intervals favor" in caplog.text
 
 
 @pytest.mark.parametrize("out", ["tuned", "small_tuned"])
-def test_an_unfinished_search_keeps_its_trials(out, original):
+def test_an_unfinished_search_keeps_its_trials(out):
     delete_final_run(out)
     Path(out, "trials/search.json").unlink()
     before = computed(f"{out}/trials")
     succeed(COMMANDS[out])
     assert computed(f"{out}/trials") == before
-    assert Results.open(out).scenario == Results.open(original / out).scenario
+    assert Results.open(out).scenario == Results.open(DATA / out).scenario
 
 
 def test_an_unfinished_screening_keeps_its_decided_trials():
@@ -99,12 +86,12 @@ def test_an_unfinished_screening_keeps_its_decided_trials():
     assert [arm.probe.every_s for arm in tuned.results.scenario.arms.values()] == [5, 1.7]
 
 
-def test_a_target_keeps_the_training(original):
+def test_a_target_keeps_the_training():
     for goal in (0.69, 0.5):
         progress = Stopped(NEVER)
         results = gossim.run(gossim.load("large.yaml").override({"target.test_loss": goal}), "plain", progress=progress)
         assert not progress.began
-        assert_same_probes(results, original / "plain")
+        assert_same_probes(results, DATA / "plain")
         assert results.manifest["versions"]["gossim"] == "0.8.0.dev0"
         assert results.scenario.target.goal == goal
 
@@ -116,10 +103,10 @@ def test_an_edit_that_trains_again_gets_the_current_defaults(edit):
 
 
 @pytest.mark.parametrize("out", ["loaders", "factory", "unfinished_loaders"])
-def test_a_loader_is_still_sampled_with_replacement(out, original):
+def test_a_loader_is_still_sampled_with_replacement(out):
     module = import_module("stored_problem")
     data = module.loaders if out == "factory" else module.loaders()
     progress = Stopped(NEVER)
     results = gossim.run(module.with_loaders(data), out, progress=progress)
     assert bool(progress.began) == bool(progress.resumed_after) == (out == "unfinished_loaders")
-    assert_same_probes(results, original / out.removeprefix("unfinished_"))
+    assert_same_probes(results, DATA / out.removeprefix("unfinished_"))
