@@ -18,8 +18,8 @@ import typer
 from rich.console import Console
 
 from benchmarks import languages, models, own_module, rounds, whole_job, work
+from benchmarks.arms import arm_of
 from benchmarks.by_hand import along_columns, along_rows, torch_loop
-from benchmarks.clock import arm_of
 from benchmarks.scaling import exponents
 from benchmarks.turns import serving, simulated_per_s
 from benchmarks.whole import prepared

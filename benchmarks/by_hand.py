@@ -13,7 +13,7 @@ from typing import Any
 import numpy as np
 import torch
 
-from benchmarks.clock import RATE
+from benchmarks.arms import RATE
 from gossim.scenario.arm import Arm
 
 

@@ -23,8 +23,7 @@ from rich.table import Table
 from torch.utils.flop_counter import FlopCounterMode
 
 import gossim
-from benchmarks.clock import RATE, arm_of
-from benchmarks.parts import REPETITIONS
+from benchmarks.arms import RATE, arm_of
 from benchmarks.whole import CNN, DIGITS, simulate
 from benchmarks.work import PUSH, RATES, scenario_of
 from gossim.errors import InputError
@@ -32,6 +31,8 @@ from gossim.problems.build import build
 from gossim.problems.device import device_named, repeatable
 from gossim.problems.problem import Problem
 from gossim.scenario.arm import Arm
+
+REPETITIONS = 5
 
 WORK: list[tuple[str, dict[str, Any], int, int]] = [
     ("logistic", {"model": {"name": "logistic"}, **DIGITS}, 10_000, 50),

@@ -19,7 +19,7 @@ import torch.distributed as dist
 from rich.console import Console
 from rich.table import Table
 
-from benchmarks.clock import arm_of
+from benchmarks.arms import arm_of
 from gossim.execute.partitioning import Division
 from gossim.execute.planes import TrainingFactory
 from gossim.runner.backends.torchrun import ProcessGroup
