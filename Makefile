@@ -1,8 +1,8 @@
 # make run        runs the straggler scenario
 # make lint       checks style, formatting, spelling and types
 # make quick      tests the invariants, both executors, closed forms and one command, in about half a minute
-# make test       lints, then tests each behaviour once, on all cores
-# make test-system runs those that need processes, a browser, a notebook or whole studies
+# make test       lints, then runs the quick tests of every part, in about five minutes on two cores
+# make test-system runs the costly tests, and those that need processes, a browser or a notebook
 # make test-slow  runs only the further cases, in hours
 # make test-all   runs every test, whole grids and long statistics included
 # make docs       builds the pages and the reference into site/; open site/index.html
@@ -58,13 +58,13 @@ QUICK = tests/properties/test_invariants.py tests/properties/test_communication.
 	tests/unit/cluster/test_stragglers.py tests/product/cli/test_overview.py
 
 quick: $(READY)
-	$(PYTEST) $(QUICK)
+	$(PYTEST) -m 'not system and not slow' $(QUICK)
 
 test: lint
-	$(PYTEST)
+	$(PYTEST) -m '(not system or new_algorithm) and not slow'
 
 test-system: $(READY)
-	$(PYTEST) -m 'system and not slow'
+	$(PYTEST) -m 'system and not new_algorithm and not slow'
 
 # TESTS=tests/theory runs one part.
 test-slow: $(READY)

@@ -45,6 +45,11 @@ def pytest_report_collectionfinish():
     return [f"not collected, because it needs POSIX: tests/{file}" for file in collect_ignore]
 
 
+def pytest_terminal_summary(terminalreporter, config):
+    if config.option.markexpr == "not slow" and terminalreporter.stats.get("deselected"):
+        terminalreporter.write_line("Cases marked `slow` are deselected by default; -m '' runs them too.")
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_pycollect_makeitem():
     """Mark as slow the cases whose ids a test's mark `sample` does not name. No case of a new algorithm is slow."""
@@ -59,6 +64,7 @@ def pytest_pycollect_makeitem():
     for case in cases:
         if NEW and NEW.intersection(re.findall(r"\w+", f"{case.callspec.id} {case.callspec.params}")):
             case.own_markers = [mark for mark in case.own_markers if mark.name != "slow"]
+            case.add_marker("new_algorithm")
         elif sample and case.callspec.id not in sample.args:
             case.add_marker("slow")
     return cases

@@ -22,6 +22,8 @@ from support.engine import by_the_reference, gradients_of, random_stream
 from support.on_vectors import run
 from support.scenarios import only_arm, scenario
 
+pytestmark = pytest.mark.system
+
 PAGE = (ROOT / "docs" / "tutorials" / "write_your_own_algorithm.md").read_text(encoding="utf-8")
 SOURCES = {
     name: (ROOT / "docs" / "examples" / f"{name}.py").read_text(encoding="utf-8")

@@ -14,6 +14,8 @@ import gossim
 from support.averaging import ring
 from support.commands import ROOT, gossim_command
 
+pytestmark = pytest.mark.system
+
 PAGE = (ROOT / "docs" / "guides" / "teaching.md").read_text(encoding="utf-8")
 
 

@@ -24,6 +24,8 @@ from support.playground import (
     states,
 )
 
+pytestmark = pytest.mark.system
+
 SEEDS = range(20)
 EACH_SEED = pytest.mark.parametrize("seed", [pytest.param(seed, marks=pytest.mark.slow) for seed in SEEDS])
 LAPLACIAN = 3 * (np.eye(8) - ring(8))

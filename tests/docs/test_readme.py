@@ -24,6 +24,8 @@ from support.processes import ran
 from support.registry import ALL_TABLES, STRAGGLERS, USUAL_FIGURES
 from support.sweeps import sweep_of
 
+pytestmark = pytest.mark.system
+
 LARGE = ("gosgd_experiment", "gosgd_experiment_fashion", "gosgd_experiment_cifar10", "language_model", "diloco_family")
 LARGE += ("gosgd_experiment_tuned", "diloco_gpt", "lora_finetuning", "relaysgd_cifar10")
 LARGE += ("slides_batch_size", "slides_experiment", "slides_straggler")
@@ -149,7 +151,6 @@ def test_the_straggler_scenario_ends_with_a_table_and_figures(straggler: tuple[g
         assert picture[..., :3].std() > 0.05  # something is drawn on it
 
 
-@pytest.mark.system
 def test_the_readme_shows_what_the_first_run_prints(straggler: tuple[gossim.Results, str, Path]) -> None:
     """`python -m tools.first_run` refreshes it. Other processors round differently, so numbers may differ."""
     assert command_of_the_readme("run") == ["run", "scenarios/straggler.yaml"]
@@ -169,7 +170,6 @@ def without_numbers(text):
     return re.sub(r"\d[\d.,e-]*", "#", " ".join(text.split()))
 
 
-@pytest.mark.system
 def test_the_python_examples_run(tmp_path):
     (tmp_path / "example.py").write_text(
         "".join(blocks(page("reference/commands") + page("reference/results"), "python"))

@@ -7,6 +7,8 @@ import torch
 
 import gossim
 
+pytestmark = pytest.mark.system
+
 CLUSTER = {"step_time": "400ms", "workers": 4, "latency": "1ms", "bandwidth": "1Gbit/s", "model_size": "100MB"}
 
 

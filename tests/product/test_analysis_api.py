@@ -13,6 +13,8 @@ from support.commands import ROOT
 from support.drawing import figure_of
 from support.scenarios import scenario
 
+pytestmark = pytest.mark.system
+
 CLASSIFIER = {"model": {"name": "logistic"}, "batch_size": 4}
 
 

@@ -14,6 +14,8 @@ from torch.utils.data import TensorDataset
 import gossim
 from support.commands import gossim_command
 
+pytestmark = pytest.mark.system
+
 PULL = {"algorithm": {"name": "gosgd_pull", "pull_probability": 0.5}}
 SCENARIO = {
     "workers": 4,
@@ -42,7 +44,6 @@ def lead(results):
     return " ".join(str(results).split("\n\n")[0].split())
 
 
-@pytest.mark.system
 def test_the_first_sentence_has_the_ratio_of_the_medians_and_controls_keep_it():
     plain = run()
     medians_s = plain.standings()["median"]
@@ -118,7 +119,6 @@ def test_results_at_the_rounding_error_are_marked(dtype):
     assert ("dtype: float64" in lead(results)) == (dtype == "float32")
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(
     "options",
     [
@@ -136,7 +136,6 @@ def test_the_screen_fits_and_its_command_works_when_pasted(options, tmp_path):
     assert pasted.returncode == 0, pasted.stderr
 
 
-@pytest.mark.system
 def test_tune_needs_no_grid_and_set_supplies_a_required_key(tmp_path):
     incomplete = {key: value for key, value in SCENARIO.items() if key != "workers"}
     (tmp_path / "file.yaml").write_text(yaml.safe_dump(incomplete | {"arms": {"pull": PULL}}))

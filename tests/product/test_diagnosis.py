@@ -14,6 +14,8 @@ from support.drawing import only
 from support.on_vectors import algorithm_of
 from support.scenarios import DIGITS, scenario
 
+pytestmark = pytest.mark.system
+
 CLUSTER = {
     "compute": {"time_s": 1},
     "network": {"latency_s": 0.05, "bandwidth_bytes_per_s": None},
@@ -187,7 +189,6 @@ class Fails(gossim.Algorithm):
 ARMS = {"dpsgd": {"algorithm": "dpsgd"}, "mine": {"algorithm": {"name": Stalls}}, "bad": {"algorithm": {"name": Fails}}}
 
 
-@pytest.mark.system
 def test_findings_are_in_the_log_the_verdicts_the_report_and_the_figures(tmp_path, caplog):
     with suppress(gossim.RunError):
         gossim.run(scenario(**CLUSTER, arms=ARMS, repeats=2), tmp_path / "run")

@@ -17,6 +17,8 @@ from support.commands import ROOT, gossim_command
 from support.processes import ran
 from support.scenarios import BASE, DIGITS
 
+pytestmark = pytest.mark.system
+
 ARMS = {"together": {"algorithm": {"name": "allreduce"}}, "ring": {"algorithm": {"name": "dpsgd"}}}
 
 
@@ -137,7 +139,6 @@ if __name__ == "__main__":
 """
 
 
-@pytest.mark.system
 @pytest.mark.sample("typed")
 @pytest.mark.parametrize("where", ["typed", "script"])
 def test_classes_of_a_notebook_or_script_run_in_several_processes(where, tmp_path):

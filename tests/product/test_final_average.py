@@ -14,6 +14,8 @@ from gossim.analysis import per_seed
 from support.scenarios import BASE
 from support.stored import unpacked
 
+pytestmark = pytest.mark.system
+
 M, SIZE, LATENCY_S, BANDWIDTH = 4, 100_000, 0.01, 1e6
 NETWORK = {"latency_s": LATENCY_S, "bandwidth_bytes_per_s": BANDWIDTH, "sharing": "fair", "message_bytes": SIZE}
 ALONE = {"alone": {"algorithm": {"name": "sgd"}}}

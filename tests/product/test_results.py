@@ -31,6 +31,8 @@ from support.scenarios import BASE, DIGITS, scenario
 from support.shown import printed_comparison
 from support.stored import kept_in_earlier
 
+pytestmark = pytest.mark.system
+
 SMALL: dict[str, Any] = {
     **BASE,
     "title": "A small run",
@@ -249,7 +251,6 @@ def test_divergence_is_reported_and_earlier_results_are_kept(tmp_path: Path) -> 
     assert math.isnan(summary.loc["push", "test_loss"])
 
 
-@pytest.mark.system
 def test_if_all_arms_diverge_nothing_is_drawn_and_no_warning_appears(tmp_path: Path) -> None:
     out = tmp_path / "out"
     with pytest.raises(RunError):
@@ -347,7 +348,6 @@ def test_runs_end_at_their_limits(until: dict[str, Any], steps: int) -> None:
     assert first_to_come.probes["time_s"].max() == 0.3
 
 
-@pytest.mark.system
 def test_figures_show_the_recorded_data(run: tuple[Results, Path]) -> None:
     results, _ = run
     figures = results.plot()
@@ -371,7 +371,6 @@ def test_figures_show_the_recorded_data(run: tuple[Results, Path]) -> None:
             assert sum(widths) == pytest.approx(1)
 
 
-@pytest.mark.system
 def test_figures_without_data_are_left_out() -> None:
     alone = scenario(algorithm={"name": "sgd"}, workers=1, problem={"model": {"name": "noise", "dim": 3}})
     assert set(gossim.run(alone).plot()) == {"timeline", "time_shares", "overview"}
@@ -406,7 +405,6 @@ def test_a_seed_that_diverges_at_once_is_counted(tmp_path: Path) -> None:
         assert kept.plot() == {}
 
 
-@pytest.mark.system
 def test_a_run_shorter_than_a_probe_interval_has_figures() -> None:
     data = {
         **SMALL,

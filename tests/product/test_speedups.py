@@ -9,6 +9,8 @@ import pytest
 import gossim
 from support.scenarios import scenario
 
+pytestmark = pytest.mark.system
+
 ALLREDUCE = {"algorithm": {"name": "allreduce"}}
 ALONE = {"algorithm": {"name": "sgd"}, "workers": 1}
 HALVING = {

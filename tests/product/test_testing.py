@@ -13,6 +13,8 @@ from gossim.testing import check_algorithm, events, trajectory
 from support.algorithms import ALGORITHMS, PLAIN_ALONE
 from support.scenarios import only_arm, scenario
 
+pytestmark = pytest.mark.system
+
 
 @pytest.mark.sample("diloco")
 @pytest.mark.parametrize("name", sorted(ALGORITHMS))
@@ -103,7 +105,6 @@ class NeverSteps(Push):
         w.drop(gradient)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("faults", [False, True])
 def test_a_correct_algorithm_passes_the_check(faults: bool) -> None:
     check_algorithm(Push(), faults=faults)

@@ -17,6 +17,8 @@ from gossim.algorithms import ALGORITHMS, Capability, capabilities_of
 from support.commands import gossim_command
 from support.drawn_scenarios import drawn_with_accounts
 
+pytestmark = pytest.mark.system
+
 ROW_METHODS = {"row", "rows", "context", "draft", "drop", "combine", "apply", "pack", "post", "gradient", "compute"}
 ROW_METHODS |= {"use_up", "give_back", "allreduce", "vector"}
 

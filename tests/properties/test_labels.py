@@ -20,9 +20,10 @@ from support.scenarios import only_arm, scenario
 
 WORKERS = 5
 
-pytestmark = pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 20))]
-)
+pytestmark = [
+    pytest.mark.system,
+    pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 20))]),
+]
 
 
 @pytest.fixture

@@ -11,6 +11,8 @@ from hypothesis import strategies as st
 
 import gossim
 
+pytestmark = pytest.mark.system
+
 X = np.random.default_rng(0).normal(size=(10_600, 8))
 Y = X[:, :4].argmax(axis=1)
 GOSSIP = {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}}

@@ -14,6 +14,8 @@ from gossim.algorithms import Capability, capabilities_of
 from support.algorithms import ALGORITHMS
 from support.scenarios import scenario
 
+pytestmark = pytest.mark.system
+
 HELPERS = """
 STARTS = []
 def traced(method):

@@ -18,6 +18,8 @@ from support.pretend import Pretend
 from support.registry import TABLES
 from support.scenarios import BASE, DIGITS, scenario
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture(autouse=True)
 def alone_by_default(pretend):
@@ -151,7 +153,6 @@ def test_a_task_that_ends_before_its_group_is_kept(tmp_path, pretend):
     assert again.before == [("dpsgd 1", 0)]
 
 
-@pytest.mark.system
 def test_each_process_takes_a_group(pretend):
     alone = outcome(asked())
     pretend.short_runs_share_banks()

@@ -7,6 +7,8 @@ import pytest
 import gossim
 from support.matrix import BASE, CONDITIONS, NAMES, SHOWN, cell, cells_of_page, example, outcome
 
+pytestmark = pytest.mark.system
+
 CELLS = [(name, condition) for name in NAMES for condition in CONDITIONS]
 
 IN_TURN = [f"{name}-{list(CONDITIONS)[place % len(CONDITIONS)]}" for place, name in enumerate(NAMES)]

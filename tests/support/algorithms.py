@@ -77,7 +77,7 @@ SAMPLED = """
     gosgd_pull gosgd_push gossip_pga gossipgrad gradient_tracking hierarchical hop local_sgd moshpit noloco osgp
     prague qg_dsgdm relay_sgd rennala ringleader ringmaster scaffold sgd sgp shatter slowmo sparta ssp swift
 """
-"""The algorithms of which `make test` runs only some cases. A release adds those that have passed all of theirs."""
+"""The algorithms of which CI runs only some cases. A release adds those that have passed all of theirs."""
 
 NEW = ALGORITHMS.keys() - SAMPLED.split()
 

@@ -14,6 +14,8 @@ from gossim import theory
 from gossim.testing import trajectory
 from support.consensus import EXPONENTIAL, Apart, apart, mean_and_error, noise_arm, over_time
 
+pytestmark = pytest.mark.system
+
 
 @pytest.mark.parametrize("kind", [theory.push_event, theory.pairwise_event])
 @pytest.mark.parametrize("workers", [2, 3, 5])

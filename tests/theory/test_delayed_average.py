@@ -5,6 +5,8 @@ import pytest
 
 import gossim
 
+pytestmark = pytest.mark.system
+
 CURVATURES = np.array([[1, 0.2], [0.1, 2], [0.5, 0.5]])
 OPTIMA = np.array([[1, 0], [-2, 3], [0, 1]])
 MODEL = {"name": "quadratic", "spectrum": CURVATURES.tolist(), "optimum": OPTIMA.tolist(), "start": [4, 4]}

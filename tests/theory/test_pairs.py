@@ -10,6 +10,8 @@ from hypothesis import strategies as st
 import gossim
 from support.scenarios import scenario
 
+pytestmark = pytest.mark.system
+
 QUANTIZED = {"compression": {"name": "quantize", "bits": 12}}
 
 

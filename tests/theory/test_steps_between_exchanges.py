@@ -16,6 +16,8 @@ from support.published import ETA, IMMEDIATE, UNEVEN, M, ends
 from support.scenarios import scenario
 from support.several import observed
 
+pytestmark = pytest.mark.system
+
 H, ROUNDS = 3, 6
 W, EYE = torch.from_numpy(published.RING), torch.eye(M, dtype=torch.float64)
 

@@ -14,6 +14,8 @@ from gossim.scenario.derived import message_bytes
 from gossim.sim.world import World
 from support.commands import ROOT, gossim_command
 
+pytestmark = pytest.mark.system
+
 
 def test_the_engine_of_the_architecture_page_agrees_with_run():
     changes = {"until.time_s": 6, "repeats": 1, "dtype": "float64", "device": "cpu"}

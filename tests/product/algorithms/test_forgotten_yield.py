@@ -8,6 +8,8 @@ import gossim
 from gossim.testing import check_algorithm
 from support.scenarios import scenario
 
+pytestmark = pytest.mark.system
+
 SOURCE = """from gossim import Algorithm
 class Mine(Algorithm):
     def worker(self, w):

@@ -17,6 +17,8 @@ from gossim.algorithms.gosgd_push import GoSGDPush
 from gossim.algorithms.local_sgd import LocalSGD
 from support.scenarios import scenario
 
+pytestmark = pytest.mark.system
+
 CLUSTER = {
     "compute": {"time_s": {"distribution": "lognorm", "s": 0.3, "scale": 1}},
     "network": {"latency_s": 0.05, "bandwidth_bytes_per_s": None},

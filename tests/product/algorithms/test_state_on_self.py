@@ -7,6 +7,8 @@ import pytest
 import gossim
 from support.scenarios import BASE
 
+pytestmark = pytest.mark.system
+
 STEPS = [0, 0, 1, 1, 2, 2]
 
 

@@ -14,6 +14,8 @@ from gossim import Results
 from support.advice import keep_candidates, step_times, stored_tables
 from support.commands import TERMINAL, gossim_command
 
+pytestmark = pytest.mark.system
+
 LINKS = ("--latency", "0", "--bandwidth", "1MB/s", "--jobs", "1", "--seeds", "3")
 TWO = ("--step-time", "1s", "--workers", "2", *LINKS)
 
@@ -78,7 +80,6 @@ def test_the_times_of_a_log_can_be_multiplied(advise):
     assert re.search(r"allreduce +\d +3 +– +\+33%", done.stdout), done.stdout + done.stderr
 
 
-@pytest.mark.system
 def test_the_written_scenario_reproduces_the_answer(advise, monkeypatch):
     for name, value in {
         "PILOT_ROUNDS": 15,

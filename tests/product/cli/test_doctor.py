@@ -7,6 +7,8 @@ import torch
 
 from support.commands import gossim_command
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture
 def only_the_mlp(monkeypatch):

@@ -16,6 +16,8 @@ from support.drawing import figure_of, layout, only
 from support.layout import COLUMN, check
 from support.scenarios import scenario
 
+pytestmark = pytest.mark.system
+
 PUSH = {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}}
 ALLREDUCE = {"algorithm": {"name": "allreduce"}}
 ARMS = {"push": PUSH, "alone": {"algorithm": {"name": "sgd"}, "workers": 1}, "together": ALLREDUCE}

@@ -9,6 +9,8 @@ import pytest
 from support.commands import gossim_command
 from support.scenarios import BASE
 
+pytestmark = pytest.mark.system
+
 CLUSTER = {key: value for key, value in BASE.items() if key != "arms"} | {"target": {"train_loss": 1}}
 ARMS = {"arms": {"arm": {"algorithm": {"name": "allreduce"}}}}
 HUGE = {

@@ -15,6 +15,8 @@ from support.commands import gossim_command
 from support.files import read_yaml
 from support.rankings import keep_benchmarks
 
+pytestmark = pytest.mark.system
+
 TINY = [
     "--small",
     "--jobs=1",
@@ -48,7 +50,6 @@ def fewer_runs(monkeypatch):
     monkeypatch.setattr("gossim.decide.study.search.MAX_ROUNDS", 0)
 
 
-@pytest.mark.system
 def test_a_custom_algorithm_extends_a_stored_ranking(tmp_path, monkeypatch):
     first = gossim_command("rank", "dpsgd", *TINY, cwd=tmp_path)
     assert re.match(r"12 tuned runs\. After Ctrl-C", first.stdout), first.stderr

@@ -9,6 +9,8 @@ import pytest
 import gossim
 from support.commands import ROOT, TERMINAL, gossim_command
 
+pytestmark = pytest.mark.system
+
 NAMES = sorted(path.stem for path in (ROOT / "scenarios" / "published").glob("*.yaml"))
 PAGE = (ROOT / "docs" / "reference" / "api" / "published.md").read_text(encoding="utf-8")
 

@@ -21,6 +21,8 @@ from support.scenarios import BASE
 from support.speed import LONGEST_S
 from support.stored import kept_in_earlier
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture
 def small(tmp_path: Path) -> Path:
@@ -148,7 +150,6 @@ def test_ctrl_c_leaves_a_readable_run(small: Path) -> None:
     assert (out / "figures" / "consensus_distance.png").exists()
 
 
-@pytest.mark.system
 def test_a_closed_output_pipe_interrupts_a_run(small):
     out = small.parent / "out"
     with started([*GOSSIM, "run", small, "--set=until.time_s=100000", "--out", out]) as process:

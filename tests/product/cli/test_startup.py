@@ -13,6 +13,8 @@ from support.commands import ROOT
 from support.processes import imported_by
 from support.scenarios import BASE
 
+pytestmark = pytest.mark.system
+
 HEAVY = {"torch", "pandas", "scipy", "matplotlib", "networkx", "seaborn", "sklearn", "pyarrow"}
 
 

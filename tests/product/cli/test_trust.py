@@ -17,6 +17,8 @@ from support.commands import command, gossim_command
 from support.drawing import only
 from support.scenarios import BASE
 
+pytestmark = pytest.mark.system
+
 OWN = '''
 from pathlib import Path
 
@@ -142,7 +144,6 @@ def test_validate_checks_everything_except_unimported_modules(here: Path) -> Non
     assert "workers = 0" in told
 
 
-@pytest.mark.system
 def test_a_run_directory_is_opened_drawn_and_traced_without_the_module(here: Path) -> None:
     run = recorded(here, DATA)
     written = yaml.safe_load((run / "scenario.yaml").read_text())

@@ -17,6 +17,8 @@ from support.files import read_yaml
 from support.problems import PROBLEMS
 from support.scenarios import DIGITS, only_arm, scenario
 
+pytestmark = pytest.mark.system
+
 FREE = {"latency_s": 0.0, "bandwidth_bytes_per_s": None, "message_bytes": 10**9}
 ALLREDUCE, SILENT = {"name": "allreduce"}, {"name": "gosgd_push", "push_probability": 0}
 

@@ -11,6 +11,8 @@ from support.commands import gossim_command
 from support.interrupted import NEVER, Stopped
 from support.scenarios import DIGITS, scenario
 
+pytestmark = pytest.mark.system
+
 NETWORK = {
     "model": {"name": "mlp", "hidden": [400]},
     "data": DIGITS,
@@ -112,7 +114,6 @@ DEMANDING = {
 }
 
 
-@pytest.mark.system
 @pytest.mark.sample("custom algorithm-batched", "probes-batched")
 @pytest.mark.parametrize("rows", ["batched", "large"])
 @pytest.mark.parametrize("case", DEMANDING)

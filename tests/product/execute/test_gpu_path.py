@@ -19,6 +19,8 @@ from support.engine import gradients_of, saved_activation_bytes
 from support.interrupted import NEVER, Stopped, table_bytes
 from support.scenarios import DIGITS, only_arm, scenario
 
+pytestmark = pytest.mark.system
+
 MODELS = {
     "mlp": {"model": {"name": "mlp", "hidden": [8]}},
     "dropout": {"model": {"name": "mlp", "hidden": [8], "dropout": 0.3}},

@@ -21,6 +21,8 @@ from support.present import present
 from support.problems import PROBLEMS
 from support.scenarios import BASE, DIGITS, only_arm, scenario
 
+pytestmark = pytest.mark.system
+
 BOTH = {"every_s": 0.25, "gradient_gap": True, "layers": True}
 GAP = {"every_s": 0.25, "gradient_gap": True}
 MLP = {"model": {"name": "mlp", "hidden": [9, 7], "dropout": 0.2}, "data": DIGITS, "batch_size": 5}

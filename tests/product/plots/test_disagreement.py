@@ -16,6 +16,8 @@ from support.reports import chart_of
 from support.runs import results_with
 from support.scenarios import scenario
 
+pytestmark = pytest.mark.system
+
 
 def probed(distances: dict[str, list[list[float]]]) -> Results:
     """Results with the consensus distances of each arm and seed, a probe a second."""

@@ -10,6 +10,8 @@ from support.engine import gradients_of
 from support.problems import check_network
 from support.scenarios import DIGITS, only_arm
 
+pytestmark = pytest.mark.system
+
 
 def problem_of(model, batch_size, seed=0, dtype="float32", device="cpu"):
     evaluate = {"train_samples": 20, "test_samples": 20}

@@ -15,6 +15,8 @@ from support.engine import bytes_of_a_message, gradients_of
 from support.problems import batch_norm_samples, check_network, initial_network, same_dropout
 from support.scenarios import DIGITS, scenario
 
+pytestmark = pytest.mark.system
+
 STEPS = 5
 LINEAR = 64 * 32 + 32 + 32 * 10 + 10
 CASES: dict[str, tuple[dict[str, Any], int]] = {

@@ -12,6 +12,8 @@ from sklearn.linear_model import LogisticRegression, Ridge
 import gossim
 from support.runs import tune
 
+pytestmark = pytest.mark.system
+
 RNG = np.random.default_rng(0)
 X = RNG.integers(-8, 9, (60, 4)) / 4
 SCORES = X[:, 0] - X[:, 1] + RNG.normal(size=60)

@@ -21,7 +21,11 @@ from support.interrupted import NEVER, Stopped
 from support.loaders import BATCH, RATE, TRAIN, WORKERS, Bag, Sentences, loaders, pad, scenario, watched_batches
 from support.processes import started
 
-pytestmark = [pytest.mark.usefixtures("folder"), pytest.mark.filterwarnings("ignore:This DataLoader will create")]
+pytestmark = [
+    pytest.mark.system,
+    pytest.mark.usefixtures("folder"),
+    pytest.mark.filterwarnings("ignore:This DataLoader will create"),
+]
 forks = pytest.mark.skipif(sys.platform != "linux", reason="only Linux reads in processes")
 
 KINDS = ["shuffle", "random", "replacement", "distributed", "pad", "mask", "pack"]
@@ -106,14 +110,12 @@ def test_processes_and_resuming_change_no_number(kind, pretend):
 
 
 @pytest.mark.slow
-@pytest.mark.system
 def test_jobs_change_no_number():
     described = scenario(loaders("mask", 2, **SLOW), repeats=2)
     assert gossim.run(described, jobs=2).probes.equals(gossim.run(described, jobs=1).probes)
 
 
 @forks
-@pytest.mark.system
 @pytest.mark.parametrize("name", ["SIGKILL", pytest.param("SIGINT", marks=pytest.mark.slow)])
 def test_no_process_outlives_a_signal(name, folder):
     code = "import gossim; from support.loaders import *\n"

@@ -16,6 +16,8 @@ from gossim import InputError
 from gossim.analysis import load_dataset
 from support.one_worker import alone, losses, seeded, torch_losses
 
+pytestmark = pytest.mark.system
+
 X = torch.randn(24, 5, generator=torch.Generator().manual_seed(0))
 CLASSES = torch.arange(24) % 3
 

@@ -17,6 +17,8 @@ from support.problems import samples_of
 from support.runs import detailed_columns
 from support.scenarios import scenario
 
+pytestmark = pytest.mark.system
+
 SHARES = [list(range(20 * m, 21 * m + 5)) for m in range(12)]
 DATA = {"name": "digits", "partition": {"name": "indices", "of_workers": SHARES}}
 

@@ -9,6 +9,8 @@ import gossim
 from gossim import InputError
 from support.scenarios import scenario
 
+pytestmark = pytest.mark.system
+
 RANDOM = torch.Generator().manual_seed(0)
 TABLE = torch.randn(7, 7, generator=RANDOM)
 REAL = torch.arange(6) <= torch.arange(20)[:, None] % 6

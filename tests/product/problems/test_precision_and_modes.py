@@ -17,6 +17,8 @@ from support.problems import batch_norm_samples, check_network, initial_network,
 from support.scenarios import DIGITS
 from support.stateful import normalised
 
+pytestmark = pytest.mark.system
+
 AUTOCAST = {"autocast": "bfloat16"}
 
 

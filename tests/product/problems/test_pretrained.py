@@ -33,6 +33,8 @@ from support.pretrained import (
 from support.problems import check_network
 from support.scenarios import DIGITS
 
+pytestmark = pytest.mark.system
+
 OWN_LOSS = {
     "causal": {"name": Pretrained},
     "wrapped, with a penalty": {"name": Wrapped, "penalty": 0.01},

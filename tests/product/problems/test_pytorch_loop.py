@@ -17,6 +17,8 @@ import gossim
 from gossim import InputError
 from support.problems import copied_splits
 
+pytestmark = pytest.mark.system
+
 WORKERS = 3
 STEPS = 8
 GENERATOR = torch.Generator().manual_seed(0)
@@ -179,7 +181,6 @@ def test_a_scheduler_can_step_once_per_epoch(kind, caplog):
     assert "every epoch, so the learning rate is 0.05 in the first step and 0.0005 in step 8" in caplog.text
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(("width", "jobs"), [(6, 2), (30_000, 1)])
 def test_a_called_optimizer_in_other_processes_and_on_large_rows(width, jobs):
     model = network(width=width)

@@ -16,6 +16,8 @@ from gossim import InputError
 from support.one_worker import alone, seeded
 from support.stored import kept_in_earlier
 
+pytestmark = pytest.mark.system
+
 X = torch.randn(24, 5, generator=torch.Generator().manual_seed(0))
 Y = torch.arange(24) % 2 * 2
 

@@ -14,6 +14,8 @@ import gossim
 from gossim import InputError, RunError
 from support.one_worker import alone, losses, seeded, torch_losses
 
+pytestmark = pytest.mark.system
+
 X = torch.randn(24, 6, generator=torch.Generator().manual_seed(0))
 Y = torch.arange(24) % 3
 

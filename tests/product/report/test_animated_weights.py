@@ -18,6 +18,8 @@ from support.reports import data_of, weight_at
 from support.scenarios import scenario
 from support.stored import unpacked
 
+pytestmark = pytest.mark.system
+
 LOSSY = {"latency_s": {"distribution": "expon", "scale": 0.05}, "bandwidth_bytes_per_s": None, "loss": 0.1}
 CHURN = [{"name": "churn", "mean_up_s": 1.0, "mean_down_s": 0.2, "parameters": "fetched"}]
 

@@ -22,6 +22,8 @@ from support.optimizers import OPTIMIZERS
 from support.processes import ran
 from support.scenarios import scenario
 
+pytestmark = pytest.mark.system
+
 CHECKPOINT = Path("unfinished", "0-0-under-way.part")
 
 
@@ -100,12 +102,10 @@ def test_every_optimizer_continues_from_a_checkpoint(name: str, tmp_path: Path) 
     require_the_same(asked(optimizer=OPTIMIZERS[name]), tmp_path)
 
 
-@pytest.mark.system
 def test_the_reference_executor_continues_from_a_checkpoint(tmp_path: Path) -> None:
     require_the_same(asked(), tmp_path, executor="reference")
 
 
-@pytest.mark.system
 def test_another_process_continues_an_algorithm_that_sends_fragments(tmp_path, pretend):
     """Their operations hold None, whose hash depends on the process in Python 3.11."""
     pretend.undo()

@@ -19,6 +19,8 @@ from support.runs import check_request
 from support.stored import kept_in_earlier, unpacked
 from support.sweeps import Watched
 
+pytestmark = pytest.mark.system
+
 DATA = unpacked("earlier_form")
 VERSIONS = json.loads((DATA / "run" / "manifest.json").read_text())["versions"]
 CHANGES = {"repeats": 1, "until.time_s": 20, "problem.model": {"name": "logistic"}, "compute.time_s": 2}
@@ -49,7 +51,6 @@ def test_the_record_of_the_shipped_scenarios_is_up_to_date() -> None:
     assert RECORD.read_text(encoding="utf-8") == recorded(), "run `python tests/support/record_forms.py`"
 
 
-@pytest.mark.system
 def test_every_released_form_is_still_valid() -> None:
     for entry in json.loads(RECORD.read_text(encoding="utf-8")).values():
         for form in entry["released"].values():

@@ -15,6 +15,8 @@ from support.failing_disk import before_changes, shrink_commands
 from support.rankings import keep_benchmarks
 from support.stored import in_later_version, runs_in, unpacked
 
+pytestmark = pytest.mark.system
+
 SHORT = "--small --set until.gradient_steps=48 --set repeats=2 --set target.test_loss=2.27 --jobs 1 --out ranking"
 RANKINGS = {"0.2": SHORT, "0.3": SHORT, "0.4": f"--set workers=8 {SHORT} --set target.hold_probes=1"}
 MAPS = {
@@ -47,7 +49,6 @@ def files_in(directory):
     return {path.relative_to(directory): path.read_bytes() for path in paths}
 
 
-@pytest.mark.system
 @pytest.mark.usefixtures("stored")
 @pytest.mark.parametrize("release", RANKINGS)
 def test_a_finished_ranking_is_shown_with_its_release(release):
@@ -62,7 +63,6 @@ def test_a_finished_ranking_is_shown_with_its_release(release):
         assert f'id="{path.parent.name}-{path.stem}"' in page
 
 
-@pytest.mark.system
 @pytest.mark.usefixtures("stored", "cheap")
 @pytest.mark.sample("0.3")
 @pytest.mark.parametrize("release", RANKINGS)
@@ -117,7 +117,6 @@ def test_the_stored_verdict_of_a_map_counts_even_if_the_tests_have_changed(relea
     assert "are slow: synchronous 1.07× faster" in output
 
 
-@pytest.mark.system
 @pytest.mark.usefixtures("stored", "cheap")
 @pytest.mark.sample("0.4")
 @pytest.mark.parametrize("release", MAPS)

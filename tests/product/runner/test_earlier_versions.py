@@ -20,6 +20,8 @@ from support.scenarios import another_key
 from support.stored import unpacked
 from support.sweeps import Watched, curves_of_points
 
+pytestmark = pytest.mark.system
+
 DATA = unpacked("0.1")
 RATES = {"optimizer.learning_rate": [0.1, 0.2]}
 VERSIONS = json.loads((DATA / "whole" / "manifest.json").read_text())["versions"]

@@ -18,7 +18,11 @@ from support.failing_disk import Command, before_changes, contents, differences,
 from support.files import write_manifest
 from support.scenarios import BASE
 
-pytestmark = [pytest.mark.draws, pytest.mark.skipif(os.name != "posix", reason="needs POSIX limits and permissions")]
+pytestmark = [
+    pytest.mark.system,
+    pytest.mark.draws,
+    pytest.mark.skipif(os.name != "posix", reason="needs POSIX limits and permissions"),
+]
 
 ARMS = {name: {"algorithm": {"name": name}} for name in ("allreduce", "dpsgd")}
 TASK = BASE | {

@@ -12,6 +12,8 @@ import gossim
 from gossim.algorithms import ALGORITHMS
 from support.commands import gossim_command
 
+pytestmark = pytest.mark.system
+
 BASE = {
     "workers": 2,
     "until": {"steps": 4},

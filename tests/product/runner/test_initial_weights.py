@@ -18,6 +18,8 @@ from support.runs import tune
 from support.scenarios import scenario
 from support.stored import kept_in_earlier
 
+pytestmark = pytest.mark.system
+
 MODULE = """
 import torch
 from torch import nn

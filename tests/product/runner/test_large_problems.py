@@ -13,6 +13,8 @@ import gossim
 from support.interrupted import NEVER, Stopped
 from support.stored import succeed
 
+pytestmark = pytest.mark.system
+
 X = np.random.default_rng(0).normal(size=(12_500, 3)).astype(np.float32)
 Y = X.argmax(axis=1)
 LARGE = {

@@ -16,6 +16,8 @@ from support.files import sha256, written
 from support.scenarios import BASE, scenario
 from support.stored import kept_in_earlier
 
+pytestmark = pytest.mark.system
+
 ALGORITHM = """
 import importlib.util, pathlib, runpy
 import gossim
@@ -95,7 +97,6 @@ def test_a_file_counts_if_the_script_has_loaded_it_before(module, how):
     assert_reused_until_edited()
 
 
-@pytest.mark.system
 def test_a_file_counts_if_only_other_processes_load_it():
     define(late=LOADS["import"])
     gossim.run(MINE | {"repeats": 2}, "out", jobs=2)
@@ -156,7 +157,6 @@ def test_work_without_custom_code_records_nothing():
     assert '"loaded"' not in json.dumps(gossim.run(scenario(), "out").manifest)
 
 
-@pytest.mark.system
 @pytest.mark.sample("sweep", "tune")
 @pytest.mark.parametrize(
     ("command", "sections"),

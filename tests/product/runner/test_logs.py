@@ -17,6 +17,8 @@ from support.drawing import figure_of
 from support.interrupted import Stopped, table_bytes
 from support.scenarios import scenario
 
+pytestmark = pytest.mark.system
+
 TEXT = "=cmd $x^$ <b>"
 
 

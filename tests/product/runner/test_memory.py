@@ -19,6 +19,8 @@ from support.commands import ROOT
 from support.processes import ran
 from support.scenarios import DIGITS, scenario
 
+pytestmark = pytest.mark.system
+
 WORKERS = 512
 LONG: dict[str, Any] = {
     "title": "long",

@@ -20,6 +20,8 @@ from support.processes import ran
 from support.runs import merge
 from support.sweeps import SWEPT, Watched, sweep_of
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture(scope="module")
 def parts(tmp_path_factory: pytest.TempPathFactory) -> list[Path]:
@@ -54,7 +56,6 @@ def test_the_merged_table_is_byte_identical_to_a_single_sweep(swept, parts, tmp_
     assert not (parts[0] / "figures").exists()
 
 
-@pytest.mark.system
 def test_merged_points_are_not_run_again(parts: list[Path], tmp_path: Path) -> None:
     merge(parts, tmp_path / "all")
     watched = Watched()

@@ -16,6 +16,8 @@ from support.commands import gossim_command
 from support.interrupted import NEVER, Stopped, table_bytes
 from support.scenarios import scenario
 
+pytestmark = pytest.mark.system
+
 ADVICE = r"arm 'arm', seed \d: out of memory \(.*lower --jobs, then repeat the command"
 FAILURES = {
     "gpu": lambda: torch.OutOfMemoryError("Tried to allocate 2.00 GiB"),
@@ -78,7 +80,7 @@ def test_the_command_prints_advice_without_a_traceback_and_then_resumes(tmp_path
 
 
 @pytest.mark.sample("grouped-1", "alone-2")
-@pytest.mark.parametrize("jobs", [1, pytest.param(2, marks=pytest.mark.system)])
+@pytest.mark.parametrize("jobs", [1, 2])
 @pytest.mark.parametrize("grouped", [False, True], ids=["alone", "grouped"])
 def test_groups_and_pool_processes_resume(jobs, grouped, tmp_path, monkeypatch, pretend):
     gossim.run(described(repeats=4), tmp_path / "whole")

@@ -26,6 +26,8 @@ from support.scenarios import BASE, scenario
 from support.speed import LONGEST_S
 from support.sweeps import SWEPT, Watched, sweep_of
 
+pytestmark = pytest.mark.system
+
 ARMS = {name: {"algorithm": {"name": name}} for name in ("allreduce", "dpsgd")}
 LOOPBACK_ONLY = {**ENVIRONMENT, "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0"}
 
@@ -180,7 +182,6 @@ def appeared(path: Path, process: subprocess.Popen[str]) -> str:
     return path.read_text()
 
 
-@pytest.mark.system
 def test_a_killed_task_is_run_again_and_the_bytes_are_the_same(nodes: Nodes, folder: Path) -> None:
     (folder / "what").write_text("die")
     done = ran([*GOSSIM, "run", "s.yaml", "--out", "two", "--cluster", nodes.address], folder, DRIVER)

@@ -10,6 +10,8 @@ from torch.optim import SGD, lr_scheduler
 
 import gossim
 
+pytestmark = pytest.mark.system
+
 UNEVEN = {
     "workers": 4,
     "until": {"steps": 20},

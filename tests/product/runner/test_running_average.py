@@ -18,6 +18,8 @@ from support.interrupted import NEVER, Stopped, table_bytes
 from support.runs import tune
 from support.scenarios import scenario
 
+pytestmark = pytest.mark.system
+
 
 def averaged(setting: Any, **sections: Any) -> Scenario:
     return scenario(probe={"every_s": 0.1, "running_average": setting}, **sections)

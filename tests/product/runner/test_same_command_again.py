@@ -21,6 +21,8 @@ from support.interrupted import NEVER, Stopped, table_bytes
 from support.scenarios import scenario
 from support.stored import kept_in_earlier
 
+pytestmark = pytest.mark.system
+
 ARMS = {name: {"algorithm": {"name": name}} for name in ("allreduce", "dpsgd")}
 
 
@@ -69,7 +71,6 @@ def test_a_complete_run_is_read_and_not_run(cut_off: Path) -> None:
     assert len(anew.began) == 4
 
 
-@pytest.mark.system
 def test_figures_that_are_missing_are_drawn(cut_off, pretend):
     pretend.writing_fails("figures", ZeroDivisionError)
     with only("loss"), pytest.raises(ZeroDivisionError):

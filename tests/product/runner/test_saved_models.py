@@ -19,6 +19,8 @@ from support.interrupted import NEVER, Stopped
 from support.scenarios import scenario
 from support.stored import kept_in_earlier
 
+pytestmark = pytest.mark.system
+
 GENERATOR = torch.Generator().manual_seed(0)
 X = torch.randn(90, 6, generator=GENERATOR, dtype=torch.float64)
 Y = (X[:, 0] + X[:, 1] > 0).long() + (X[:, 2] > 0.5).long()

@@ -28,6 +28,8 @@ from support.scenarios import BASE, DIGITS, scenario
 from support.speed import LONGEST_S
 from support.sweeps import PUSH, SWEPT, Watched, sweep_of, with_settings
 
+pytestmark = pytest.mark.system
+
 
 def test_a_row_for_each_point_arm_and_seed(swept):
     results, out = swept
@@ -78,7 +80,6 @@ def test_finished_points_are_not_run_again(tmp_path: Path) -> None:
     assert wider.begun == (2, 1)
 
 
-@pytest.mark.system
 def test_several_processes_give_the_same_table(swept, pretend):
     results, _ = swept
     pretend.processes_are_forked()
@@ -199,7 +200,6 @@ def test_sweeps_are_rejected_where_they_are_missing_or_not_allowed(tmp_path: Pat
         gossim.sweep(sweep_of(SWEPT), out=tmp_path / "thesis.tex" / "x")
 
 
-@pytest.mark.system
 def test_in_python_the_grid_may_be_given(tmp_path: Path) -> None:
     results = gossim.sweep(scenario(), {"network.latency_s": [0.001, 0.1, None][:2]}, jobs=1)
     assert list(results.table["network.latency_s"]) == [0.001, 0.1]
@@ -234,7 +234,6 @@ def file(tmp_path: Path) -> Path:
     return path
 
 
-@pytest.mark.system
 @pytest.mark.draws
 def test_gossim_sweep_runs_every_point_and_draws_figures(file: Path) -> None:
     done = gossim_command("sweep", file, "--set", "repeats=1", "--jobs", "1", cwd=file.parent)

@@ -25,6 +25,8 @@ from support.speed import LONGEST_S
 from support.stored import modification_times
 from support.sweeps import Watched, sweep_of
 
+pytestmark = pytest.mark.system
+
 RATE = "optimizer.learning_rate"
 QUICK: dict[str, Any] = {**BASE, "until": {"time_s": 0.2}}
 

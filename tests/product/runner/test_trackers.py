@@ -21,6 +21,8 @@ from gossim import InputError, Results
 from support.commands import gossim_command
 from support.scenarios import BASE
 
+pytestmark = pytest.mark.system
+
 ARMS: dict[str, Any] = {
     "push": {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}},
     "one/two & three": {"algorithm": {"name": "sgd"}, "workers": 1},

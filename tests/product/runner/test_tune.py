@@ -16,6 +16,8 @@ from support.commands import gossim_command
 from support.present import present
 from support.runs import tune
 
+pytestmark = pytest.mark.system
+
 RATE = "optimizer.learning_rate"
 CURVATURE = 10.0
 """Of the quadratic: SGD is stable below 2/10, and slow far below."""

@@ -17,6 +17,8 @@ from gossim import InputError, RunError
 from gossim.analysis import per_seed
 from support.commands import gossim_command
 
+pytestmark = pytest.mark.system
+
 RATE = "optimizer.learning_rate"
 OVER = {RATE: [0.03, 0.1]}
 
@@ -72,7 +74,6 @@ def test_each_point_gives_what_its_own_tuning_does(flags):
         assert list(column) == list(point.tuned.results.summary()["median_time_to_model_s"])
 
 
-@pytest.mark.system
 def test_only_new_arms_values_and_points_are_computed(tmp_path):
     def computed(scenario, over):
         cluster = Counting()
@@ -94,7 +95,6 @@ def test_only_new_arms_values_and_points_are_computed(tmp_path):
     assert last.points[2].path == first.points[1].path
 
 
-@pytest.mark.system
 def test_pruned_trials_are_not_repeated_and_do_not_outlive_their_winner(tmp_path, capsys):
     sweep = TASK | {"sweep": {"workers": [3]}}
     tune(sweep, {RATE: [0.01, 0.03, 0.1]}, tmp_path, prune=True)

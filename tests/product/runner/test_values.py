@@ -20,6 +20,8 @@ from support.runs import is_on_the_disk, merge
 from support.scenarios import DIGITS, scenario
 from support.stored import unpacked
 
+pytestmark = pytest.mark.system
+
 START = np.array([[0.0, 1.0], [4.0, 0.0], [8.0, -3.0], [-2.0, 0.0]])
 
 

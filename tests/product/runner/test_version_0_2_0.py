@@ -22,6 +22,8 @@ from support.stored import (
 )
 from support.sweeps import Watched
 
+pytestmark = pytest.mark.system
+
 DATA = unpacked("0.2")
 RUNS = runs_in(DATA)
 
@@ -107,7 +109,6 @@ def test_a_tuned_run_keeps_its_trials() -> None:
     assert tuned.chosen == {"push": {"optimizer.learning_rate": 0.2}}
 
 
-@pytest.mark.system
 @pytest.mark.usefixtures("stored")
 def test_advice_reuses_its_pilot_run_its_trials_and_its_final_run() -> None:
     before = modification_times("advice")

@@ -23,6 +23,8 @@ from support.stored import (
     unpacked,
 )
 
+pytestmark = pytest.mark.system
+
 DATA = unpacked("0.3")
 RUNS = runs_in(DATA)
 

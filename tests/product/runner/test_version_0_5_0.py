@@ -13,6 +13,8 @@ import gossim
 from gossim import Results
 from support.stored import assert_read_completely, in_later_version, modification_times, runs_in, succeed, unpacked
 
+pytestmark = pytest.mark.system
+
 DATA = unpacked("0.5")
 POINT = "tuned/points/latency_s=0.001-fc68136b"
 CELL = Path("map/cells/latency_s=0.001-fc68136b")

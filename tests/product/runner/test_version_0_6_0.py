@@ -20,6 +20,8 @@ from support.stored import (
     unpacked,
 )
 
+pytestmark = pytest.mark.system
+
 DATA = unpacked("0.6")
 CONTROLS = "run slow_links.yaml --controls --jobs 1 --out controls"
 

@@ -11,6 +11,8 @@ from gossim import Results
 from support.interrupted import NEVER, Stopped
 from support.stored import assert_read_completely, delete_final_run, in_later_version, runs_in, succeed, unpacked
 
+pytestmark = pytest.mark.system
+
 DATA = unpacked("0.7")
 COMMANDS = {
     "varied": "run large.yaml --vary until.steps=30,100",

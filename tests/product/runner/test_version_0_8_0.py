@@ -12,6 +12,8 @@ from gossim import Results
 from support.interrupted import NEVER, Stopped
 from support.stored import assert_read_completely, delete_final_run, in_later_version, runs_in, succeed, unpacked
 
+pytestmark = pytest.mark.system
+
 DATA = unpacked("0.8")
 COMMANDS = {line.split()[-1]: f"{line} --jobs 1" for line in (DATA / "commands.txt").read_text().splitlines()}
 
@@ -38,9 +40,7 @@ def test_every_stored_row_and_column_is_read():
 
 
 @pytest.mark.sample("plain", "varied", "controls", "tuned_sweep", "small_tuned")
-@pytest.mark.parametrize(
-    "out", [pytest.param(out, marks=[pytest.mark.system] if out == "advice" else []) for out in COMMANDS]
-)
+@pytest.mark.parametrize("out", COMMANDS)
 def test_finished_work_is_shown_without_running(out):
     before = computed(out)
     for _ in range(1 if out in ("advice", "controls") else 2):  # the first command rewrites the request

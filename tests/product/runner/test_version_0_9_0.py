@@ -11,6 +11,8 @@ from support.commands import gossim_command
 from support.interrupted import NEVER, Stopped
 from support.stored import assert_read_completely, in_later_version, runs_in, unpacked
 
+pytestmark = pytest.mark.system
+
 DATA = unpacked("0.9")
 COMMANDS = {line.split()[-1]: line.split()[:-1] for line in (DATA / "commands.txt").read_text().splitlines()}
 

@@ -14,6 +14,8 @@ from support.commands import gossim_command
 from support.interrupted import NEVER, Stopped, table_bytes
 from support.scenarios import BASE
 
+pytestmark = pytest.mark.system
+
 MODEL = """
 from torch import nn
 
@@ -62,7 +64,6 @@ def stored_results():
     return {path.read_bytes() for path in files}
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("line", COMMANDS)
 def test_a_mistake_loses_nothing(line, folder):
     def status(code):

@@ -20,6 +20,8 @@ import gossim
 from gossim.algorithms import ALGORITHMS
 from support.commands import ROOT, gossim_command
 
+pytestmark = pytest.mark.system
+
 X = torch.randn(80, 5, generator=torch.Generator().manual_seed(0))
 LABELS = X[:, :3].argmax(1)
 TRAIN, TEST = TensorDataset(X[:60], LABELS[:60]), TensorDataset(X[60:], LABELS[60:])

@@ -20,6 +20,8 @@ from support.processes import imported_by
 from support.registry import TABLES
 from support.scenarios import BASE, DIGITS, scenario, world_of
 
+pytestmark = pytest.mark.system
+
 NETWORK = {"latency_s": 0.01, "bandwidth_bytes_per_s": 1e5, "sharing": "none", "message_bytes": 40}
 
 
@@ -43,14 +45,12 @@ def test_timing_only_matches_the_times_weights_and_bytes_of_a_full_run(name: str
             assert alone.manifest["device"] == "none"
 
 
-@pytest.mark.system
 def test_timing_only_draws_no_training_figures() -> None:
     alone, full = gossim.run(scenario(), gradients=False).plot(), gossim.run(scenario()).plot()
     assert full.keys() - alone.keys() == {"loss", "loss_by_steps", "consensus_distance", "worker_distances"}
     assert alone.keys() < full.keys()
 
 
-@pytest.mark.system
 def test_timing_only_does_not_import_torch(tmp_path: Path) -> None:
     path = tmp_path / "clock.yaml"
     path.write_text(

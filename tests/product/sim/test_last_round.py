@@ -8,6 +8,8 @@ import gossim
 from support.algorithms import ALGORITHMS
 from support.scenarios import BASE
 
+pytestmark = pytest.mark.system
+
 STEPS = 6
 IN_ROUNDS = ["allreduce", "local_sgd", "diloco", "slowmo", "dpsgd", "sgp", "gossip_pga", "gradient_tracking", "choco"]
 IN_ROUNDS += ["d2", "extra", "moshpit", "noloco", "relay_sgd", "scaffold", "demo", "qg_dsgdm"]

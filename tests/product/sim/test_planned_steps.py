@@ -15,6 +15,8 @@ from support.engine import by_the_reference, table_rows
 from support.present import present
 from support.scenarios import only_arm, world_of
 
+pytestmark = pytest.mark.system
+
 PLANNING = ("sgd", "gosgd_push", "gosgd_pull", "local_sgd", "diloco", "moshpit", "easgd")
 """Algorithms in which some steps need not be events of their own."""
 

@@ -8,6 +8,8 @@ from gossim import Algorithm
 from gossim.testing import check_algorithm, trajectory
 from support.scenarios import only_arm, scenario
 
+pytestmark = pytest.mark.system
+
 
 class Visiting(Algorithm):
     """Reads or modifies a peer during its local steps. With `explicit`, these are written as a loop."""

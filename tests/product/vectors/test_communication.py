@@ -10,6 +10,8 @@ from gossim.algorithms import COMPRESSIONS, Fragment
 from gossim.testing import check_algorithm
 from support.on_vectors import algorithm_of, idle, logs_of, run
 
+pytestmark = pytest.mark.system
+
 STARTS = [[1.0, 0.0], [0.0, 8.0], [4.0, 4.0], [-2.0, 3.0]]
 AVERAGING = {
     "problem": {"model": {"name": "average", "values": STARTS}},

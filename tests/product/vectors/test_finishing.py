@@ -9,6 +9,8 @@ import gossim
 from support.on_vectors import algorithm_of
 from support.scenarios import scenario
 
+pytestmark = pytest.mark.system
+
 CLUSTER = {
     "topology": "ring",
     "compute": {"time_s": 1},

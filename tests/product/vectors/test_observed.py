@@ -10,6 +10,8 @@ from gossim.analysis import per_seed
 from support.on_vectors import algorithm_of
 from support.scenarios import scenario
 
+pytestmark = pytest.mark.system
+
 CLUSTER = {
     "workers": 4,
     "compute": {"time_s": 1},

@@ -15,6 +15,8 @@ from gossim.algorithms import COMPRESSIONS, Capability, capabilities_of, shared_
 from support.on_vectors import algorithm_of
 from support.scenarios import estimated_events, scenario
 
+pytestmark = pytest.mark.system
+
 CLUSTER = {
     "compute": {"time_s": {"distribution": "lognorm", "s": 0.3, "scale": 1}},
     "network": {"latency_s": 0.05, "bandwidth_bytes_per_s": None},

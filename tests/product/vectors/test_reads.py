@@ -10,6 +10,8 @@ from support.on_vectors import algorithm_of
 from support.runs import tune
 from support.scenarios import DIGITS, scenario
 
+pytestmark = pytest.mark.system
+
 
 def triggered(w):
     sent = w.x

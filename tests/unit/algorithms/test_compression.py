@@ -20,6 +20,8 @@ from support.registry import COMPRESSIONS
 from support.scenarios import only_arm
 from support.several import Several
 
+pytestmark = pytest.mark.system
+
 FRACTIONS = st.sampled_from([0.01, 0.07, 0.1, 0.3, 0.55, 0.7, 1.0])
 
 

@@ -20,6 +20,8 @@ from support.commands import gossim_command
 from support.runs import results_with
 from support.scenarios import BASE, DIGITS
 
+pytestmark = pytest.mark.system
+
 ARMS = ("gossip", "allreduce", "alone")
 
 

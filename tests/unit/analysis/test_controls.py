@@ -12,6 +12,8 @@ from gossim.decide.map.entrants import entrants_of
 from support.commands import gossim_command
 from support.scenarios import BASE
 
+pytestmark = pytest.mark.system
+
 SLOW = {"time_s": 0.1, "stragglers": [{"workers": [0], "factor": 5}]}
 TASK = BASE | {"until": {"time_s": 2}, "target": {"train_loss": 0.05}, "repeats": 2, "compute": SLOW}
 PLAIN = ["arm", "no_communication", "one_worker", "sync_best"]
@@ -247,7 +249,6 @@ def test_a_worker_with_a_slow_link_is_left_out():
     assert timed(**ONE_SLOW_LINK).summary().loc["sync_without_slow", "gradient_steps"] == 3 * 199
 
 
-@pytest.mark.system
 @pytest.mark.sample("timing only")
 @pytest.mark.parametrize(
     ("command", "sections"),

@@ -31,6 +31,8 @@ from support.registry import DERIVED
 from support.scenarios import BASE, DIGITS, only_arm, scenario, world_of
 from support.shown import printed_weights
 
+pytestmark = pytest.mark.system
+
 LINEAR = sorted(set(ALGORITHMS) - {"choco", "decoupled_diloco", "demo", "sparta", *READING})
 IN_HALVES = ["relay_sgd", "shatter"]
 WHOLE = [name for name in LINEAR if name not in IN_HALVES]
@@ -412,7 +414,6 @@ def test_an_unfinished_run_has_no_weights(run: Path, status: str | None, wanted:
     assert not results.weights("push", 0).gradients.empty
 
 
-@pytest.mark.system
 def test_a_run_that_diverged_is_left_out(tmp_path: Path) -> None:
     arms = {
         "wild": {"algorithm": ALGORITHMS["sgd"], "optimizer": {"learning_rate": 1e6}},
@@ -478,7 +479,6 @@ def test_a_step_whose_gradients_were_all_lost_is_shown() -> None:
     assert cells[-2][0] == "0"
 
 
-@pytest.mark.system
 def test_gradient_weights_import_no_torch(run: Path) -> None:
     code = f"import sys, gossim; gossim.Results.open({str(run)!r}).weights('push'); sys.exit('torch' in sys.modules)"
     assert ran([sys.executable, "-c", code]).returncode == 0

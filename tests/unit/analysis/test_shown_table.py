@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import pandas as pd
+import pytest
 
 import gossim
 from gossim.analysis.export.latex import latex
 from gossim.analysis.shown_table import shown_table
 from support.scenarios import scenario
+
+pytestmark = pytest.mark.system
 
 
 def test_small_amounts_of_sent_bytes_keep_two_digits() -> None:

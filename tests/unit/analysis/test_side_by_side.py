@@ -24,6 +24,8 @@ from support.present import present
 from support.registry import COMPARED
 from support.scenarios import BASE, DIGITS, scenario
 
+pytestmark = pytest.mark.system
+
 PUSH, TOGETHER = LEARNING["arms"]["push"], LEARNING["arms"]["together"]
 FIRST = {**LEARNING, "repeats": 2, "arms": {"push": PUSH, "together": TOGETHER}}
 SECOND = {
@@ -67,7 +69,6 @@ def figures_of_each(pair: Any) -> list[dict[str, Any]]:
         return [run.plot() for run in pair.runs]
 
 
-@pytest.mark.system
 def test_arms_with_the_same_name_are_adjacent_and_share_a_hue(pair: Any) -> None:
     assert list(pair.scenario.arms) == ARMS
     colours, dashes = colours_of(pair), dashes_of(pair)
@@ -126,7 +127,6 @@ def test_the_table_is_that_of_each_run(pair: Any) -> None:
     assert "time_to_target_s" not in pair.runs[0].beside(unlike, ("a", "b")).summary()
 
 
-@pytest.mark.system
 def test_the_second_run_has_its_own_directory(runs: Path) -> None:
     before = {path: path.read_bytes() for path in runs.rglob("*") if path.is_file()}
     done = gossim_command("plot", runs / "fast", "--compare", runs / "slow")
@@ -147,7 +147,6 @@ def test_the_second_run_has_its_own_directory(runs: Path) -> None:
     assert not list((runs / "again" / "figures").rglob("*.png"))
 
 
-@pytest.mark.system
 def test_figures_of_two_runs_go_to_out(runs: Path, tmp_path: Path) -> None:
     with only("loss"):
         done = gossim_command("plot", runs / "fast", "--compare", runs / "slow", "--out", tmp_path / "a" / "b")
@@ -226,7 +225,6 @@ def test_the_gradient_gap_of_both_runs_is_plotted(runs: Path) -> None:
     np.testing.assert_allclose(shown, means[means > 0].reset_index().to_numpy())
 
 
-@pytest.mark.system
 def test_runs_that_were_interrupted_diverged_or_are_older_can_be_compared(runs: Path, tmp_path: Path) -> None:
     """The first seed of `push` diverged, the second arm was never begun, and newer tables are not there."""
     shutil.copytree(runs / "fast", tmp_path / "fast")

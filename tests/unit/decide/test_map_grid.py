@@ -10,6 +10,8 @@ from gossim.decide.map.grid import cell_scenario, default_grid, grid_over
 from gossim.decide.map.words import place_words
 from support.scenarios import BASE
 
+pytestmark = pytest.mark.system
+
 SCENARIO = Scenario.parse(BASE | {"target": {"train_loss": 0.1}, "compute": {"time_s": 0.1}})
 
 

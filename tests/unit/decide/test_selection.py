@@ -9,6 +9,8 @@ from gossim.decide.advice.candidates import settings_of, steps_per_s
 from gossim.decide.advice.fastest_machine import fastest_drawn_factor, fastest_drawn_machine
 from gossim.decide.advice.selection import WITHOUT_SLOWEST, CandidateSelector
 
+pytestmark = pytest.mark.system
+
 
 @pytest.mark.parametrize(
     ("factor", "workers", "step_s"),

@@ -22,6 +22,8 @@ from support.optimizers import OPTIMIZERS
 from support.programs import OTHER_FUNCTIONS, Curved, programs
 from support.scenarios import only_arm, world_of
 
+pytestmark = pytest.mark.system
+
 
 def test_workers_at_different_steps_share_the_calls_of_adam(monkeypatch) -> None:
     """Their bias corrections then differ."""

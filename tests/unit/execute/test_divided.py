@@ -24,6 +24,8 @@ from support.problems import PROBLEMS
 from support.programs import OTHER_FUNCTIONS, Curved, arms, programs
 from support.scenarios import only_arm, world_of
 
+pytestmark = pytest.mark.system
+
 
 @pytest.mark.sample("downpour", "noloco", "sparta")
 @pytest.mark.parametrize("name", sorted(WITHOUT_READS))

@@ -33,6 +33,8 @@ from support.problems import PROBLEMS
 from support.programs import OTHER_FUNCTIONS, Curved, programs
 from support.scenarios import DIGITS, only_arm, scenario, world_of
 
+pytestmark = pytest.mark.system
+
 DENSE = {"model": {"name": "mlp", "hidden": [6]}, "data": DIGITS, "batch_size": 5}
 ADAMW = OPTIMIZERS["adamw"]
 FEW = {"evaluate": {"train_samples": 10, "test_samples": 10}}

@@ -18,6 +18,8 @@ from gossim.interactive.request import Request
 from support.commands import ROOT
 from support.playground import LESSONS, STARTERS, alpha_sums, asked, assert_same_as_run, states, traced
 
+pytestmark = pytest.mark.system
+
 SHORT = {"duration": "10"}
 CLICKS = [
     {"kind": "slow", "workers": [2], "from_s": 2.5, "until_s": 6},

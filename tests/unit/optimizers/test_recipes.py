@@ -11,6 +11,8 @@ from gossim.optimizers.muon import MuonStep
 from support.recipes import CLUSTER, Recipe, drawn_recipe, final_parameters, torch_loop
 from support.scenarios import only_arm
 
+pytestmark = pytest.mark.system
+
 ALONE = [
     Recipe("allreduce", clip_norm=0.1),
     Recipe("local_sgd", clip_norm=0.1),

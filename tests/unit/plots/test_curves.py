@@ -20,6 +20,8 @@ from support.reports import chart_of
 from support.runs import results_with
 from support.scenarios import scenario
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture(scope="module")
 def learned() -> Results:

@@ -25,7 +25,7 @@ from support.registry import FIGURES
 from support.scenarios import scenario
 from support.speed import LONGEST_S
 
-pytestmark = pytest.mark.usefixtures("laid_out")
+pytestmark = [pytest.mark.system, pytest.mark.usefixtures("laid_out")]
 
 SVG = "{http://www.w3.org/2000/svg}"
 TABLES = ("probes", "workers", "timeline", "activities", "gaps")
@@ -98,7 +98,6 @@ CASES = [
 ]
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(("count", "figures", "width"), CASES)
 def test_figure_labels_do_not_overlap_and_are_not_clipped(
     recorded: Results, count: int, figures: list[str], width: float | None
@@ -128,7 +127,6 @@ def test_special_characters_in_names_are_escaped(recorded: Results, width: float
     assert [label.replace(" ", "") for label in shown] == [name.replace(" ", "") for name in ODD]
 
 
-@pytest.mark.system
 def test_control_characters_are_not_written_to_figure_files(recorded: Results, tmp_path: Path) -> None:
     names = ["nul\x00 and \x1b[31m", "\ufffe", "plain"]
     for name, figure in drawn(renamed(recorded, names, title="\x00 a \x07"), ["loss", "timeline"]).items():
@@ -171,7 +169,6 @@ def test_a_picture_of_very_many_panels_has_a_bounded_size(tmp_path: Path) -> Non
     assert max(matplotlib.image.imread(tmp_path / "high.png").shape) <= 4000
 
 
-@pytest.mark.system
 def test_nonpositive_losses_use_a_linear_axis(recorded: Results) -> None:
     """Negative, constant, infinite, and none at all; one probe."""
     few = renamed(recorded, ["one", "two"], target=None)

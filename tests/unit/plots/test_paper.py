@@ -23,6 +23,8 @@ from support.drawing import only
 from support.scenarios import BASE
 from support.sweeps import curves_of_points, sweep_of
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture(scope="module")
 def run_dir(tmp_path_factory: pytest.TempPathFactory) -> Path:
@@ -68,7 +70,6 @@ def test_the_band_is_drawn_and_named(band: str, results: Results) -> None:
         assert max(at) == pytest.approx(high)
 
 
-@pytest.mark.system
 def test_a_paper_has_no_title_and_the_width_that_is_asked_for(results: Results) -> None:
     for name, figure in draw(results, width_inches=3.3, look=Look(titled=False)).items():
         assert figure.get_size_inches()[0] == pytest.approx(3.3), name
@@ -120,7 +121,6 @@ def test_invalid_figure_options_are_rejected_and_nothing_is_written(
     assert not (tmp_path / "out").exists()
 
 
-@pytest.mark.system
 def test_latex_font_is_used_only_on_request(results: Results, tmp_path: Path) -> None:
     figures = {}
     for latex in (False, True):
@@ -134,7 +134,6 @@ def test_latex_font_is_used_only_on_request(results: Results, tmp_path: Path) ->
         assert mpl.rcParams["mathtext.fontset"] == "dejavusans"
 
 
-@pytest.mark.system
 def test_the_points_of_a_sweep_in_one_figure(swept, tmp_path):
     _, folder = swept
     options = ["--arms", "push (workers=2, push_probability=0.1),push (workers=4, push_probability=1.0)"]

@@ -25,7 +25,7 @@ from support.present import present
 from support.scenarios import scenario
 from support.sweeps import PUSH, SWEPT, sweep_of, sweep_results_with
 
-pytestmark = pytest.mark.usefixtures("laid_out")
+pytestmark = [pytest.mark.system, pytest.mark.usefixtures("laid_out")]
 
 
 def results_of(grid, measures, **sections):
@@ -76,7 +76,6 @@ def test_null_has_its_own_panel_in_the_figure_of_a_sweep(keys: tuple[str, str]) 
     assert legend_labels(figure_of(results, "speedup")) == ["null", "1000", "hollow: not significant"]
 
 
-@pytest.mark.system
 def test_null_on_the_axis_is_drawn_as_a_horizontal_line() -> None:
     results = results_of({BANDWIDTH: [None, 1000, 100000]}, arrival)
     figure: Any = figure_of(results, "sweep")
@@ -104,7 +103,6 @@ def test_the_figure_says_if_not_every_seed_with_null_reached_the_target() -> Non
     ]
 
 
-@pytest.mark.system
 def test_a_sweep_panel_without_complete_rows_causes_no_warning(tmp_path: Path) -> None:
     def diverging(values: Any, arm: str, seed: int) -> dict[str, Any]:
         return {"status": "diverged"} if values["workers"] == 4 else {"test_loss": 1.0 + seed}
@@ -121,7 +119,6 @@ def test_a_sweep_panel_without_complete_rows_causes_no_warning(tmp_path: Path) -
                 figure.savefig(tmp_path / f"{name}.png")
 
 
-@pytest.mark.system
 def test_a_sweep_figure_shows_only_some_of_very_many_values() -> None:
     values = [n / 100 for n in range(1, 31)]
     results = results_of({LATENCY: [0.0, 0.1], PUSH: values}, arrival)
@@ -168,7 +165,6 @@ def test_values_of_mixed_types_get_separate_panels() -> None:
     assert titles == ["time_s = 0.1", "time_s = {distribution: expon, scale: 0.1}"]
 
 
-@pytest.mark.system
 def test_a_sweep_draws_its_medians_and_speedups(swept):
     results, out = swept
     files = {f"{name}.{kind}" for name in ("sweep", "speedup") for kind in ("png", "svg")}
@@ -295,7 +291,6 @@ def test_a_run_that_diverged_after_it_met_the_target_has_no_speedup() -> None:
     assert set(speedups(results_of({LATENCY: [0.0, 0.1, 0.2]}, diverging))[LATENCY]) == {0.0, 0.2}
 
 
-@pytest.mark.system
 def test_lines_of_a_sweep_are_interrupted_at_points_without_a_value() -> None:
     def told_at(values: Any, arm: str, seed: int) -> dict[str, Any]:
         late, lost = (values[LATENCY], arm) == (0.1, "together"), (values[LATENCY], arm, seed) == (0.3, "push", 1)
@@ -317,7 +312,6 @@ def test_lines_of_a_sweep_are_interrupted_at_points_without_a_value() -> None:
         assert [marks.get_offsets().tolist() for marks in crosses if len(marks.get_offsets())] == [[[0.3, 0.0]]]
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(
     ("arms", "width"), [(2, COLUMN), *(pytest.param(*case, marks=pytest.mark.slow) for case in [(24, None), *MORE])]
 )

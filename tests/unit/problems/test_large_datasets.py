@@ -12,6 +12,8 @@ from support.engine import gradients_of
 from support.scenarios import scenario
 from support.stored import kept_in_earlier
 
+pytestmark = pytest.mark.system
+
 DIGEST_IN_0_2_0 = "321a203ed8f87c9e1c1d65c3d55ce6d9e4b3ce19bbc0bedebcbd5ef3d683bd35"
 """The digest that version 0.2.0 stores for `ratings(0)`."""
 

@@ -11,6 +11,8 @@ from gossim import InputError
 from gossim.problems.data._factory import FIXED_DRAW, DataFactory
 from gossim.problems.data._generators import Generators
 
+pytestmark = pytest.mark.system
+
 GLOBAL = np.random.default_rng(0)
 TORCH = torch.Generator()
 STATEFUL = {

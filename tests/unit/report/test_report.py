@@ -26,6 +26,8 @@ from support.commands import gossim_command
 from support.reports import EVIL, data_of, small_run, weight_at
 from support.scenarios import BASE, only_arm
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture(scope="module")
 def results() -> Results:
@@ -119,7 +121,6 @@ def test_the_animation_shows_what_the_tables_say(results: Results, text: str) ->
     assert animation["end_s"] == pytest.approx(results.timeline["end_s"].max())
 
 
-@pytest.mark.system
 def test_a_long_animation_ends_earlier_and_the_page_is_small(results, pretend):
     whole = animations.animation(results)
     assert whole
@@ -159,7 +160,6 @@ def test_node_positions_are_separated_and_within_bounds(topology: str) -> None:
     assert bool(links) == (topology not in ("complete", "one_peer_exponential"))
 
 
-@pytest.mark.system
 def test_report_command_writes_to_the_run_directory_or_to_out(tmp_path: Path) -> None:
     out = tmp_path / "run"
     gossim.run(gossim.Scenario.parse({**BASE, "until": {"time_s": 0.5}}), out=out)
@@ -189,7 +189,6 @@ def test_a_report_that_cannot_be_written_is_rejected(arguments: list[str], messa
     assert not (tmp_path / "run" / "report.html").exists()
 
 
-@pytest.mark.system
 def test_run_reports_now_or_when_asked_again(tmp_path: Path) -> None:
     (tmp_path / "s.yaml").write_text(yaml.safe_dump({**BASE, "until": {"time_s": 0.5}}))
     command = ["run", "s.yaml", "--jobs", "1"]

@@ -25,6 +25,8 @@ from gossim.runner.plan import RunOptions, plan_run
 from support.interrupted import table_bytes
 from support.runs import tune
 
+pytestmark = pytest.mark.system
+
 
 class Mine(gossim.Algorithm):
     def worker(self, w):

@@ -24,6 +24,8 @@ from support.commands import gossim_command
 from support.interrupted import NEVER, Stopped
 from support.stored import kept_in_earlier
 
+pytestmark = pytest.mark.system
+
 RATE = "optimizer.learning_rate"
 RATES = {RATE: [0.01, 0.05, 0.1]}
 

@@ -18,6 +18,8 @@ from support.commands import gossim_command
 from support.scenarios import BASE
 from support.stored import delete_final_run
 
+pytestmark = pytest.mark.system
+
 ARMS = {"shared": "dpsgd", "own": {"algorithm": "allreduce", "optimizer": {"learning_rate": 0.2}}}
 FIRST = BASE | {"arms": ARMS, "repeats": 2, "save_models": "mean", "until": {"steps": 10}}
 THIRD = {"algorithm": "sgd", "probe": {"running_average": True}}
@@ -46,7 +48,7 @@ def command(data, *words):
     assert done.returncode == 0, done.stderr
 
 
-@pytest.mark.parametrize("out", [pytest.param([], marks=pytest.mark.system), ["--out", "out"]])
+@pytest.mark.parametrize("out", [[], ["--out", "out"]])
 def test_edits_in_a_row(out, computed):
     edits = [
         ({}, "s", 4),

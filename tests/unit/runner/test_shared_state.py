@@ -21,6 +21,8 @@ from gossim.runner.lockstep import LOCKSTEP
 from gossim.sim.inspection.effects import is_self_contained
 from support.interrupted import NEVER, Stopped, table_bytes
 
+pytestmark = pytest.mark.system
+
 WORKERS = 4
 CALLS = []
 

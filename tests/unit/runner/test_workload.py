@@ -10,6 +10,8 @@ import gossim
 from gossim.runner import checkpoint, workload
 from support.interrupted import NEVER, Stopped
 
+pytestmark = pytest.mark.system
+
 SCENARIO = {
     "workers": 2,
     "repeats": 2,

@@ -14,6 +14,8 @@ from gossim.sim.network.link_load import _direct_traffic_fits
 from gossim.tables.utilisation import overload_warnings
 from support.scenarios import only_arm, world_of
 
+pytestmark = pytest.mark.system
+
 DIRECT = {"name": "allreduce", "collective": "direct"}
 
 

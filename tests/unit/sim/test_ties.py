@@ -16,6 +16,8 @@ from support.engine import random_stream
 from support.scenarios import only_arm, scenario, world_of
 from support.transfers import arrivals
 
+pytestmark = pytest.mark.system
+
 EQUAL: dict[str, Any] = {"compute": {"time_s": 0.1}}
 IN_A_QUEUE = {"latency_s": 0.005, "bandwidth_bytes_per_s": 1e4, "sharing": "fifo", "message_bytes": 600}
 SLOW_LINKS = {"network": {"latency_s": 0.25, "bandwidth_bytes_per_s": None}}

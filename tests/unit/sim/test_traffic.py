@@ -21,6 +21,8 @@ from support.registry import LATER, TABLES, USUAL_FIGURES
 from support.runs import staleness_by
 from support.scenarios import only_arm, scenario, world_of
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture(scope="module")
 def every() -> gossim.Results:

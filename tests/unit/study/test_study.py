@@ -18,6 +18,8 @@ from gossim.decide.study.trials import evaluate, with_values
 from gossim.runner.tuning.early_stopping import BatchResult
 from support.rankings import MOMENTUM, PERIOD, QUADRATIC, RATE, bowl
 
+pytestmark = pytest.mark.system
+
 GRID = Grid(0.1, [Axis.extended(PERIOD, [2, 4, 8])], [Axis.of(MOMENTUM, [0.0, 0.5, 0.8, 0.9, 0.95])])
 CANDIDATE = Candidate(QUADRATIC, GRID, first_trial_seed=2, trial_seeds=2)
 
