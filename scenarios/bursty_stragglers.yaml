@@ -23,7 +23,7 @@ probe: {every_s: 1.0}
 arms:
   gosgd_push: {algorithm: {name: gosgd_push, push_probability: 1}}
   allreduce: {algorithm: {name: allreduce, collective: direct}}
-  backup_1: {algorithm: {name: allreduce, collective: direct, backup: 1}}
+  backup_1: {algorithm: {name: allreduce, collective: direct, backup: 1, stop: false}}
   push_steady:
     algorithm: {name: gosgd_push, push_probability: 1}
     compute: {stragglers: []}

@@ -2,6 +2,8 @@ from __future__ import annotations
 
 from typing import Literal
 
+from pydantic import Field
+
 from gossim.algorithms import (
     Algorithm,
     AnyAggregate,
@@ -41,6 +43,9 @@ class AllReduce(Algorithm):
     - `timeout_s` closes a round at most that long after its first gradient. A gradient that arrives exactly at the
       deadline is included. Without `timeout_s`, a round waits for failed workers, and the run stops if one has failed
       permanently.
+    - With `stop: true`, or without `stop`, a late worker abandons its gradient when the round closes, even in a stall.
+      With `stop: false`, it starts the next gradient only when the dropped one has ended, or after a crash. It takes
+      part in every collective meanwhile.
     - `reduction_s_per_byte` is the time that the summation takes per byte.
 
     `aggregate` replaces the mean by a rule that resists faulty workers: `median`, `trimmed_mean` or `clipping`. These
@@ -66,6 +71,7 @@ class AllReduce(Algorithm):
     collective: AnyCollective = RingCollective()
     timeout_s: Timeout | None = None
     backup: Index = 0
+    stop: bool | None = Field(None, exclude_if=lambda value: value is None)  # stored only if stated
     buckets: Buckets | None = None
     backward_share: SomeProbability = 0.67
     reduction_s_per_byte: Quantity = 0.0
@@ -78,6 +84,7 @@ class AllReduce(Algorithm):
             self.collective,
             timeout_s=self.timeout_s,
             backup=self.backup,
+            stop=self.stop,
             buckets=self.buckets,
             backward_share=self.backward_share,
             reduction_s_per_byte=self.reduction_s_per_byte,

@@ -2,7 +2,7 @@ from __future__ import annotations
 
 from typing import Literal, Self
 
-from pydantic import model_validator
+from pydantic import Field, model_validator
 
 from gossim.algorithms import (
     Algorithm,
@@ -38,8 +38,8 @@ class DeMo(Algorithm):
     the largest divisors of its dimensions that do not exceed `chunk`. All axes after the first count as one.
 
     The optimizer receives the sign as its gradient, so use `sgd` without momentum and a learning rate typical of Adam.
-    `sign: false` omits the sign. `timeout_s` works as in `allreduce`: a late worker leaves its e unchanged, and a
-    worker that recovers from a failure starts with e = 0.
+    `sign: false` omits the sign. `timeout_s` and `stop` work as in `allreduce`: a late worker leaves its e unchanged,
+    and a worker that recovers from a failure starts with e = 0.
 
     Invariant: all x_m are equal. With `chunk: 1` and `sign: false`, this is `allreduce` if f = 1 and no gradient
     contains zeros.
@@ -66,10 +66,13 @@ class DeMo(Algorithm):
     collective: AnyCollective = RingCollective()
     compression: AnyCompression = NoCompression()
     timeout_s: Timeout | None = None
+    stop: bool | None = Field(None, exclude_if=lambda value: value is None)  # stored only if stated
 
     def worker(self, w: Worker) -> Process:
         cosine = BlockCosine(w, self.chunk, self.sign)
-        group = yield from w.group(self.collective, timeout_s=self.timeout_s, aggregate=cosine, brings_back=True)
+        group = yield from w.group(
+            self.collective, timeout_s=self.timeout_s, stop=self.stop, aggregate=cosine, brings_back=True
+        )
         momentum = w.zeros()
         while True:
             sent = yield from w.compute_gradient(group=group)

@@ -81,13 +81,13 @@ def first_stored_scenario(out: Path, *folders: str) -> Scenario | None:
     return None
 
 
-def has_trials_of_0_6(out: str | Path | None) -> bool:
-    """Return whether gossim 0.6 or earlier ran the first trials in `out`."""
+def has_trials_up_to(minor: int, out: str | Path | None) -> bool:
+    """Return whether gossim 0.`minor` or earlier ran the first trials in `out`. `minor` is at most 9."""
     patterns = (f"{TRIALS}/1/manifest.json", f"{TRIALS}/screening_1*/screening.json")
     for file in (file for pattern in patterns for file in Path(out).glob(pattern)) if out else ():
         with suppress(InputError):
             header = read_mapping(RunDirectory(file.parent).checked_path(file.name))
-            return bool(re.match(r"0\.[1-6]\.", str(get_path(header, "versions.gossim"))))
+            return bool(re.match(rf"0\.[1-{minor}]\.", str(get_path(header, "versions.gossim"))))
     return False
 
 

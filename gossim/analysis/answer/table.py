@@ -9,6 +9,7 @@ from ...formatting import byte_unit, counted, listed
 from ...optimizers.schedules import Scheduler
 from ...problems.scoring.metrics import of_mean_model
 from ...scenario.defaults import NO_CLUSTER_NOTE
+from ...scenario.overrides import get_path
 from ...schema.violations import short
 from ...settings import Target
 from ..consensus_notes import weight_totals
@@ -174,8 +175,18 @@ def _notes(scores: Scores, columns: Columns) -> Iterator[str]:
     if has_losses:
         yield _about_models(scores, columns)
     yield " ".join(_about_consensus(scores, columns))
+    yield " ".join(_about_late_workers(scores))
     if scores.controls:
         yield f"Controls: {'; '.join(f'{name} {MEANINGS[name]}' for name in scores.controls)}."
+
+
+def _about_late_workers(scores: Scores) -> Iterator[str]:
+    arms = []
+    for arm in scores.arms:
+        if any(get_path(entry, "observed.stopped_by_default") for entry in scores.entries(arm)):
+            arms.append(arm)
+    if arms:
+        yield f"In {listed(arms)}, a late worker abandons its step at no cost; with `stop: false`, it finishes it."
 
 
 def _about_consensus(scores: Scores, columns: Columns) -> Iterator[str]:

@@ -109,6 +109,7 @@ class Observed:
         used_graph: Whether a node consulted the topology.
         used_weights: Whether it also had access to the mixing weights.
         had_backups: Whether a group was meant to drop its slowest members.
+        stopped_by_default: Whether a late worker abandoned a gradient, in a group that does not state `stop`.
         averaged_other_vectors: Whether a group averaged anything but the gradients that were computed for it.
         stepped_with_mean: Whether a worker took a step with a mean that all workers had received.
         stepped_with_other: Whether a worker took a step with neither such a mean nor its last gradient.
@@ -124,6 +125,7 @@ class Observed:
     used_graph: bool = False
     used_weights: bool = False
     had_backups: bool = False
+    stopped_by_default: bool = False
     averaged_other_vectors: bool = False
     stepped_with_mean: bool = False
     stepped_with_other: bool = False

@@ -48,13 +48,19 @@ class WithGradients(WithLocalSteps):
 
     Attributes:
         selected_minibatches: The number of minibatches to which its gradients on chosen samples amount.
+        dropped_step: The end of a late gradient that the worker has to finish, because its group has `stop=False`.
     """
 
     selected_minibatches = 0
+    dropped_step: simpy.Event | None = None
     _selected_share = 0.0  # the same, before rounding up
     selections = 0  # the number of these gradients
     _last_selection: Selection | None = None  # of the last gradient, unless that used a minibatch
     _selected_at = -1  # the value of `gradients` at that time
+
+    def crash(self, permanently: bool) -> None:
+        self.dropped_step = None
+        super().crash(permanently)
 
     @cached_property
     def samples(self) -> int:
@@ -92,8 +98,8 @@ class WithGradients(WithLocalSteps):
             wait: If false, the computation starts now, and the result is a `PendingGradient`. It counts as a step when
                 `yield from` takes its result.
             group: The group that averages the gradient. The worker enters its next round now, and the group's buckets
-                overlap with the backward pass. The worker stops computing if the round closes without it. The step
-                counts when `all_mean` has used the gradient.
+                overlap with the backward pass. If the round closes without the worker, the call returns at once, with a
+                vector that `all_mean` discards. The step counts when `all_mean` has used the gradient.
         """
         if wait:
             return self._compute_gradient(at, batch, counts, group)
@@ -110,6 +116,11 @@ class WithGradients(WithLocalSteps):
         counts = counts and not _is_same(batch)
         if group is not None:
             group.enter_unless_in_round()
+            if self.dropped_step is not None:
+                unused = yield from group.await_dropped_step()
+                if unused is not None:
+                    return unused
+
         gradient, computed = self._start_gradient(at, batch)
         self._last_gradient_row = gradient.row
         vector = Vector(gradient.leases, ((1.0, gradient),))

@@ -49,6 +49,7 @@ class GroupOptions(NamedTuple):
     trigger: str | None = None
     size: int | None = None
     lead: int | None = None
+    stop: bool | None = None
 
     @property
     def compresses(self) -> bool:
@@ -96,6 +97,13 @@ class _PendingAverages(set[Any]):
         super().__init__()
 
 
+class _Computing(NamedTuple):
+    """The tick at which a gradient `began`, and the event that it is `computed`."""
+
+    began: int
+    computed: simpy.Event
+
+
 class Group:
     """One worker's part in an all-reduce. Get it with `yield from w.group(...)`, and pass it to `w.all_mean`."""
 
@@ -110,6 +118,7 @@ class Group:
         self._next_number = -1  # of the round after the last one whose mean the worker has taken
         self._life = worker.crashed_at
         self._gradient: ref[Vector] | None = None  # the last gradient that was computed for this group
+        self._computing: _Computing | None = None  # that gradient, until its round ends
         self._compressors: dict[Any, RowCompressor] = {}
         if options.aggregate is not None and averaging.decode is None:
             averaging.decode = options.aggregate.reduction(worker.context.program, worker.workers)
@@ -157,13 +166,30 @@ class Group:
         """Start the buckets, because the worker has begun its last gradient of this round."""
         self._averaging.computes(self._worker)
 
+    def await_dropped_step(self) -> Generator[simpy.Event, Any, Vector | None]:
+        """Wait for the end of the worker's dropped step. Returns a vector to discard if the round closes first."""
+        worker = self._worker
+        if not worker.dropped_step.processed:
+            worker.activity.enter("computing")
+            yield worker.dropped_step | self._round.closed
+
+        if self.is_closed:
+            unused: Vector = worker.zeros()
+            self._gradient = ref(unused)
+            return unused
+        worker.dropped_step = None
+        return None
+
     def await_gradient(self, gradient: Vector, computed: simpy.Event, counts: bool) -> simpy.Event:
         """Return the event that the worker's gradient is finished, or is no longer needed."""
         self._gradient = ref(gradient)
         self._uncounted += counts
         if self.options.buckets is not None:
             self.overlap_with_gradient()
-        return computed | self._round.closed if self._drops_late else computed
+        if not self._drops_late:
+            return computed
+        self._computing = _Computing(self._worker.context.clock.now, computed)
+        return computed | self._round.closed
 
     def mean(self, vector: Vector, part: Part | None, keeps_rest: bool, wait: bool) -> Generator[Any, Any, Vector]:
         """Implement `Worker.all_mean`. Without `wait`, it yields None once the vector has been contributed."""
@@ -217,6 +243,10 @@ class Group:
         return mean if rest is None else rest + mean
 
     def _end_round(self, compressor: RowCompressor, is_late: bool) -> None:
+        if is_late and self._computing:
+            self._drop_step(self._computing)
+        self._computing = None
+
         steps = 0 if is_late else self._uncounted
         self._next_number = self._round.number + 1
         self._round = None
@@ -227,6 +257,15 @@ class Group:
             self._worker.count_step()
         if self.options.size is not None:
             self._worker.leave_group()
+
+    def _drop_step(self, step: _Computing) -> None:
+        """Abandon a late gradient, or keep the worker busy with it. One that began as the round closed never ran."""
+        if step.computed.processed or step.began >= self._round.closed_at:
+            return
+        if self.options.stop is None:
+            self._worker.context.observed.stopped_by_default = True
+        elif not self.options.stop:
+            self._worker.dropped_step = step.computed
 
     def _contribution(self, vector: Vector, part: Part | None, compressor: RowCompressor | None = None) -> int:
         """Return a row with what the worker sends. The all-reduce releases it."""

@@ -156,6 +156,7 @@ class Worker(Gossiping):
         members: Sequence[int] | None = None,
         timeout_s: float | None = None,
         backup: int = 0,
+        stop: bool | None = None,
         buckets: Any = None,
         backward_share: float = BACKWARD_SHARE,
         reduction_s_per_byte: float = 0.0,
@@ -180,6 +181,8 @@ class Worker(Gossiping):
             timeout_s: A round closes at most this long after its first vector has arrived. Members that are down are
                 then no longer awaited. With None, a round waits for all members, even if they are down.
             backup: The number of slowest members that a round does not wait for.
+            stop: Whether a late member abandons its gradient when the round closes, as it does by default. If false, it
+                receives every mean, but its next `compute_gradient` for a group starts when the dropped one has ended.
             buckets: Overlaps the all-reduce with the backward pass of the `compute_gradient` or `local_steps` that gets
                 this group: a number of buckets (an integer), their size in bytes (a float), or `"ddp"`.
             backward_share: The share of a gradient's compute time that the backward pass takes.
@@ -211,6 +214,7 @@ class Worker(Gossiping):
             trigger,
             size,
             lead,
+            stop,
         )
 
         if members is not None:
