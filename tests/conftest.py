@@ -161,6 +161,12 @@ def swept(tmp_path_factory: pytest.TempPathFactory):
 
 
 @pytest.fixture
+def short_samples(monkeypatch):
+    """Choose backup workers and timeouts from short simulations, which suffice if step times are constant."""
+    monkeypatch.setattr("gossim.analysis.controls.synchronous.SAMPLE_STEPS", 120)
+
+
+@pytest.fixture
 def pretend():
     """Return what lets gossim find another machine, a full disk or lower limits, until the test ends."""
     from support.pretend import Pretend

@@ -137,7 +137,7 @@ def run_command(
 
         from ..runner.plan import RunOptions
         from ..runner.progress_bars import LiveProgress
-        from ..runner.run import prepare_run
+        from ..runner.run import ONLY_CONTROLS_TUNED, prepare_run
 
         options = RunOptions(
             force=force,
@@ -173,7 +173,7 @@ def run_command(
     console = new_console(quiet=quiet)
     show_answer(console, results, details)
     if controls and plan.identity.with_gradients:
-        console.print("Only the controls were tuned in this run, on separate seeds.")
+        console.print(ONLY_CONTROLS_TUNED)
     if isinstance(failure, Terminated):  # exit promptly; `gossim plot` can draw the figures later
         raise typer.Exit(INTERRUPTED)
 

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from ..decide.advice.selection import CandidateSelector
 from ..scenario.arm import Arm
 from .advice_0_8 import Advisor08
+from .advice_0_9 import Selector09
 
 
-class Selector05(CandidateSelector):
+class Selector05(Selector09):
     """Leaves out no worker for its slow link, unless it is in another region."""
 
     def _with_fast_links(self, cluster: Arm) -> None:

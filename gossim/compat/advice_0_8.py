@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ..decide.advice.advisor import Advisor
 from ..decide.advice.answer import Answer
 from ..decide.advice.training import Training
 from ..formatting import round_significant
 from ..scenario.overrides import Sections
+from .advice_0_9 import Advisor09
 from .sampling_0_8 import with_earlier_sampling
 
 
@@ -26,7 +26,7 @@ class Training08(Training):
         return {"every_s": round_significant(end_s / self.PROBES, 2)}
 
 
-class Advisor08(Advisor):
+class Advisor08(Advisor09):
     TRAINING = Training08
 
     def answer(self, what_if: Mapping[str, Any]) -> Answer:

@@ -2,24 +2,64 @@
 
 from __future__ import annotations
 
-from typing import Any
+import re
+from typing import Any, ClassVar
 
 from ..analysis.controls.arms import ControlRules
-from ..analysis.controls.synchronous import ROUNDS, allreduce_steps_per_s, best_allreduce, fast_workers, round_timeout_s
+from ..analysis.controls.batches import accumulating
+from ..analysis.controls.synchronous import (
+    ROUNDS,
+    allreduce_steps_per_s,
+    best_allreduce,
+    fast_workers,
+    round_of,
+    round_timeout_s,
+)
 from ..scenario.arm import Arm
 from ..scenario.overrides import Sections
 
+UNTUNED_RATES = (
+    "an earlier gossim began this search, so its baselines are older: it tunes their learning rates, but not that of "
+    "{}; for a fair comparison, pass --force or another --out"
+)
 
-class ControlRules06(ControlRules):
-    """The rules of gossim 0.6."""
+
+def is_before_0_10(version: object) -> bool:
+    return bool(re.match(r"0\.\d\.", str(version)))
+
+
+class ControlRules09(ControlRules):
+    """The rules of `--controls` in gossim 0.7 to 0.9."""
 
     CAVEAT = (
-        "an earlier gossim began this comparison, so it lacks the one-hop collective and delayed averaging, which may "
-        "be faster; for fair controls, pass --force or another --out"
+        "an earlier gossim began this comparison, so its baselines are older: late workers leave a step at no cost, "
+        "and accumulation stretches limits and schedules in steps; for fair controls, pass --force or another --out"
     )
+    LATE_WORKERS: ClassVar[Sections] = {}
+
+    @staticmethod
+    def accumulating(cluster: Arm, count: int, timeout_s: float | None) -> Sections:
+        values = accumulating(cluster, count, timeout_s)
+        return {key: value for key, value in values.items() if not key.endswith("steps")}
 
 
-class ControlRules05(ControlRules):
+class ControlRules06(ControlRules09):
+    """The rules of gossim 0.6, which `map` and `rank` kept until 0.9."""
+
+    CAVEAT = (
+        "an earlier gossim began this comparison, so its baselines are older: it lacks the one-hop collective and "
+        "delayed averaging, and late workers leave a step at no cost; for fair controls, pass --force or another --out"
+    )
+    HAS_ONE_HOP = False
+
+    def averaging_s(self, cluster: Arm, members: list[int]) -> float:
+        return round_of(cluster, members).averaging_s
+
+    def with_delayed_average(self) -> None:
+        return None
+
+
+class ControlRules05(ControlRules06):
     """The rules of gossim 0.4 and 0.5."""
 
     CAVEAT = (

@@ -32,6 +32,8 @@ from .stored.reruns import CONTROLS, Rerun
 from .task import CHECKPOINT_EVERY_S, REAL
 from .tuning.stages import Bars, tune_controls
 
+ONLY_CONTROLS_TUNED = "Only the controls were tuned in this run, on separate seeds."
+
 
 @one_call()
 @hands_state_back
@@ -131,6 +133,8 @@ def run(
         )
         plan, sources = prepare_run(loaded, out, options, controls, lambda notes: log_warnings([] if quiet else notes))
 
+    if controls and plan.identity.with_gradients and not quiet:
+        log_warnings([ONLY_CONTROLS_TUNED])
     if plan.identity.real and not quiet:
         log_warnings(real_run_warnings(plan.scenario.arms))
     try:

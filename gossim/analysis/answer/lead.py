@@ -8,14 +8,19 @@ from collections.abc import Iterator
 from ...formatting import counted, joined, listed
 from ..coarse_probes import coarse_probes
 from ..diagnosis import Finding, diagnose
+from ..samples import samples_at, why_uncounted
+from ..significance import median
 from ..verdicts.baselines import base_name
 from ..verdicts.causes import NOTABLE_SHARE, differing_settings, slow_single_worker, where_time_went
-from ..verdicts.pair import COARSE_RESOLUTION, Pair
+from ..verdicts.pair import COARSE_RESOLUTION, Pair, format_ratio
 from ..verdicts.sentences import further_sentences
 from .scores import THROUGHPUT, Scores, number, unconfirmed_seeds, words
 
 WORSE_OWN_MODELS = 1.25
 """The winner's own models undermine its lead if their loss is this many times that of its rival's."""
+
+UNEQUAL_SAMPLES = 1.3
+"""Final scores get a note if one arm has trained on more than this many times the samples of the other."""
 
 
 def lead(scores: Scores) -> list[str]:
@@ -152,6 +157,7 @@ def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:
         ends = {arm: scores.scenario.format_time(end_s) for arm, end_s in ends_s.items() if math.isfinite(end_s)}
         if len(set(ends.values())) > 1:
             yield f"The runs last {joined([f'{end} for {arm}' for arm, end in ends.items()])}."
+        yield from _unequal_samples(scores, pair)
 
     for arm in scores.order:
         if slow := slow_single_worker(scores.comparison, arm, pair.names[0]):
@@ -164,6 +170,17 @@ def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:
         if against and against.verdict.outcome == "unresolved" and not against.verdict.seeds_needed:
             yield f"{winner} has no significant lead over {arm}, which sends nothing."
             return
+
+
+def _unequal_samples(scores: Scores, pair: Pair) -> Iterator[str]:
+    """Say if the final scores of two arms come from clearly different numbers of training samples."""
+    results = scores.results
+    if any(why_uncounted(results, arm) for arm in pair.names):
+        return
+    samples = {arm: median(samples_at(results, arm, scores.rows(arm))) for arm in pair.names}
+    fewer, more = sorted(samples, key=samples.__getitem__)
+    if 0 < UNEQUAL_SAMPLES * samples[fewer] < samples[more] < math.inf:
+        yield f"{more} trains on {format_ratio(samples[more] / samples[fewer])}× as many samples as {fewer}."
 
 
 def _untrained_leader(scores: Scores) -> Iterator[str]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
 
@@ -22,13 +22,15 @@ from ...scenario.compared import unlike
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy, set_path
 from ...scenario.scenario import Scenario
 from ...settings import Settings
-from .batches import accumulating, accumulation_for, balanced_batches
+from .batches import accumulating, accumulation_for, balanced_batches, schedule_caveat
 from .subcluster import drawn_speeds, drawn_stragglers, fast_subcluster, relative_step_times, renumbered_stragglers
 from .synchronous import (
+    FINISH_STEP,
     WORTH_AN_ARM,
     best_allreduce,
     best_backup,
     best_timeout_s,
+    can_drop_gradients,
     collective_s,
     fast_workers,
     fastest_worker,
@@ -50,7 +52,8 @@ LOCAL_DELAYED = "local_delayed"
 
 WITHOUT_COMMUNICATION = (NO_COMMUNICATION, ONE_WORKER)
 SYNCHRONOUS = (SYNC_BEST, SYNC_BACKUP, SYNC_WITHOUT_SLOW, SYNC_BALANCED, SYNC_ACCUMULATE, SYNC_NESTEROV)
-CONTROLS = (*WITHOUT_COMMUNICATION, *SYNCHRONOUS, LOCAL_DELAYED)
+BASELINES = (*SYNCHRONOUS, LOCAL_DELAYED)
+CONTROLS = (*WITHOUT_COMMUNICATION, *BASELINES)
 
 MEANINGS = {
     NO_COMMUNICATION: "averages only at the end",
@@ -99,6 +102,8 @@ class Controls(NamedTuple):
 class ControlRules:
     """The rules that derive the controls of a scenario. Each method for a control returns None if it does not apply.
 
+    `--controls`, `map`, `rank` and the published finding all take their baselines from here.
+
     Args:
         scenario: The scenario, whose shared sections describe the cluster.
         is_searched: Whether training will choose among the candidates. Otherwise, their throughput shortlists them.
@@ -106,6 +111,10 @@ class ControlRules:
     Raises:
         InputError: If the scenario has a single worker, or a model without gradients.
     """
+
+    LATE_WORKERS: ClassVar[Sections] = FINISH_STEP
+    HAS_ONE_HOP: ClassVar[bool] = True
+    accumulating = staticmethod(accumulating)
 
     def __init__(self, scenario: Scenario, is_searched: bool = False):
         self.require_applicable(scenario)
@@ -136,6 +145,7 @@ class ControlRules:
             SYNC_BALANCED: self.with_balanced_batches,
             SYNC_ACCUMULATE: self.with_accumulation,
             SYNC_NESTEROV: self.with_nesterov,
+            LOCAL_DELAYED: self.with_delayed_average,
         }
 
     def controls(self) -> Controls:
@@ -145,6 +155,8 @@ class ControlRules:
                 sections = build()
                 if sections:
                     sections = sections | _one_rate(self.cluster, sections)
+                    if can_drop_gradients(sections["algorithm"]):
+                        sections["algorithm"] = sections["algorithm"] | self.LATE_WORKERS
                     with trusting(self.scenario.trust):
                         require_same_objective(self.cluster, _parsed(self.scenario, sections))
                     self.arms[name] = sections
@@ -157,7 +169,7 @@ class ControlRules:
 
     def allreduce(self, cluster: Arm, **fixed: Any) -> Sections:
         """Return the section `algorithm` of a synchronous control."""
-        return best_allreduce(cluster, **fixed, **self.fixed)
+        return best_allreduce(cluster, one_hop=self.HAS_ONE_HOP, **fixed, **self.fixed)
 
     def one_worker(self) -> Sections:
         data = self.cluster.problem and self.cluster.problem.data
@@ -167,7 +179,7 @@ class ControlRules:
         return _one_fast_worker(self.cluster, self.notes) | plain_copy(ALONE) | sound
 
     def with_backups(self) -> Sections | None:
-        backup = best_backup(self.cluster, **self.fixed)
+        backup = best_backup(self.cluster, one_hop=self.HAS_ONE_HOP, **self.LATE_WORKERS, **self.fixed)
         if not self.cluster.compute.stragglers and backup.gain < WORTH_AN_ARM:
             return {"algorithm": self.allreduce(self.cluster, backup=1)} if self.is_searched else None
         return {"algorithm": self.allreduce(self.cluster, backup=backup.workers)}
@@ -241,7 +253,7 @@ class ControlRules:
 
     def with_accumulation(self) -> Sections | None:
         """Let the fastest control compute for about as long as it communicates. A search varies this in every one."""
-        if self.is_searched or self.cluster.optimizer is None:
+        if self.cluster.optimizer is None:
             return None
         candidates = []
         for sections in self._rivals():
@@ -251,7 +263,13 @@ class ControlRules:
             count = accumulation_for(self.averaging_s(cluster, sorted(present)), round_of(cluster, awaited).step_s)
             if count == 1:
                 continue
-            values = accumulating(cluster, count, sections["algorithm"].get("timeout_s"))
+            caveat = schedule_caveat(cluster, count)
+            if caveat and caveat not in self.notes:
+                self.notes.append(caveat)
+            if self.is_searched:
+                continue
+
+            values = self.accumulating(cluster, count, sections["algorithm"].get("timeout_s"))
             values[LEARNING_RATE] = round_significant(np.mean(self.cluster.optimizer.learning_rate) * count**0.25, 2)
             candidates.append(plain_copy(sections))
             for key, value in values.items():
@@ -261,7 +279,7 @@ class ControlRules:
 
     def averaging_s(self, cluster: Arm, members: list[int]) -> float:
         """Return the time in which the workers of a synchronous control average one vector."""
-        return round_of(cluster, members).averaging_s
+        return min(round_of(cluster, members).averaging_s, collective_s(cluster, members))
 
     def _rivals(self) -> list[Sections]:
         """Return the synchronous controls so far. With non-IID data, these are only those that use all workers."""
@@ -297,20 +315,6 @@ class ControlRules:
         factor = 2 * (1 - NESTEROV["momentum"]) / (1 - optimizer.momentum)
         rate = round_significant(factor * float(np.mean(optimizer.learning_rate)), 2)
         return plain_copy(fastest) | {"optimizer": fastest.get("optimizer", {}) | NESTEROV | {"learning_rate": rate}}
-
-
-class ComparisonRules(ControlRules):
-    """The rules of `--controls`. They add the one-hop collective and delayed averaging to those of `map` and `rank`."""
-
-    def __init__(self, scenario: Scenario, is_searched: bool = False):
-        super().__init__(scenario, is_searched)
-        self.fixed["one_hop"] = True
-
-    def builders(self) -> dict[str, Callable[[], Sections | None]]:
-        return super().builders() | {LOCAL_DELAYED: self.with_delayed_average}
-
-    def averaging_s(self, cluster: Arm, members: list[int]) -> float:
-        return min(super().averaging_s(cluster, members), collective_s(cluster, members))
 
     def with_delayed_average(self) -> Sections | None:
         """Let local SGD compute for as long as an average takes, on the workers that then take most steps."""
@@ -368,7 +372,7 @@ def require_same_objective(cluster: Settings, control: Settings) -> None:
         raise InputError(f"it would minimize another loss ({mismatch})")
 
 
-def with_controls(scenario: Scenario, rules: type[ControlRules] = ComparisonRules) -> tuple[Scenario, list[str]]:
+def with_controls(scenario: Scenario, rules: type[ControlRules] = ControlRules) -> tuple[Scenario, list[str]]:
     """Return the scenario with its controls as further arms, and the notes on them. Raises InputError."""
     if taken := [name for name in scenario.arms if name in CONTROLS and name not in REPLACEABLE]:
         raise InputError(f"arms.{taken[0]}: is the name of a control; rename the arm, or run without --controls")

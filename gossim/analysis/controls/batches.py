@@ -8,10 +8,17 @@ from collections.abc import Sequence
 import numpy as np
 
 from ...cluster.compute.work_time import WorkTime
+from ...optimizers.schedules import Custom, Milestones, Schedule, Scheduler, TimedSchedule, Warmup
 from ...scenario.arm import Arm
 from ...scenario.overrides import Sections
 
+ACCUMULATE = "optimizer.accumulate"
+SCHEDULE = "optimizer.schedule"
+
 MAX_ACCUMULATION = 256
+
+MAX_ROUNDING = 0.2
+"""The relative change in the length of a schedule up to which rounding it to whole steps causes no warning."""
 
 NOMINAL_BATCH = 100
 """The batch size that is divided among the workers if none is known."""
@@ -26,11 +33,56 @@ def accumulation_for(averaging_s: float, step_s: float) -> int:
 
 
 def accumulating(cluster: Arm, count: int, timeout_s: float | None) -> Sections:
-    """Return the values, by dotted key, with which an all-reduce has `count` times as many gradients per round."""
-    values: Sections = {"optimizer.accumulate": cluster.accumulate * count}
+    """Return the values, by dotted key, with which an all-reduce has `count` times as many gradients per round.
+
+    Limits and schedules in steps are divided by `count`, so that they span the same samples as before.
+    """
+    values: Sections = {ACCUMULATE: cluster.accumulate * count}
     if timeout_s is not None:
         values["algorithm.timeout_s"] = timeout_s * count
+    for limit in ("steps", "gradient_steps"):
+        if steps := getattr(cluster.until, limit):
+            values[f"until.{limit}"] = _fewer_steps(steps, count)
+    return values | shortened_schedule(cluster, count)
+
+
+def shortened_schedule(cluster: Arm, count: int) -> Sections:
+    """Return the schedule's numbers of steps, by dotted key, for steps with `count` times as many samples."""
+    values: Sections = {}
+    for key, schedule in _schedules(cluster).items():
+        if isinstance(schedule, TimedSchedule) and schedule.over_steps:
+            values[f"{key}.over_steps"] = _fewer_steps(schedule.over_steps, count)
+        elif isinstance(schedule, Milestones) and schedule.at_steps:
+            values[f"{key}.at_steps"] = [_fewer_steps(steps, count) for steps in schedule.at_steps]
     return values
+
+
+def schedule_caveat(cluster: Arm, count: int) -> str | None:
+    """Return a warning if the `shortened_schedule` does not span about the same samples as the original one."""
+    for schedule in _schedules(cluster).values():
+        is_code = isinstance(schedule, Scheduler | Custom) and "steps" in schedule.units
+        steps = schedule.over_steps if isinstance(schedule, TimedSchedule) else None
+        is_rounded = steps and not math.isclose(count * _fewer_steps(steps, count), steps, rel_tol=MAX_ROUNDING)
+        if is_code or is_rounded:
+            return (
+                "the learning-rate schedule counts steps, and cannot be converted for accumulated gradients, so it "
+                "spans other samples there, which may weaken synchronous SGD; give the schedule in epochs"
+            )
+    return None
+
+
+def _schedules(cluster: Arm) -> dict[str, Schedule]:
+    """Return the learning-rate schedule, and the one that follows a warm-up, by dotted key."""
+    if cluster.optimizer is None:
+        return {}
+    schedule = cluster.optimizer.schedule
+    if isinstance(schedule, Warmup):
+        return {SCHEDULE: schedule, f"{SCHEDULE}.then": schedule.then}
+    return {SCHEDULE: schedule}
+
+
+def _fewer_steps(steps: int, count: int) -> int:
+    return max(1, round(steps / count))
 
 
 def balanced_batches(cluster: Arm, times: np.ndarray, rules: Sequence[Sections], grows: bool) -> Sections | None:

@@ -13,9 +13,11 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ...algorithms import ALGORITHMS
+from ...algorithms import ALGORITHMS, Algorithm
 from ...algorithms._by_path import algorithm_class, is_path
 from ...algorithms.allreduce import AllReduce
+from ...algorithms.demo import DeMo
+from ...algorithms.ringmaster import Ringmaster
 from ...cluster.collectives.base import Collective
 from ...cluster.collectives.buckets import DDP_BYTES
 from ...cluster.collectives.standard import HierarchicalCollective, OneHop, RecursiveDoubling
@@ -33,6 +35,9 @@ from ...sim.network.network import Network
 from ...sim.world import World
 from ..final_average import average_over_links, lean_collectives, simulate_collective
 from .subcluster import drawn_stragglers, relative_step_times
+
+FINISH_STEP: Sections = {"stop": False}
+"""The rule for late workers in every arm that gossim proposes. A machine cannot leave a stall when a round closes."""
 
 BUCKET_COUNTS = (4, 16, 32)
 
@@ -322,6 +327,21 @@ def _written(collective: Collective) -> Any:
 
 def with_timeout(algorithm: Sections, timeout_s: float) -> Sections:
     """Return the algorithm's section with a default `timeout_s`, if the algorithm has that parameter."""
-    name = str(algorithm.get("name"))
-    kind = algorithm_class(name) if is_path(name) else ALGORITHMS.get(name)
+    kind = _class_of(algorithm)
     return {"timeout_s": timeout_s, **algorithm} if kind and "timeout_s" in kind.model_fields else algorithm
+
+
+def stops_by_default(algorithm: Sections) -> bool:
+    """Return whether the late workers of an algorithm abandon their gradients unless it has `stop: false`."""
+    kind = _class_of(algorithm)
+    return kind is not None and issubclass(kind, AllReduce | DeMo | Ringmaster)
+
+
+def can_drop_gradients(algorithm: Sections) -> bool:
+    """Return whether the rounds of such an algorithm can close while a worker computes."""
+    return stops_by_default(algorithm) and bool(algorithm.get("backup") or algorithm.get("timeout_s"))
+
+
+def _class_of(algorithm: Sections) -> type[Algorithm] | None:
+    name = str(algorithm.get("name"))
+    return algorithm_class(name) if is_path(name) else ALGORITHMS.get(name)

@@ -8,7 +8,13 @@ from ...formatting import counted, listed
 from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...sim.core.summary import Observed
 from ...tables.run_data import RunData
-from ..controls.arms import CONTROLS, LOCAL_DELAYED, NO_COMMUNICATION, SYNC_NESTEROV, SYNCHRONOUS, unequal_sections
+from ..controls.arms import (
+    BASELINES,
+    CONTROLS,
+    NO_COMMUNICATION,
+    SYNC_NESTEROV,
+    unequal_sections,
+)
 from ..significance import Verdict
 from .baselines import synchronous_baseline
 from .factors import speedup_of
@@ -61,7 +67,7 @@ def _verdicts(comparison: RunComparison) -> dict[str, str]:
 def best_baseline(comparison: RunComparison) -> str | None:
     """Return the fastest control that communicates, or else the user's synchronous arm, if there is one."""
     by_median = comparison.comparable_arms(next(iter(comparison.scenario.arms)))
-    controls = (arm for arm in by_median if arm in (*SYNCHRONOUS, LOCAL_DELAYED) and arm not in comparison.untrained)
+    controls = (arm for arm in by_median if arm in BASELINES and arm not in comparison.untrained)
     return next(controls, None) or synchronous_baseline(comparison.results)
 
 

@@ -10,6 +10,7 @@ from ...compat.advice_0_2 import Advisor02
 from ...compat.advice_0_3 import Advisor03
 from ...compat.advice_0_5 import Advisor05
 from ...compat.advice_0_8 import Advisor08
+from ...compat.advice_0_9 import Advisor09
 from ...process.console import new_console
 from ...runner.progress_bars import StageProgress
 from .advisor import SEEDS, Advisor
@@ -25,6 +26,7 @@ EARLIER_RULES: dict[str, type[Advisor]] = {
     "0.6": Advisor08,
     "0.7": Advisor08,
     "0.8": Advisor08,
+    "0.9": Advisor09,
 }
 """The releases whose advice has other runs than today's. Advice that one of them began keeps its runs."""
 

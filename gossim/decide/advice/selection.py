@@ -6,12 +6,12 @@ import math
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 from ...algorithms import ALGORITHMS
 from ...analysis.controls import synchronous
 from ...analysis.controls.arms import NESTEROV, NO_COMMUNICATION
-from ...analysis.controls.batches import accumulation_for, balanced_batches
+from ...analysis.controls.batches import accumulation_for, balanced_batches, schedule_caveat, shortened_schedule
 from ...analysis.controls.subcluster import (
     drawn_speeds,
     drawn_stragglers,
@@ -29,6 +29,7 @@ from ...runner.run import run
 from ...scenario.arm import Arm
 from ...scenario.derived import message_bytes
 from ...scenario.overrides import Sections, get_path
+from ..study.trials import with_values
 from .candidates import (
     ALLREDUCE,
     ALONE,
@@ -90,7 +91,8 @@ class Part(NamedTuple):
 class CandidateSelector:
     """The candidates for a cluster, and for changed versions of it.
 
-    The synchronous methods are those of `gossim.analysis.controls`, like the controls of a run.
+    The synchronous methods come from `gossim.analysis.controls`. The one-hop collective and delayed averaging are
+    left out, because PyTorch has neither.
 
     Args:
         sections: The cluster and the training problem, from which intervals and collectives are derived.
@@ -105,6 +107,8 @@ class CandidateSelector:
     Raises:
         InputError: If all-reduce cannot run on the cluster.
     """
+
+    LATE_WORKERS: ClassVar[Sections] = synchronous.FINISH_STEP
 
     def __init__(self, sections: Sections, reduction_s_per_byte: float = 0.0):
         self.cluster = settings_of(sections)
@@ -239,7 +243,13 @@ class CandidateSelector:
         if not self.cluster.optimizer:
             optimizer["learning_rate"] = 0.1
         arm = {"algorithm": best if gain >= MIN_GAIN else baseline, "optimizer": optimizer}
+        arm = self._with_shorter_schedule(arm, accumulated)
         yield f"accumulate_{accumulated}", Candidate(arm, f"DDP accumulating {accumulated} gradients", change)
+
+    def _with_shorter_schedule(self, arm: Sections, accumulated: int) -> Sections:
+        if caveat := schedule_caveat(self.cluster, accumulated):
+            self.notes.append(f"{caveat[0].upper()}{caveat[1:]}.")
+        return with_values(arm, shortened_schedule(self.cluster, accumulated))
 
     def _baseline_note(self, baseline: Sections) -> str:
         return Note(f"The baseline, {BASELINE}, uses {_describe(baseline)}.")
@@ -275,7 +285,7 @@ class CandidateSelector:
         """Yield all-reduce with the best number of backup workers. Of two workers, one is a backup only if it helps."""
         if cluster.workers == 2 and is_periodic(cluster, self.algorithms[ALLREDUCE].arm):
             return  # the same worker would be first in every round, which is the candidate `alone`
-        backup = synchronous.best_backup(cluster, reduction_s_per_byte=self.reduction_s_per_byte)
+        backup = synchronous.best_backup(cluster, reduction_s_per_byte=self.reduction_s_per_byte, **self.LATE_WORKERS)
         if cluster.workers > 2 or backup.gain > 1:
             dropped = "slowest gradient" if backup.workers == 1 else f"{backup.workers} slowest gradients"
             arm = {"algorithm": self._best(cluster, backup=backup.workers)}
@@ -351,6 +361,8 @@ class CandidateSelector:
         for name, candidate in candidates.items():
             self._add_reduction_time(name, candidate.arm["algorithm"])
             self._add_timeout(candidate.arm)
+            if synchronous.can_drop_gradients(candidate.arm["algorithm"]):
+                candidate.arm["algorithm"] |= self.LATE_WORKERS
             try:
                 steps_per_s(sections | {"unused": "warn"}, {name: candidate.arm}, 1)
                 runnable[name] = candidate

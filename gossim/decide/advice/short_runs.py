@@ -191,7 +191,8 @@ def _representative(log: StepLog, arm: Sections, periods: int) -> RunLength:
     while periods <= limit:
         choices.add(periods)
         periods = math.ceil(1.05 * periods)
-    barrier_error = partial(log.barrier_error, period=period, backup=algorithm.get("backup", 0))
+    skipped = algorithm.get("backup", 0) if algorithm.get("stop", True) else 0  # otherwise every stall counts
+    barrier_error = partial(log.barrier_error, period=period, backup=skipped)
     lengths = []
     for count in sorted(choices):
         rounds = _rounds(count, period)

@@ -7,14 +7,15 @@ seeds decide between the families. Cells do not depend on each other, so a grid 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pandas as pd
 
-from ...compat.controls import ControlRules05
+from ...compat.controls import ControlRules05, ControlRules06
+from ...compat.map_entrants import earlier_entrants
 from ...compat.sampling_0_8 import RELEASES, with_earlier_sampling
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible
@@ -32,11 +33,11 @@ from ...scenario.scenario import Scenario
 from ...tables.frames import escape_formulas
 from ...tables.run_directory import SCENARIO, TRIALS, RunDirectory
 from ..study.score import SCREENING, TUNING, Score
+from ..study.store import ASKED, Request, Store, incomparable, is_earlier_work
 from ..study.store import Cell as Place
-from ..study.store import Request, Store, incomparable, is_earlier_work
-from .contest import Contest
+from .contest import SEARCH, Contest
 from .decision import column_of
-from .entrants import GOSSIP, LOCAL, SYNC, Entrants, entrants_of
+from .entrants import GOSSIP, LOCAL, SYNC, entrants_of
 from .grid import Cell, Grid, cell_scenario, without_slowdown
 from .words import place_words
 
@@ -97,12 +98,17 @@ def map_of_grid(
     if not force and any(store.was_begun_by(folder, *RELEASES) for folder in cells):
         scenario = scenario._with_sections(with_earlier_sampling(scenario.written()), "the map", alone=False)
 
+    is_earlier = not force and _has_earlier_rules(store, cells)
     contests = {}
     processes = []
     for folder, cell in cells.items():
         cluster = cell_scenario(scenario, cell)
         try:
-            entrants = _entrants(cluster, is_earlier=not force and store.was_begun_by(folder, "0.5"))
+            if is_earlier:
+                rules = ControlRules05 if store.was_begun_by(folder, "0.5") else ControlRules06
+                entrants = earlier_entrants(cluster, rules)
+            else:
+                entrants = entrants_of(cluster)
             contests[folder] = Contest(store, folder, cluster, entrants, seeds)
             places[folder], allowed = _checked(contests[folder], limits, jobs)
         except InputError as error:
@@ -146,15 +152,11 @@ def map_of_grid(
     return table, _located_warnings(list(cells.values()), [contest.notes() for contest in contests.values()])
 
 
-def _entrants(cluster: Scenario, is_earlier: bool) -> Entrants:
-    """Return the entrants of a cell. One that gossim 0.5 began keeps its own, with a note if they have changed."""
-    entrants = entrants_of(cluster)
-    if not is_earlier:
-        return entrants
-    earlier = entrants_of(cluster, ControlRules05)
-    if earlier.by_name != entrants.by_name:
-        earlier.notes.append(ControlRules05.CAVEAT)
-    return earlier
+def _has_earlier_rules(store: Store, requested: Iterable[str]) -> bool:
+    """Return whether a map has the rules of gossim 0.5 to 0.9. If all `requested` cells are new, its others decide."""
+    others = [f"{CELLS}/{path.name}{end}" for path in store.path.glob(f"{CELLS}/*") for end in ("", f"/{TRIALS}")]
+    entries = store.recorded(requested, ASKED) or store.recorded(others, ASKED)
+    return any(isinstance(asked, dict) and SEARCH not in asked for asked in entries)
 
 
 def folder_of(grid: Grid, cell: Cell) -> str:

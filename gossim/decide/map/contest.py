@@ -34,7 +34,8 @@ from .entrants import FAMILIES, LEFT_OUT, WITHOUT_SLOW, Entrants
 TUNED = 2
 """The number of entrants of each family that are tuned in full."""
 
-TRIAL_SEEDS = 2
+SEARCH = "search"
+"""The key under which an entry records how it is tuned. Maps with the single pass of gossim 0.9 lack it."""
 
 TRIAL_OFFSET = 10**6
 """The trial seeds begin this far after the scenario's seed, so that they do not depend on how many seeds decide."""
@@ -74,7 +75,9 @@ class Contest:
     def tasks(self) -> list[tuple[Arm, float]]:
         """Return each entrant with its expected work, in runs to the time limit."""
         chance = len(self.entrants.families) / len(self.entrants.by_name)
-        return [(arm, expected_runs(chance, TRIAL_SEEDS, self.seeds)) for arm in self.everyone.arms.values()]
+        return [
+            (arm, expected_runs(chance, self.entrants.trial_seeds, self.seeds)) for arm in self.everyone.arms.values()
+        ]
 
     def ask(self, force: bool) -> list[Entry]:
         """Enter the entrants in the store, and return their entries. Raises InputError if it holds another cell."""
@@ -82,7 +85,13 @@ class Contest:
         shared = {"scenario": identity.scenario, "inputs": identity.inputs, "initial_weights": identity.weights or {}}
         packages = own_packages(self.cluster)
         for name, entrant in self.entrants.by_name.items():
-            if changes := self.store.ask((self.cell, name), {"arm": entrant.arm, **shared}, force, packages):
+            asked = {"arm": entrant.arm, **shared}
+            grid = entrant.grid
+            if grid.passes > 1:
+                keys = [key for axis in (*grid.screened, *grid.others) for key in axis.points[0]]
+                asked[SEARCH] = {"tuned": keys, "trial_seeds": self.entrants.trial_seeds, "passes": grid.passes}
+
+            if changes := self.store.ask((self.cell, name), asked, force, packages):
                 raise InputError(
                     f"{self.store.path / self.cell}: holds a cell of another map; replace it with --force or choose "
                     f"another with --out; the requested map differs: {list_changes(changes)}"
@@ -183,7 +192,7 @@ class Contest:
         data = cluster.written() | {"repeats": seeds, "arms": {name: entrant.arm}}
         data["until"] = self._until(entrant.family)
         data["probe"] = data["probe"] | {"every_s": cluster.probe.every_s}  # a score needs numbers without units
-        return Candidate(data, entrant.grid, cluster.seed + TRIAL_OFFSET, TRIAL_SEEDS)
+        return Candidate(data, entrant.grid, cluster.seed + TRIAL_OFFSET, self.entrants.trial_seeds)
 
     def _until(self, family: str) -> Sections:
         """Return the end of a run. A control ends early, unless its learning rate may depend on the length of a run."""

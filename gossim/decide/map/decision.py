@@ -21,6 +21,9 @@ FIRST_SEEDS = 5
 CLOSE = 1.1
 """No seeds are added once the remaining families are shown to be within this factor of the leader."""
 
+MIN_LEAD = 1.3
+"""A smaller lead is a tie even if it is significant, because tuning alone changes a time by this factor."""
+
 NO_FAMILY = "none"
 """The soonest family of a cell in which no median reaches the target."""
 
@@ -89,6 +92,9 @@ def against_control(control: str, leader: str, times_of: TimesOf, most: int) -> 
 def decided_row(families: Sequence[str], controls: Iterable[str], times_of: TimesOf, most: int) -> dict[str, Any]:
     """Compare the families, and their leader with the controls, and return the columns of the table that follow."""
     decision = decide(families, times_of, most)
+    tied = [name for name, found in decision.verdicts.items() if found.estimate < MIN_LEAD]
+    decision = decision._replace(rivals=list(dict.fromkeys([*decision.rivals, *tied])))
+
     leader = decision.leader
     compared = {name: against_control(name, leader, times_of, most) for name in controls}
     seeds = decision.seeds | {name: count for name, (_, count) in compared.items()}

@@ -47,7 +47,7 @@ def outcome_lines(row: Any) -> list[str]:
         lines = [row.soonest, _lead_words(row)]
     else:
         names = ["all three"] if len(families) == len(FAMILIES) else [f"{families[0]} or", families[1]]
-        lines = [*names, "not significant" if math.isnan(row.within) else f"within {_factor(row.within, math.ceil)}"]
+        lines = [*names, *_tie_lines(row)]
     if not row.beats_controls:
         lines[-1] += " *"
     return lines
@@ -81,6 +81,13 @@ def _marked(row: Any, family: str) -> str:
 
 def _pair(key: str, value: Any) -> str:
     return f"{key_words(key)}: {value_words(key, value)}"
+
+
+def _tie_lines(row: Any) -> list[str]:
+    """Return the lead of the soonest contender over the next, and the largest difference that the seeds allow."""
+    if math.isnan(row.within):
+        return ["not significant"]
+    return [f"(lead {row.lead:.2f}×,", f"within {_factor(row.within, math.ceil)})"]
 
 
 def _lead_words(row: Any) -> str:

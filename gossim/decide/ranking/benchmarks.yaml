@@ -11,7 +11,7 @@ shared:
 images: {problem.data.standardize: true}
 
 # `until.gradient_steps` becomes a limit on time. The learning rate is where the search starts, for eight workers without
-# momentum. The full size is the published ranking, and has the task of the published map.
+# momentum. The full size has the task of the published finding.
 sizes:
   small:
     trial_seeds: 3

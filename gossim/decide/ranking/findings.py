@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 import numpy as np
 
 from ...algorithms import ALGORITHMS
-from ...analysis.controls.arms import SYNCHRONOUS, WITHOUT_COMMUNICATION
+from ...analysis.controls.arms import BASELINES, WITHOUT_COMMUNICATION
 from ...analysis.significance import MAX_SEEDS, Standing, Verdict, compare_times, median, seeds_range, spread
 from ...analysis.verdicts.communication import against_controls
 from ...formatting import format_3_digits, round_significant
@@ -67,9 +67,9 @@ def headline(scores: Scores) -> str:
 
 
 def control_times(scores: Scores) -> str:
-    """Give the times of the soonest synchronous control and of the trivial ones, or nothing if there are none."""
+    """Give the times of the fastest baseline and of the trivial controls, or nothing if there are none."""
     ranked = [each.arm for each in order(scores)]
-    names = [name for name in ranked if name in SYNCHRONOUS][:1]
+    names = [name for name in ranked if name in BASELINES][:1]
     names += [name for name in WITHOUT_COMMUNICATION if name in ranked]
     times = [f"{name} {format_time(scores[name])}" for name in names]
     return f"Controls: {', '.join(times)}." if times else ""
@@ -89,8 +89,8 @@ def warning(scores: Scores) -> str:
     return f"No algorithm is shown to beat {unbeaten}, so this benchmark cannot tell the algorithms apart."
 
 
-def against_synchronous(scores: Scores) -> str:
-    """Say which entrants are shown to beat the best synchronous control, and give the lead of the fastest."""
+def against_baselines(scores: Scores) -> str:
+    """Say which entrants are shown to beat the best baseline, and give the lead of the fastest."""
     found = leads(scores)
     if found is None:
         return ""
@@ -127,7 +127,7 @@ def effect_of_cause(scores: Scores, ablation: Scores, cause: str) -> str:
 def summary(rules: Rules, stored: Stored, benchmark: str) -> list[str]:
     """Return the main sentences about a benchmark."""
     scores = stored[SCORE][benchmark]
-    texts = [headline(scores), control_times(scores), warning(scores), against_synchronous(scores)]
+    texts = [headline(scores), control_times(scores), warning(scores), against_baselines(scores)]
     for other, cause in rules.ablations(benchmark).items():
         texts.append(effect_of_cause(scores, stored[SCORE][other], cause))
     absent = [name for name in rules.not_entered(benchmark) if name not in scores]

@@ -1,4 +1,4 @@
-"""Compare entrants with the best synchronous control, and find out how much of a lead a benchmark's cause explains."""
+"""Compare entrants with the best baseline, and find out how much of a lead a benchmark's cause explains."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...analysis.controls.arms import CONTROLS, SYNCHRONOUS
+from ...analysis.controls.arms import BASELINES, CONTROLS
 from ...analysis.significance import Verdict, compare_times, median, verdict
 from ..study.score import Score, Scores, order
 
 
 class Leads(NamedTuple):
-    """The entrants of a benchmark against its best synchronous control.
+    """The entrants of a benchmark against its best control that communicates.
 
     Attributes:
         control: The name of that control.
@@ -31,9 +31,9 @@ class Leads(NamedTuple):
 
 
 def leads(scores: Scores) -> Leads | None:
-    """Return the leads, corrected for all pairs of an entrant and a synchronous control. It is None without a pair."""
+    """Return the leads, corrected for all pairs of an entrant and such a control. It is None without a pair."""
     ranked = [each.arm for each in order(scores)]
-    controls = [name for name in ranked if name in SYNCHRONOUS]
+    controls = [name for name in ranked if name in BASELINES]
     entrants = [name for name in ranked if name not in CONTROLS]
     if not (controls and entrants):
         return None

@@ -10,10 +10,12 @@ from typing import Any, NamedTuple, Self
 from ..._version import __version__
 from ...algorithms import ALGORITHMS
 from ...algorithms._base import groups_of
-from ...analysis.controls.arms import SYNC_BACKUP, SYNC_BEST, SYNCHRONOUS, ControlRules
-from ...analysis.controls.synchronous import with_timeout
+from ...analysis.controls.arms import BASELINES, LOCAL_DELAYED, SYNC_BACKUP, SYNC_BEST, SYNCHRONOUS, ControlRules
+from ...analysis.controls.batches import ACCUMULATE
+from ...analysis.controls.synchronous import stops_by_default, with_timeout
 from ...analysis.final_average import average_over_links
 from ...analysis.trivial_predictor import trivial_baseline
+from ...compat.controls import ControlRules06, is_before_0_10
 from ...errors import error_summary
 from ...formatting import round_significant
 from ...problems.scoring.metrics import of_mean_model
@@ -21,7 +23,7 @@ from ...scenario.arm import Arm
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
 from ...scenario.scenario import Scenario
 from ...settings import Target
-from ..study.axes import BACKUP, MOMENTUM, TIMEOUT, Axis, Grid, accumulation_axis, backup_axis
+from ..study.axes import BACKUP, MOMENTUM, NESTEROV, TIMEOUT, Axis, Grid, accumulation_axis, backup_axis
 from ..study.candidate import Candidate
 from ..study.score import SCORE, SCREENING, Scores, order, search_order
 from ..study.search import expected_runs
@@ -52,9 +54,9 @@ SCREENING_SHARE = 0.5
 """The time limit of the screening, relative to that of the benchmark."""
 
 CONTROL_SEEDS_FACTOR = 2
-"""The synchronous controls get this many times as many trial seeds, because every lead depends on their tuning."""
+"""The baselines get this many times as many trial seeds, because every lead depends on their tuning."""
 
-NESTEROV = "optimizer.nesterov"
+PERIOD = "algorithm.period"
 LOCAL_STEPS = "algorithm.local_steps"
 
 
@@ -137,6 +139,11 @@ class Rules:
         """Return the content of `rules.json`."""
         return {"tasks" if key == "benchmarks" else key: value for key, value in asdict(self).items()}
 
+    @property
+    def control_rules(self) -> type[ControlRules]:
+        """The rules for late workers and accumulation with which the ranking began."""
+        return ControlRules06 if is_before_0_10(self.version) else ControlRules
+
     def entries(self, benchmark: str, entrants: Mapping[str, Sections] | None) -> dict[str, Sections]:
         """Return the arms that run on a benchmark: its controls and the `entrants`, or by default the algorithms."""
         if entrants is None:
@@ -207,6 +214,8 @@ class Rules:
             del arm["optimizer"]
         elif get_path(arm, "optimizer.name"):  # such a section would replace the shared one, with its rate
             arm["optimizer"] = data["optimizer"] | arm["optimizer"]
+        if stops_by_default(arm["algorithm"]):  # also without a timeout, because the search may add one
+            arm["algorithm"] = self.control_rules.LATE_WORKERS | arm["algorithm"]
         if name not in self.controls[benchmark]:
             if data.get("faults"):
                 arm["algorithm"] = with_timeout(arm["algorithm"], self._timeout_s(benchmark))
@@ -244,6 +253,8 @@ class Rules:
 
         own = [Axis.extended(key, values) for key, values in arm.get(TUNE, {}).items()]
         listed = [Axis.extended(key, values) for key, values in self.grids.get(algorithm, {}).items()]
+        if name == LOCAL_DELAYED and name in self.controls[benchmark]:
+            listed = [Axis.extended(PERIOD, [get_path(arm, PERIOD)])]
         parameters = own + list(filter(is_free, listed))
         backups = [backup_axis(parsed.workers, get_path(arm, BACKUP))] if name == SYNC_BACKUP else []
         timeouts = list(filter(is_free, self._timeout_axes(benchmark, parsed)))
@@ -256,7 +267,8 @@ class Rules:
         screened = timeouts + parameters[:1]
         if self._has_slow_links(benchmark):  # the interval between exchanges then matters most
             screened += [axis for axis in parameters[1:] if LOCAL_STEPS in axis.points[0]]
-            screened += filter(is_free, [accumulation_axis(parsed, None)] if name in SYNCHRONOUS else [])
+            if name in SYNCHRONOUS and get_path(data, ACCUMULATE) is None:
+                screened.append(accumulation_axis(parsed, None, self.control_rules))
         others = [axis for axis in parameters if axis not in screened]
         return Grid(rate, screened, others + backups + momenta)
 
@@ -304,7 +316,7 @@ class Rules:
         if error:
             return Candidate(data, None, notes=[incompatibility(data) or error_summary(error)])
         trial_seeds = self.trial_seeds
-        if name in SYNCHRONOUS:
+        if name in BASELINES:
             trial_seeds *= CONTROL_SEEDS_FACTOR
         notes = []
         if self._is_for_sgd(benchmark, arm):
@@ -320,7 +332,10 @@ class Rules:
 
     def warnings(self) -> list[str]:
         """Return what the command says before it starts, and the page at its top."""
-        return [f"the benchmark {benchmark} is left out: {reason}" for benchmark, reason in self.left_out.items()]
+        warnings = [f"the benchmark {name} is left out: {reason}" for name, reason in self.left_out.items()]
+        if self.control_rules is ControlRules06:  # --force replaces scores, but keeps the rules
+            warnings.append(ControlRules06.CAVEAT.replace("--force or ", ""))
+        return warnings
 
     def description(self) -> list[str]:
         """Describe the tuning and the evaluation, in paragraphs."""
@@ -335,9 +350,10 @@ class Rules:
             "momentum or the algorithm's own, and for sync_backup the number of backup workers. It changes one "
             "parameter at a time while that helps. Timeouts are searched where workers fail, and for collectives "
             "where workers are slow or many. "
-            f"Synchronous controls get {CONTROL_SEEDS_FACTOR} times as many seeds. All tuning uses validation data.",
+            f"Baselines get {CONTROL_SEEDS_FACTOR} times as many seeds. All tuning uses validation data.",
             "The shaded rows are controls: workers that never communicate, one worker with all the data, all-reduce "
-            "with overlap (sync_best), and the other candidates for well-run synchronous SGD. Algorithms "
+            "with overlap (sync_best), the other candidates for well-run synchronous SGD, and any local SGD with "
+            "delayed averaging (local_delayed). Algorithms "
             "get the collective and the overlap of sync_best if they can use them.",
             "The chosen values run on held-out seeds. A time includes one final average, unless a node already holds "
             f"the model. {self._scoring()}",

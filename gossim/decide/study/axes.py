@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from ...analysis.controls.batches import MAX_ACCUMULATION, accumulating
+from ...analysis.controls.arms import ControlRules
+from ...analysis.controls.batches import MAX_ACCUMULATION
 from ...runner.tuning.widening import beyond
 from ...scenario.arm import Arm
 from ...scenario.overrides import Sections
@@ -17,6 +18,7 @@ BACKUP_SHARES = (1 / 32, 1 / 16, 1 / 8, 1 / 4, 3 / 8, 1 / 2, 5 / 8, 3 / 4)
 """The numbers of backup workers, relative to all workers."""
 
 MOMENTUM = "optimizer.momentum"
+NESTEROV = "optimizer.nesterov"
 TIMEOUT = "algorithm.timeout_s"
 BACKUP = "algorithm.backup"
 
@@ -56,11 +58,13 @@ class Grid(NamedTuple):
         rate: The first learning rate. If the search tries a momentum β in the optimizer, it is multiplied by 1 − β.
         screened: The axes of both the screening and the full search.
         others: The axes that only the full search moves along.
+        passes: How often the full search passes over all axes.
     """
 
     rate: float
     screened: list[Axis]
     others: list[Axis]
+    passes: int = 1
 
 
 def backup_axis(workers: int, first: int) -> Axis:
@@ -69,6 +73,6 @@ def backup_axis(workers: int, first: int) -> Axis:
     return Axis([{BACKUP: count} for count in counts], counts.index(first))
 
 
-def accumulation_axis(cluster: Arm, timeout_s: float | None) -> Axis:
+def accumulation_axis(cluster: Arm, timeout_s: float | None, rules: type[ControlRules]) -> Axis:
     """Return the numbers of gradients that synchronous SGD may accumulate, each with its multiple of a timeout."""
-    return Axis([accumulating(cluster, 2**power, timeout_s) for power in range(MAX_ACCUMULATION.bit_length())], 0)
+    return Axis([rules.accumulating(cluster, 2**power, timeout_s) for power in range(MAX_ACCUMULATION.bit_length())], 0)

@@ -43,7 +43,7 @@ def tune(trials: Trials, grid: Grid, start: Sections) -> Score:
     """Tune an arm in full, from the values `start` that its screening chose. Returns the result of its best trial."""
     point = {key: value for key, value in start.items() if key != LEARNING_RATE}
     search = _Search(trials, point, start[LEARNING_RATE] / _shrink(point), RATE_STEP)
-    return search.run([*grid.screened, *grid.others])
+    return search.run([*grid.screened, *grid.others] * grid.passes)
 
 
 def _shrink(point: Sections) -> float:

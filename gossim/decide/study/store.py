@@ -153,14 +153,18 @@ class Store:
             return []
         return [(cell, file.stem) for cell in cells for file in sorted((self.path / cell).glob("[!.]*.json"))]
 
+    def recorded(self, cells: Iterable[str], key: str) -> list[Any]:
+        """Return the value of a dotted key in each entry of these cells that has it."""
+        values = []
+        for entry in self.entries_in(cells):
+            with suppress(InputError):  # a damaged file is reported if it is needed
+                values.append(get_path(read_mapping(self._file(entry)), key))
+        return [value for value in values if value is not None]
+
     def was_begun_by(self, cell: str, *releases: str) -> bool:
         """Return whether one of these releases of gossim, such as `0.5`, has entered any arm in a cell."""
-        for entry in self.entries_in([cell]):
-            with suppress(InputError):  # a damaged file is reported if it is needed
-                version = get_path(read_mapping(self._file(entry)), f"{ENVIRONMENT}.versions.gossim")
-                if str(version).startswith(tuple(f"{release}." for release in releases)):
-                    return True
-        return False
+        prefixes = tuple(f"{release}." for release in releases)
+        return any(str(each).startswith(prefixes) for each in self.recorded([cell], f"{ENVIRONMENT}.versions.gossim"))
 
     def environment_changes(self, entries: Iterable[Entry], has_work: bool) -> dict[Entry, list[str]]:
         """Return the entries whose results come from other packages, or from another device than new ones would.

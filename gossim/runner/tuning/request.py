@@ -13,12 +13,13 @@ import pandas as pd
 
 from ...analysis.controls.arms import rate_grids
 from ...analysis.significance import fewest_seeds
-from ...compat.stored_form import form_of_search, has_trials_of_0_6
+from ...compat.controls import UNTUNED_RATES
+from ...compat.stored_form import form_of_search, has_trials_up_to
 from ...errors import InputError
 from ...estimates.limits import require_feasible
-from ...formatting import counted
+from ...formatting import counted, listed
 from ...results import Results
-from ...scenario.overrides import plain_copy
+from ...scenario.overrides import LEARNING_RATE, plain_copy
 from ...scenario.scenario import Scenario
 from ...scenario.sources import Source
 from ...scenario.user_objects import with_names
@@ -149,14 +150,23 @@ class TuneOptions(NamedTuple):
         if self.controls:
             arms = scenario.arms
             scenario, notes = with_feasible_controls(scenario.trusted(), stored_in, self.limits, gradients=True)
-            rates = rate_grids(scenario, [name for name in scenario.arms if name not in arms or not over], over)
+            untuned = [name for name in arms if not _varies_rate(over, name)]
+            if over and untuned and has_trials_up_to(9, stored_in):
+                notes.append(UNTUNED_RATES.format(listed(untuned)))
+                untuned = []
+            rates = rate_grids(scenario, [name for name in scenario.arms if name not in arms or name in untuned], over)
         elif not over:
             rates = rate_grids(scenario, scenario.arms, over)
         search = Search(scenario, over | rates, self.seeds, self.metric)
-        search.is_from_0_6 = has_trials_of_0_6(stored_in)
+        search.is_from_0_6 = has_trials_up_to(6, stored_in)
         if self.limits:
             require_feasible_trials(search)
         return Prepared(search, search.keys if self.widen else rates, self.prune, notes)
+
+
+def _varies_rate(over: Values, arm: str) -> bool:
+    """Return whether a search has values for the learning rate of an arm, or for its whole optimizer."""
+    return any(key.removeprefix(f"arms.{arm}.") in (LEARNING_RATE, "optimizer") for key in over)
 
 
 def fewest_comparisons(scenario: Scenario, controls: bool) -> int:

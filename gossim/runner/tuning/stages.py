@@ -10,9 +10,10 @@ from typing import cast
 
 import pandas as pd
 
-from ...analysis.controls.arms import CONDITIONS, CONTROLS, rate_grids, with_controls
-from ...compat.controls import ControlRules03, ControlRules05, ControlRules06
-from ...compat.stored_form import first_stored_scenario, has_trials_of_0_6
+from ...analysis.controls.arms import CONDITIONS, CONTROLS, SYNC_ACCUMULATE, SYNC_NESTEROV, rate_grids, with_controls
+from ...analysis.controls.batches import shortened_schedule
+from ...compat.controls import ControlRules03, ControlRules05, ControlRules06, ControlRules09
+from ...compat.stored_form import first_stored_scenario, has_trials_up_to
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible, require_feasible_cluster
 from ...estimates.recorded_values import values_budget_of
@@ -172,7 +173,7 @@ def tune_rates(
         The scenario with the best rates, the trials of these rates, and warnings about the choice.
     """
     search = Search(scenario, rate_grids(scenario, names, {}), RATE_SEEDS, None)
-    search.is_from_0_6 = not force and has_trials_of_0_6(out)
+    search.is_from_0_6 = not force and has_trials_up_to(6, out)
     if limits:
         require_feasible_trials(search)
     stages = Stages(search, usable_directory(out), progress, force, limits, jobs, None, rerun, checkpoint_every_s)
@@ -233,17 +234,23 @@ def with_feasible_controls(
     before, now = (each.model_dump(mode="json", include=set(CONDITIONS)) for each in (stored, scenario))
     if before != now:  # the stored controls are for other conditions
         return controlled, notes
-    for rules in (ControlRules06, ControlRules05, ControlRules03):
+    for rules in (ControlRules09, ControlRules06, ControlRules05, ControlRules03):
         earlier, earlier_notes = with_controls(scenario, rules)
         if _controls_in(stored) == _controls_in(earlier):
             return earlier, [*earlier_notes, rules.CAVEAT]
     return controlled, notes
 
 
-def _controls_in(scenario: Scenario) -> dict[str, tuple[object, int]]:
-    """Return the algorithm and the workers of each control. The name of a trial begins with that of its arm."""
-    arms = {name.partition(" ")[0]: arm for name, arm in scenario.arms.items()}
-    return {name: (arm.algorithm, arm.workers) for name, arm in arms.items() if name in CONTROLS}
+def _controls_in(scenario: Scenario) -> dict[str, list[object]]:
+    """Return the settings of each control that releases differ in. The name of a trial begins with that of its arm."""
+    controls: dict[str, list[object]] = {}
+    for trial, arm in scenario.arms.items():
+        name = trial.partition(" ")[0]
+        if name in CONTROLS:
+            controls[name] = [arm.algorithm, arm.workers]
+            if name in (SYNC_ACCUMULATE, SYNC_NESTEROV):
+                controls[name] += [arm.until, shortened_schedule(arm, 1)]
+    return controls
 
 
 def require_feasible_trials(search: Search) -> None:

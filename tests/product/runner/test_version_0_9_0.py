@@ -62,7 +62,7 @@ def test_finished_work_is_shown_without_running(out):
     before = computed(out)
     assert before
     for _ in range(2):
-        repeat(out)
+        assert ("its baselines are older" in repeat(out)) == (out != "plain")
         assert computed(out) == before
 
 
@@ -87,3 +87,13 @@ def test_a_run_with_a_backup_worker_continues_from_its_checkpoint():
     results = gossim.run("unfinished/scenario.yaml", "unfinished", progress=progress)
     assert progress.resumed_after
     pd.testing.assert_frame_equal(results.probes, gossim.run(results.scenario).probes)
+
+
+def test_a_new_cell_gets_the_rules_of_the_stored_map(monkeypatch):
+    def stop(_store, next_stage, *_):
+        raise gossim.InputError(f"trial seeds: { {request.candidate().trial_seeds for request in next_stage()} }")
+
+    monkeypatch.setattr("gossim.decide.study.store.Store.complete", stop)
+    words = [*COMMANDS["bandwidth_map"], "bandwidth_map", "--jobs=1", "--vary=workers=3"]
+    assert "trial seeds: {2}" in gossim_command(*words, cwd=Path.cwd()).stderr
+    assert "trial seeds: {4}" in gossim_command(*words, "--force", cwd=Path.cwd()).stderr

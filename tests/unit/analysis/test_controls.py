@@ -8,11 +8,12 @@ import yaml
 import gossim
 from gossim.analysis.controls.arms import describe_control, with_controls
 from gossim.compat.controls import ControlRules03, ControlRules05
-from gossim.decide.map.entrants import entrants_of
+from gossim.compat.map_entrants import earlier_entrants
+from gossim.runner.tuning.request import TuneOptions
 from support.commands import gossim_command
 from support.scenarios import BASE
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.usefixtures("short_samples")]
 
 SLOW = {"time_s": 0.1, "stragglers": [{"workers": [0], "factor": 5}]}
 TASK = BASE | {"until": {"time_s": 2}, "target": {"train_loss": 0.05}, "repeats": 2, "compute": SLOW}
@@ -238,6 +239,36 @@ def test_gradients_are_accumulated_for_as_long_as_an_average_takes():
     assert results.summary().loc["sync_accumulate", "steps_per_s"] == pytest.approx(8)
 
 
+FOUR_STEPS_AWAY = {"compute": {"time_s": 0.125}, "network": {"latency_s": 0.5, "bandwidth_bytes_per_s": None}}
+
+
+@pytest.mark.parametrize("then", [{"name": "cosine", "over_steps": 40}, {"name": "milestones", "at_steps": [16, 32]}])
+@pytest.mark.parametrize("until", [{"steps": 48}, {"gradient_steps": 192}])
+def test_accumulation_keeps_the_samples_of_limits_and_schedules(until, then):
+    optimizer = {"learning_rate": 0.1, "schedule": {"name": "warmup", "over_steps": 8, "then": then}}
+    results = timed(**FOUR_STEPS_AWAY, until=until, optimizer=optimizer)
+    control = results.scenario.arms["sync_accumulate"]
+    assert control.accumulate * results.summary().loc["sync_accumulate", "gradient_steps"] == 192
+    for step in range(12):
+        assert control.optimizer.schedule.at(step, 0) == results.scenario.optimizer.schedule.at(4 * step, 0)
+
+
+@pytest.mark.parametrize("schedule", [{"name": "math:sqrt"}, {"name": "step", "over_steps": 1, "factor": 0.99}])
+def test_a_schedule_that_cannot_be_converted_is_named(schedule):
+    scenario = gossim.load(TASK | FOUR_STEPS_AWAY | {"optimizer": {"learning_rate": 0.1, "schedule": schedule}})
+    assert sum("schedule" in note for note in with_controls(scenario)[1]) == 1
+
+
+def test_a_search_over_another_key_also_tunes_the_rate_of_each_arm():
+    over = {"arms.first.algorithm.period": [2, 4], "arms.second.optimizer.learning_rate": [0.3, 0.4]}
+    arms = {"first": {"algorithm": {"name": "local_sgd", "period": 2}}, "second": "dpsgd", "third": "adpsgd"}
+    options = TuneOptions(over, 1, None, widen=False, prune=False, controls=True, limits=False)
+    values = options.prepare(gossim.load(TASK | {"arms": arms}), None, is_stored=False).search.values
+    rates = {arm: grids[f"arms.{arm}.optimizer.learning_rate"] for arm, grids in values.items()}
+    assert rates["first"] == rates["third"] == rates["one_worker"]
+    assert rates["second"] == [0.3, 0.4]
+
+
 BANDWIDTHS = {"up": [1e9, 100, 1e9, 1e9], "down": 1e9}
 ONE_SLOW_LINK = {
     "compute": {"time_s": 0.1},
@@ -265,7 +296,7 @@ def test_work_of_gossim_0_5_keeps_its_controls(command, sections, tmp_path, monk
     words = [*command.split(), "task.yaml", "--jobs=1", "--out=out"]
     with monkeypatch.context() as patch:
         patch.setattr(with_controls, "__defaults__", (ControlRules05,))
-        patch.setattr(entrants_of, "__defaults__", (ControlRules05,))
+        patch.setattr("gossim.decide.map.cells.entrants_of", lambda cluster: earlier_entrants(cluster, ControlRules05))
         assert gossim_command(*words, cwd=tmp_path).returncode == 0
     for file in tmp_path.glob("out/cells/*/*.json"):
         file.write_text(file.read_text().replace(gossim.__version__, "0.5.0.dev0"))

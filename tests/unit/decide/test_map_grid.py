@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import numpy as np
 import pytest
 
 from gossim import Scenario
+from gossim.analysis.controls.arms import with_controls
+from gossim.analysis.significance import Times
+from gossim.decide.map.decision import decided_row
 from gossim.decide.map.entrants import GOSSIP, LOCAL, SYNC, entrants_of
 from gossim.decide.map.grid import cell_scenario, default_grid, grid_over
 from gossim.decide.map.words import place_words
 from support.scenarios import BASE
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.usefixtures("short_samples")]
 
 SCENARIO = Scenario.parse(BASE | {"target": {"train_loss": 0.1}, "compute": {"time_s": 0.1}})
 
@@ -48,10 +52,11 @@ def test_latency_spaces_out_only_the_exchanges_that_wait(latency_s, bandwidth, p
     network = {"latency_s": latency_s, "bandwidth_bytes_per_s": bandwidth} | ({"sharing": "fair"} if bandwidth else {})
     (cluster,) = clusters(grid_over(SCENARIO, {"network": [network]}))
     entrants = entrants_of(cluster)
-    push, pairwise, quasi_global, overlapping = (
+    push, pull, pairwise, quasi_global, overlapping = (
         entrants.by_name[name].arm["algorithm"] for name in entrants.of(GOSSIP)
     )
     assert (push["push_probability"], pairwise["local_steps"]) == (probability, local_steps)
+    assert pull["pull_probability"] == 1 / local_steps
     assert quasi_global["local_steps"] == 2 * overlapping["local_steps"] == local_steps
 
 
@@ -71,3 +76,41 @@ def test_every_family_can_leave_out_the_slow_worker():
     entrants = entrants_of(cluster)
     for family in (GOSSIP, LOCAL, SYNC):
         assert any(entrants.by_name[name].arm.get("workers") == 3 for name in entrants.of(family))
+
+
+@pytest.mark.parametrize("stated", [None, 0.0, 0.5])
+def test_all_entrants_have_the_same_momenta(stated):
+    (cluster,) = clusters(grid_over(SCENARIO, {"workers": [2]}))
+    if stated is not None:
+        cluster = cluster.override({"optimizer.momentum": stated})
+    entrants = entrants_of(cluster).by_name
+
+    for name, entrant in entrants.items():
+        key = "algorithm.beta" if name == "qg_dsgdm" else "optimizer.momentum"
+        tried = [point[key] for axis in entrant.grid.others for point in axis.points]
+        assert tried == ([0, 0.6, 0.9, 0.97, 0.99] if stated is None else [])
+        assert entrant.grid.passes == 2
+    assert entrants["qg_dsgdm"].arm["algorithm"].get("beta") == stated
+
+
+def test_a_map_has_the_baselines_of_the_controls_and_survives_a_crash():
+    (cluster,) = clusters(grid_over(SCENARIO, {"network.latency_s": [0.3]}))
+    cluster = cluster.override({"faults": [{"name": "crash", "workers": [1], "at_s": 1}]})
+    entrants = entrants_of(cluster)
+    controls = with_controls(cluster)[0].written()["arms"]
+
+    assert entrants.by_name["sync_best"].arm == controls["sync_best"]
+    assert controls["sync_best"]["algorithm"].items() >= {"collective": "one_hop", "stop": False}.items()
+    assert entrants.by_name["local_delayed"].arm == controls["local_delayed"]
+    assert entrants.of(LOCAL) == ["local_sgd", "local_delayed"]
+    assert entrants.by_name["gosgd_pull"].arm["algorithm"]["timeout_s"] > 2 * 0.3
+
+
+@pytest.mark.parametrize(("lead", "rivals"), [(1.25, SYNC), (1.35, "")])
+def test_a_small_lead_is_a_tie_although_it_holds_in_every_seed(lead, rivals):
+    def times_of(family, seeds):
+        return Times(np.linspace(10, 11, seeds) * {GOSSIP: 1, SYNC: lead, LOCAL: 2}[family])
+
+    row = decided_row([GOSSIP, LOCAL, SYNC], [], times_of, 10)
+    assert (row["soonest"], row["rivals"], row["resolved"]) == (GOSSIP, rivals, not rivals)
+    assert row["lead"] == pytest.approx(lead)

@@ -244,7 +244,7 @@ def test_a_miss_does_not_lose_to_a_model_that_came_after_the_time_limit(end_s, o
 def test_a_lead_is_measured_against_the_best_synchronous_control():
     found = scores(sync_best=3 * BASE, sync_backup=BASE * NOISE, fast=BASE / 2, level=BASE, one_worker=BASE / 9)
     assert (leads(found).control, leads(found).winners) == ("sync_backup", ["fast"])
-    assert findings.against_synchronous(found).startswith("fast is shown to beat sync_backup; fast is 2.00 times")
+    assert findings.against_baselines(found).startswith("fast is shown to beat sync_backup; fast is 2.00 times")
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,26 @@
+"""The rules of the advice in gossim 0.9, under which advice that this release began continues."""
+
+from __future__ import annotations
+
+from typing import ClassVar
+
+from ..decide.advice.advisor import Advisor
+from ..decide.advice.selection import CandidateSelector
+from ..scenario.overrides import Sections
+
+
+class Selector09(CandidateSelector):
+    """Lets late workers abandon their steps, and keeps a schedule's steps when it accumulates gradients."""
+
+    LATE_WORKERS: ClassVar[Sections] = {}
+
+    def _with_shorter_schedule(self, arm: Sections, accumulated: int) -> Sections:
+        return arm
+
+
+class Advisor09(Advisor):
+    SELECTOR: ClassVar[type[CandidateSelector]] = Selector09
+    CAVEATS = (
+        "An earlier gossim began this advice, so its baselines are older: backup workers leave a stall at no cost, and "
+        "accumulation stretches a schedule in steps. To correct both, pass --force or another --out.",
+    )
