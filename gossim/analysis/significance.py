@@ -36,6 +36,9 @@ MAX_SEEDS = 1000
 ROUNDING = 1e-9
 """A relative difference below this may be a rounding error."""
 
+NEGLIGIBLE_ERROR = 1e-3
+"""This share of the larger median is added to errors before their logarithm, which would scatter widely near 0."""
+
 MAX_EXACT_SEEDS = 20
 """With more seeds, the Mann-Whitney test uses the normal approximation."""
 
@@ -281,6 +284,23 @@ def compare_times(arm: Times, reference: Times, comparisons: int = 1) -> Verdict
     if censored.outcome == found.outcome != "unresolved":
         return found
     return found._replace(outcome="unresolved")
+
+
+def compare_finals(values: np.ndarray, reference: np.ndarray, comparisons: int = 1) -> Verdict:
+    """Compare the final values of an arm with those of a reference, by their difference.
+
+    Errors and losses vary in proportion to their size, so the differences between a large and a small one are too
+    skewed for a t test. Unless a value is negative, their logarithms decide, and the interval agrees with that test.
+    """
+    found = verdict(values, reference, comparisons, ratio=False)
+    floor = NEGLIGIBLE_ERROR * max(median(values), median(reference))
+    if not 0 < floor < math.inf or (np.append(values, reference) <= -floor).any():
+        return found
+
+    outcome = verdict(values + floor, reference + floor, comparisons).outcome
+    low = (np.maximum if outcome == "higher" else np.minimum)(found.low, 0.0)
+    high = (np.minimum if outcome == "lower" else np.maximum)(found.high, 0.0)
+    return found._replace(low=float(low), high=float(high), outcome=outcome)
 
 
 def standings(by_arm: Mapping[str, Times], reference: str | None = None) -> list[Standing]:

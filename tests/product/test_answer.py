@@ -264,6 +264,7 @@ def test_the_best_arm_is_named_although_one_of_its_seeds_collapsed():
 def test_the_differences_of_two_arms_include_the_learning_rate():
     rare = {"algorithm": {"name": "gosgd_pull", "pull_probability": 0.1}, "optimizer": {"learning_rate": 0.1}}
     text = lead(run(arms={"pull": PULL, "rare": rare}, repeats=1))
+    assert "pull and rare differ in" in text
     assert "pull_probability (0.5 vs 0.1)" in text
     assert "learning_rate (0.5 vs 0.1)" in text
 
@@ -305,3 +306,21 @@ def test_a_stored_run_knows_that_its_model_only_predicts_the_mean(tmp_path):
     gossim.run(SCENARIO | changes | {"optimizer": {"learning_rate": 0.1}}, tmp_path / "run", figures=False)
     table.unlink()
     assert "did not beat a constant prediction" in lead(gossim.Results.open(tmp_path / "run"))
+
+
+def test_written_arms_meet_the_baseline_of_their_own_cluster():
+    easy = {f"{name}_easy": arm | {"compute": {"stragglers": []}} for name, arm in SCENARIO["arms"].items()}
+    text = str(run(arms=easy | SCENARIO["arms"], repeats=4))
+    assert re.match(r"pull reaches [^,]*, \S+ faster than allreduce\.", text)
+    assert "× faster" in row(text, "pull")
+    assert "vs its baseline" in text
+    assert "Baselines: allreduce_easy for pull_easy; allreduce for pull." in text
+
+
+def test_a_silent_loser_and_a_slow_ring_are_named():
+    arms = {"allreduce": "allreduce", "sgd": {"algorithm": "sgd", "optimizer": {"learning_rate": 0.02}}}
+    network = SCENARIO["network"] | {"latency_s": 0.05}
+    text = " ".join(str(run(arms=arms, network=network, repeats=1, target=None)).split())
+    assert "The workers of sgd never communicate" in text
+    assert "in a ring without overlap" in text
+    assert " ring" not in str(run())

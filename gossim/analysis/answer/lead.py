@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
+from itertools import islice
 
 from ...formatting import counted, joined, listed
 from ..coarse_probes import coarse_probes
 from ..diagnosis import Finding, diagnose
 from ..samples import samples_at, why_uncounted
 from ..significance import median
-from ..verdicts.baselines import base_name
 from ..verdicts.causes import NOTABLE_SHARE, differing_settings, slow_single_worker, where_time_went
 from ..verdicts.pair import COARSE_RESOLUTION, Pair, format_ratio
 from ..verdicts.sentences import further_sentences
@@ -18,6 +18,9 @@ from .scores import THROUGHPUT, Scores, number, unconfirmed_seeds, words
 
 WORSE_OWN_MODELS = 1.25
 """The winner's own models undermine its lead if their loss is this many times that of its rival's."""
+
+MAX_ABLATIONS = 3
+"""With more ablations than this, only the table has their verdicts."""
 
 UNEQUAL_SAMPLES = 1.3
 """Final scores get a note if one arm has trained on more than this many times the samples of the other."""
@@ -29,12 +32,14 @@ def lead(scores: Scores) -> list[str]:
     lines = list(_premises(scores))
     if not scores.order or not math.isfinite(scores.median(scores.order[0], scores.measure)):
         return [*lines, "No arm has a usable result.", *_diagnosis(findings)]
-    if pair := next(filter(None, map(scores.against_baseline, scores.contenders)), None):
-        lines += [_verdict(scores, pair), *_coarse_probes(scores), *_doubts(scores, pair)]
+    if pairs := _reported_pairs(scores):
+        pair, *further = pairs
+        lines += [_verdict(scores, pair), *_last_arm(scores, pair), *_coarse_probes(scores), *_doubts(scores, pair)]
         if not any(finding.arm in pair.names for finding in findings):
             lines += _reasons(scores, pair)
-        lines += [_verdict(scores, variant) for variant in _variants(scores, pair)]
         lines += _other_arms(scores, pair)
+        for other in further:
+            lines.append(" ".join([_verdict(scores, other), *_differences(scores, other)]))
     else:
         lines += [f"{_result(scores, scores.order[0])}.", *_coarse_probes(scores), *_silence(scores, scores.order[0])]
     lines += [*_untrained_leader(scores), *_unconfirmed(scores)]
@@ -53,13 +58,32 @@ def _premises(scores: Scores) -> Iterator[str]:
         yield f"No arm reaches {scenario.target.words}{seeds}."
 
 
-def _variants(scores: Scores, main: Pair) -> Iterator[Pair]:
-    """Repeat the comparison at each other value of `vary`."""
-    for arm in scores.arms:
-        pair = scores.against_baseline(arm) if arm in scores.order else None
-        is_variant = pair and base_name(arm) == base_name(main.names[0]) and pair.names[1] != main.names[1]
-        if pair and is_variant and math.isfinite(min(pair.medians.values())):
-            yield pair
+def _reported_pairs(scores: Scores) -> list[Pair]:
+    """Return one comparison for each set of conditions, starting with the main one."""
+    pairs = []
+    for contest in scores.baselines.contests:
+        pairs += islice(filter(None, map(scores.against_baseline, contest.contenders)), 1)
+    if len(scores.baselines.ablations) <= MAX_ABLATIONS:
+        pairs += filter(None, map(scores.against_baseline, scores.baselines.ablations))
+
+    # A win over an arm that sends nothing says little, and a contest among controls nothing about the user's arms.
+    pairs.sort(key=lambda pair: (pair.names[0] in scores.controls, _ordered(pair)[1] in scores.silent))
+    return pairs[:1] + [pair for pair in pairs[1:] if math.isfinite(min(pair.medians.values()))]
+
+
+def _rivals(scores: Scores, pair: Pair) -> list[str]:
+    """Return the arms that run under the conditions of a pair, best first."""
+    contests = (contest.arms for contest in scores.baselines.contests if pair.names[0] in contest.arms)
+    return next(contests, _ordered(pair))
+
+
+def _last_arm(scores: Scores, pair: Pair) -> Iterator[str]:
+    """Name the worst arm if the baseline is only the runner-up, because the best two do not show the range."""
+    rivals = [arm for arm in _rivals(scores, pair) if arm not in scores.silent]
+    if len(rivals) <= 2 or scores.synchronous.intersection(rivals) or rivals[-1] in pair.names:
+        return
+    if max(pair.medians.values()) < scores.comparison.place(rivals[-1], scores.measure)[1] < math.inf:
+        yield f"In last place, {_result(scores, rivals[-1])}."
 
 
 def _ordered(pair: Pair) -> list[str]:
@@ -132,19 +156,26 @@ def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
             f"every {coarse}. For a fair comparison, set one probe.every_s for both."
         )
 
+    yield from _differences(scores, pair)
+
+
+def _differences(scores: Scores, pair: Pair) -> Iterator[str]:
+    """Yield what distinguishes two arms, apart from the names of their algorithms."""
+    winner, loser = _ordered(pair)
     yield from _silence(scores, winner)
+    yield from _silence(scores, loser)
 
     # The note below the table covers a rate that differs alone, but a list of differences must be complete.
-    differs_beyond_rate = differing_settings(arms[winner], arms[loser], with_rate=False)
-    settings = differing_settings(arms[winner], arms[loser])
-    if settings and differs_beyond_rate and not {winner, loser} & {*scores.controls}:
-        yield settings
+    arms = scores.scenario.arms
+    is_with_control = {winner, loser} & {*scores.controls} and pair.names[0] not in scores.baselines.ablations
+    if differing_settings(arms[winner], arms[loser], with_rate=False) and not is_with_control:
+        yield f"{winner} and {loser} differ in {differing_settings(arms[winner], arms[loser])}."
 
 
 def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:
     """Yield what the remaining arms add to the verdict. Each sentence names its arms."""
     winner, _ = _ordered(pair)
-    best = scores.order[0]
+    best, *others = _rivals(scores, pair)
     shown = {number(scores.median(arm, scores.measure)) for arm in (best, winner)}
     if best not in pair.names and len(shown) > 1:
         yield f"The best median is another arm's: {_result(scores, best)}."
@@ -164,7 +195,7 @@ def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:
             yield slow
             break
 
-    silent = (arm for arm in scores.order[1:] if arm not in pair.names and scores.median(arm, "bytes_sent") == 0)
+    silent = (arm for arm in others if arm not in pair.names and scores.median(arm, "bytes_sent") == 0)
     for arm in () if scores.controls or scores.final == THROUGHPUT else silent:
         against = scores.pair(winner, arm)
         if against and against.verdict.outcome == "unresolved" and not against.verdict.seeds_needed:
@@ -204,7 +235,7 @@ def _unconfirmed(scores: Scores) -> Iterator[str]:
 
 
 def _silence(scores: Scores, arm: str) -> Iterator[str]:
-    if scores.scenario.arms[arm].workers > 1 and scores.median(arm, "bytes_sent") == 0:
+    if arm in scores.silent:
         yield f"The workers of {arm} never communicate."
 
 

@@ -11,15 +11,14 @@ import pandas as pd
 
 from ...formatting import format_3_digits
 from ...problems.scoring.metrics import of_mean_model
-from ...scenario.arm import Arm
 from ...scenario.scenario import Scenario
 from ...tables.run_data import RunData
-from ..controls.arms import controls_in, unequal_sections
+from ..controls.arms import controls_in
 from ..scored_model import arms_with_output
 from ..significance import median
 from ..summary import TIME_TO_TARGET
 from ..target import is_higher_better, is_met
-from ..verdicts.baselines import base_name, contenders_and_baseline, synchronous_arms
+from ..verdicts.baselines import Baselines, synchronous_arms
 from ..verdicts.factors import lacks
 from ..verdicts.pair import Pair
 from ..verdicts.paired import RunComparison
@@ -36,8 +35,8 @@ class Scores:
         final: The column that compares the arms at the end: a loss, an error, or the `THROUGHPUT` without gradients.
         measure: The column that decides. It is the time to the target if some arm has one, and otherwise `final`.
         order: The arms that have learned and can be compared with each other, best first.
-        baseline: The best control that communicates, or else the best synchronous arm, or else the runner-up.
-        contenders: The arms that may be compared with it in the first line, in order of preference.
+        silent: The arms that have several workers, but sent nothing.
+        baselines: The arm with which each one is compared.
     """
 
     def __init__(self, results: RunData):
@@ -64,31 +63,20 @@ class Scores:
         self.measure = self.comparison.time if self.is_timed else self.final
 
         self.pair = cache(self._pair)
-        self.reference = cache(self._reference)
         comparable = [arm for arm in trained if arm == self.first or self.pair(self.first, arm)]
         self.order = sorted(comparable, key=lambda arm: (self.comparison.place(arm, self.measure), arm))
-        self.contenders, baseline = contenders_and_baseline(self.scenario, self.order, set(synchronous_arms(results)))
-        self.baseline = baseline or self.first
+        several = [arm for arm in self.arms if self.scenario.arms[arm].workers > 1]
+        self.silent = [arm for arm in several if self.median(arm, "bytes_sent") == 0]
+        self.synchronous = set(synchronous_arms(results))
+        self.baselines = Baselines(self.scenario, self.order, self.synchronous, self.silent)
 
     def _mismatches(self, arm: str) -> int:
         """Count the losses of other arms that cannot be compared with those of this one."""
         losses = filter(self.scenario.unlike, ("train_loss", "test_loss"))
         return sum(bool(self.scenario.unlike(loss, (arm, other))) for loss in losses for other in self.arms)
 
-    def _reference(self, arm: str) -> str | None:
-        """Return the baseline for an arm. If `vary` has made several, it is the best one on the arm's cluster."""
-        variants = [other for other in self.order if base_name(other) == base_name(self.baseline)]
-        if len(variants) in (0, 1, len(self.order)):
-            return self.baseline
-        arms = self.scenario.arms
-        with_same_values = [other for other in variants if _varied_values(other) <= _varied_values(arm)]
-        on_same_cluster = [other for other in variants if not unequal_sections(arms[arm], arms[other])]
-        if not with_same_values:
-            return next(iter(on_same_cluster), None)
-        return next(other for other in variants if _conditions(arms[other]) == _conditions(arms[with_same_values[0]]))
-
     def against_baseline(self, arm: str) -> Pair | None:
-        reference = self.reference(arm)
+        reference = self.baselines.of(arm)
         return self.pair(arm, reference) if reference and reference != arm else None
 
     def _final_measure(self) -> str:
@@ -159,14 +147,6 @@ def why_no_time(scenario: Scenario, tasks: pd.DataFrame, time: str) -> str:
     """Return the word that a table shows for tasks without a median in the column `time`."""
     is_unconfirmed = 0 < unconfirmed_seeds(scenario, tasks) == tasks[time].isna().sum()
     return "unconfirmed" if is_unconfirmed else error_of(tasks, time) or "missed"
-
-
-def _conditions(arm: Arm) -> dict[str, Any]:
-    return arm.model_dump(exclude={"algorithm": True, "probe": True, "optimizer": {"learning_rate"}})
-
-
-def _varied_values(arm: str) -> set[str]:
-    return set(arm.partition(" (")[2].removesuffix(")").split(", "))
 
 
 def words(column: str) -> str:

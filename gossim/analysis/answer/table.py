@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator
 
-from ...formatting import byte_unit, counted, listed
+from ...formatting import byte_unit, counted, format_share, joined, listed
 from ...optimizers.schedules import Scheduler
 from ...problems.scoring.metrics import of_mean_model
 from ...scenario.defaults import NO_CLUSTER_NOTE
@@ -17,8 +17,10 @@ from ..controls.arms import MEANINGS
 from ..logged import logged_name
 from ..shown_table import VISIBLE_CHARGE, ShownTable
 from ..summary import TIME_TO_TARGET
-from ..verdicts.baselines import base_name
+from ..verdicts.causes import time_shares
+from ..verdicts.conditions import base_name
 from ..verdicts.pair import Pair, format_ratio
+from .lead import MAX_ABLATIONS
 from .scores import THROUGHPUT, Scores, number, why_no_time, words
 
 Columns = dict[str, list[str]]
@@ -28,6 +30,10 @@ DISTANCE = "consensus\ndistance"
 OWN = "own\nmodels"
 LONGEST_REFERENCE = 18
 BASELINE = "baseline"
+OWN_BASELINE = "its baseline"
+
+LONG_SENDING = 0.25
+"""From this share of a baseline's time on, its collective affects the conclusion."""
 
 
 def table_of(scores: Scores, width: int) -> ShownTable:
@@ -59,10 +65,8 @@ def _main_columns(scores: Scores) -> Columns:
     if scores.is_timed:
         columns["time to\ntarget"] = [_time(scores, arm) for arm in scores.arms]
 
-    references = set(filter(None, map(scores.reference, scores.arms)))
-    reference = base_name(scores.baseline) if len(references) > 1 else scores.baseline
     interval = "95% CI" if scores.is_timed else "difference, 95% CI"
-    columns[f"vs {reference if len(reference) <= LONGEST_REFERENCE else 'the baseline'}\n({interval})"] = [
+    columns[f"vs {_baseline_name(scores) or OWN_BASELINE}\n({interval})"] = [
         _versus(scores, arm) for arm in scores.arms
     ]
 
@@ -79,6 +83,14 @@ def _main_columns(scores: Scores) -> Columns:
     if scores.scenario.target and not scores.is_timed:
         columns[_heading(scores.scenario.target.measure)] = _medians(scores, scores.scenario.target.measure)
     return columns
+
+
+def _baseline_name(scores: Scores) -> str | None:
+    """Return a short name that is true of the baseline of every row, if there is one."""
+    names = set(filter(None, map(scores.baselines.of, scores.arms)))
+    if len(names) > 1 and not scores.baselines.ablations:
+        names = set(map(base_name, names))
+    return next((name for name in names if len(names) == 1 and len(name) <= LONGEST_REFERENCE), None)
 
 
 def _further_columns(scores: Scores) -> Columns:
@@ -119,8 +131,8 @@ def _time(scores: Scores, arm: str) -> str:
 
 def _versus(scores: Scores, arm: str) -> str:
     """Say how an arm compares with its baseline."""
-    if scores.reference(arm) in (arm, None):
-        return BASELINE if scores.reference(arm) else "–"
+    if scores.baselines.of(arm) in (arm, None):
+        return BASELINE if scores.baselines.of(arm) else "–"
     pair = scores.against_baseline(arm)
     if pair is None:
         return "not comparable"
@@ -158,7 +170,7 @@ def _ratio(ratio: float) -> str:
 
 
 def _two_digits(value: float) -> str:
-    return number(value) if abs(value) >= 100 else f"{value:.2g}"
+    return number(value) if abs(value) >= 100 else f"{value:z.2g}"
 
 
 def _interval(pair: Pair, convert: Callable[[float], float], formatter: Callable[[float], str]) -> str:
@@ -170,6 +182,7 @@ def _interval(pair: Pair, convert: Callable[[float], float], formatter: Callable
 
 def _notes(scores: Scores, columns: Columns) -> Iterator[str]:
     """Yield the paragraphs below the table."""
+    yield " ".join(_about_baselines(scores, columns))
     has_losses = scores.runs["train_loss"].count()
     yield " ".join([*_about_statistics(scores, columns), *(_about_rates(scores) if has_losses else ())])
     if has_losses:
@@ -178,6 +191,28 @@ def _notes(scores: Scores, columns: Columns) -> Iterator[str]:
     yield " ".join(_about_late_workers(scores))
     if scores.controls:
         yield f"Controls: {'; '.join(f'{name} {MEANINGS[name]}' for name in scores.controls)}."
+
+
+def _about_baselines(scores: Scores, columns: Columns) -> Iterator[str]:
+    compared: dict[str, list[str]] = {}
+    for pair in filter(None, map(scores.against_baseline, scores.arms)):
+        compared.setdefault(pair.names[1], []).append(pair.names[0])
+    if len(compared) > 1 and any(OWN_BASELINE in heading for heading in columns):
+        yield f"Baselines: {'; '.join(f'{baseline} for {joined(arms)}' for baseline, arms in compared.items())}."
+    if len(scores.baselines.ablations) > MAX_ABLATIONS:
+        yield f"{listed(scores.baselines.ablations)} differ from their baselines in the cluster or the task."
+
+    for baseline in compared:
+        options = scores.scenario.arms[baseline].algorithm.model_dump()
+        is_plain_ring = get_path(options, "collective.name") == "ring" and not options.get("buckets")
+        if not is_plain_ring or baseline in scores.controls or baseline not in scores.synchronous:
+            continue
+        if (share := time_shares(scores.results, baseline).get("sending", 0)) >= LONG_SENDING:
+            yield (
+                f"{baseline} sends for {format_share(share)} of its time, in a ring without overlap; another "
+                "`collective`, or `buckets`, may be faster."
+            )
+            return
 
 
 def _about_late_workers(scores: Scores) -> Iterator[str]:

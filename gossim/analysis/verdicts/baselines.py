@@ -1,14 +1,16 @@
-"""Find the baseline among the arms of a run."""
+"""Choose the baseline of each arm of a run."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import NamedTuple
 
 from ...algorithms.allreduce import AllReduce
 from ...scenario.scenario import Scenario
 from ...sim.core.summary import Observed
 from ...tables.run_data import RunData
 from ..controls.arms import WITHOUT_COMMUNICATION, controls_in
+from .conditions import Conditions, base_name
 
 
 def synchronous_arms(results: RunData) -> Iterator[str]:
@@ -26,25 +28,68 @@ def synchronous_in(scenario: Scenario, records: Mapping[str, Observed]) -> Itera
 
 
 def synchronous_baseline(results: RunData) -> str | None:
-    return next(synchronous_arms(results), None)
+    """Return the synchronous arm whose conditions are closest to those of the first arm."""
+    conditions = Conditions(results.scenario)
+    first = next(iter(results.scenario.arms))
+    return min(synchronous_arms(results), key=lambda arm: conditions.distance(first, arm), default=None)
 
 
-def contenders_and_baseline(
-    scenario: Scenario, order: Sequence[str], synchronous: Collection[str]
-) -> tuple[list[str], str | None]:
-    """Return the arms in the order in which to report them, and their baseline. `order` has the best arm first.
+class Contest(NamedTuple):
+    """The `arms` under equal conditions, best first, their `baseline`, and the others in the order of reporting."""
 
-    The baseline is the best control that communicates, or else the best synchronous arm, or else the runner-up.
+    arms: list[str]
+    baseline: str
+    contenders: list[str]
+
+
+class Baselines:
+    """The comparisons that answer a run.
+
+    Args:
+        scenario: The scenario of the run.
+        order: The arms that can be compared, best first.
+        synchronous: The synchronous arms.
+        silent: The arms that have several workers, but sent nothing.
+
+    Attributes:
+        contests: One for each group of arms under equal conditions, starting with the shared conditions.
+        ablations: The arms that are alone under their conditions.
     """
-    controls = controls_in(scenario)
-    contenders = sorted(order, key=lambda arm: (arm in controls, scenario.arms[arm].workers == 1, arm in synchronous))
-    communicating = [arm for arm in order if arm in controls and arm not in WITHOUT_COMMUNICATION]
-    others = contenders[1:]
-    other_names = [arm for arm in others if base_name(arm) != base_name(contenders[0])]
-    baselines = [*communicating, *(arm for arm in other_names if arm in synchronous), *other_names, *others, *order]
-    return contenders, next(iter(baselines), None)
 
+    def __init__(
+        self, scenario: Scenario, order: Sequence[str], synchronous: Collection[str], silent: Collection[str] = ()
+    ):
+        self._arms = scenario.arms
+        self._controls = controls_in(scenario)
+        self._synchronous = synchronous
+        self._silent = silent
+        self._conditions = Conditions(scenario)
 
-def base_name(arm: str) -> str:
-    """Return the name of an arm without the values that `vary` appends, as in `name (key=value)`."""
-    return arm.partition(" (")[0] if "=" in arm else arm
+        # If no two arms share their conditions, then the conditions themselves are what the run compares.
+        groups = [group for group in self._conditions.groups(order, synchronous) if len(group) > 1]
+        self.contests = [self._contest(group) for group in groups or [list(order)] if group]
+        self._baselines = {arm: contest.baseline for contest in self.contests for arm in contest.arms}
+        self.ablations = [arm for arm in order if arm not in self._baselines]
+
+    def _contest(self, order: list[str]) -> Contest:
+        """The baseline is the best control that communicates, or the best synchronous arm, or else the runner-up."""
+
+        def priority(arm: str) -> tuple[bool, ...]:
+            return arm in self._controls, self._arms[arm].workers == 1, arm in self._synchronous
+
+        contenders = sorted(order, key=priority)
+        best, *others = contenders
+        controls = [arm for arm in order if arm in self._controls and arm not in WITHOUT_COMMUNICATION]
+        other_names = [arm for arm in others if base_name(arm) != base_name(best)]
+        synchronous = [arm for arm in other_names if arm in self._synchronous]
+        baseline = min([*controls, *synchronous, *other_names, *others, best], key=lambda arm: arm in self._silent)
+        return Contest(order, baseline, [arm for arm in contenders if arm != baseline])
+
+    def of(self, arm: str) -> str | None:
+        """Return an arm's baseline. That of an ablation is the closest arm, if possible with the same algorithm."""
+        if arm in self._baselines:
+            return self._baselines[arm]
+        algorithm = self._arms[arm].algorithm
+        twins = [other for other in self._baselines if self._arms[other].algorithm == algorithm]
+        candidates = twins if twins and arm in self.ablations else self._baselines.values()
+        return min(candidates, key=lambda other: self._conditions.distance(arm, other), default=None)

@@ -133,7 +133,7 @@ def differing_settings(first: Arm, second: Arm, with_rate: bool = True) -> str |
     found = list(_differences("", *sections))
     if len(found) > MAX_SETTINGS:
         found[MAX_SETTINGS - 1 :] = [f"{len(found) - MAX_SETTINGS + 1} more settings"]
-    return f"They differ in {joined(found)}." if found else None
+    return joined(found) if found else None
 
 
 def _differences(key: str, first: Any, second: Any) -> Iterator[str]:

@@ -15,7 +15,7 @@ from ...tables.run_data import RunData
 from ..comparison import finished_tasks
 from ..controls.arms import WITHOUT_COMMUNICATION, controls_in
 from ..diagnosis import unraised, untrained_arms
-from ..significance import Times, Verdict, compare_times, ended_early, median, verdict
+from ..significance import Times, Verdict, compare_finals, compare_times, ended_early, median
 from ..summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed_with_notes
 from ..target import is_higher_better, missed_until_s, resolution_s
 from .communication import AgainstControls, against_controls
@@ -89,7 +89,7 @@ class PairedTasks:
                 return Verdict(math.nan, math.nan, math.nan, outcome, found.seeds_needed)
             return found
         values, others = (self.signed(rows, measure) for rows in self.paired(arm, reference))
-        return verdict(values, others, comparisons, ratio=False)
+        return compare_finals(values, others, comparisons)
 
     def ended_early(self, first: str, second: str, measure: str) -> bool:
         """Return whether one of two arms ended without the target before the other had its model."""

@@ -14,7 +14,7 @@ from ...settings import AGREEMENT
 from ...tables.sweep_data import SweepData
 from ..significance import ROUNDING, median
 from ..summary import TIME_TO_MODEL, TIME_TO_TARGET
-from .baselines import contenders_and_baseline, synchronous_in
+from .baselines import Baselines, synchronous_in
 from .paired import PairedTasks
 
 ENDED = ("complete", "diverged")
@@ -36,7 +36,8 @@ def sweep_baseline(results: SweepData) -> str | None:
     pooled = PairedTasks(scenario, pd.concat(tasks.runs for tasks in points), points[0].time)
     arms = [arm for arm in pooled.runs["arm"].unique() if measures_target(scenario, arm)]
     order = sorted(arms, key=lambda arm: (pooled.place(arm, pooled.time), arm))
-    return contenders_and_baseline(scenario, order, set(synchronous_in(scenario, {})))[1]
+    contests = Baselines(scenario, order, set(synchronous_in(scenario, {}))).contests
+    return contests[0].baseline if contests else None
 
 
 def median_speedups(results: SweepData) -> pd.DataFrame:
