@@ -5,7 +5,7 @@ A scenario may come from another person, and importing a module that it names ex
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import NamedTuple
@@ -17,10 +17,12 @@ class Trust(NamedTuple):
     Attributes:
         imports: Whether the modules that it names as `package.module:name` may be imported, which runs their code.
         files: Whether the files that it names may be opened.
+        downloads: Whether built-in data sets may be downloaded.
     """
 
     imports: bool = True
     files: bool = True
+    downloads: bool = True
 
 
 OWN = Trust()
@@ -42,6 +44,15 @@ def trusting(trust: Trust) -> Iterator[None]:
         yield
     finally:
         _current.reset(token)
+
+
+def downloader() -> Callable[..., None] | None:
+    """Return the argument of that name for `pooch.retrieve`, which calls it only for a file that is not cached."""
+
+    def refuse(*_: object) -> None:
+        raise OSError("this command downloads nothing")
+
+    return None if current_trust().downloads else refuse
 
 
 IMPORT_HINT = "if you trust it, use --import, or imports=True in Results.open"

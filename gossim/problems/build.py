@@ -131,6 +131,8 @@ def _require_defined_metrics(problem: SupervisedProblem) -> None:
     for name in problem.metric_names.values():
         if problem.objective.for_metric(name, prediction) is None:
             rule = "is not defined for the outputs of this model and its targets"
+            if prediction.returned is not None:
+                rule += "; a custom metric f(outputs, targets) gets all outputs, as the loss does"
             if problem.objective.convention.is_ragged:
                 rule = "needs targets of the same shape in all batches; pad them to one length, or remove this metric"
             raise InputError(f"problem.metrics = {name}: {rule}")

@@ -113,7 +113,8 @@ def _unfollowed_in_training(arm: Arm, loader: LoaderOptions) -> Iterator[str]:
     if loader.replacement != (problem.sampling == "with_replacement"):
         yield f"sampling is {problem.sampling}"
     elif not loader.shuffle and getattr(partition, "shuffle", True):
-        yield "the samples are shuffled (for shuffle=False, set `partition: {name: disjoint, shuffle: false}`)"
+        hint = " (for shuffle=False, set `partition: {name: disjoint, shuffle: false}`)"
+        yield f"the samples are shuffled{hint if partition.name in ('iid', 'disjoint') else ''}"
     if partition.name == "iid" and problem.sampling == "shuffled" and arm.workers > 1:
         yield "an epoch repeats samples, because every worker has all (to divide them, set `partition: disjoint`)"
 
@@ -121,6 +122,7 @@ def _unfollowed_in_training(arm: Arm, loader: LoaderOptions) -> Iterator[str]:
     batches = [divmod(count, size) for count, size in zip(counts, arm.batch_sizes, strict=True)]
     if any(rest for _, rest in batches) and problem.sampling == "shuffled" and not problem.reshuffle_every:
         keeps_short = not loader.drop_last and len(set(arm.batch_sizes)) == 1
-        every = min(whole + (keeps_short and rest > 1) for whole, rest in batches)
+        every, *longer = sorted({whole + (keeps_short and rest > 1) for whole, rest in batches})
         remedy = f"set problem.reshuffle_every={every}" if every else "lower the batch size"
-        yield f"a minibatch may span two epochs (for drop_last={loader.drop_last}, {remedy})"
+        hint = "" if longer else f" (for drop_last={loader.drop_last}, {remedy})"  # it would cut longer epochs short
+        yield f"a minibatch may span two epochs{hint}"

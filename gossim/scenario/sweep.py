@@ -37,7 +37,7 @@ from .scenario import Scenario
 from .unused import unused_settings
 from .user_objects import with_names
 from .vary import with_common_probes
-from .warnings import scenario_warnings
+from .warnings import partition_inputs, scenario_warnings
 from .yaml_file import read_scenario
 
 FIXED = {
@@ -165,6 +165,8 @@ class Sweep:
             with trusting(point.scenario.trust):
                 occurrences += [(warning, point.values) for warning in scenario_warnings(point.scenario)]
         messages = group_messages(occurrences, len(self.points))
+        across_points = map(str, partition_inputs([point.scenario for point in self.points]))
+        messages += [message for message in across_points if message not in messages]
         for arm, measure in itertools.product(self.scenario.arms, SPLIT_LOSSES):
             with trusting(self.scenario.trust):
                 differs = unlike(measure, [(point, point.scenario.arms[arm]) for point in self.points])

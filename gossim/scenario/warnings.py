@@ -22,6 +22,7 @@ from ..errors import MANY, InputError, RunError
 from ..files import trust
 from ..optimizers.schedules import Scheduler
 from ..problems.data._base import ReadSpec
+from ..problems.data.csv import CSV
 from ..problems.scoring.metrics import MaskedMetric
 from ..readers.from_file import FromFile
 from ..readers.matrices.labels import LabelsWorkers, label_conflicts
@@ -55,6 +56,7 @@ def scenario_warnings(scenario: Compared) -> list[Violation]:
         *(_in_arms(scenario, _cautions) if trust.current_trust().files else ()),
         *(_in_arms(scenario, _scheduler_unit) if trust.current_trust().files else ()),
         *(_in_arms(scenario, loader_warnings) if trust.current_trust().files else ()),
+        *partition_inputs([scenario]),
         *_large_problem_defaults(scenario),
         *_in_arms(scenario, _without_effect),
         *_in_arms(scenario, _bucket_warnings),
@@ -77,6 +79,19 @@ def log_warnings(warnings: list[str]) -> None:
     """Log warnings to the `gossim` logger. By default, Python prints them on the standard error stream."""
     for warning in warnings:
         logging.getLogger("gossim").warning("%s", warning)
+
+
+def partition_inputs(scenarios: Sequence[Compared]) -> Iterator[Violation]:
+    """Name the columns of a CSV file that partition the data of some compared arms, and are inputs in others."""
+    specs = [arm.problem.data for scenario in scenarios for arm in scenario.arms.values() if arm.problem]
+    uses = dict.fromkeys((data.file, data.partition.groups) for data in specs if isinstance(data, CSV))
+    for file, column in uses:
+        if column and sum(other == file for other, _ in uses) > 1:
+            rule = (
+                f"the column '{column}' of {file} is an input wherever it is not the partition, so those models know "
+                "more; for a fair comparison, give them a file without it"
+            )
+            yield Violation(("problem", "data"), None, rule)
 
 
 def _large_problem_defaults(scenario: Compared) -> Iterator[Violation]:

@@ -17,7 +17,7 @@ from ...limits import SPLIT_SAMPLES
 from ...schema.violations import short
 from ..task import Task
 from ._base import TEST_SHARE
-from ._columns import column_ranks
+from ._columns import column_ranks, respellings
 from ._conversion import is_mapped
 from ._dataset import Dataset, torch_type
 from ._fields import fields_of, main_field
@@ -83,14 +83,14 @@ def from_arrays(
         InputError: If the shapes, dtypes or values of the arrays are invalid for the task type.
     """
     train_x, train_y = _validate_split(place, "train", *train, task)
+    notes = tuple(note for name, values in columns.items() for note in respellings(place, name, values))
     columns = {name: column_ranks(place, name, values, len(train_y)) for name, values in columns.items()}
-    notes: tuple[str, ...] = ()
     given_samples = len(train_y)
     kept = None
     if test is None:
         train_y = np.asarray(train_y, np.int64) if is_mapped(train_y) else train_y
         kept, held_out = _test_split(place, train_x)
-        notes = _leak_notes(place, train_x, task)
+        notes += _leak_notes(place, train_x, task)
         test_x = subset(train_x, held_out)
         test_y = subset(train_y, held_out)
         train_x = subset(train_x, kept)
@@ -116,8 +116,15 @@ def from_arrays(
     else:
         data = Dataset(train_x, train_y, test_x, test_y)
     data = _with_vocabulary(place, data) if task == "tokens" else data
-    data = replace(data, rows=kept, given_samples=given_samples)
+    data = replace(data, rows=kept, given_samples=given_samples, narrow_inputs=_narrow_inputs(train[0], task))
     return _with_declared_classes(place, replace(data, columns=columns, notes=(*data.notes, *notes)))
+
+
+def _narrow_inputs(inputs: Any, task: Task) -> dict[str, str]:
+    """Return `Dataset.narrow_inputs`. Sequences of tokens are narrow only to save space, so they are left out."""
+    fields = fields_of("", np.asarray(seen(inputs)[:1]))
+    integers = {key: x.dtype for key, x in fields.items() if x.dtype.kind in "iu" and (task != "tokens" or x.ndim > 2)}
+    return {key: dtype.name for key, dtype in integers.items() if dtype.itemsize < 8}
 
 
 def _test_split(place: str, inputs: Any) -> list[np.ndarray]:

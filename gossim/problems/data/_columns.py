@@ -10,6 +10,7 @@ from decimal import Decimal
 import numpy as np
 
 from ...errors import InputError
+from ...readers.text.header import fold_name
 from ...readers.text.numerals import number_or_nan
 from ._dataset import Dataset
 
@@ -70,6 +71,15 @@ def rank_values(strings: Sequence[str], place: Callable[[int], str]) -> np.ndarr
     ordered = [written[number] for number in sorted(written)] if numeric else sorted(values)
     places = {text: rank for rank, text in enumerate(ordered)}
     return np.array([places[text] for text in strings])
+
+
+def respellings(place: str, name: str, values: np.ndarray) -> list[str]:
+    """Return a warning if two strings of a partition column may be spellings of the same value."""
+    spellings: dict[str, str] = {}
+    for text in map(str, np.unique(values)) if values.dtype.kind in "SU" else ():
+        if (other := spellings.setdefault(fold_name(text), text)) != text:
+            return [f"{place}: {other!r} and {text!r} in '{name}' are two groups; if they are one, use one spelling"]
+    return []
 
 
 def column_ranks(place: str, name: str, values: np.ndarray, samples: int) -> np.ndarray:

@@ -59,7 +59,7 @@ class Reader:
             try:
                 self.unused = self._unused_keys(dataset[0])
             except Exception as error:  # user code may raise anything
-                raise InputError(f"{place}: sample 0 cannot be read: {error_line(error)}") from None
+                raise self._unreadable(0, error) from None
         self._generators = Generators(dataset)  # the first read may have created a generator, or imported torch
         self._first: Arrays | None = None
 
@@ -152,7 +152,16 @@ class Reader:
         try:
             return self._copied(self.dataset[index])
         except Exception as error:  # user code may raise anything
-            raise InputError(f"{self.place}: sample {index} cannot be read: {error_line(error)}") from None
+            raise self._unreadable(index, error) from None
+
+    def _unreadable(self, index: int, error: Exception) -> InputError:
+        message = f"{self.place}: sample {index} cannot be read: {error_line(error)}"
+        if isinstance(error, AttributeError) or "NoneType" in str(error):
+            message += (
+                "; gossim also reads in the main process, where `get_worker_info()` is None, and never calls "
+                "`worker_init_fn`, so open any file in `__getitem__`"
+            )
+        return InputError(message)
 
     def _require_finite(self, indices: np.ndarray, arrays: Arrays) -> None:
         for name, values in _named(arrays).items():

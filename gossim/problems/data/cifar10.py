@@ -9,6 +9,7 @@ import numpy as np
 from pydantic import model_validator
 
 from ...errors import InputError
+from ...files.trust import downloader
 from ...schema.bounds import Bounds
 from ...schema.fields import FileName
 from ...schema.violations import broken_at
@@ -98,6 +99,7 @@ class CIFAR10(ImageSpec):
                 f"md5:{self.MD5}",
                 fname=archive,
                 path=cache_folder,
+                downloader=downloader(),
                 processor=pooch.Untar(extract_dir=unpacked),
             )
         except (OSError, ValueError) as error:

@@ -18,7 +18,7 @@ from ...readers.text.table import Table
 from ...schema.fields import FileName
 from ._arrays import file_version, from_arrays, require_readable, with_validation
 from ._base import ReadSpec
-from ._columns import MISSING, rank_values, standardize_columns
+from ._columns import MISSING, rank_values, respellings, standardize_columns
 from ._dataset import Dataset
 from ._splits import NAMES
 from ._targets import Tasks, are_integers, tasks_of
@@ -70,11 +70,10 @@ class CSV(ReadSpec):
                 "for real-valued targets, "
                 "set task: regression"
             )
-        columns = (
-            {groups: rank_values(table.strings(groups), lambda row: _cell_location(table, groups, row))}
-            if groups
-            else {}
-        )
+        columns = {}
+        if groups:
+            columns[groups] = rank_values(table.strings(groups), lambda row: _cell_location(table, groups, row))
+            table.notes.extend(respellings(self.file, groups, np.array(table.strings(groups))))
         data = self._split(table, np.column_stack([*inputs.values()]), targets, columns)
         data = replace(data, notes=(*table.notes, *data.notes))
         return standardize_columns(self.file, data, list(inputs)) if self.standardize else data
@@ -113,8 +112,11 @@ def _inputs(table: Table, excluded: list[int]) -> dict[str, np.ndarray]:
                 f"{table.file}: column {index + 1} has no name{f' other than {name!r}' if name else ''}; name it, or "
                 "remove it if it is only a row index (pandas: to_csv with index=False)"
             )
-        if name.lower() == "split" and {*map(str.lower, table.strings(index))} & {*NAMES}:
-            raise InputError(f"{table.file}: column '{name}' assigns rows to splits; set problem.data.validation: own")
+        if name.lower() == "split" and {*map(str.lower, table.strings(index))} & {"train", "training", *NAMES}:
+            raise InputError(
+                f"{table.file}: column '{name}' assigns rows to splits; set problem.data.validation: own, which needs "
+                "some rows marked `validation`, or remove the column for a random test split"
+            )
         if name in inputs:
             raise InputError(f"{table.file}: has two columns '{name}'")
         values = inputs[name] = _numbers(table, index)

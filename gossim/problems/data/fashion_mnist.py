@@ -10,6 +10,7 @@ from typing import ClassVar, Literal
 import numpy as np
 
 from ...errors import InputError
+from ...files.trust import downloader
 from ...schema.fields import FileName
 from ._dataset import Dataset
 from ._images import ImageSpec
@@ -72,7 +73,9 @@ class FashionMNIST(ImageSpec):
         url = f"{self.URL}/{name}.gz"
         folder = pooch.os_cache("gossim") / "fashion-mnist"
         try:
-            return Path(pooch.retrieve(url, f"md5:{self.FILES[name]}", fname=f"{name}.gz", path=folder))
+            return Path(
+                pooch.retrieve(url, f"md5:{self.FILES[name]}", fname=f"{name}.gz", path=folder, downloader=downloader())
+            )
         except (OSError, ValueError) as error:
             raise InputError(
                 f"problem.data = fashion_mnist: was not found locally, and {url} could not be downloaded "

@@ -6,7 +6,7 @@ import inspect
 import math
 import warnings
 from collections.abc import Callable, Mapping
-from itertools import product
+from itertools import combinations, islice, product
 from typing import Any
 
 import torch
@@ -26,18 +26,42 @@ from .layers import OnOneDevice, cast_floats, in_eval_mode
 from .lazy import forward_call_error
 from .objective import Convention, Objective, field_of, outputs_in
 
+MAX_DTYPE_TRIALS = 10
+"""The most subsets of each size that are tried, among the integer keys of a dictionary sample."""
+
 COMPARED_SAMPLES = 16
 """The number of samples whose labels are compared with their inputs, to detect a missing or a repeated shift."""
 
 
 @torch.no_grad()
-def find_convention(network: nn.Module, samples: Samples, loss: Loss, is_built_in: bool = False) -> Convention:
+def find_convention(
+    network: nn.Module, samples: Samples, loss: Loss, is_built_in: bool = False, batch_size: int = 2
+) -> Convention:
     """Return the convention of a model. One that `is_built_in` is made for gossim's class numbers and shapes.
 
     Raises:
-        InputError: Unless the loss accepts the model's outputs.
+        InputError: Unless the loss accepts the model's outputs. The message says if they need the `batch_size`.
     """
-    inputs, targets = samples.read(samples.test, slice(2))
+    try:
+        return _convention_on(network, samples, loss, is_built_in, *samples.read(samples.test, slice(2)))
+    except CachedDrawsError:  # only the first call reveals it
+        raise
+    except InputError as error:
+        try:
+            _convention_on(network, samples, loss, is_built_in, *samples.read(samples.train, slice(batch_size)))
+        except InputError:
+            raise error from error.__cause__
+        if batch_size == 2:
+            raise
+        raise InputError(
+            f"problem: the model and its loss work on {batch_size} training samples, but not on two test samples; "
+            "probes use other batch sizes, so take the size from the input, as in `x.view(len(x), -1)`"
+        ) from error
+
+
+def _convention_on(
+    network: nn.Module, samples: Samples, loss: Loss, is_built_in: bool, inputs: Inputs, targets: torch.Tensor
+) -> Convention:
     if isinstance(loss, Step):
         return _of_step(network, samples, loss, inputs, targets)
 
@@ -225,9 +249,27 @@ def _first_accepted(
     network: nn.Module, samples: Samples, inputs: Inputs, targets: torch.Tensor
 ) -> tuple[Convention, Any]:
     """Return the first convention with which the model accepts a batch, and what it returned."""
+    # A model gets integers as the user gave them. Only those that it rejects, as `nn.Embedding` does bytes, are int64.
+    narrow = tuple(samples.narrow_inputs.items())
+    for count in range(len(narrow), 0, -1):
+        for dtypes in islice(combinations(narrow, count), MAX_DTYPE_TRIALS):
+            try:
+                with warnings.catch_warnings():
+                    warnings.filterwarnings("error", "indexing with dtype torch.uint8")  # bytes would act as a mask
+                    return _accepted_with(dtypes, network, samples, inputs, targets)
+            except CachedDrawsError:
+                raise
+            except InputError:
+                continue
+    return _accepted_with((), network, samples, inputs, targets)
+
+
+def _accepted_with(
+    dtypes: tuple[tuple[str, str], ...], network: nn.Module, samples: Samples, inputs: Inputs, targets: torch.Tensor
+) -> tuple[Convention, Any]:
     errors: list[Exception] = []
     for candidate in _candidates(network, inputs):
-        convention = _for_batches(candidate, samples)
+        convention = _for_batches(candidate._replace(dtypes=dtypes), samples)
         try:
             return convention, reject_cached_draws(
                 "problem.model: the model",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from itertools import chain
 from typing import Any
@@ -50,9 +51,13 @@ def materialize_lazy_layers(network: nn.Module, shape: tuple[int, ...], tokens: 
 
 def forward_call_error(shape: tuple[int, ...], integer_inputs: bool, error: Exception) -> InputError:
     """Return the InputError for a model that raised `error` on inputs of this shape."""
+    if isinstance(error, TypeError) and re.search(r"missing \d+ required", str(error)):
+        remedy = "to pass further arguments, use `problem.step`, a function of the model and the batch"
+        return InputError(f"problem.model: is called with only the inputs: {error_line(error)}; {remedy}")
     message = f"problem.model: does not accept samples of shape {shape}: {error_line(error)}"
-    hint = "; integer inputs are passed unchanged, for embeddings: store pixels and measurements as float32"
-    return InputError(message + hint if integer_inputs else message)
+    if integer_inputs and re.search(r"\b([Ll]ong|dtype|int64)", str(error)):
+        message += "; integer inputs stay integers, for embeddings: store pixels and measurements as float32"
+    return InputError(message)
 
 
 def _lazy_modules(network: nn.Module) -> list[tuple[str, nn.Module]]:

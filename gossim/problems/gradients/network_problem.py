@@ -70,6 +70,7 @@ class NetworkProblem(Problem):
         autocast: torch.dtype | None = None,
         convention: Convention | None = None,
         start_from: str | None = None,
+        batch_size: int = 2,
     ):
         self.samples = samples
         self.dtype = samples.dtype
@@ -93,7 +94,7 @@ class NetworkProblem(Problem):
         self.dim = sum(self.sizes)
 
         # A new module, because a custom model may modify its parameters.
-        convention = convention or find_convention(self.fresh()[0], samples, loss, spec.known)
+        convention = convention or find_convention(self.fresh()[0], samples, loss, spec.known, batch_size)
         self.objective = Objective(loss, convention, autocast)
         if not convention.is_standard:  # the mask of a loss is known only for the standard shape
             metrics = [Metric(name=metric.name) for metric in metrics]

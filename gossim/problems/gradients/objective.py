@@ -16,7 +16,7 @@ from torch.nn.functional import pad
 
 from ...errors import InputError
 from ...process.global_rng import seeded
-from ..sampling.samples import IGNORED, Inputs, main_input
+from ..sampling.samples import IGNORED, Inputs, main_input, map_inputs
 from ..scoring.arranged import as_classes, as_numbers, without_ignored
 from ..scoring.losses import CrossEntropy, CustomLoss, Loss, Step, described, scored_samples
 from ..scoring.metrics import METRICS
@@ -44,6 +44,7 @@ class Convention(NamedTuple):
         labels: The user's label of each class, if `form` is set and they were renumbered.
         is_collated: Whether a `collate_fn` makes the batches.
         is_ragged: Whether the shape of a target then differs between batches.
+        dtypes: The integer inputs that the model gets in their own dtype instead of int64, as `Dataset.narrow_inputs`.
     """
 
     passing: Passing = "whole"
@@ -58,6 +59,7 @@ class Convention(NamedTuple):
     labels: tuple[int, ...] = ()
     is_collated: bool = False
     is_ragged: bool = False
+    dtypes: tuple[tuple[str, str], ...] = ()
 
     def given(self, targets: torch.Tensor, outputs: Any) -> torch.Tensor:
         """Return stored targets as the loss gets them. Floating-point numbers get the precision of the outputs."""
@@ -76,6 +78,10 @@ class Convention(NamedTuple):
 
     def call(self, model: Model, inputs: Inputs, targets: torch.Tensor) -> Any:
         """Return what the model returns for a batch."""
+        for key, name in self.dtypes:
+            dtype = getattr(torch, name)
+            inputs = inputs | {key: inputs[key].to(dtype)} if isinstance(inputs, dict) else inputs.to(dtype)
+
         if self.passing == "whole":
             return model(inputs)
         if self.passing == "value":
@@ -89,11 +95,15 @@ class Convention(NamedTuple):
 
 
 class Prediction(NamedTuple):
-    """The outputs for a batch, the targets that they predict, and the model's own mean loss if that is used."""
+    """The outputs for a batch, the targets that they predict, and the model's own mean loss if that is used.
+
+    If a model has several outputs, they are `returned`, and `outputs` holds only the loss.
+    """
 
     outputs: torch.Tensor
     targets: torch.Tensor
     loss: torch.Tensor | None = None
+    returned: Any = None
 
 
 def field_of(returned: Any, name: str) -> Any:
@@ -145,7 +155,7 @@ class Objective:
     def mean(self, model: Model, inputs: Inputs, targets: torch.Tensor, for_vmap: bool = False) -> torch.Tensor:
         """Return the loss that training differentiates."""
         with self._precision(targets.device):
-            outputs, targets, loss = self._predict(model, inputs, targets)
+            outputs, targets, loss, _ = self._predict(model, inputs, targets)
             if loss is not None:
                 return loss
             targets = self.convention.given(targets, outputs)
@@ -157,14 +167,15 @@ class Objective:
             if isinstance(self.loss, Step):  # it may draw random numbers, and use autograd
                 stack.enter_context(seeded(0, targets.device))
                 stack.enter_context(torch.enable_grad())
-            outputs, targets, loss = self._predict(model, inputs, targets)
-        if self.autocast and outputs.dtype == self.autocast:
-            outputs = outputs.float()
-        return Prediction(outputs.detach(), targets, None if loss is None else loss.detach())
+            outputs, targets, loss, returned = self._predict(model, inputs, targets)
+        return Prediction(self._evaluated(outputs), targets, None if loss is None else loss.detach(), returned)
+
+    def _evaluated(self, outputs: torch.Tensor) -> torch.Tensor:
+        return outputs.detach().float() if outputs.dtype == self.autocast else outputs.detach()
 
     def total(self, prediction: Prediction, may_ignore: bool = True) -> tuple[torch.Tensor, torch.Tensor | int]:
         """Return the loss of a batch times its weight in the mean over a split, in float64, and this weight."""
-        outputs, targets, loss = prediction
+        outputs, targets, loss, _ = prediction
         weight = self._weight_of_targets(targets) if may_ignore else len(targets)
         if loss is None:
             loss = self.loss.per_sample(outputs, self.convention.given(targets, outputs)).double().sum()
@@ -189,15 +200,17 @@ class Objective:
             return self.loss.divisor(self.convention.given(targets, None))
         return len(targets)
 
-    def for_metric(self, metric: str, prediction: Prediction) -> tuple[torch.Tensor, torch.Tensor] | None:
+    def for_metric(self, metric: str, prediction: Prediction) -> tuple[Any, torch.Tensor] | None:
         """Return the outputs and targets as a metric takes them, or None if it is not defined for them."""
-        outputs, targets, _ = prediction
+        outputs, targets, _, returned = prediction
         if self.convention.is_ragged and (metric not in METRICS or "regression" in METRICS[metric].tasks):
             return None  # these metrics concatenate all batches
         if isinstance(self.loss, CrossEntropy) and targets.is_floating_point() and metric in METRICS:
             return outputs, targets.argmax(dim=-1)  # a collate_fn such as mixup has made probabilities of the labels
         if not isinstance(self.loss, CustomLoss):
             return outputs, targets
+        if returned is not None and metric not in METRICS:
+            return map_inputs(self._evaluated, returned), self.convention.given(targets, None)
         if self.convention.is_opaque:
             return None
         given = self.convention.given(targets, outputs)
@@ -231,7 +244,7 @@ class Objective:
         returned = convention.call(model, inputs, targets)
         if convention.is_opaque:
             value = self.loss.mean(returned, convention.given(targets, None).clone())
-            return Prediction(value.reshape(1), targets, value)
+            return Prediction(value.reshape(1), targets, value, returned)
         loss = field_of(returned, "loss") if self.uses_own_loss else None
         return Prediction(outputs_in(returned), self.aligned(targets), loss)
 

@@ -115,10 +115,9 @@ class SupervisedProblem(SampledProblem):
         autocast: torch.dtype | None = None,
         start_from: str | None = None,
     ):
-        super().__init__(
-            spec, samples, loss, metrics, seed, autocast, method.convention if method else None, start_from
-        )
         sizes, sampling = batching
+        convention = method.convention if method else None
+        super().__init__(spec, samples, loss, metrics, seed, autocast, convention, start_from, sizes[0])
         self._assign(assigned, sizes, sampling)
 
         self.convolutions = any(isinstance(module, tuple(CONVOLUTIONS)) for module in self.network.modules())

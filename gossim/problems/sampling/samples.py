@@ -154,6 +154,7 @@ class Samples:
         self._files = {file: FileState.of(file) for file in data.mapped_files}
         self.task = data.task
         self.form = data.form
+        self.narrow_inputs = data.narrow_inputs
         self.original_labels = data.original_labels
         self.classes = data.outputs
         self.least_outputs = data.label_range[1] + 1 if data.label_range else data.outputs

@@ -111,6 +111,7 @@ def read_iperf(files: Sequence[str]) -> list[tuple[list[Transfer], ReadReport]]:
         reports.append(report)
         found += [(transfer, report) for transfer in transfers]
     kept = _with_best_method(_without_copies(found))
+    _warn_of_parallel_tests(kept)
     for transfer, report in kept:
         _warn_of_method(transfer, report)
     return [([transfer for transfer, source in kept if source is report], report) for report in reports]
@@ -146,6 +147,19 @@ def _with_best_method(found: list[tuple[Transfer, ReadReport]]) -> list[tuple[Tr
                 f"[{transfer.method}] is left out in favor of [{best[transfer.ends]}]; to use it, give that test alone"
             )
     return kept
+
+
+def _warn_of_parallel_tests(found: list[tuple[Transfer, ReadReport]]) -> None:
+    """Warn of tests of one link with different servers. Parallel tests need them, as a server takes one at a time."""
+    ports: dict[tuple[str, str], str] = {}
+    for transfer, report in found:
+        port = transfer.connection.local_port if transfer.is_server else transfer.connection.remote_port
+        if port and ports.setdefault(transfer.ends, port) not in (port, ""):
+            ports[transfer.ends] = ""  # one warning for each link
+            report.warn(
+                f"{' to '.join(transfer.ends)} has tests on several ports, which are read as repetitions; if they ran "
+                "in parallel, state the sum of their rates as the bandwidth"
+            )
 
 
 def _warn_of_method(transfer: Transfer, report: ReadReport) -> None:

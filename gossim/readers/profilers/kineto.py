@@ -35,6 +35,8 @@ LAUNCHES = ("cuda_runtime", "cuda_driver", "runtime")
 DEVICE_WORK = ("kernel", "gpu_memcpy", "gpu_memset")
 """The categories of the CPU events that launch work on a device, and of the device events that perform it."""
 
+WITH_COMMUNICATION = "steps include communication"
+
 STUB_SHARE = 0.05
 """A last step that is shorter than this fraction of the shortest other step is considered empty."""
 
@@ -80,7 +82,7 @@ def read_kineto(file: str) -> Profile:
         event["name"] for event in timed if event["name"].startswith(COLLECTIVES) and _step_containing(steps, event)
     ]
     if collectives:
-        warnings.append(f"{file}: steps include communication ({collectives[0]}); compute.time_s should exclude it")
+        warnings.append(f"{file}: {WITH_COMMUNICATION} ({collectives[0]}); compute.time_s should exclude it")
     if exact := on_device(steps, _device_spans(steps, timed)):
         steps = exact
     elif data.get("deviceProperties") or any(event["cat"] in (*LAUNCHES, *DEVICE_WORK) for event in timed):

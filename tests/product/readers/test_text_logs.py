@@ -310,3 +310,25 @@ def test_only_brackets_outside_of_strings_count_as_nesting(folder):
     assert gossim_command("import", "kineto", "trace.json", "--out", "steps.csv", cwd=folder).returncode == 0
     write(100)
     assert "is 100 levels" in refusal("kineto", "trace.json")
+
+
+CLUSTER = ["--workers=2", "--latency=1ms", "--bandwidth=1Gbit/s", "--model-size=1MB"]
+
+
+def test_communication_can_be_subtracted_from_a_trace(folder):
+    steps = [{"name": f"ProfilerStep#{n}", "ph": "X", "ts": n * 1e5, "dur": 1e5} for n in range(20)]
+    Path("trace.json").write_text(json.dumps({"traceEvents": [*steps, {"name": "nccl:all_reduce", "ts": 5}]}))
+    plain, less, too_much = (
+        gossim_command("advise", "trace.json", *CLUSTER, "--dry-run", *options, cwd=folder)
+        for options in ([], ["--subtract=30ms"], ["--subtract=1s"])
+    )
+    assert "include communication" in plain.stderr
+    assert "include communication" not in less.stderr
+    assert "70 ms" in less.stdout
+    assert "must be shorter" in too_much.stderr
+
+
+def test_ranks_on_one_host_get_the_caveat_without_a_matrix(folder):
+    Path("log.csv").write_text("host,rank,seconds\n" + "a,0,0.1\na,1,0.1\n" * 20)
+    done = gossim_command("advise", "log.csv", *CLUSTER, "--details", "--jobs=1", cwd=folder)
+    assert "each has the whole of it" in " ".join(done.stdout.split())

@@ -166,3 +166,10 @@ def test_an_excerpt_keeps_each_test(folder):
 
 def test_a_rate_with_one_digit_is_reported(folder):
     assert "rounded to one digit" in read(logs.iperf("0.01 Gbits/sec"))[1]
+
+
+@pytest.mark.parametrize("host", [CLIENT, SERVER])
+def test_tests_with_several_servers_may_be_parallel(host, folder):
+    text = as_text(host, "normal")
+    assert "parallel" not in read(text, text)[1]
+    assert read(text, text.replace("5201", "5202"), text.replace("5201", "5203"))[1].count("parallel") == 1

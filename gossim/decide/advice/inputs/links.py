@@ -272,7 +272,6 @@ class AskedLinks:
                 f"the {OPTIONS[key][0]} between ranks on one host is taken to be "
                 f"{listed([readable(value) for value in within.values()])}; the diagonal of the matrix sets it"
             )
-        self.request.assumed.append("Ranks on one host do not share its bandwidth: each has the whole of it.")
 
     def store_matrices(self) -> None:
         """Give the request a copy of each matrix that was cut, or made from tests."""

@@ -8,9 +8,9 @@ import numpy as np
 
 from ....cluster.network.places import Places
 from ....errors import InputError
-from ....formatting import counted, listed
+from ....formatting import counted, listed, readable_time
 from ....readers.formats import Content
-from ....readers.profilers.kineto import read_kineto
+from ....readers.profilers.kineto import WITH_COMMUNICATION, read_kineto
 from ....readers.profilers.steps import by_rank
 from ....readers.read_report import ReadReport, numbered, step_statistics
 from ....readers.step_logs.by_worker import Steps
@@ -18,6 +18,7 @@ from ....readers.step_logs.options import LogChoices
 from ....readers.step_logs.outliers import cleaned
 from ....readers.step_logs.read import read_machine_times
 from ....scenario.overrides import get_path
+from ....schema.quantities import step_seconds
 from ....schema.violations import violations
 from .links import AskedLinks
 from .options import Options
@@ -37,6 +38,9 @@ def set_steps(request: AdviceRequest, options: Options, files: Mapping[str, set[
     logs, hosts = _read(request, options.log_choices(), files)
     workers = _workers(request, options, len(logs), links)
     links.use_tests(workers)
+    named_hosts = list(filter(None, hosts.values()))
+    if len(set(named_hosts)) < len(named_hosts):
+        request.assumed.append("Ranks on one host do not share its bandwidth: each has the whole of it.")
     is_shared = options.independent or len(logs) == 1
     names = list(logs)
     if not is_shared:
@@ -69,7 +73,7 @@ def _read(
         seconds, hosts, reports, _ = read_machine_times([*files], choices)
         request.understood.files += reports
         return seconds, hosts
-    unused = [key for key in choices.stated() if key not in ("warm_up", "drop_above")]
+    unused = [key for key in choices.stated() if key not in ("warm_up", "drop_above", "subtract")]
     if unused:
         raise InputError(f"{choices.format_hint.name(unused[0])}: does not apply to traces of PyTorch's profiler")
     profiles = by_rank([read_kineto(file) for file in files])
@@ -81,6 +85,14 @@ def _read(
         report.warn(f"only {len(profiles)} of {ranks} ranks have a trace")
     request.understood.files.append(report)
     times = {str(profile.rank): np.array([step.seconds for step in profile.steps]) for profile in profiles}
+    if choices.subtract is not None:
+        setting = f"{choices.format_hint.name('subtract')} {choices.subtract}"
+        less_s = step_seconds(choices.subtract, setting)
+        times = {rank: seconds - less_s for rank, seconds in times.items()}
+        if min(map(min, times.values())) <= 0:
+            raise InputError(f"{setting}: must be shorter than every step of the traces")
+        report.used.append(f"{readable_time(less_s)} of communication, subtracted from each step")
+        report.warnings = [warning for warning in report.warnings if WITH_COMMUNICATION not in warning]
     return cleaned({name: Steps.consecutive(one) for name, one in times.items()}, choices, report), {}
 
 
