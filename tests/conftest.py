@@ -161,9 +161,9 @@ def swept(tmp_path_factory: pytest.TempPathFactory):
 
 
 @pytest.fixture
-def short_samples(monkeypatch):
+def short_samples(pretend):
     """Choose backup workers and timeouts from short simulations, which suffice if step times are constant."""
-    monkeypatch.setattr("gossim.analysis.controls.synchronous.SAMPLE_STEPS", 120)
+    pretend.limits(steps_to_choose_controls=120)
 
 
 @pytest.fixture
@@ -174,3 +174,9 @@ def pretend():
     circumstances = Pretend()
     yield circumstances
     circumstances.undo()
+
+
+@pytest.fixture
+def plain_datasets(pretend):
+    """Shorten the search for a Dataset's own generators, in tests whose Datasets have none."""
+    pretend.limits(objects_searched_in_a_dataset=100)

@@ -91,9 +91,18 @@ def _cost_warnings(scenario: Scenario, points: tuple[Point, ...]) -> list[str]:
     """Return a warning if the run would take long, or exceeds the limits of this machine."""
     from ..errors import InputError
     from ..estimates.limits import require_feasible, require_feasible_points
+    from ..files.trust import current_trust, trusting
+    from ..runner.workload import Workload
 
     try:
-        estimate = require_feasible_points(points) if points else require_feasible(scenario, stored=True)
+        if points:
+            require_feasible_points(points)
+        else:
+            require_feasible(scenario, stored=True)
     except InputError as error:
         return [f"this machine cannot run it: {error}"]
-    return [f"estimated: {estimate}"] if estimate else []
+
+    estimates: list[str] = []
+    with trusting(current_trust()._replace(downloads=False)):
+        Workload.of_runs([point.scenario for point in points] or [scenario]).announce(estimates.append)
+    return estimates

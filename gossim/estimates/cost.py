@@ -54,6 +54,9 @@ FLOPS_PER_S = 2e10
 MOVE_FLOPS = 100
 """The speed of one core, and the operations that take as long as moving a parameter through memory."""
 
+DENSE_MODELS = ("mlp", "logistic", "linear")
+"""The models that use each parameter once per sample."""
+
 REUSES = 15
 """A guess of how often per sample a convolutional or custom model uses each parameter.
 
@@ -315,7 +318,7 @@ def _operations(arm: Arm, dim: int, steps: float, probes: float) -> float:
     moved = MOVE_FLOPS * dim * (steps + probes * arm.workers)
     if problem is None or problem.data is None:
         return moved
-    uses = 1 if problem.model.name in ("mlp", "logistic", "linear") else REUSES
+    uses = 1 if problem.model.name in DENSE_MODELS else REUSES
     uses = problem.data.shape[0] if task_of(problem.data) == "tokens" else uses
     evaluated = 1.25 * (problem.evaluate.train_samples or problem.data.train_samples)
     own = arm.probe.own_models * min(arm.workers, arm.probe.own_models_sample or arm.workers)

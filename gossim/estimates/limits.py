@@ -26,9 +26,6 @@ SHORT_ON_GPU_S = 20.0
 LOCKSTEP_SPEEDUP = 4.0
 """A low estimate of how many times faster a run is in lockstep, from `benchmarks.rounds`."""
 
-LONG_S = 3600.0
-"""Above this estimated work, in seconds of one core, the estimate is shown to the user."""
-
 
 class ScenarioRejected(InputError):
     """A valid scenario cannot run as requested. The command line prefixes the message with the scenario's path."""
@@ -40,7 +37,7 @@ def require_feasible(
     stored: bool = False,
     dims: Mapping[str, int] | None = None,
     has_override: bool = True,
-) -> str | None:
+) -> None:
     """Check that a run fits within this machine's memory and the limit on events.
 
     Args:
@@ -49,9 +46,6 @@ def require_feasible(
         stored: Whether there is a run directory, to which long tables are written as they grow.
         dims: The number of parameters by arm, for models that must be built before their size is known.
         has_override: Whether the command has the option `--no-limits`, which the error then mentions.
-
-    Returns:
-        A description of the estimated cost if the run takes more than an hour of work, otherwise None.
 
     Raises:
         ScenarioRejected: If a limit is exceeded. The message gives the estimate and the keys that determine it.
@@ -66,7 +60,7 @@ def require_feasible(
     costs = {
         name: cost(arm, seeds, gradients, stored, dims.get(name), on_gpu=on_gpu) for name, arm in scenario.arms.items()
     }
-    needed = _require_memory({name: each.memory for name, each in costs.items()}, machine_bytes(), "this machine", hint)
+    _require_memory({name: each.memory for name, each in costs.items()}, machine_bytes(), "this machine", hint)
     if on_gpu:
         arms = {name: arm for name, arm in scenario.arms.items() if arm.problem and arm.device != "cpu"}
         memory = {name: gpu_memory(arm, dims.get(name), gpu_bytes()) for name, arm in arms.items()}
@@ -85,12 +79,6 @@ def require_feasible(
         if not arm_cost.bytes_sent <= BYTES_SENT.maximum:
             rule = "more than tables can count (network.message_bytes, problem.model, until, workers)"
             raise ScenarioRejected(f"arm '{name}': would send about {arm_cost.bytes_sent:.2g} bytes, {rule}")
-
-    seconds = seeds * sum(arm_cost.work_s for arm_cost in costs.values())
-    needs = (
-        f"about {_count(events)} events, {seconds / 3600:,.0f} hours of one core, {readable_bytes(needed)} of memory"
-    )
-    return f"{needs}; most events are {dominant}" if seconds > LONG_S else None
 
 
 def require_feasible_cluster(scenario: Scenario, gradients: bool = True) -> None:
@@ -121,8 +109,8 @@ def _require_values_fit(scenario: Scenario, dims: Mapping[str, int], hint: str) 
         raise ScenarioRejected(f"probe.values = true: {rule}{hint}")
 
 
-def _require_memory(memory: Mapping[str, Amounts], available: float, owner: str, hint: str) -> float:
-    """Return the bytes that the largest arm needs. Raises ScenarioRejected if `owner` has fewer `available`."""
+def _require_memory(memory: Mapping[str, Amounts], available: float, owner: str, hint: str) -> None:
+    """Raise ScenarioRejected if the largest arm needs more bytes than `owner` has `available`."""
     name = max(memory, key=lambda name: sum(memory[name].values()))
     needed = sum(memory[name].values())
     if not needed <= available:
@@ -130,7 +118,6 @@ def _require_memory(memory: Mapping[str, Amounts], available: float, owner: str,
             f"arm '{name}': would take about {readable_bytes(needed)} of memory, but {owner} has "
             f"{readable_bytes(available)}: {_largest(memory[name], readable_bytes)}{hint}"
         )
-    return needed
 
 
 def _largest(amounts: Amounts, formatted: Callable[[float], str]) -> str:
@@ -144,16 +131,13 @@ def _count(count: float) -> str:
     return f"{count:,.0f}" if count < 1e6 else f"{count:.2g}"
 
 
-def require_feasible_points(points: Iterable[Point]) -> str | None:
-    """Apply `require_feasible` to each point of a sweep. Returns the estimate of the first long point, if any."""
-    first_estimate = None
+def require_feasible_points(points: Iterable[Point]) -> None:
+    """Apply `require_feasible` to each point of a sweep."""
     for point in points:
         try:
-            estimate = require_feasible(point.scenario, stored=True)
+            require_feasible(point.scenario, stored=True)
         except InputError as error:
             raise InputError(f"{point}: {error}") from None
-        first_estimate = first_estimate or (estimate and f"{estimate} at {point}")
-    return first_estimate
 
 
 def affordable_jobs(scenario: Scenario, gradients: bool, jobs: int) -> int:

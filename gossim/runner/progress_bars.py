@@ -82,6 +82,7 @@ class LiveProgress(_Bars):
         self.begun_s = time.perf_counter()
         self.due_s = 0.0
         self.line_due_s = self.begun_s + LINE_EVERY_S
+        self.stage = ""
         self.reused = 0
         self.total_steps = 0
         self.shown = 0.0  # the position of the overall bar
@@ -89,6 +90,11 @@ class LiveProgress(_Bars):
         self.first_report: tuple[float, float] | None = None  # its wall time, and the tasks that had run by then
         if runs >= MANY_TASKS:
             console.print(f"preparing {runs:,} runs: every arm with every seed", highlight=False)
+
+    def name_stage(self, stage: str) -> None:
+        """Say that the counts and the remaining time are those of one stage of a search."""
+        self.stage = stage
+        self.bars.update(self.all, description=stage)
 
     def arm(self, name: str, seed: int, settings: Arm, gradient_steps: int | None) -> None:
         self.now = self.running.setdefault((name, seed), _RunningTask(name, seed, settings, gradient_steps))
@@ -132,6 +138,8 @@ class LiveProgress(_Bars):
             return
         self.line_due_s = now_s + LINE_EVERY_S
         line = f"{finished:,} of {counted(total, 'task')} finished"
+        if self.stage:
+            line = f"{self.stage}: {line}"
         if self.reused:
             line += f", {self.reused:,} of them done before"
         self.console.print(f"{line}; {left}" if left else line, highlight=False, soft_wrap=True)
@@ -162,7 +170,7 @@ class LiveProgress(_Bars):
         self.shown = min(total, max(self.shown, done))
         status = f"{self.total_steps:,} steps so far" if self.finished.total() < total else ""
         if left_s := self._left_s(self.shown - self.before, total - self.shown):
-            status += f", about {timedelta(seconds=round(left_s))} left in total"
+            status += f", about {timedelta(seconds=round(left_s))} left in {'this stage' if self.stage else 'total'}"
         self.bars.update(self.all, completed=self.shown, text=status)
         return status
 
@@ -193,7 +201,7 @@ class StageProgress(LiveProgress):
         left = super()._show()
         if left and not self.lines.is_terminal and time.perf_counter() > self.printed_s + LINE_EVERY_S:
             self.printed_s = time.perf_counter()
-            self.lines.print(f"  {left.removesuffix(' in total')} in this stage", highlight=False)
+            self.lines.print(f"  {left.replace('in total', 'in this stage')}", highlight=False)
         return left
 
 

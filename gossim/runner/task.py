@@ -240,8 +240,12 @@ def package_versions(recorded: Mapping[str, str]) -> dict[str, str]:
     """Return these versions without gossim's, because a later gossim resumes the runs of an earlier one.
 
     gossim's changelog lists the results that change between its versions. Other packages offer no such guarantee.
+    A patch release of Python, which a system update may install, does not count either.
     """
-    return {name: version for name, version in recorded.items() if name != "gossim"}
+    packages = {name: version for name, version in recorded.items() if name != "gossim"}
+    if "python" in packages:
+        packages["python"] = ".".join(str(packages["python"]).split(".")[:2])
+    return packages
 
 
 def environment_changes(stored: Mapping[str, Any], current: Mapping[str, str], device: str | None) -> list[str]:

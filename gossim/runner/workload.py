@@ -12,7 +12,8 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from ..estimates.cost import FLOPS_PER_S, MOVE_FLOPS, cost, run_length
+from ..errors import InputError
+from ..estimates.cost import DENSE_MODELS, FLOPS_PER_S, MOVE_FLOPS, cost, run_length
 from ..estimates.device_choice import device_of_run
 from ..estimates.machine import cores
 from ..execute.planes import TrainingFactory
@@ -33,7 +34,11 @@ LONG_S = 600.0
 
 MAX_UNDERESTIMATE = 30
 SLOW_SAMPLE_S = 0.02
-"""Nothing is timed for work that is short even at this multiple of its count, and with a `Dataset` this slow."""
+SLOW_INPUT_S = 2e-6
+"""Nothing is timed for work that is short even at this multiple of its count, and with samples this slow.
+
+A large sample may instead take `SLOW_INPUT_S` for each of its numbers.
+"""
 
 MAX_TIMED_ARMS = 16
 TIMED_WORKERS = 8
@@ -78,13 +83,16 @@ class Workload(NamedTuple):
             arms[key] = arm
             counts[key] += count
         counted_s = {key: counts[key] * cost(arm, dim=_dim(arm)).work_s for key, arm in arms.items()}
-        reading_s = SLOW_SAMPLE_S * sum(counts[key] * _samples_read(arm) for key, arm in arms.items())
+        slowest_s = sum(counts[key] * _slowest_s(arm) for key, arm in arms.items())
         total_s = sum(counted_s.values())
-        if MAX_UNDERESTIMATE * total_s + reading_s <= LONG_S:
+        if MAX_UNDERESTIMATE * total_s + slowest_s <= LONG_S:
             return total_s
 
         timed = sorted(arms, key=counted_s.__getitem__, reverse=True)[:: math.ceil(len(arms) / MAX_TIMED_ARMS)]
-        timed_s = sum(counts[key] * task_s(arms[key], device) for key in timed)
+        try:
+            timed_s = sum(counts[key] * task_s(arms[key], device) for key in timed)
+        except InputError:  # `validate` may have neither the data nor the model
+            return total_s
         return total_s * timed_s / sum(counted_s[key] for key in timed)
 
     def announce(self, tell: Callable[[str], None], device: str | None = None) -> None:
@@ -199,8 +207,10 @@ def _dim(arm: Arm) -> int:
     return parameter_bytes(arm) * 8 // arm.number_bits if arm.problem else 0
 
 
-def _samples_read(arm: Arm) -> float:
-    """Return how many samples a run reads on demand, at a speed that no count can tell."""
-    if not (arm.problem and arm.problem.data and arm.problem.data.in_files):
+def _slowest_s(arm: Arm) -> float:
+    """Return a generous time for reading and processing the samples of a run, if no count can tell their speed."""
+    problem = arm.problem
+    if not (problem and problem.data) or (problem.model.name in DENSE_MODELS and not problem.data.in_files):
         return 0
-    return cost(arm).steps * arm.accumulate * max(arm.batch_sizes)
+    sample_s = max(SLOW_SAMPLE_S, SLOW_INPUT_S * math.prod(problem.data.shape))
+    return sample_s * cost(arm).steps * arm.accumulate * max(arm.batch_sizes)

@@ -24,7 +24,7 @@ from ..settings import AGREEMENT, Settings, Target
 from .arm import Arm
 from .compared import Compared, unlike_definitions
 from .default_probes import THIN_AFTER, TRAIN_SAMPLES
-from .defaults import FixedDefaults, derived_defaults, has_no_cluster, with_defaults
+from .defaults import FixedDefaults, derived_defaults, has_no_cluster, stated_keys, with_defaults
 from .hints import missing_sections, with_hint
 from .loaders import with_loader_keys
 from .overrides import (
@@ -55,6 +55,7 @@ class Scenario(Compared):
 
     _given: dict[str, Any] = PrivateAttr(default_factory=dict)  # `written`, without the sections that it adds
     _objects: dict[str, Any] = PrivateAttr(default_factory=dict)  # see `gossim.compat.recorded_state`
+    _stated: list[str] = PrivateAttr(default_factory=list)  # the `stated_keys` of the request, also in its variants
     _fixed: FixedDefaults = PrivateAttr(default_factory=FixedDefaults)
     _derivation: tuple[dict[str, Any], tuple[Mapping[str, Any], ...]] | None = PrivateAttr(default=None)
 
@@ -124,6 +125,7 @@ class Scenario(Compared):
         scenario._written = plain_copy(written)
         scenario._given = scenario._written if written == given else plain_copy(given)
         scenario._defaults = defaults
+        scenario._stated = stated_keys(given)
         scenario._fixed = fixed
         scenario._trust = current_trust()
         scenario._objects = objects_in(data)

@@ -12,13 +12,13 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
-from ..algorithms import ALGORITHMS
+from ..algorithms import ALGORITHMS, Algorithm
 from ..algorithms._by_path import algorithm_class, is_path
 from ..errors import InputError, error_line
 from ..process.copies import COPIES, define_copies
 from .inputs.code_hashes import is_interactive
 from .scenario import Scenario
-from .user_objects import unstored_fields
+from .user_objects import attributes_of, unstored_fields
 from .warnings import log_warnings
 
 
@@ -82,8 +82,20 @@ def require_named_classes(scenario: Scenario) -> None:
         named = None
         with suppress(ValueError):
             named = algorithm_class(arm.algorithm.name) if is_path(arm.algorithm.name) else None
-        if named is None:
+        if named is None and not _is_preset(arm.algorithm):
             remedy = "define it at the top level of a module, script or notebook, with a `worker` that yields"
             raise InputError(f"arm '{name}': {cls.__name__} cannot be found, but {reason}; {remedy}")
         if named is not cls:
             raise InputError(f"{cls.__name__}: was redefined after the scenario was created; create the scenario again")
+
+
+def _is_preset(algorithm: Algorithm) -> bool:
+    """Return whether an algorithm only gives values to the fields of a built-in one, which its name then recreates."""
+    cls = type(algorithm)
+    built_in = ALGORITHMS.get(algorithm.name)
+    if built_in is None or built_in not in cls.__mro__ or cls.model_fields.keys() != built_in.model_fields.keys():
+        return False
+    bases = [base for base in cls.__mro__ if base not in built_in.__mro__]
+    added = {name for base in bases if not base.__module__.startswith("gossim.compat") for name in vars(base)}
+    added |= attributes_of(algorithm).keys()
+    return all(name.startswith("__") or name in ("model_config", "_abc_impl") for name in added)

@@ -152,6 +152,7 @@ def with_arms(scenario: Scenario, arms: Iterable[Variant], source: str = "scenar
     with trusting(scenario.trust):
         varied = Scenario.parse({**base, **shared, "arms": expanded}, source, alone=is_whole)
     varied._defaults = scenario._defaults  # for its warnings
+    varied._stated = scenario._stated
     return varied
 
 

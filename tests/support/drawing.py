@@ -36,6 +36,7 @@ def no_layout() -> Iterator[None]:
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(panel_layout, "_arrange_panels", lambda *_: None)
+        patch.setattr(panel_layout, "_hide_overlapping_ticks", lambda _: False)
         yield
 
 
@@ -44,6 +45,7 @@ def layout() -> Iterator[None]:
     """Arrange the panels of figures, as outside of tests."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(panel_layout, "_arrange_panels", ARRANGE)
+        patch.setattr(panel_layout, "_hide_overlapping_ticks", HIDE_TICKS)
         yield
 
 
@@ -72,6 +74,7 @@ def only(*names: str) -> Iterator[None]:
 
 
 ARRANGE = panel_layout._arrange_panels
+HIDE_TICKS = panel_layout._hide_overlapping_ticks
 DRAW_RUN, DRAW_SWEEP = figures._draw_all, SweepDirectory.draw
 
 SWEPT = {"sweep": "_draw_figure", "speedup": "draw_speedup"}

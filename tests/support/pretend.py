@@ -29,13 +29,16 @@ LIMITS = {
     "checkpoint_share": ["runner.checkpoint.SHARE"],
     "uncut_work_s": ["runner.checkpoint.QUICK_S"],
     "window_bytes": ["scenario.derived.WINDOW_BYTES"],
+    "objects_searched_in_a_dataset": ["problems.data._generators.MAX_VISITED"],
+    "steps_to_choose_controls": ["analysis.controls.synchronous.SAMPLE_STEPS"],
+    "workers_of_predicted_paths": ["plots.predicted.gosgd_push.TOTAL_PATH_WORKERS"],
     "rows_in_memory": ["runner.stored.task_store.IN_MEMORY_ROWS"],
     "rows_of_a_piece": [
         f"{module}.PIECE_ROWS"
         for module in ("tables.pieces", "tables.parquet", "tables.stored_table", "tables.recording")
     ],
 }
-"""The location of each limit that only large runs reach."""
+"""The location of each limit that only large runs reach, or that bounds the work of a search."""
 
 WRITERS = {
     "figures": "gossim.plots.figure_files.write_figures",

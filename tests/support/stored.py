@@ -112,3 +112,19 @@ def succeed(command: str) -> str:
     process = gossim_command(*command.split(), cwd=Path.cwd())
     assert process.returncode == 0, process.stderr
     return process.stdout
+
+
+def computed_work() -> dict[Path, int]:
+    """Return the modification times of all results in the working directory. Moving or computing one changes them."""
+    return {path: path.stat().st_mtime_ns for path in Path().rglob("probes.parquet")}
+
+
+def twice(command, *arguments, **options):
+    """Return the result of a command, after checking that repeating it neither computes nor moves anything."""
+    result = command(*arguments, **options)
+    before = computed_work()
+    options.pop("progress", None)
+    with patch.object(logging.getLogger("gossim"), "handle"):
+        command(*arguments, **options)
+    assert computed_work() == before
+    return result

@@ -26,14 +26,14 @@ from ...scenario.defaults import (
     arm_label,
     derived_values,
     fingerprint,
-    stated_keys,
 )
 from ...scenario.loaders import SAMPLING
 from ...scenario.scenario import Scenario, load
 from ...scenario.sweep import Sweep
 from ...scenario.vary import Values, vary_arms, with_common_probes
 from ...schema.violations import short
-from ...tables.run_directory import SCENARIO, SUCCESSOR, TRIALS, RunDirectory
+from ...tables.earlier_runs import earlier_runs
+from ...tables.run_directory import SCENARIO, SUCCESSOR, SUPERSEDED, TRIALS, RunDirectory
 from ..task import versions
 from .reruns import SEARCH
 
@@ -95,10 +95,12 @@ def sweep_with_stored_defaults(sweep: Sweep, out: str | Path | None, tuned: Valu
 
 
 def _stored_work(out: Path) -> Iterator[_StoredWork]:
-    """Yield the work in a directory, in its numbered successors, and in its points."""
+    """Yield the work in a directory, in its numbered successors and in its points, and what these held earlier."""
     numbered = out.parent.glob(f"{glob.escape(out.name)}-[0-9]*") if glob.glob(SUCCESSOR, root_dir=out) else ()
-    points = (out / point for point in glob.glob("points/*", root_dir=out))
-    for folder in (out, *sorted(numbered), *sorted(points)):
+    points = (root / point for root in (out, *earlier_runs(out)) for point in glob.glob("points/*", root_dir=root))
+    latest = [out, *sorted(numbered), *sorted(points, key=lambda point: (len(point.parts), point))]
+    earlier = [run for folder in latest for run in earlier_runs(folder) if not (run / SUPERSEDED).exists()]
+    for folder in latest + earlier:
         work = None
         # The command itself reports a damaged directory.
         with suppress(InputError, OSError, LookupError, TypeError), trusting(Trust(imports=False, files=False)):
@@ -114,10 +116,9 @@ def _read(directory: RunDirectory) -> _StoredWork:
 
     # A kill may have left the latest stage without its header.
     files = (folder.checked_path(name) for folder in folders for name in ("manifest.json", "screening.json"))
-    headers = [file for file in files if file.is_file()]
-    header = read_mapping(headers[0])
-    is_current = header["versions"]["gossim"] == versions()["gossim"]
-    stated = header.get("stated", ())
+    headers = [read_mapping(file) for file in files if file.is_file()]
+    is_current = all(header["versions"]["gossim"] == versions()["gossim"] for header in headers)
+    stated = headers[0].get("stated", ())
 
     file = directory.checked_path(f"{TRIALS}/{SEARCH}")
     if not file.exists():
@@ -130,8 +131,15 @@ def _continued(
     scenario: Scenario, candidates: list[_StoredWork], grid: Values, search: Mapping[str, Any] | None
 ) -> _StoredWork | None:
     """Return the work that a request continues, among the `candidates` with its shared sections."""
-    stated = stated_keys(scenario._given)
+    stated = scenario._stated
     stated_values = {key: value for key, value in derived_values(scenario).items() if key in stated}
+    requests = [_tasks_of(work.request) for work in candidates if work.request and work.search == search]
+
+    def with_defaults_of(work: _StoredWork) -> Scenario:
+        kept = scenario._with_fixed(_defaults_of(work, scenario))
+        with suppress(InputError):  # the command reports it, with the name of the file
+            kept = vary_arms(kept, grid) if grid and not search else kept
+        return kept
 
     def is_continued(work: _StoredWork) -> bool:
         # Deleting or changing a stated key is an edit like any other.
@@ -140,24 +148,26 @@ def _continued(
         if work.request is None:
             return True
 
-        varied = scenario
-        if grid and not search:
-            with suppress(InputError):  # the command reports it, with the name of the file
-                varied = vary_arms(scenario._with_fixed(_defaults_of(work, scenario)), grid)
-        requested, stored = _arms_of(varied), _arms_of(work.request)
+        requested, stored = _arms_of(with_defaults_of(work)), _arms_of(work.request)
         if work.is_current:  # any arm that an edit has not changed is reused
             return scenario.seed == work.request.seed and bool({*requested.values()} & {*stored.values()})
         return requested == stored and scenario.seeds == work.request.seeds and search == work.search
 
     def closeness(work: _StoredWork) -> tuple[bool, ...]:
         stored = work.request or work.stages[0]
-        return stored.target == scenario.target, derived_values(stored) == derived_values(scenario), work.is_current
+        has_defaults = derived_values(stored) == derived_values(scenario)
+        is_repetition = _tasks_of(with_defaults_of(work)) in requests
+        return is_repetition, stored.target == scenario.target, has_defaults, work.is_current
 
     return max(filter(is_continued, candidates), key=closeness, default=None)
 
 
 def _arms_of(scenario: Scenario) -> dict[str, str]:
     return {name: fingerprint(arm) for name, arm in scenario.arms.items()}
+
+
+def _tasks_of(scenario: Scenario) -> object:
+    return scenario.seeds, _arms_of(scenario), list(map(derived_values, scenario.arms.values()))
 
 
 def _defaults_of(work: _StoredWork, scenario: Scenario) -> FixedDefaults:

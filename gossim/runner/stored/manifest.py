@@ -17,7 +17,6 @@ from ...files.schema_version import SCHEMA_VERSION
 from ...process.call_cache import call_cache
 from ...process.copies import SUFFIX
 from ...results import Results
-from ...scenario.defaults import stated_keys
 from ...scenario.inputs.input_hashes import changed_weights, initial_weights
 from ...scenario.inputs.loaded_files import LOADED, Loaded, combined, loaded_by, own_packages
 from ...scenario.scenario import Scenario
@@ -64,7 +63,7 @@ def new_manifest(scenario: Scenario, identity: Identity, device_name: str) -> di
         "figures_drawn": False,
         "inputs": dict(identity.inputs),
         ARM_KEYS: arm_keys(scenario),
-        "stated": stated_keys(scenario._given),
+        "stated": scenario._stated,
         "versions": versions(),
         "platform": platform.platform(),
         "executor": identity.stored_executor,
@@ -76,6 +75,7 @@ def carried_over(before: Mapping[str, Any]) -> dict[str, Any]:
     later = {*before.get("continued_by", []), versions()["gossim"]} - {before["versions"].get("gossim")}
     kept = {key: before[key] for key in ("started", "versions", "inputs") if before.get(key)}
     kept[ARM_KEYS] = before.get(ARM_KEYS) or {}  # stored tasks never get new keys
+    kept["stated"] = before.get("stated", [])
     kept["resumed"] = [*before.get("resumed", []), timestamp()]
     return kept | ({"continued_by": sorted(later)} if later else {})
 

@@ -48,8 +48,8 @@ def same_arms(scenario: Scenario, wanted: Mapping[str, Any], stored: Mapping[str
     return names
 
 
-def has_only_another_target(source: RunDirectory, scenario: Scenario, identity: Identity) -> bool:
-    """Return whether an earlier version began this very run in `source`, but for another target or for none.
+def is_run_of_earlier_version(source: RunDirectory, scenario: Scenario, identity: Identity) -> bool:
+    """Return whether an earlier version began this very run in `source`, with any target or none.
 
     A target does not affect the training, so such a run is continued as if the command had only been repeated.
     """
@@ -61,7 +61,7 @@ def has_only_another_target(source: RunDirectory, scenario: Scenario, identity: 
     except InputError:  # a damaged run is only not reused
         return False
     before = identity._replace(scenario={**identity.scenario, "target": stored.scenario["target"]})
-    if before == identity or list(stored.scenario["arms"]) != list(scenario.arms):
+    if list(stored.scenario["arms"]) != list(scenario.arms):
         return False
     return not (before.changes(stored) or outdated(source.path, manifest, scenario))
 
@@ -92,7 +92,9 @@ def reusable_parts(
             return
         scenario = tasks[0].scenario
         names = same_arms(scenario, wanted, manifest, source.path)
-        if manifest["versions"] == wanted["versions"] and has_only_another_target(source, scenario, tasks[0].identity):
+        if manifest["versions"] == wanted["versions"] and is_run_of_earlier_version(
+            source, scenario, tasks[0].identity
+        ):
             names = {name: name for name in scenario.arms}
         unfinished = source.parts(stored_digest(source, manifest) if names and source.parts("").any() else "")
     except InputError:  # a damaged run is only not reused

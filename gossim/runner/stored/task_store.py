@@ -37,7 +37,7 @@ from ...tables.run_directory import RunDirectory
 from ..task import Identity, Outcome, OutOfMemory, Resources, Task, stored_digest, warn_of_another_gossim
 from .manifest import carried_over, has_all_tasks, is_finished, new_manifest, stored_record, task_errors, timestamp
 from .recovery import lost_model, restore_parts
-from .reuse import has_only_another_target, reusable_parts
+from .reuse import is_run_of_earlier_version, reusable_parts
 
 IN_MEMORY_ROWS = 4 * PIECE_ROWS
 """The maximum number of table rows of finished tasks that stay in memory although they are also on disk."""
@@ -122,7 +122,7 @@ class TaskStore:
     def _new_identity(self) -> Identity:
         """Return the identity under which a new run is stored. If it continues an earlier version's, record that."""
         for source in self.sources:
-            if has_only_another_target(source, self.scenario, self.identity):
+            if is_run_of_earlier_version(source, self.scenario, self.identity):
                 self.manifest |= carried_over(source.manifest())
                 warn_of_another_gossim(source.path, self.manifest)
                 return self.identity._replace(versions=self.manifest["versions"], inputs=self.manifest["inputs"])

@@ -24,7 +24,6 @@ from ...execute.planes import TrainingFactory, TrainingPlane
 from ...process.gc_control import collector_resting
 from ...process.memory import is_out_of_memory, release_memory
 from ...program import Op
-from ...program.lanes import ops_in_lane
 from ...scenario.derived import parameter_bytes, window_size
 from ...scenario.inputs.loaded_files import Loaded
 from ...scenario.scenario import Scenario
@@ -233,7 +232,10 @@ class _Race:
         trial.miss()
 
     def _together(self, clocks: list[list[Trial]]) -> Iterator[World]:
-        """Simulate trials in one parameter buffer. Those of one clock differ only in their learning rate."""
+        """Simulate trials in one parameter buffer. Those of one clock differ only in their learning rate.
+
+        They store only their outcomes. From a checkpoint, each would resume alone, which is slower than starting over.
+        """
         from ...execute.shared_buffer import SharedBuffer  # imports torch
 
         tasks = [lanes[0].task for lanes in clocks]
@@ -245,12 +247,9 @@ class _Race:
             tasks[0].identity.device,
         )
         worlds = [world_in_group([trial.task for trial in lanes], with_timeline=False) for lanes in clocks]
-        stored = []
-        for world, lanes, planes in zip(worlds, clocks, buffer.lanes, strict=True):
-            for trial, plane in zip(lanes, planes, strict=True):
+        for world, lanes in zip(worlds, clocks, strict=True):
+            for trial in lanes:
                 trial.progress.observed = world.context.observed
-                if trial.parts and trial.state == "running":
-                    stored.append((trial, plane, trial.checkpoints(world, plane, partial(self._report, [trial]))))
 
         ahead = list(map(_windows, worlds, tasks))
         while True:
@@ -263,14 +262,6 @@ class _Race:
                 if windows[clock] is None:
                     for trial in clocks[clock]:
                         trial.miss()
-
-            # Each trial has the checkpoints that it would have alone.
-            for trial, plane, saved in stored:
-                if trial.state == "running":
-                    saved.count(ops_in_lane(windows[plane.clock] or [], plane.lane))
-                    if saved.is_due():
-                        saved.save(rows_in_use(saved.world))
-            for clock in active:
                 self._report(clocks[clock], worlds[clock].clock.now_s, worlds[clock].gradient_steps)
             yield worlds[active[0]]
 

@@ -24,11 +24,12 @@ from ...scenario.scenario import Scenario
 from ...tables.run_directory import TRIALS, TRIALS_TABLE, RunDirectory
 from ..plan import RunOptions, RunPlan, plan_run, usable_directory
 from ..progress import NoProgress, PlainProgress, Progress
+from ..progress_bars import LiveProgress
 from ..scheduler import AnyCluster, check_backend
 from ..stored.manifest import OtherWork, finished_results, has_all_tasks, reject_overwrite, stored_state
 from ..stored.reruns import Rerun
 from ..task import CHECKPOINT_EVERY_S, Identity
-from ..workload import expect_work
+from ..workload import SHORTER, expect_work
 from .pruning import Screening
 from .rounds import LEADERS, SCREENING, Choice, Race, Step, trial_rounds
 from .search import Search, workload_of
@@ -107,7 +108,7 @@ class Stages:
         if trial and folder and not self.force and not _has_results(folder, scenario):
             self._reject_overwrite()
         try:
-            with self._bars(scenario) as bar:
+            with self._bars(scenario, trial) as bar:
                 plan = self._plan(scenario.trusted(), folder.path if folder else None, self.cluster)
                 return plan.require_success(plan.execute(bar or NoProgress(), self._sources(trial)))
         except RunError as error:
@@ -119,7 +120,7 @@ class Stages:
         screening = Screening(self.search, race.variants, race.bounds, plan, self._folder(race.folder))
         if not screening.is_finished:
             self._reject_overwrite()
-            with self._bars(scenario) as bar:
+            with self._bars(scenario, race.folder) as bar:
                 screening.run(bar or NoProgress(), self._sources(race.folder))
         return screening.leaders()
 
@@ -146,8 +147,11 @@ class Stages:
     def _folder(self, name: str) -> RunDirectory | None:
         return self.directory and RunDirectory(self.directory.path / TRIALS / name)
 
-    def _bars(self, scenario: Scenario) -> AbstractContextManager[Progress | None]:
-        return self.progress(scenario) if self.progress else nullcontext(self._plain)
+    def _bars(self, scenario: Scenario, folder: str | None) -> AbstractContextManager[Progress | None]:
+        bars = self.progress(scenario) if self.progress else nullcontext(self._plain)
+        if isinstance(bars, LiveProgress):
+            bars.name_stage(f"trials ({folder.replace('_', ' ')})" if folder else "final runs")
+        return bars
 
 
 def write_trials(directory: RunDirectory, trials: pd.DataFrame) -> None:
@@ -176,6 +180,7 @@ def tune_rates(
     search.is_from_0_6 = not force and has_trials_up_to(6, out)
     if limits:
         require_feasible_trials(search)
+    expect_work(lambda: workload_of([search], search.can_prune)._replace(remedy=f"lower {SHORTER}, or omit --controls"))
     stages = Stages(search, usable_directory(out), progress, force, limits, jobs, None, rerun, checkpoint_every_s)
     trials, best = stages.trials(search.keys, search.can_prune)
     chosen = trials[trials["name"].isin({variant.name for variant in best.values()})]

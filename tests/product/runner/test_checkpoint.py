@@ -16,7 +16,7 @@ import pytest
 import gossim
 from gossim import InputError, Scenario
 from support.algorithms import ALGORITHMS
-from support.commands import ENVIRONMENT
+from support.commands import ENVIRONMENT, ROOT
 from support.interrupted import NEVER, Stopped, checkpoint_times, table_bytes
 from support.optimizers import OPTIMIZERS
 from support.processes import ran
@@ -106,15 +106,16 @@ def test_the_reference_executor_continues_from_a_checkpoint(tmp_path: Path) -> N
     require_the_same(asked(), tmp_path, executor="reference")
 
 
-def test_another_process_continues_an_algorithm_that_sends_fragments(tmp_path, pretend):
+def test_another_process_continues_an_algorithm_that_sends_fragments(tmp_path):
     """Their operations hold None, whose hash depends on the process in Python 3.11."""
-    pretend.undo()
-    described = asked(algorithm=ALGORITHMS["shatter"], until={"gradient_steps": 3000}, probe={"every_s": 10.0})
+    described = asked(algorithm=ALGORITHMS["shatter"])
     (tmp_path / "s.yaml").write_text(described.to_yaml())
     cut_off(described, tmp_path / "cut", 0.8 * gossim.run(described, gradients=False).probes["time_s"].max())
     assert windows(tmp_path / "cut" / CHECKPOINT) > 0
-    code = "import gossim; print(gossim.run('s.yaml', 'cut', figures=False).manifest['runs'])"
-    done = ran([sys.executable, "-c", code], tmp_path, ENVIRONMENT)
+    code = "import gossim; from support.pretend import Pretend\n"
+    code += "Pretend().checkpoints_after(gradients=20)\n"  # the same windows as in this process
+    code += "print(gossim.run('s.yaml', 'cut', figures=False).manifest['runs'])"
+    done = ran([sys.executable, "-c", code], tmp_path, ENVIRONMENT | {"PYTHONPATH": str(ROOT / "tests")})
     assert done.returncode == 0, done.stderr
     assert "restarted from the beginning" not in done.stdout + done.stderr
 

@@ -16,7 +16,7 @@ from support.commands import ROOT, gossim_command
 from support.interrupted import NEVER, Stopped
 from support.record_forms import RECORD, recorded
 from support.runs import check_request
-from support.stored import kept_in_earlier, unpacked
+from support.stored import kept_in_earlier, twice, unpacked
 from support.sweeps import Watched
 
 pytestmark = pytest.mark.system
@@ -59,7 +59,7 @@ def test_every_released_form_is_still_valid() -> None:
 
 def test_an_unfinished_run_continues_in_its_form(stored, caplog) -> None:
     before, progress = Results.open("run"), Stopped(NEVER)
-    results = gossim.run(gossim.load("straggler").override(CHANGES), "run", progress=progress, quiet=True)
+    results = twice(gossim.run, gossim.load("straggler").override(CHANGES), "run", progress=progress, quiet=True)
     assert sum(WARNING in message and "--force" in message for message in caplog.messages) == 1
     assert progress.before == [("gosgd_push", 0)]
     assert (results.manifest["status"], results.scenario) == ("complete", before.scenario)
@@ -112,7 +112,7 @@ def test_the_command_in_the_error_continues_the_run(stored, gradients: bool) -> 
     with pytest.raises(InputError, match="holds an unfinished run") as rejected:
         check_request(scenario.override({"seed": 1}), out)
     _, *words = shlex.split(str(rejected.value).rpartition("instead: ")[2])
-    assert gossim_command(*words, "--jobs=1", cwd=stored).returncode == 0
+    assert twice(gossim_command, *words, "--jobs=1", cwd=stored).returncode == 0
     manifest = Results.open(out).manifest
     assert (manifest["status"], manifest["started"], len(manifest["resumed"])) == ("complete", started, 1)
 
@@ -124,9 +124,9 @@ def test_a_sweep_continues_in_its_form(stored, caplog, command: bool) -> None:
     finished = contents(str(point.parent))
     if command:
         words = ["sweep", "straggler", *OPTIONS, f"--set=sweep={json.dumps(grid)}", "--out=sweep"]
-        assert gossim_command(*words, cwd=stored).returncode == 0
+        assert twice(gossim_command, *words, cwd=stored).returncode == 0
     else:
-        gossim.sweep(gossim.load("straggler").override(CHANGES), grid, "sweep", jobs=1, progress=progress)
+        twice(gossim.sweep, gossim.load("straggler").override(CHANGES), grid, "sweep", jobs=1, progress=progress)
         assert progress.begun == (2, 1)
     assert caplog.text.count(WARNING) == 1
     assert contents(str(point.parent)) == finished
@@ -139,9 +139,9 @@ def test_tuning_continues_in_its_form(stored, caplog, command: bool) -> None:
     key, trials = "arms.allreduce.optimizer.learning_rate", contents("tuned/trials")
     if command:
         words = ["tune", "straggler", *OPTIONS, f"--over={key}=0.1,0.2", "--seeds=1", "--out=tuned"]
-        assert gossim_command(*words, cwd=stored).returncode == 0
+        assert twice(gossim_command, *words, cwd=stored).returncode == 0
     else:
-        gossim.tune(gossim.load("straggler").override(CHANGES), {key: [0.1, 0.2]}, "tuned", seeds=1, quiet=True)
+        twice(gossim.tune, gossim.load("straggler").override(CHANGES), {key: [0.1, 0.2]}, "tuned", seeds=1, quiet=True)
     assert caplog.text.count(WARNING) == 1
     (stored / "tuned/trials/search.json").unlink()  # the only addition
     assert (contents("tuned/trials"), batch_size("tuned")) == (trials, EARLIER_BATCH)

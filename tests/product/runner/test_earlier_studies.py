@@ -13,7 +13,7 @@ from gossim import Results
 from support.commands import gossim_command
 from support.failing_disk import before_changes, shrink_commands
 from support.rankings import keep_benchmarks
-from support.stored import in_later_version, runs_in, unpacked
+from support.stored import in_later_version, runs_in, twice, unpacked
 
 pytestmark = pytest.mark.system
 
@@ -53,7 +53,7 @@ def files_in(directory):
 @pytest.mark.parametrize("release", RANKINGS)
 def test_a_finished_ranking_is_shown_with_its_release(release):
     before = files_in("ranking")
-    output = succeed(f"rank allreduce {RANKINGS[release]}")
+    output = twice(succeed, f"rank allreduce {RANKINGS[release]}")
     assert f"was made by gossim {release}" in output
     assert "tuned runs" not in output
     assert files_in("ranking").items() >= before.items()
@@ -71,12 +71,12 @@ def test_an_unfinished_ranking_is_kept_beside_a_new_one(release):
     unfinished.write_text(json.dumps({"asked": json.loads(unfinished.read_text())["asked"]}))
     before = files_in("ranking")
     command = f"rank allreduce {RANKINGS[release]}"
-    assert f"it is kept in ranking/gossim_{release}" in succeed(command)
+    assert f"it is kept in ranking/gossim_{release}" in twice(succeed, command)
     assert files_in(f"ranking/gossim_{release}").items() >= before.items()
     assert "unfinished: 1 entries" in Path(f"ranking/gossim_{release}/ranking.html").read_text()
     assert "was made by gossim" not in Path("ranking/ranking.html").read_text()
     assert "tuning" in json.loads(Path("ranking/even/allreduce.json").read_text())
-    assert "gossim_" not in succeed(command)
+    assert "gossim_" not in twice(succeed, command)
 
 
 @pytest.mark.usefixtures("stored", "cheap")
@@ -85,10 +85,10 @@ def test_an_unfinished_ranking_is_kept_beside_a_new_one(release):
 def test_another_entrant_does_not_meet_the_scores_of_an_earlier_search(release):
     assert gossim_command("rank", "alreduce", *RANKINGS[release].split(), cwd=Path.cwd()).returncode == 2
     assert not Path("ranking/gossim_0.4").exists()
-    succeed(f"rank dpsgd {RANKINGS[release]}")
+    twice(succeed, f"rank dpsgd {RANKINGS[release]}")
     assert not Path("ranking/even/allreduce.json").exists()
-    assert "was made by gossim 0.4" in succeed(
-        f"rank allreduce {RANKINGS[release]}".replace("ranking", "ranking/gossim_0.4")
+    assert "was made by gossim 0.4" in twice(
+        succeed, f"rank allreduce {RANKINGS[release]}".replace("ranking", "ranking/gossim_0.4")
     )
 
 
@@ -101,7 +101,7 @@ def test_a_finished_map_is_shown_as_it_was_decided(release, has_table):
     if not has_table:
         Path("map/map.csv").unlink()
     before = files_in("map")
-    assert f"was made by gossim {release}" in succeed(MAPS[release])
+    assert f"was made by gossim {release}" in twice(succeed, MAPS[release])
     assert files_in("map").items() >= before.items()
     pd.testing.assert_frame_equal(pd.read_csv("map/map.csv")[[*table]], table)
 
@@ -112,7 +112,7 @@ def test_the_stored_verdict_of_a_map_counts_even_if_the_tests_have_changed(relea
     table = pd.read_csv("map/map.csv")
     table.loc[1, "resolved"] = True
     table.to_csv("map/map.csv", index=False)
-    output = succeed(MAPS[release])
+    output = twice(succeed, MAPS[release])
     assert "are always slow: all three" in output
     assert "are slow: synchronous 1.07× faster" in output
 
@@ -132,7 +132,7 @@ def test_an_unfinished_map_is_kept_beside_a_new_one_even_if_moving_it_fails(rele
         failed = gossim_command(*MAPS[release].split(), cwd=Path.cwd())
     assert failed.returncode == 1
     assert f"it is kept in map/gossim_{release}" in " ".join(failed.stderr.split())
-    assert "was made by" not in succeed(MAPS[release])
+    assert "was made by" not in twice(succeed, MAPS[release])
     kept = Path(f"map/gossim_{release}")
     assert files_in(kept) == before
     assert all(len(Results.open(kept / run).probes) for run in runs_in(kept))

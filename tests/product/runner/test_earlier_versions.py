@@ -17,7 +17,7 @@ from gossim import InputError, Results
 from support.interrupted import NEVER, Stopped
 from support.runs import merge, tune
 from support.scenarios import another_key
-from support.stored import unpacked
+from support.stored import twice, unpacked
 from support.sweeps import Watched, curves_of_points
 
 pytestmark = pytest.mark.system
@@ -57,7 +57,7 @@ def test_a_finished_run_opens_and_is_not_run_again(caplog: pytest.LogCaptureFixt
     assert np.allclose(last["train_loss"], [0.001638, 0.009980, 0.038503, 0.084156], atol=1e-6)
     assert np.allclose(results.summary()["time_to_target_s"], [1.0, 1.5])
     again = Stopped(NEVER)
-    assert gossim.run("whole.yaml", out="whole", progress=again).probes.equals(results.probes)
+    assert twice(gossim.run, "whole.yaml", out="whole", progress=again).probes.equals(results.probes)
     assert again.began == []
     warning = "whole: was begun by gossim 0.1.0, and this is gossim 99.0"
     assert [message.startswith(warning) for message in caplog.messages].count(True) == 1
@@ -71,7 +71,7 @@ def test_an_unfinished_run_resumes_and_keeps_its_finished_tasks() -> None:
     with pytest.raises(KeyboardInterrupt):
         gossim.run("unfinished.yaml", out="unfinished", progress=Stopped(1))
     again = Stopped(NEVER)
-    results = gossim.run("unfinished.yaml", out="unfinished", progress=again)
+    results = twice(gossim.run, "unfinished.yaml", out="unfinished", progress=again)
     assert again.before == [("push", 0), ("together", 0)]
     assert again.began == [("apart", 0)]
     assert [entry["status"] for entry in results.manifest["runs"]] == ["complete"] * 3
@@ -86,7 +86,7 @@ def test_a_sweep_keeps_its_finished_points() -> None:
     before, watched = pd.read_parquet("sweep/sweep.parquet"), Watched()
     together, missing = curves_of_points(Path("sweep"))
     assert (len(together.probes), len(missing)) == (3, 1)
-    table = gossim.sweep("sweep.yaml", out="sweep", jobs=1, progress=watched).table
+    table = twice(gossim.sweep, "sweep.yaml", out="sweep", jobs=1, progress=watched).table
     assert (watched.begun, len(watched.points)) == ((2, 1), 1)
     pd.testing.assert_frame_equal(table[:1][[*before]], before, check_dtype=False)
     assert table["workers"].tolist() == [2, 3]

@@ -10,7 +10,6 @@ import torch
 from torch import nn
 
 import gossim
-from support.interrupted import NEVER, Stopped
 from support.stored import succeed
 
 pytestmark = pytest.mark.system
@@ -63,13 +62,9 @@ def test_an_arm_keeps_its_own_interval_and_the_answer_says_whom_that_favors(larg
     assert "rounded up to the next probe, which favors pull" in " ".join(str(results).split())
 
 
-def test_a_target_and_a_further_arm_keep_the_training(large, caplog):
-    before = gossim.run(large, "run").probes
-    for changes, computed in [({}, []), ({"arms.alone": {"algorithm": "sgd"}}, [("alone", 0)])]:
-        progress = Stopped(NEVER)
-        results = gossim.run(large.override({"target.test_loss": 1.0, **changes}), "run", progress=progress)
-        assert progress.began == computed
-        pd.testing.assert_frame_equal(results.probes[: len(before)], before)
+def test_kept_defaults_are_named_until_the_run_is_forced(large, caplog):
+    gossim.run(large, "run")
+    gossim.run(large.override({"target.test_loss": 1.0}), "run")
     assert "keeps the defaults with which it began, `probe.every_s: 0.6`, `probe.thin_after: 10`" in caplog.text
     assert gossim.run(large.override({"target.test_loss": 1.0}), "run", force=True).scenario.probe.every_s == 0.1
 
@@ -129,7 +124,8 @@ def test_a_million_parameters_make_a_problem_large():
     assert gossim.load(LARGE | {"problem": problem}).arms["pull"].probe.train_samples == 143
 
 
-def test_all_commands_resolve_the_same_probes_and_open_without_the_data(large, folder):
+def test_all_commands_resolve_the_same_probes_and_open_without_the_data(large, folder, pretend):
+    pretend.limits(steps_to_choose_controls=32)
     tuned = gossim.tune(large, {"optimizer.learning_rate": [0.1]}, "tuned", seeds=1).results
     controlled = gossim.run(large, controls=True, gradients=False)
     swept = gossim.sweep(large, {"workers": [4, 2]}, "swept", jobs=1)

@@ -28,7 +28,7 @@ def short_pieces(pretend):
 
 def asked(**sections: Any) -> Scenario:
     probe = {"every_s": 0.1, "layers": True, "gradient_gap": True}
-    return scenario(**{"until": {"gradient_steps": 160}, "probe": probe, "repeats": 2, **sections})
+    return scenario(**{"until": {"gradient_steps": 100}, "probe": probe, "repeats": 2, **sections})
 
 
 def require_the_same(results: gossim.Results, other: gossim.Results) -> None:

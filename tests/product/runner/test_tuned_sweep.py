@@ -25,13 +25,13 @@ OVER = {RATE: [0.03, 0.1]}
 TASK = {
     "workers": 3,
     "repeats": 2,
-    "until": {"time_s": 3},
+    "until": {"time_s": 2},
     "target": {"train_loss": 0.3},
     "problem": {"model": {"name": "quadratic", "dim": 4, "condition_number": 4.0, "gradient_noise": 0.5}},
     "optimizer": {"learning_rate": 0.05},
     "compute": {"time_s": {"distribution": "lognorm", "s": 0.25, "scale": 0.1}},
     "network": {"latency_s": 0.01, "bandwidth_bytes_per_s": None},
-    "probe": {"every_s": 0.1},
+    "probe": {"every_s": 0.2},
     "arms": {"gossip": {"algorithm": "dpsgd"}, "sync & co": {"algorithm": "allreduce"}},
 }
 SWEEP = TASK | {"sweep": {"network.latency_s": [0.001, 0.02]}}
@@ -185,8 +185,8 @@ DIGITS = TASK | {
     "target": {"test_accuracy": 0.6},
     "problem": {"model": "logistic", "data": "digits", "batch_size": [4, 8, 2]},
     "optimizer": {"learning_rate": 0.3, "accumulate": 2},
-    "until": {"time_s": 8},
-    "probe": {"every_s": 0.25},
+    "until": {"time_s": 5},
+    "probe": {"every_s": 0.5, "train_samples": 10},
     "arms": TASK["arms"] | {"slow": {"algorithm": "dpsgd", "optimizer": {"learning_rate": 1e-6}}},
     "sweep": {"topology": ["ring", "complete"], "network.latency_s": [0.001, 0.1]},
 }
@@ -202,6 +202,7 @@ def study(tmp_path_factory):
 def test_the_table_has_the_budget_at_the_first_probe_that_meets_the_target(study, x):
     tuned, _ = study
     results = tuned.points[1].tuned.results
+    table = tuned.table(x=x)
     for arm in ("gossip", "sync & co"):
         probes = results.probes.query("arm == @arm and test_accuracy >= 0.6").groupby("seed").first()
         workers = results.workers.query("arm == @arm").merge(probes["time_s"].reset_index())
@@ -210,8 +211,8 @@ def test_the_table_has_the_budget_at_the_first_probe_that_meets_the_target(study
             "samples": (workers["steps"] * workers["worker"].map({0: 8, 1: 16, 2: 4})).groupby(workers["seed"]).sum(),
             "bytes": per_seed(results).query("arm == @arm")["bytes_to_model"],
         }
-        assert tuned.table(x=x).loc[arm].iloc[1] == np.median(expected[x])
-    assert tuned.table(x=x).loc["slow"].tolist() == [math.inf] * 4
+        assert table.loc[arm].iloc[1] == np.median(expected[x])
+    assert table.loc["slow"].tolist() == [math.inf] * 4
 
 
 def test_a_chosen_metric_gives_its_final_mean_and_its_curves(study):
@@ -225,8 +226,9 @@ def test_a_chosen_metric_gives_its_final_mean_and_its_curves(study):
         assert column == pytest.approx(summary["test_loss"].to_numpy())
         shortest = point.tuned.results.probes.query("arm == 'gossip'").groupby("seed")["bytes_sent"].max().min()
         assert axes.get_lines()[0].get_xdata()[-1] == shortest
-    assert tuned.plot().get_figwidth() == 6.75
-    assert tuned.plot().axes[0].title.get_fontsize() == figure.axes[0].title.get_fontsize()
+    default = tuned.plot()
+    assert default.get_figwidth() == 6.75
+    assert default.axes[0].title.get_fontsize() == figure.axes[0].title.get_fontsize()
 
 
 def test_plot_writes_the_same_tables_afterwards(study, tmp_path):

@@ -18,6 +18,7 @@ from support.stored import (
     modification_times,
     runs_in,
     succeed,
+    twice,
     unpacked,
 )
 from support.sweeps import Watched
@@ -53,7 +54,7 @@ def test_the_data_are_complete() -> None:
 @pytest.mark.usefixtures("stored")
 def test_a_finished_run_is_not_repeated() -> None:
     before, progress = modification_times("finished"), Stopped(NEVER)
-    summary = gossim.run("finished.yaml", out="finished", progress=progress).summary()
+    summary = twice(gossim.run, "finished.yaml", out="finished", progress=progress).summary()
     assert progress.began == []
     assert modification_times("finished") == before
     assert list(summary["gradient_steps"]) == [81, 37]
@@ -64,7 +65,7 @@ def test_a_finished_run_is_not_repeated() -> None:
 @pytest.mark.usefixtures("stored")
 def test_an_unfinished_run_keeps_its_finished_task_and_equals_an_uninterrupted_run() -> None:
     progress = Stopped(NEVER)
-    resumed = gossim.run("unfinished.yaml", out="unfinished", progress=progress)
+    resumed = twice(gossim.run, "unfinished.yaml", out="unfinished", progress=progress)
     assert progress.before == [("allreduce", 0)]
     assert progress.began == [("push", 0), ("local", 0)]
     (restarted,) = [entry for entry in resumed.manifest["runs"] if entry["arm"] == "push"]
@@ -83,7 +84,7 @@ def test_an_unfinished_run_keeps_its_finished_task_and_equals_an_uninterrupted_r
 @pytest.mark.usefixtures("stored")
 def test_a_real_run_is_not_repeated_and_its_times_can_be_replayed() -> None:
     before = modification_times("real")
-    real = gossim.run("real.yaml", out="real", real=True, verify=True)
+    real = twice(gossim.run, "real.yaml", out="real", real=True, verify=True)
     assert modification_times("real") == before
     assert (len(real.times), real.manifest["executor"]) == (62, "real")
     replayed = gossim.run("real.yaml", times_of="real")
@@ -93,7 +94,7 @@ def test_a_real_run_is_not_repeated_and_its_times_can_be_replayed() -> None:
 @pytest.mark.usefixtures("stored")
 def test_a_sweep_keeps_its_finished_point() -> None:
     before, progress = pd.read_parquet("sweep/sweep.parquet"), Watched()
-    table = gossim.sweep("sweep.yaml", out="sweep", jobs=1, progress=progress).table
+    table = twice(gossim.sweep, "sweep.yaml", out="sweep", jobs=1, progress=progress).table
     assert (progress.begun, len(progress.points)) == ((2, 1), 1)
     pd.testing.assert_frame_equal(table[:1][[*before]], before, check_dtype=False)
     assert table["workers"].tolist() == [2, 3]
@@ -103,7 +104,7 @@ def test_a_sweep_keeps_its_finished_point() -> None:
 def test_a_tuned_run_keeps_its_trials() -> None:
     before, trials = modification_times("tuned/trials"), pd.read_parquet("tuned/trials.parquet")
     delete_final_run("tuned")
-    tuned = gossim.tune("tuned.yaml", {"optimizer.learning_rate": [0.1, 0.2]}, "tuned", seeds=1, quiet=True)
+    tuned = twice(gossim.tune, "tuned.yaml", {"optimizer.learning_rate": [0.1, 0.2]}, "tuned", seeds=1, quiet=True)
     assert modification_times("tuned/trials") == before
     pd.testing.assert_frame_equal(tuned.trials[[*trials]], trials, check_dtype=False)
     assert tuned.chosen == {"push": {"optimizer.learning_rate": 0.2}}
@@ -113,7 +114,7 @@ def test_a_tuned_run_keeps_its_trials() -> None:
 def test_advice_reuses_its_pilot_run_its_trials_and_its_final_run() -> None:
     before = modification_times("advice")
     del before[Path("advice/run/trials.parquet")]  # a summary of the trials, which is always written again
-    output = succeed(ADVISE)
+    output = twice(succeed, ADVISE)
     assert modification_times("advice").items() >= before.items()
     assert "3.86" in output
     assert Path("advice/report.html").exists()

@@ -20,6 +20,7 @@ from support.stored import (
     modification_times,
     runs_in,
     succeed,
+    twice,
     unpacked,
 )
 
@@ -61,14 +62,14 @@ def test_the_data_are_complete():
 def test_a_finished_run_is_not_repeated(name):
     before = modification_times(name)
     progress = Stopped(NEVER)
-    gossim.run(f"{name}.yaml", out=name, progress=progress)
+    twice(gossim.run, f"{name}.yaml", out=name, progress=progress)
     assert progress.began == []
     assert modification_times(name) == before
 
 
 @pytest.mark.usefixtures("stored")
 def test_saved_models_load_and_training_continues_from_them():
-    results = gossim.run("models.yaml", out="models")
+    results = twice(gossim.run, "models.yaml", out="models")
     first, second = (results.model("push", seed=0, worker=worker).state_dict() for worker in (0, 1))
     for name, mean in results.model("push", seed=0).state_dict().items():
         torch.testing.assert_close(mean, (first[name] + second[name]) / 2)
@@ -79,7 +80,7 @@ def test_saved_models_load_and_training_continues_from_them():
 @pytest.mark.usefixtures("stored")
 def test_an_unfinished_run_keeps_its_finished_task_and_equals_an_uninterrupted_run():
     progress = Stopped(NEVER)
-    resumed = gossim.run("unfinished.yaml", out="unfinished", progress=progress)
+    resumed = twice(gossim.run, "unfinished.yaml", out="unfinished", progress=progress)
     assert progress.before == [("allreduce", 0)]
     assert progress.began == [("push", 0), ("local", 0)]
     (restarted,) = [entry for entry in resumed.manifest["runs"] if entry["arm"] == "push"]
@@ -99,7 +100,7 @@ def test_controls_keep_their_trials():
     before = modification_times("controls/trials")
     probes = pd.read_parquet("controls/probes.parquet")
     delete_final_run("controls")
-    succeed("run controls.yaml --controls --jobs 1 --out controls")
+    twice(succeed, "run controls.yaml --controls --jobs 1 --out controls")
     assert modification_times("controls/trials") == before
     pd.testing.assert_frame_equal(Results.open("controls").probes[[*probes]], probes, check_dtype=False, rtol=1e-4)
 
@@ -110,7 +111,7 @@ def test_controls_keep_their_trials():
 def test_advice_keeps_its_runs(name):
     before = tables_without_summaries(name)
     words = ADVISE if name == "advice" else "advise cluster.yaml --seeds 3 --jobs 1 --out timing_advice"
-    output = succeed(f"{words} --details")
+    output = twice(succeed, f"{words} --details")
     assert tables_without_summaries(name) == before
     assert all(arm in output for arm in Results.open(f"{name}/run").scenario.arms)
     assert Path(name, "report.html").exists()

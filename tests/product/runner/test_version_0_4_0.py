@@ -18,6 +18,7 @@ from support.stored import (
     in_later_version,
     modification_times,
     runs_in,
+    twice,
     unpacked,
 )
 
@@ -79,7 +80,7 @@ def test_an_algorithm_on_vectors_gives_the_stored_values_logs_and_output(capsys)
 def test_a_finished_run_is_not_repeated():
     before = modification_times("logged")
     progress = Stopped(NEVER)
-    gossim.run("logged.yaml", out="logged", progress=progress)
+    twice(gossim.run, "logged.yaml", out="logged", progress=progress)
     assert progress.began == []
     assert modification_times("logged") == before
 
@@ -87,7 +88,7 @@ def test_a_finished_run_is_not_repeated():
 @pytest.mark.usefixtures("stored")
 def test_an_unfinished_run_resumes_from_its_checkpoint_and_equals_an_uninterrupted_run():
     progress = Stopped(NEVER)
-    resumed = gossim.run("unfinished.yaml", out="unfinished", progress=progress)
+    resumed = twice(gossim.run, "unfinished.yaml", out="unfinished", progress=progress)
     assert progress.before == [("drifting", 0)]
     assert progress.began == [("trigger", 0)]
     ((_, gradient_steps, _),) = progress.resumed_after

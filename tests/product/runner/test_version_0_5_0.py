@@ -11,7 +11,15 @@ import pytest
 
 import gossim
 from gossim import Results
-from support.stored import assert_read_completely, in_later_version, modification_times, runs_in, succeed, unpacked
+from support.stored import (
+    assert_read_completely,
+    in_later_version,
+    modification_times,
+    runs_in,
+    succeed,
+    twice,
+    unpacked,
+)
 
 pytestmark = pytest.mark.system
 
@@ -56,7 +64,7 @@ def test_every_stored_row_and_column_is_read(caplog):
 @pytest.mark.parametrize("command", [TUNE, "plot tuned --format svg"], ids=["tune", "plot"])
 def test_a_finished_tuned_sweep_is_shown_without_running(command):
     before = modification_times(POINT)
-    succeed(command)
+    twice(succeed, command)
     changed = {path.name for path, _ in modification_times(POINT).items() ^ before.items()}
     assert changed <= {"trials.parquet"}  # the summary of the trials is always written
     assert_as_stored("tuned/sweep.parquet", pd.read_parquet)
@@ -69,7 +77,7 @@ def test_an_unfinished_tuned_sweep_continues_from_its_trials():
     shutil.rmtree(RUNS[0])
     Path("tuned/sweep.parquet").unlink()
     before = modification_times(f"{POINT}/trials")
-    succeed(TUNE)
+    twice(succeed, TUNE)
     assert modification_times(f"{POINT}/trials") == before
     assert_as_stored("tuned/sweep.parquet", pd.read_parquet)
 
@@ -83,7 +91,7 @@ def test_a_map_computes_only_what_it_lacks(missing, caplog):
         (CELL / f"{missing}.json").unlink()
         (CELL / "cell.json").unlink()
     before = scores()
-    succeed(MAP)
+    twice(succeed, MAP)
     assert "was begun by gossim 0.5.0.dev0" in caplog.text
     assert scores().keys() == arms
     assert scores().items() >= before.items()

@@ -17,6 +17,7 @@ from support.stored import (
     modification_times,
     runs_in,
     succeed,
+    twice,
     unpacked,
 )
 
@@ -49,14 +50,14 @@ def test_every_stored_row_and_column_is_read(caplog):
 @pytest.mark.parametrize("command", ["run own.yaml --set repeats=2 --jobs 1 --out grown", CONTROLS])
 def test_finished_work_is_shown_without_running(command):
     before = modification_times(".")
-    succeed(command)
+    twice(succeed, command)
     assert modification_times(".") == before
 
 
 @pytest.mark.usefixtures("stored")
 def test_an_unfinished_run_continues_from_its_checkpoint():
     progress = Stopped(NEVER)
-    resumed = gossim.run("own.yaml", "unfinished", progress=progress)
+    resumed = twice(gossim.run, "own.yaml", "unfinished", progress=progress)
     assert progress.resumed_after
     assert_close(resumed.probes, pd.read_parquet("grown/earlier/1/probes.parquet"))
 
@@ -65,7 +66,7 @@ def test_an_unfinished_run_continues_from_its_checkpoint():
 def test_an_unfinished_comparison_keeps_its_controls():
     delete_final_run("controls")
     before = modification_times("controls/trials")
-    succeed(CONTROLS)
+    twice(succeed, CONTROLS)
     assert modification_times("controls/trials") == before
     assert_close(Results.open("controls").probes, pd.read_parquet(DATA / "controls/probes.parquet"))
 

@@ -8,8 +8,10 @@ import pytest
 
 import gossim
 from gossim import Results
+from gossim.algorithms import ALGORITHMS
 from support.interrupted import NEVER, Stopped
-from support.stored import assert_read_completely, delete_final_run, in_later_version, runs_in, succeed, unpacked
+from support.scenarios import BASE
+from support.stored import assert_read_completely, delete_final_run, in_later_version, runs_in, succeed, twice, unpacked
 
 pytestmark = pytest.mark.system
 
@@ -51,9 +53,9 @@ def test_finished_work_is_shown_without_running(out):
 def test_the_functions_find_it_too():
     before = computed(".")
     scenario = gossim.load("large.yaml")
-    gossim.run(scenario, "varied", vary={"until.steps": [30, 100]})
-    gossim.sweep(scenario, {"workers": [2, 3]}, "swept")
-    gossim.tune(scenario, out="tuned", seeds=1)
+    twice(gossim.run, scenario, "varied", vary={"until.steps": [30, 100]})
+    twice(gossim.sweep, scenario, {"workers": [2, 3]}, "swept")
+    twice(gossim.tune, scenario, out="tuned", seeds=1)
     assert computed(".") == before
 
 
@@ -61,7 +63,7 @@ def test_an_unfinished_search_keeps_its_trials():
     delete_final_run("tuned")
     Path("tuned/trials/search.json").unlink()
     before = computed("tuned/trials")
-    succeed(f"{COMMANDS['tuned']} --jobs 1 --out tuned")
+    twice(succeed, f"{COMMANDS['tuned']} --jobs 1 --out tuned")
     assert computed("tuned/trials") == before
     assert Results.open("tuned").scenario == Results.open(DATA / "tuned").scenario
 
@@ -74,8 +76,24 @@ def test_an_edit_gets_the_current_defaults():
 @pytest.mark.parametrize("out", ["scheduled", "unfinished"])
 def test_a_scheduler_continues_with_each_workers_own_steps(out, caplog):
     progress = Stopped(NEVER)
-    results = gossim.run(import_module("stored_problem").scheduled(), out, progress=progress)
+    results = twice(gossim.run, import_module("stored_problem").scheduled(), out, progress=progress)
     assert "`optimizer.progress: own`" in caplog.text
     assert bool(progress.began) == bool(progress.resumed_after) == (out == "unfinished")
     before = pd.read_parquet(DATA / "scheduled/probes.parquet")
     pd.testing.assert_frame_equal(results.probes[[*before]], before, rtol=1e-9, atol=1e-12, check_dtype=False)
+
+
+def test_a_local_preset_can_be_varied_unless_it_has_code_of_its_own():
+    class Preset(ALGORITHMS["local_sgd"]):
+        period: int = 4
+
+    class Changed(Preset):
+        def worker(self, w):
+            yield from w.local_steps(1)
+
+    def probes(algorithm):
+        return gossim.run(BASE | {"arms": {"a": algorithm}}, vary={"optimizer.learning_rate": [0.02, 0.05]}).probes
+
+    assert probes(Preset()).equals(probes({"name": "local_sgd", "period": 4}))
+    with pytest.raises(gossim.InputError, match="cannot be found"):
+        probes(Changed())

@@ -10,7 +10,7 @@ import pytest
 import gossim
 from gossim import Results
 from support.interrupted import NEVER, Stopped
-from support.stored import assert_read_completely, delete_final_run, in_later_version, runs_in, succeed, unpacked
+from support.stored import assert_read_completely, delete_final_run, in_later_version, runs_in, succeed, twice, unpacked
 
 pytestmark = pytest.mark.system
 
@@ -44,14 +44,14 @@ def test_every_stored_row_and_column_is_read():
 def test_finished_work_is_shown_without_running(out):
     before = computed(out)
     for _ in range(1 if out in ("advice", "controls") else 2):  # the first command rewrites the request
-        succeed(COMMANDS[out])
+        twice(succeed, COMMANDS[out])
         assert computed(out) == before
     assert not list(Path(out).rglob("earlier"))
 
 
 @pytest.mark.parametrize("out", ["swept", "small_swept"])
 def test_a_continued_sweep_still_opens(out):
-    succeed(COMMANDS[out])
+    twice(succeed, COMMANDS[out])
     succeed(f"merge {out} --import --out merged")
     before = pd.read_parquet(DATA / out / "sweep.parquet")
     assert pd.read_parquet("merged/sweep.parquet")["test_loss"].equals(before["test_loss"])
@@ -59,7 +59,7 @@ def test_a_continued_sweep_still_opens(out):
 
 def test_an_unfinished_run_continues_and_names_its_defaults(caplog):
     progress = Stopped(NEVER)
-    results = gossim.run("large.yaml", "unfinished", progress=progress)
+    results = twice(gossim.run, "large.yaml", "unfinished", progress=progress)
     assert progress.before == [("allreduce", 0)]
     assert_same_probes(results, DATA / "plain")
     assert "`probe.every_s: 15.0 or 5.1`" in caplog.text
@@ -71,7 +71,7 @@ def test_an_unfinished_search_keeps_its_trials(out):
     delete_final_run(out)
     Path(out, "trials/search.json").unlink()
     before = computed(f"{out}/trials")
-    succeed(COMMANDS[out])
+    twice(succeed, COMMANDS[out])
     assert computed(f"{out}/trials") == before
     assert Results.open(out).scenario == Results.open(DATA / out).scenario
 
@@ -79,17 +79,35 @@ def test_an_unfinished_search_keeps_its_trials(out):
 def test_an_unfinished_screening_keeps_its_decided_trials():
     progress = Stopped(NEVER)
     scenario = gossim.load("large.yaml").override({"target.test_loss": 0.3})
-    tuned = gossim.tune(
-        scenario, None, "unfinished_search", seeds=1, prune=True, progress=lambda _: nullcontext(progress)
+    tuned = twice(
+        gossim.tune, scenario, None, "unfinished_search", seeds=1, prune=True, progress=lambda _: nullcontext(progress)
     )
     assert progress.before[0] == ("allreduce (allreduce.optimizer.learning_rate=0.5)", 1)
     assert [arm.probe.every_s for arm in tuned.results.scenario.arms.values()] == [5, 1.7]
 
 
+@pytest.mark.parametrize(("change", "is_kept"), [({"python": "3.11.99"}, True), ({"numpy": "99"}, False)])
+def test_a_search_is_computed_once_after_an_update(change, is_kept, pretend):
+    pretend.versions(**gossim.Results.open("plain").manifest["versions"] | {"gossim": "99.0"} | change)
+    delete_final_run("tuned")
+    twice(succeed, COMMANDS["tuned"])
+    assert Path("tuned/earlier").exists() != is_kept
+
+
+def test_undoing_an_edit_returns_to_the_stored_run():
+    before = gossim.Results.open("plain").probes
+    gossim.run(gossim.load("large.yaml").override({"optimizer.learning_rate": 0.123}), "plain")
+    progress = Stopped(NEVER)
+    assert twice(gossim.run, "large.yaml", "plain", progress=progress).probes.equals(before)
+    assert not progress.began
+
+
 def test_a_target_keeps_the_training():
     for goal in (0.69, 0.5):
         progress = Stopped(NEVER)
-        results = gossim.run(gossim.load("large.yaml").override({"target.test_loss": goal}), "plain", progress=progress)
+        results = twice(
+            gossim.run, gossim.load("large.yaml").override({"target.test_loss": goal}), "plain", progress=progress
+        )
         assert not progress.began
         assert_same_probes(results, DATA / "plain")
         assert results.manifest["versions"]["gossim"] == "0.8.0.dev0"
@@ -107,6 +125,6 @@ def test_a_loader_is_still_sampled_with_replacement(out):
     module = import_module("stored_problem")
     data = module.loaders if out == "factory" else module.loaders()
     progress = Stopped(NEVER)
-    results = gossim.run(module.with_loaders(data), out, progress=progress)
+    results = twice(gossim.run, module.with_loaders(data), out, progress=progress)
     assert bool(progress.began) == bool(progress.resumed_after) == (out == "unfinished_loaders")
     assert_same_probes(results, DATA / out.removeprefix("unfinished_"))

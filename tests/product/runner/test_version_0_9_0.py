@@ -9,7 +9,7 @@ import pytest
 import gossim
 from support.commands import gossim_command
 from support.interrupted import NEVER, Stopped
-from support.stored import assert_read_completely, in_later_version, runs_in, unpacked
+from support.stored import assert_read_completely, in_later_version, runs_in, twice, unpacked
 
 pytestmark = pytest.mark.system
 
@@ -84,7 +84,7 @@ def test_unfinished_work_ends_as_it_would_have(name):
 
 def test_a_run_with_a_backup_worker_continues_from_its_checkpoint():
     progress = Stopped(NEVER)
-    results = gossim.run("unfinished/scenario.yaml", "unfinished", progress=progress)
+    results = twice(gossim.run, "unfinished/scenario.yaml", "unfinished", progress=progress)
     assert progress.resumed_after
     pd.testing.assert_frame_equal(results.probes, gossim.run(results.scenario).probes)
 

@@ -15,10 +15,9 @@ from gossim.estimates import limits
 from gossim.estimates.cost import cost
 from gossim.estimates.limits import require_feasible
 from gossim.estimates.machine import machine_bytes
-from support.commands import ROOT
+from support.commands import ROOT, gossim_command
 from support.engine import gradients_of
 from support.files import read_yaml
-from support.present import present
 from support.problems import PROBLEMS
 from support.processes import ran
 from support.registry import ALGORITHMS as REGISTRY
@@ -188,20 +187,17 @@ def test_a_point_of_a_sweep_is_rejected_by_its_name() -> None:
         gossim.sweep(scenario(), over={"workers": [2, 10**9]})
 
 
-def test_the_estimate_is_shown_only_above_an_hour() -> None:
-    assert require_feasible(scenario()) is None
-    told = require_feasible(scenario(until={"time_s": 1e7}, probe={"every_s": 1e6}))
-    assert told is not None
-    assert "hours of one core" in told
-    assert told.endswith("gradient steps (until, workers, compute.time_s) in arm 'arm'")
+def test_validate_has_the_estimate_of_a_run_and_downloads_nothing(folder, monkeypatch) -> None:
+    monkeypatch.setattr("pooch.os_cache", lambda _: folder)
+    monkeypatch.setattr("pooch.core.choose_downloader", lambda *_, **__: pytest.fail("downloaded"))
+    assert "estimated" not in gossim_command("validate", "straggler").stderr
+    assert "on one core" in gossim_command("validate", "slides_experiment").stderr
 
 
 def test_probes_are_events_and_the_estimate_names_them() -> None:
     """A billion probes a second for 2 s, each of them an event at which every worker is measured."""
     often = {"until": {"time_s": 2.0}, "probe": {"every_s": 1e-9}}
-    told = require_feasible(scenario(workers=1, **often), stored=True)
-    assert present(told).startswith("about 4e+09 events, ")
-    assert "most events are 2e+09 probes (until, probe.every_s)" in told
+    require_feasible(scenario(workers=1, **often), stored=True)
     with pytest.raises(InputError, match=r"8e\+09 measurements of a worker \(.*\), 2e\+09 probes \(.* in arm 'arm'"):
         require_feasible(scenario(workers=4, **often), stored=True)
 
@@ -260,7 +256,7 @@ def test_tensors_are_compared_with_the_memory_of_the_gpu(pretend, monkeypatch):
     described = scenario(problem=problem, optimizer=adamw, workers=8, network=network, dtype="float32", device="cuda")
     pretend.memory(2e9)
     monkeypatch.setattr("gossim.estimates.limits.gpu_bytes", lambda: 24e9)
-    assert " MB of memory" in require_feasible(described)
+    require_feasible(described)
     monkeypatch.setattr("gossim.estimates.limits.gpu_bytes", lambda: 12e9)
     with pytest.raises(InputError, match="of memory, but the GPU has 12.0 GB: .* for parameters"):
         require_feasible(described)

@@ -213,13 +213,18 @@ def test_a_trial_resumes_from_its_checkpoint(goal, steps, tmp_path, pretend, mon
     rates = {RATE: [0.1, 0.05, 0.01]}  # resumed trials do not take turns, so only an earlier one can stop a later one
     tune(data, rates, tmp_path / "whole", seeds=1)
     whole = sum(counts)
+    calls = len(counts)
 
     with pytest.raises(KeyboardInterrupt):
         tune(data, rates, tmp_path / "resumed", seeds=1, progress=lambda _: nullcontext(Stopped(0, 2.5)))
     before = sum(counts) - whole
+    interrupted_calls = len(counts)
     tune(data, rates, tmp_path / "resumed", seeds=1)
     assert files(tmp_path / "resumed") == files(tmp_path / "whole")
-    assert sum(counts) - 2 * whole < before / 3, "the checks are repeated, and a loser may be stopped later"
+    if steps == NEVER:
+        assert sum(counts) - 2 * whole < before / 3, "the checks are repeated, and a loser may be stopped later"
+    else:  # grouped trials start over together, instead of resuming one at a time
+        assert len(counts) - interrupted_calls <= calls
 
 
 @pytest.mark.slow

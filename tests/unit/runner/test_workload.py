@@ -5,8 +5,11 @@ import re
 import time
 
 import pytest
+import torch
+from torch import nn
 
 import gossim
+from gossim.execute.batched import ParameterBuffer
 from gossim.runner import checkpoint, workload
 from support.interrupted import NEVER, Stopped
 
@@ -44,6 +47,21 @@ def test_long_work_is_announced_before_it_starts(name, monkeypatch, capsys):
     assert len(re.findall(f"estimated: .*{size}.*To make it smaller", capsys.readouterr().err)) == 1
 
 
+def test_a_model_with_few_parameters_is_timed_too(monkeypatch):
+    monkeypatch.setattr(workload, "task_s", lambda *_: 1000)
+    model = nn.Sequential(nn.Conv2d(1, 2, 1), nn.AdaptiveAvgPool2d(1), nn.Flatten())
+    images = torch.zeros(8, 1, 96, 96), torch.arange(8) % 2
+    problem = {"model": model, "data": (images, images), "batch_size": 4}
+    scenario = gossim.load(SCENARIO | {"problem": problem, "until": {"steps": 2000}})
+    assert workload.Workload.of_runs([scenario]).seconds() == pytest.approx(2000)
+
+
+def test_a_search_names_each_stage(capsys):
+    gossim.tune(SCENARIO, RATES, seeds=1, prune=True)
+    stages = re.findall(r"(?m)^(.*?)\d+ of \d+ tasks? finished$", capsys.readouterr().err)
+    assert stages == ["trials (screening 1): ", "trials (leaders 1): ", "final runs: "]
+
+
 def test_timing_the_work_changes_no_result_and_finished_work_is_not_announced(monkeypatch, capsys, tmp_path):
     short = gossim.run(SCENARIO)
     assert "estimated" not in capsys.readouterr().err
@@ -67,3 +85,13 @@ def test_slow_gradients_are_reported_one_batch_at_a_time(monkeypatch):
     assert steps[-1] == 40
     assert steps == sorted(steps)
     assert len(set(steps)) > 20, "the run has 20 batches, all in one window"
+
+
+def test_a_window_that_runs_in_parts_frees_its_rows(monkeypatch):
+    sizes = []
+    grow = ParameterBuffer._grow
+    monkeypatch.setattr(ParameterBuffer, "_grow", lambda buffer, slots: (sizes.append(slots), grow(buffer, slots)))
+    ticks = itertools.count(time.monotonic(), 20)
+    monkeypatch.setattr(checkpoint.time, "monotonic", lambda: next(ticks))
+    gossim.run(SCENARIO | {"repeats": 1, "until": {"steps": 60}, "optimizer": {"learning_rate": 0.1, "momentum": 0.9}})
+    assert max(sizes) <= 20
