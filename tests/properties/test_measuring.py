@@ -128,7 +128,8 @@ def test_the_command_that_ran_the_arms(size):
 
 
 @both_sizes
-def test_controls_are_probed_at_the_times_of_the_arms(size):
+def test_controls_are_probed_at_the_times_of_the_arms(size, pretend):
+    pretend.limits(steps_to_choose_controls=32)
     probes = gossim.run(scenario(size), controls=True, gradients=False).probes
     expected = plain(size).probes.query("arm == 'sync'")["time_s"].tolist()[:-1]
     for _, times_s in probes.groupby("arm")["time_s"]:

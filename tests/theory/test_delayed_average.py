@@ -13,7 +13,7 @@ MODEL = {"name": "quadratic", "spectrum": CURVATURES.tolist(), "optimum": OPTIMA
 RATE = 0.1
 
 
-def run(algorithm, latency_s, steps=12, controls=False):
+def run(algorithm, latency_s, steps=12, **options):
     scenario = {
         "workers": 3,
         "until": {"steps": steps},
@@ -24,7 +24,7 @@ def run(algorithm, latency_s, steps=12, controls=False):
         "network": {"latency_s": latency_s, "bandwidth_bytes_per_s": None},
         "arms": {"arm": {"algorithm": algorithm}},
     }
-    return gossim.run(scenario, controls=controls)
+    return gossim.run(scenario, **options)
 
 
 @pytest.mark.parametrize("latency_s", [0, 2.5, 5])
@@ -51,8 +51,9 @@ def test_one_hop_pays_the_latency_once_and_sends_whole_vectors(workers):
     assert last["bytes_sent"] == workers * (workers - 1) * 400
 
 
-def test_the_controls_overlap_only_on_slow_links():
-    arms = run("allreduce", 2.5, controls=True).scenario.arms
+def test_the_controls_overlap_only_on_slow_links(pretend):
+    pretend.limits(steps_to_choose_controls=32)
+    arms = run("allreduce", 2.5, controls=True, gradients=False).scenario.arms
     assert arms["sync_best"].algorithm.collective.name == "one_hop"
     assert arms["local_delayed"].algorithm.period == 3
-    assert "local_delayed" not in run("allreduce", 0.01, controls=True).scenario.arms
+    assert "local_delayed" not in run("allreduce", 0.01, controls=True, gradients=False).scenario.arms

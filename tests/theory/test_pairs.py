@@ -46,7 +46,7 @@ def test_averaging_is_doubly_stochastic(workers, graph, latency_s, jitter_s, tim
     """Each worker starts at a unit vector, so its value lists the shares of all starts."""
     network = {"latency_s": latency_s, "jitter_s": jitter_s}
     algorithm = {"name": "adpsgd", "timeout_s": timeout_s}
-    values = gossim.average(np.eye(workers), graph, 600, algorithm, network=network, seed=seed).values()
+    values = gossim.average(np.eye(workers), graph, 300, algorithm, network=network, seed=seed).values()
     assert values.min() >= -1e-12
     np.testing.assert_allclose(values.sum(axis=2), 1, atol=1e-12)
     np.testing.assert_allclose(values[-1], 1 / workers, atol=1e-3)

@@ -23,6 +23,7 @@ TINY = [
     "--out=r",
     "--set=until.gradient_steps=64",
     "--set=repeats=2",
+    "--set=probe.every_s=0.2",
     "--set=network.latency_s=0.001",
     "--set=target.hold_probes=1",
     "--set=target.test_loss=2.3",
@@ -48,6 +49,9 @@ def fewer_runs(monkeypatch):
     """Keep two benchmarks, and shorten the searches."""
     keep_benchmarks(monkeypatch, "slow_worker", "failures", "two_regions", trial_seeds=1)
     monkeypatch.setattr("gossim.decide.study.search.MAX_ROUNDS", 0)
+    # Idle sends nothing, so each of its previews runs to the limit. Other tests must not get the shortened ones.
+    monkeypatch.setattr("gossim.algorithms._preview.MAX_EVENTS", 500)
+    monkeypatch.setattr("gossim.algorithms._preview._previews", {})
 
 
 def test_a_custom_algorithm_extends_a_stored_ranking(tmp_path, monkeypatch):

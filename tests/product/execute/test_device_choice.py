@@ -128,7 +128,8 @@ def test_the_memory_estimate_is_above_the_peak_but_within_three_times(case, rows
     gossim.run(settings)
     peak_bytes = gpu.peak_bytes
     pretend.gpu(total_bytes=3 * peak_bytes)
-    gossim.run(settings)
+    with pytest.raises(KeyboardInterrupt):  # a run that starts has been accepted
+        gossim.run(settings, progress=Stopped(0))
     pretend.gpu(total_bytes=peak_bytes - 1)
     with pytest.raises(InputError, match="of memory, but the GPU has"):
         gossim.run(settings)

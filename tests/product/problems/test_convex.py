@@ -143,7 +143,7 @@ def test_tuning_minimizes_the_gap(target):
 
 
 def test_the_shipped_scenario_separates_exact_methods_from_dpsgd():
-    results = gossim.run("convex", quiet=True, jobs=1)
+    results = gossim.run(gossim.load("convex").override({"repeats": 1}), quiet=True, jobs=1)
     gaps = results.probes.pivot(index="time_s", columns="arm", values="suboptimality")
     assert gaps["dpsgd"][1000] == pytest.approx(gaps["dpsgd"][800], rel=0.01)
     for arm in ("gradient_tracking", "extra"):

@@ -23,7 +23,7 @@ from support.processes import started
 
 pytestmark = [
     pytest.mark.system,
-    pytest.mark.usefixtures("folder"),
+    pytest.mark.usefixtures("folder", "plain_datasets"),
     pytest.mark.filterwarnings("ignore:This DataLoader will create"),
 ]
 forks = pytest.mark.skipif(sys.platform != "linux", reason="only Linux reads in processes")

@@ -17,7 +17,7 @@ import gossim
 from gossim import InputError
 from support.problems import copied_splits
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.usefixtures("plain_datasets")]
 
 WORKERS = 3
 STEPS = 8
@@ -185,7 +185,9 @@ def test_a_scheduler_can_step_once_per_epoch(kind, caplog):
 def test_a_called_optimizer_in_other_processes_and_on_large_rows(width, jobs):
     model = network(width=width)
     make = partial(grouped, optim.RAdam, rate=0.001)
-    assert_trains_as(scenario(model, make(model)) | {"repeats": jobs}, plain_loop(model, make), jobs=jobs)
+    columns = X[:18], Y[:18]
+    described = scenario(model, make(model), columns) | {"repeats": jobs}
+    assert_trains_as(described, plain_loop(model, make, columns=columns), jobs=jobs)
 
 
 def test_a_setting_that_no_section_has_is_kept():

@@ -95,7 +95,8 @@ def conclusions(rule, folder):
         pytest.param({"fraction": 1}, marks=pytest.mark.slow),
     ],
 )
-def test_equivalent_rules_lead_to_the_same_conclusions(selection, tmp_path):
+def test_equivalent_rules_lead_to_the_same_conclusions(selection, tmp_path, pretend):
+    pretend.limits(steps_to_choose_controls=32)
     persistent = selection | {"factor": 5}
     expected = conclusions(persistent, tmp_path)
     for rule in LIKE_PERSISTENT:

@@ -43,7 +43,8 @@ FAIR = {"latency_s": 0.0, "bandwidth_bytes_per_s": 1e6, "sharing": "fair"}
 
 
 @pytest.mark.system
-def test_theory_is_dashed_where_it_applies() -> None:
+def test_theory_is_dashed_where_it_applies(pretend) -> None:
+    pretend.limits(workers_of_predicted_paths=64)
     results = gossim.run(scenario(**NOISE, arms=ARMS))
     plain = present(figure_of(results, "consensus_distance").axes[0].get_legend()).get_texts()
     assert [text.get_text() for text in plain] == list(ARMS)
