@@ -104,11 +104,6 @@ gallery: $(READY)
 	$(BIN)/python -m tools.finding runs/finding
 	$(BIN)/python -m tools.finding runs/finding --checks
 	cp runs/finding/figures/finding.png runs/finding/*.csv docs/findings/gallery/
-	$(BIN)/gossim rank
-	cp runs/ranking/ranking.html runs/ranking/ranking.png docs/findings/gallery/
-	$(BIN)/python -m tools.maps runs/maps
-	cp runs/maps/maps.csv docs/findings/gallery/map.csv
-	cp runs/maps/map_checks.csv docs/findings/gallery/
 
 benchmark: $(READY)
 	$(BIN)/python -m benchmarks $(if $(BEFORE),--before $(BEFORE))

@@ -1,4 +1,4 @@
-"""The checks of the published finding start from its choices, and its page has the numbers of their table."""
+"""The page of the published finding has the numbers and the conclusions of its tables."""
 
 import pandas as pd
 
@@ -20,15 +20,9 @@ def test_the_page_has_the_speedup_of_every_check():
         assert shown.loc[check.cluster, check.study] == expected
 
 
-def test_the_checks_start_from_the_published_choices(monkeypatch):
-    monkeypatch.syspath_prepend(ROOT)
-    from tools.finding.__main__ import WINNERS
-
-    published = pd.read_csv(FINDINGS / "gallery" / "finding.csv").query("baseline == 'synchronous'")
-    assert published["cluster"].tolist() == list(WINNERS)
-    for row in published.itertuples():
-        for family, settings in (("gossip", row.gossip_settings), ("synchronous", row.baseline_settings)):
-            if "one_hop" in settings:  # the checks do not have it
-                continue
-            start = WINNERS[row.cluster][family]
-            assert f"momentum = {start.momentum} (Nesterov), learning_rate = {start.learning_rate}," in f"{settings},"
+def test_only_the_stated_methods_lead_every_baseline():
+    published = pd.read_csv(FINDINGS / "gallery" / "finding.csv")
+    least = published.groupby(["method", "cluster"])["speedup"].min()
+    assert len(least) == 3 * 7
+    assert list(least[least >= 1.3].index) == [("gossip", "erratic step times")]
+    assert least["gosgd_push"].median() < 1 / 1.5 > least["gosgd_pull"].median()

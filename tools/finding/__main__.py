@@ -2,27 +2,24 @@
 
 from __future__ import annotations
 
-import json
-import time
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import pandas as pd
 import typer
 
-from gossim.analysis.controls.arms import WITHOUT_COMMUNICATION
+from gossim.analysis.controls.arms import LOCAL_DELAYED, WITHOUT_COMMUNICATION
 from gossim.decide.map.entrants import GOSSIP, SYNC
-from gossim.decide.study.score import Score
+from gossim.decide.study.score import SCORE
 from gossim.files.atomic import write_text
 from gossim.plots.figure_files import write_figures
 from gossim.scenario.key_labels import PARTITION
 from gossim.scenario.overrides import Sections
 
-from ..map_checks import CHANGES
-from ..maps import PARTITIONS, write_csv
 from .figure import draw_finding
-from .study import DELAYED, PLAIN, Start, best_of, compared
+from .study import ACCUMULATING, PLAIN, RENNALA, Cluster, compared
 
+ERRATIC = "erratic step times"
 BANDWIDTH = "low bandwidth"
 LATENCY = "high latency"
 NON_IID = "high latency, non-IID"
@@ -35,73 +32,65 @@ def clusters(workers: int) -> dict[str, Sections]:
         "equal workers": {},
         "one slow worker": {"compute.stragglers": [{"workers": [-1], "factor": 5}]},
         "many speeds": {"compute.stragglers": speeds},
-        "erratic step times": {"compute.time_s.s": 1.0},
+        ERRATIC: {"compute.time_s.s": 1.0},
         BANDWIDTH: {"network.bandwidth_bytes_per_s": 339000},
         LATENCY: {"network.latency_s": 0.29},
-        NON_IID: {"network.latency_s": 0.29, PARTITION: PARTITIONS["two shards"]},
+        NON_IID: {"network.latency_s": 0.29, PARTITION: {"name": "shards", "per_worker": 2}},
     }
 
 
 class Study(NamedTuple):
-    """The `changes` of the task, the `rows` to run, their `baselines`, and whether it starts from `WINNERS`."""
+    """The `changes` of the task, the `rows` to run, and the families or entrants on each side of the comparison."""
 
     changes: Sections
     rows: tuple[str, ...]
     baselines: tuple[str, ...] = (SYNC,)
-    is_check: bool = True
+    methods: tuple[str, ...] = (GOSSIP,)
 
 
-FINDING = {"finding": Study({"repeats": 12}, tuple(clusters(8)), (PLAIN, SYNC, DELAYED), is_check=False)}
-
-PUSHING = {"algorithm.push_probability": 1.0}
-ACCUMULATING = {"optimizer.accumulate": 4}
-WINNERS: dict[str, dict[str, Start]] = {
-    "equal workers": {GOSSIP: Start("adpsgd", 0.97, 0.00857), SYNC: Start("sync_best", 0.9, 0.03)},
-    "one slow worker": {GOSSIP: Start("adpsgd", 0.97, 0.0084), SYNC: Start("sync_backup", 0.9, 0.0214)},
-    "many speeds": {GOSSIP: Start("adpsgd", 0.97, 0.00857), SYNC: Start("sync_balanced", 0.9, 0.06)},
-    "erratic step times": {GOSSIP: Start("adpsgd", 0.97, 0.0084), SYNC: Start("sync_backup", 0.9, 0.015)},
-    BANDWIDTH: {GOSSIP: Start("osgp", 0.97, 0.00429), SYNC: Start("sync_best", 0.9, 0.084, ACCUMULATING)},
-    LATENCY: {GOSSIP: Start("gosgd_push", 0.97, 0.012, PUSHING), SYNC: Start("sync_best", 0.9, 0.06, ACCUMULATING)},
-    NON_IID: {GOSSIP: Start("gosgd_push", 0.9, 0.0196, PUSHING), SYNC: Start("sync_backup", 0.9, 0.06, ACCUMULATING)},
-}
-"""The choices without a one-hop collective, from which the searches of the checks start."""
-
-CONTROLS = {name: Start(name, 0.6, 0.01) for name in WITHOUT_COMMUNICATION}
+ALL = tuple(clusters(8))
+FINDING = {"finding": Study({"repeats": 12}, ALL, (PLAIN, SYNC, LOCAL_DELAYED), (GOSSIP, "gosgd_pull", "gosgd_push"))}
 
 OTHER_SEEDS = {"seed": 100, "repeats": 8}
-SLOW_LINKS = (BANDWIDTH, LATENCY)
+MNIST = {
+    "problem.data.name": "mnist5k",
+    "problem.data.validation": 0.2,
+    "problem.evaluate": {"train_samples": 16},
+    "target.averaged_test_accuracy": 0.9,
+}
 CHECKS = {
-    "controls": Study(OTHER_SEEDS, SLOW_LINKS, tuple(CONTROLS)),
-    "mnist5k to 90%": Study(OTHER_SEEDS | CHANGES["mnist5k to 90%"], tuple(WINNERS)),
-    "32 workers": Study(OTHER_SEEDS | {"workers": 32}, tuple(WINNERS)),
-    "83%": Study(OTHER_SEEDS | {"target.averaged_test_accuracy": 0.83}, SLOW_LINKS),
+    "finding": Study({"repeats": 12}, (ERRATIC,), (RENNALA, ACCUMULATING, *WITHOUT_COMMUNICATION)),
+    "mnist5k to 90%": Study(OTHER_SEEDS | MNIST, ALL),
+    "32 workers": Study(OTHER_SEEDS | {"workers": 32}, (ERRATIC,)),
 }
 
 
-def stored_score(folder: Path, study: Study, cluster: str, family: str) -> Score:
-    """Return the evaluation of a family's best entrant, and compute it only if it is not stored yet."""
-    path = folder / f"{cluster}; {family}.json"
-    if not path.exists():
-        began_s = time.process_time()
-        start = (WINNERS[cluster] | CONTROLS)[family] if study.is_check else None
-        fields = best_of(study.changes | clusters(study.changes.get("workers", 8))[cluster], family, start)
-        folder.mkdir(parents=True, exist_ok=True)
-        write_text(path, json.dumps(fields))
-        print(f"{folder.name}; {path.stem}: {time.process_time() - began_s:.0f} s of processor time", flush=True)
-    return Score(**json.loads(path.read_text(encoding="utf-8")))
+def rows_of(folder: Path, study: Study, row: str) -> list[dict[str, Any]]:
+    """Compare each method with each baseline on one cluster. Delayed averaging competes only on slow links."""
+    cluster = Cluster(folder / row, study.changes | clusters(study.changes.get("workers", 8))[row])
+    scores = {}
+    for family in (*study.methods, *study.baselines):
+        if members := cluster.members(family):
+            scores[family] = cluster.result(cluster.best_of(members), SCORE)
+
+    rows = []
+    for method in study.methods:
+        for baseline in filter(scores.get, study.baselines):
+            names = {"study": folder.name, "cluster": row, "method": method, "baseline": baseline}
+            rows.append(names | compared(scores[method], scores[baseline]))
+    return rows
 
 
 def table_of(studies: dict[str, Study], out: Path) -> pd.DataFrame:
     rows = []
     for name, study in studies.items():
-        for cluster in study.rows:
-            gossip = stored_score(out / name, study, cluster, GOSSIP)
-            for baseline in study.baselines:
-                if baseline == DELAYED and cluster not in (*SLOW_LINKS, NON_IID):  # there is little to overlap
-                    continue
-                numbers = compared(gossip, stored_score(out / name, study, cluster, baseline))
-                rows.append({"study": name, "cluster": cluster, "baseline": baseline} | numbers)
+        for row in study.rows:
+            rows += rows_of(out / name, study, row)
     return pd.DataFrame(rows)
+
+
+def write_csv(path: Path, table: pd.DataFrame) -> None:
+    write_text(path, table.to_csv(index=False, float_format="%.4g", lineterminator="\n"))
 
 
 def main(out: Path, checks: bool = False) -> None:

@@ -1,4 +1,4 @@
-"""The figure of the finding: the two factors and the speedup of gossip, with a row for each cluster."""
+"""The figure of the finding: the speedup of gossip, with a panel for each baseline and a row for each cluster."""
 
 from __future__ import annotations
 
@@ -9,17 +9,23 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.ticker import NullLocator
 
-from gossim.decide.map.entrants import SYNC
-from gossim.plots.drawing.arm_styles import PALETTE, USUAL_COLOURS
+from gossim.analysis.controls.arms import LOCAL_DELAYED
+from gossim.decide.map.decision import MIN_LEAD
+from gossim.decide.map.entrants import GOSSIP, SYNC
+from gossim.plots.drawing.arm_styles import PALETTE
 from gossim.plots.style import style
 
-from .study import DELAYED, PLAIN
+from .study import PLAIN
 
-PANELS = {"throughput": "samples\nper second", "samples": "÷  samples\nneeded", "speedup": "=  speedup\nof gossip"}
-BASELINES: dict[str, dict[str, Any]] = {
-    PLAIN: {"label": "vs plain all-reduce", "color": PALETTE[USUAL_COLOURS["allreduce"]], "marker": "s"},
-    SYNC: {"label": "vs well-run synchronous SGD", "color": "0.1", "marker": "o"},
-    DELAYED: {"label": "vs delayed averaging", "color": PALETTE[USUAL_COLOURS["gosgd_push"]], "marker": "D"},
+PANELS = {
+    PLAIN: "speedup over\nplain all-reduce",
+    SYNC: "over well-run\nsynchronous SGD",
+    LOCAL_DELAYED: "over delayed\naveraging",
+}
+METHODS: dict[str, dict[str, Any]] = {
+    GOSSIP: {"label": "best gossip algorithm", "color": "0.1", "marker": "o"},
+    "gosgd_push": {"label": "GoSGD, push", "color": PALETTE["blue"], "marker": "D"},
+    "gosgd_pull": {"label": "GoSGD, pull", "color": PALETTE["green"], "marker": "s"},
 }
 TICKS = (0.25, 1, 4, 16)
 
@@ -28,10 +34,10 @@ def draw_finding(table: pd.DataFrame) -> Figure:
     clusters = list(dict.fromkeys(table["cluster"]))
     with style():
         figure = Figure(figsize=(11, 10), layout="constrained")
-        panels = figure.subplots(1, len(PANELS), sharey=True, width_ratios=[1, 0.85, 1.2])
-        for axes, (column, heading) in zip(panels, PANELS.items(), strict=True):
-            _draw_panel(axes, table, column, clusters)
-            axes.set_title(heading, fontsize="large", fontweight="bold" if column == "speedup" else "normal")
+        panels = figure.subplots(1, len(PANELS), sharey=True, width_ratios=[1.3, 1.15, 0.95])
+        for axes, (baseline, heading) in zip(panels, PANELS.items(), strict=True):
+            _draw_panel(axes, table[table["baseline"] == baseline], clusters)
+            axes.set_title(heading, fontsize="medium", fontweight="bold" if baseline == SYNC else "normal")
         panels[0].set_yticks(range(len(clusters)), [name.replace(", ", ",\n") for name in clusters], fontsize="medium")
         panels[0].set_ylim(len(clusters) - 0.5, -0.5)
         figure.legend(
@@ -43,20 +49,22 @@ def draw_finding(table: pd.DataFrame) -> Figure:
             handletextpad=0,
         )
         figure.supxlabel(
-            "8 workers, a small MLP on Fashion-MNIST; medians of 12 seeds, with 95% intervals", size="small"
+            f"Above 1×, gossip is faster. Within {MIN_LEAD}× (shaded), it ties. Delayed averaging ran on slow links.\n"
+            "8 workers, a small MLP on Fashion-MNIST; medians of 12 seeds, with 95% intervals",
+            size="small",
         )
     return figure
 
 
-def _draw_panel(axes: Axes, table: pd.DataFrame, column: str, clusters: list[str]) -> None:
-    for shift, (baseline, look) in zip((-0.29, 0, 0.29), BASELINES.items(), strict=True):
-        rows = table[table["baseline"] == baseline]
+def _draw_panel(axes: Axes, table: pd.DataFrame, clusters: list[str]) -> None:
+    for shift, (method, look) in zip((-0.29, 0, 0.29), METHODS.items(), strict=True):
+        rows = table[table["method"] == method]
         places = rows["cluster"].map(clusters.index) + shift
-        axes.hlines(places, rows[f"{column}_low"], rows[f"{column}_high"], color=look["color"])
-        axes.plot(rows[column], places, linestyle="", markersize=7, **look)
-        lows = rows[f"{column}_low"].fillna(rows[column])
-        highs = rows[f"{column}_high"].fillna(rows[column])
-        for value, low, high, place in zip(rows[column], lows, highs, places, strict=True):
+        axes.hlines(places, rows["speedup_low"], rows["speedup_high"], color=look["color"])
+        axes.plot(rows["speedup"], places, linestyle="", markersize=7, **look)
+        lows = rows["speedup_low"].fillna(rows["speedup"])
+        highs = rows["speedup_high"].fillna(rows["speedup"])
+        for value, low, high, place in zip(rows["speedup"], lows, highs, places, strict=True):
             text = f"{value:.0f}" if value >= 10 else f"{value:.1f}"
             common = {"textcoords": "offset points", "va": "center", "color": look["color"]}
             if float(text) < 1:  # a label stays on its value's side of the line at 1
@@ -65,10 +73,11 @@ def _draw_panel(axes: Axes, table: pd.DataFrame, column: str, clusters: list[str
                 axes.annotate(text, (high, place), (7, 0), **common)
     for place in range(0, len(clusters), 2):
         axes.axhspan(place - 0.5, place + 0.5, color="0.95", zorder=0)
+    axes.axvspan(1 / MIN_LEAD, MIN_LEAD, color="0.5", alpha=0.18, linewidth=0, zorder=0)
     axes.axvline(1, color="0.45", linewidth=1.2, zorder=1)
     axes.set_xscale("log")
     axes.set_xticks(TICKS, [f"{tick:g}×" for tick in TICKS])
     axes.xaxis.set_minor_locator(NullLocator())
-    lowest = round(table[column].min(), 1)
-    axes.set_xlim(lowest / 2.6 if lowest < 1 else 1 / 1.5, 2.6 * table[column].max())
+    lowest = round(table["speedup"].min(), 1)
+    axes.set_xlim(lowest / 3.3, 2.9 * table["speedup"].max())
     axes.grid(False)

@@ -2,124 +2,102 @@
 
 from __future__ import annotations
 
-import math
+import json
+import time
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import numpy as np
 
 import gossim
-from gossim.analysis.controls.arms import LOCAL_DELAYED, ComparisonRules, ControlRules, describe_control
+from gossim.analysis.controls.arms import SYNC_BEST, describe_control
 from gossim.analysis.significance import compare_times, median, verdict
-from gossim.decide.map.contest import TRIAL_OFFSET, TRIAL_SEEDS, TUNED
-from gossim.decide.map.entrants import GOSSIP, Entrant, entrants_of
+from gossim.decide.map.contest import TRIAL_OFFSET, TUNED
+from gossim.decide.map.entrants import TRIAL_SEEDS, Entrant, entrants_of
 from gossim.decide.map.grid import ALONE
-from gossim.decide.study.axes import MOMENTUM, Axis, Grid
-from gossim.decide.study.score import Score, search_order
+from gossim.decide.study.axes import Axis
+from gossim.decide.study.score import SCORE, SCREENING, TUNING, Score, search_order
 from gossim.decide.study.search import screen, tune
 from gossim.decide.study.trials import Trials, evaluate, with_values
+from gossim.files.atomic import write_text
 from gossim.formatting import round_significant
 from gossim.process.call_cache import one_call
-from gossim.scenario.overrides import LEARNING_RATE, Sections
+from gossim.scenario.overrides import Sections
 from gossim.scenario.scenario import Scenario
 
 PLAIN = "plain all-reduce"
-DELAYED = "delayed averaging"
-
-MOMENTA = (0.0, 0.6, 0.9, 0.97)
-"""Every search starts at the second of these, and so tries at least the first three."""
-
-CHECKED_MOMENTA = (*MOMENTA, 0.99)
-"""The momenta of the checks, which have one more because gossip mostly chose the largest."""
+RENNALA = "rennala"
+ACCUMULATING = "accumulating all-reduce"
 
 HALF_LIFE_SAMPLES = 640
 MAX_SAMPLES = 80_000
 TIMED_STEPS = 100
 
 
-class Start(NamedTuple):
-    """An entrant and the hyperparameters from which its search starts. `others` has further values by dotted key."""
+class Cluster:
+    """The task with some `changes`, by dotted key, and the results of its entrants, which are stored in a `folder`."""
 
-    entrant: str
-    momentum: float
-    learning_rate: float
-    others: Sections | None = None
+    def __init__(self, folder: Path, changes: Sections):
+        task = gossim.load(Path(__file__).with_name("task.yaml"))
+        self.folder = folder
+        self.scenario = task.override({"arms": {ALONE: {"algorithm": "sgd"}}, **changes})
+        self.entrants = entrants_of(self.scenario).by_name
+        self.entrants |= _further_baselines(self.entrants[SYNC_BEST])
 
-    def values(self, grid: Grid) -> Sections:
-        """Return all values of the first trial. An axis without a given value starts where a screening would."""
-        values: Sections = {}
-        for axis in grid.screened:
-            values |= axis.points[axis.start]
-        values |= self.others or {}
-        return values | _nesterov(self.momentum) | {LEARNING_RATE: self.learning_rate}
+    def members(self, family: str) -> list[str]:
+        """Return the entrants of a family. The name of an entrant stands for itself."""
+        return [name for name, entrant in self.entrants.items() if family in (name, entrant.family)]
 
+    def best_of(self, names: Sequence[str]) -> str:
+        """Screen these entrants, tune the best two, and return the name of the better one."""
+        screenings = {name: self.result(name, SCREENING) for name in names}
+        tunings = {name: self.result(name, TUNING) for name in search_order(screenings)[:TUNED]}
+        return search_order(tunings)[0]
 
-def _nesterov(momentum: float) -> Sections:
-    return {MOMENTUM: momentum, "optimizer.nesterov": momentum > 0}
+    @one_call()
+    def result(self, name: str, key: str) -> Score:
+        """Return a result of an entrant, and compute it only if it is not stored yet."""
+        path = self.folder / f"{name}; {key}.json"
+        if not path.exists():
+            compute = {SCREENING: self._screen, TUNING: self._tune, SCORE: self._evaluate}[key]
+            began_s = time.process_time()
+            self.folder.mkdir(parents=True, exist_ok=True)
+            write_text(path, json.dumps(compute(name)._asdict()))
+            print(f"{path}: {time.process_time() - began_s:.0f} s of processor time", flush=True)
+        return Score(**json.loads(path.read_text(encoding="utf-8")))
 
+    def _screen(self, name: str) -> Score:
+        entrant = self.entrants[name]
+        seed = self.scenario.seed + TRIAL_OFFSET
+        return screen(Trials(_scaled(self.scenario, entrant.arm), range(seed, seed + 1), limits=False), entrant.grid)
 
-def cluster_of(changes: Sections) -> Scenario:
-    """Return the task of the published map with these changes, by dotted key."""
-    task = gossim.load(Path(__file__).parents[1] / "maps.yaml")
-    return task.override({"arms": {ALONE: {"algorithm": "sgd"}}, **changes})
+    def _tune(self, name: str) -> Score:
+        entrant = self.entrants[name]
+        start = self.result(name, SCREENING).chosen or {}
+        data = _scaled(self.scenario, with_values(entrant.arm, start))
+        first = self.scenario.seed + TRIAL_OFFSET + 1
+        return tune(Trials(data, range(first, first + TRIAL_SEEDS), limits=False), entrant.grid, start)
 
-
-@one_call()
-def best_of(changes: Sections, family: str, start: Start | None = None) -> dict[str, Any]:
-    """Screen a family's entrants, tune the best two, and return the fields of the winner's `Score`.
-
-    A check gives `start`, and then only that entrant is tuned. The checks have no one-hop collective.
-    """
-    cluster = cluster_of(changes)
-    momenta = CHECKED_MOMENTA if start else MOMENTA
-    everyone = _entrants(cluster, momenta, ControlRules if start else ComparisonRules)
-    entrants = {name: entrant for name, entrant in everyone.items() if entrant.family == family}
-    first = cluster.seed + TRIAL_OFFSET
-    if start:
-        candidates = [(start.entrant, start.values(entrants[start.entrant].grid))]
-    else:
-        candidates = _screened(cluster, entrants, first)
-    tunings = {}
-    for name, values in candidates:
-        data = _scaled(cluster, with_values(entrants[name].arm, values))
-        trials = Trials(data, range(first + 1, first + 1 + TRIAL_SEEDS), limits=False)
-        tunings[name] = tune(trials, entrants[name].grid, values)
-    best = search_order(tunings)[0]
-    arm = with_values(entrants[best].arm, tunings[best].chosen or {})
-    score = evaluate(_scaled(cluster, arm, probes=4), limits=False)
-    return score._replace(notes=[*tunings[best].notes, *score.notes])._asdict()
+    def _evaluate(self, name: str) -> Score:
+        tuning = self.result(name, TUNING)
+        arm = with_values(self.entrants[name].arm, tuning.chosen or {})
+        score = evaluate(_scaled(self.scenario, arm, probes=4), limits=False)
+        return score._replace(notes=[*tuning.notes, *score.notes])
 
 
-def _screened(cluster: Scenario, entrants: dict[str, Entrant], seed: int) -> list[tuple[str, Sections]]:
-    screenings = {}
-    for name, entrant in entrants.items():
-        trials = Trials(_scaled(cluster, entrant.arm), range(seed, seed + 1), limits=False)
-        screenings[name] = screen(trials, entrant.grid)
-    return [(name, screenings[name].chosen or {}) for name in search_order(screenings)[:TUNED]]
-
-
-def _entrants(cluster: Scenario, momenta: tuple[float, ...], rules: type[ControlRules]) -> dict[str, Entrant]:
-    """Return the entrants of a map, plain all-reduce, delayed averaging and `osgp`, each with a momentum to tune."""
-    entrants = entrants_of(cluster, rules).by_name
-    if delayed := rules(cluster, is_searched=True).controls().arms.get(LOCAL_DELAYED):
-        first = delayed["algorithm"]["period"]
-        periods = sorted({1, *(math.ceil(first * factor) for factor in (0.25, 0.5, 0.75, 1, 1.5, 2, 4))})
-        axis = Axis([{"algorithm.period": period} for period in periods], periods.index(first))
-        entrants[LOCAL_DELAYED] = Entrant(DELAYED, delayed, Grid(entrants["adpsgd"].grid.rate, [axis], []))
-    entrants[PLAIN] = Entrant(
-        PLAIN, {"algorithm": {"name": "allreduce"}}, Grid(entrants["sync_best"].grid.rate, [], [])
-    )
-    overlapping = {"algorithm": {"name": "osgp"}, "topology": {"name": "one_peer_exponential"}}
-    entrants.setdefault("osgp", Entrant(GOSSIP, overlapping, Grid(entrants["adpsgd"].grid.rate, [], [])))
-    nesterov = Axis([_nesterov(value) for value in momenta], 1)
-    momentum = cluster.written()["optimizer"]["momentum"]
-    for name, (family, arm, grid) in entrants.items():
-        if name == "qg_dsgdm":  # its own momentum replaces that of the optimizer
-            wider = Grid(grid.rate, [*grid.screened, Axis([{"algorithm.beta": value} for value in momenta], 1)], [])
-        else:
-            wider = Grid(grid.rate / (1 - momentum), [*grid.screened, nesterov], [])
-        entrants[name] = Entrant(family, arm, wider)
-    return entrants
+def _further_baselines(best: Entrant) -> dict[str, Entrant]:
+    """Return plain all-reduce, and the two remedies for erratic step times with which a check tries to beat gossip."""
+    (accumulation,) = best.grid.screened
+    arms_and_axes: dict[str, tuple[Sections, list[Axis]]] = {
+        PLAIN: ({"algorithm": {"name": "allreduce"}}, []),
+        RENNALA: (
+            {"algorithm": {"name": "rennala", "batch_gradients": 16}},
+            [Axis.extended("algorithm.batch_gradients", [16])],
+        ),
+        ACCUMULATING: (with_values(best.arm, accumulation.points[2]), [Axis(accumulation.points[1:], 1)]),
+    }
+    return {name: Entrant(name, arm, best.grid._replace(screened=axes)) for name, (arm, axes) in arms_and_axes.items()}
 
 
 def _scaled(cluster: Scenario, arm: Sections, probes: int = 2) -> Sections:
