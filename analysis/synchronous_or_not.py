@@ -2,10 +2,10 @@
 
 The first table has the time ratios that arXiv:2602.03802 derives for fixed compute times. The second has the
 simulated seconds to the target. For each regime of compute times, the learning rate of every arm of
-scenarios/synchronous_or_not.yaml is tuned on one trial seed, and the arm then runs with it on three other seeds.
+scenarios/synchronous_or_not.yaml is tuned on three trial seeds, and the arm then runs with it on five other seeds.
 
-Limitations: the data are IID, buffer sizes are not tuned, and a single seed selects from a coarse grid of learning
-rates. Three seeds cannot resolve differences below about 30%. Gossip is evaluated on the mean of the workers'
+Limitations: the data are IID, buffer sizes are not tuned, and the grid of learning rates is coarse.
+Five seeds cannot resolve differences below about 30%. Gossip is evaluated on the mean of the workers'
 parameters, which is less noisy than the parameters of a server.
 """
 
@@ -23,7 +23,7 @@ from gossim.analysis import per_seed
 
 SCENARIO = Path(__file__).resolve().parent.parent / "scenarios" / "synchronous_or_not.yaml"
 WORKERS = 16
-RATES = [0.0025, 0.005, 0.01, 0.04, 0.08, 0.16]
+RATES = [0.0025, 0.005, 0.01, 0.02, 0.04, 0.08, 0.16]
 
 
 def untuned() -> gossim.Scenario:
@@ -83,7 +83,7 @@ def main(
         if only and regime not in only:
             continue
         scenario = base.override(slowed(factors, **changes))
-        tuned = gossim.tune(scenario, {"optimizer.learning_rate": RATES}, seeds=1, quiet=True)
+        tuned = gossim.tune(scenario, {"optimizer.learning_rate": RATES}, seeds=3, quiet=True)
         seconds = per_seed(tuned.results).set_index("arm")["time_to_target_s"]
         cells = []
         for arm in base.arms:
@@ -91,7 +91,7 @@ def main(
             reached = (
                 f"{times.mean():.1f} ± {times.sem():.1f}"
                 if times.notna().all()
-                else f"{times.notna().sum()} of 3"
+                else f"{times.notna().sum()} of {len(times)}"
             )
             cells.append(f"{reached} ({rate:g})")
         print(f"| {regime} | {' | '.join(cells)} |", flush=True)

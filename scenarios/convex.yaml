@@ -3,6 +3,7 @@
 # this bias, and converge linearly.
 # All arms have the same rate, so the figure compares where they end, and not which is fastest after tuning.
 title: D-PSGD stops short, while exact methods converge linearly
+repeats: 4
 workers: 16
 topology: ring
 until: {steps: 1000}

@@ -3,7 +3,7 @@
 # decay, which neither OpenDiLoCo nor EXO Gym has. All arms take the same number of steps. Look at the loss against
 # time, and compare with the workers that never communicate, whose mean is evaluated.
 title: DiLoCo on a small GPT, with clipping and decay groups
-repeats: 3
+repeats: 4
 until: {steps: 200}
 workers: 4
 problem:

@@ -1,7 +1,7 @@
 # How many bytes an event trigger saves. Each worker has about two of the ten digits, and takes 400 steps on a ring.
 # `trigger`, `random`, `push` and `push_complete` send equally many bytes; `random` differs from `trigger` only in when
 # it sends. `push_more` and `periodic` are tuned to the final test loss of `trigger` instead. Look at the figure `loss`,
-# and at the bytes in `--details`. Rates, thresholds and consensus steps were tuned for the final loss, on other seeds.
+# and at the column `sent`. Rates, thresholds and consensus steps were tuned for the final loss, on other seeds.
 title: An event trigger against fixed probabilities
 repeats: 12
 until: {time_s: 40}

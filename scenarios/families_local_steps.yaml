@@ -6,7 +6,7 @@
 title: Local steps and servers, with one straggler
 repeats: 5
 until: {time_s: 60}
-target: {test_loss: 0.3}
+target: {test_loss: 0.3, hold_probes: 3}
 workers: 8
 problem:
   model: {name: mlp, hidden: [128]}

@@ -16,7 +16,7 @@ problem:
 optimizer: {learning_rate: 0.4}
 compute: {time_s: {distribution: lognorm, s: 0.25, scale: 0.1}}
 network: {latency_s: 0.05, bandwidth_bytes_per_s: 1.0e6, sharing: fair}
-probe: {every_s: 2.0}
+probe: {every_s: 1.0, thin_after: 24}
 arms:
   iid:
     algorithm: {name: local_sgd, period: 20}

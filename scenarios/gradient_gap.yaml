@@ -4,7 +4,7 @@
 # the mean of workers that never communicate (p = 0) does well. In the `non_iid` arms, which have tuned learning rates,
 # communication decides both the gap and the loss.
 title: The gradient gap against p
-repeats: 3
+repeats: 5
 until: {time_s: 30}
 target: {test_loss: 0.25}
 workers: 8

@@ -23,7 +23,7 @@ probe: {every_s: 2.0}
 arms:
   gosgd_push: {algorithm: {name: gosgd_push, push_probability: 1}}
   allreduce: {algorithm: {name: allreduce, collective: direct}, optimizer: {learning_rate: 0.4}}
-  backup_2: {algorithm: {name: allreduce, collective: direct, backup: 2}, optimizer: {learning_rate: 0.4}}
+  backup_2: {algorithm: {name: allreduce, collective: direct, backup: 2, stop: false}, optimizer: {learning_rate: 0.4}}
   push_equal:
     algorithm: {name: gosgd_push, push_probability: 1}
     compute: {stragglers: []}

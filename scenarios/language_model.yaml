@@ -18,7 +18,7 @@ network:
   latency_s: 0.005
   bandwidth_bytes_per_s: 2.5e6
   sharing: fair
-probe: {every_s: 2.0}
+probe: {every_s: 1.0, thin_after: 10, train_samples: 20}
 arms:
   allreduce: {algorithm: {name: allreduce}}
   local_sgd: {algorithm: {name: local_sgd, period: 10}}

@@ -16,7 +16,7 @@ optimizer: {learning_rate: 4}
 compute: {time_s: {distribution: lognorm, s: 0.25, scale: 0.1}}
 network: {latency_s: 0.02, bandwidth_bytes_per_s: 1.0e6, sharing: fair}
 topology: ring
-probe: {every_s: 2.0, own_models: true}
+probe: {every_s: 0.25, thin_after: 12, train_samples: 100, own_models: true, own_models_sample: 3}
 arms:
   dpsgd: {algorithm: {name: dpsgd, local_steps: 10}}
   dpsgd_for_own: {algorithm: {name: dpsgd, local_steps: 10}, optimizer: {learning_rate: 0.4}}

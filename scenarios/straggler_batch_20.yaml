@@ -3,7 +3,7 @@
 # rate among 0.15, 0.3, 0.6, 0.9, 1.2, 1.6 and 2, as chosen by `gossim tune`.
 title: With batches of 20, one worker is as fast as eight
 seed: 0
-repeats: 3
+repeats: 5
 until: {time_s: 60}
 target: {test_loss: 0.25}
 workers: 8

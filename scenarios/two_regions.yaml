@@ -4,7 +4,7 @@
 # every reply. The `_one_region` arms have no long latency. Each arm has a tuned learning rate.
 title: Two regions far apart
 repeats: 8
-until: {time_s: 80}
+until: {time_s: 120}
 target: {test_loss: 0.3, hold_probes: 3}
 workers: 8
 problem:
@@ -18,7 +18,7 @@ network:
   latency_s: {regions: [[0, 1, 2, 3], [4, 5, 6, 7]], within_s: 0.005, between_s: 0.2}
   bandwidth_bytes_per_s: 1.25e7
   sharing: fair
-probe: {every_s: 1.0}
+probe: {every_s: 1.0, train_samples: 100}
 arms:
   gosgd_push: {algorithm: {name: gosgd_push, push_probability: 0.3}}
   gosgd_pull: {algorithm: {name: gosgd_pull, pull_probability: 0.3}}
