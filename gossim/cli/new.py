@@ -98,7 +98,9 @@ def _copy_notebooks(folder: Path) -> None:
                 raise InputError(f"{file}: exists already; choose another directory with --out")
         folder.mkdir(parents=True, exist_ok=True)
         for file, notebook in copies.items():
-            write_text(file, notebook.read_text(encoding="utf-8"))
+            text = notebook.read_text(encoding="utf-8")
+            # The manual is not copied, so a link to it becomes the name of its page.
+            write_text(file, re.sub(r"\[([^][]*)\]\(\.\./(docs/[^)]*)\)", r"\1 (`\2` in gossim's repository)", text))
     print(f"wrote {len(copies)} notebooks to {folder}; next: pip install jupyterlab, and jupyter lab {_quoted(folder)}")
 
 

@@ -14,7 +14,7 @@ from typing import Any
 import nbformat
 import pytest
 
-from support.commands import ROOT
+from support.commands import ROOT, gossim_command
 from support.datasets import needs_the_text_of_the_pages
 from support.processes import ran
 
@@ -89,6 +89,14 @@ def test_the_page_of_a_notebook_holds_its_cells_in_order_and_its_figures(path: P
         place = text.index(shown, place) + len(shown)
     assert len(figures) >= 2
     assert re.findall(r"!\[[\w ]+\]\((\S+\.png)\)", text) == list(figures)
+
+
+def test_every_link_in_the_copies_has_its_file(folder):
+    assert gossim_command("new", "notebooks", cwd=folder).returncode == 0
+    cells = [cell for path in folder.glob("notebooks/*") for cell in nbformat.read(path, as_version=4).cells]
+    links = {link for cell in cells if cell.cell_type == "markdown" for link in re.findall(r"\]\((.*?)\)", cell.source)}
+    assert links
+    assert links <= {path.name for path in NOTEBOOKS}
 
 
 def test_the_deprecated_data_loader_of_a_released_notebook_still_works():

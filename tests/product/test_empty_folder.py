@@ -47,9 +47,9 @@ def test_the_course_and_the_notebooks_are_copied_and_never_overwritten(folder):
     assert gossim.load(folder / "course.yaml") == gossim.load(yaml.safe_load(shown))
     assert "jupyter lab notebooks" in gossim_command("new", "notebooks", cwd=folder).stdout
     copies = sorted((folder / "notebooks").iterdir())
-    assert [copy.read_bytes() for copy in copies] == [
-        path.read_bytes() for path in sorted(ROOT.glob("analysis/*.ipynb"))
-    ]
+    for copy, path in zip(copies, sorted(ROOT.glob("analysis/*.ipynb")), strict=True):
+        lines = zip(copy.read_bytes().splitlines(), path.read_bytes().splitlines(), strict=True)
+        assert all(copied == line or b"](../docs/" in line for copied, line in lines)
     copies[0].unlink()
     done = gossim_command("new", "notebooks", cwd=folder)
     assert (done.returncode, "exists already" in done.stderr, copies[0].exists()) == (2, True, False)
