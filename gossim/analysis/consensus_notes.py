@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 
+import numpy as np
 import pandas as pd
 
 from ..formatting import listed
@@ -11,6 +12,12 @@ from ..tables.run_data import RunData
 
 ROUNDING_ERROR = 1e-9
 """A sum of weights that is further from 1 is not explained by rounding."""
+
+NO_WEIGHTS = pd.DataFrame(
+    {"error": [], "alpha_lost": [], "alpha_sum": [], "is_conserved": np.array([], bool)},
+    pd.MultiIndex.from_tuples([], names=["arm", "seed"]),
+)
+"""The `weight_totals` of a run in which no task has weights."""
 
 
 def weight_note(results: RunData) -> str | None:
@@ -35,10 +42,14 @@ def weight_totals(results: RunData) -> pd.DataFrame:
     totals = {"error": "max", "alpha_lost": "last", "alpha_sum": "last"}
     parts = []
     for piece in results.pieces("probes", ["arm", "seed", "alpha_sum", "alpha_lost"]):
+        if not (piece["alpha_sum"].count() or piece["alpha_lost"].count()):
+            continue
         weighted = piece.dropna(subset=["alpha_sum", "alpha_lost"], how="all").fillna({"alpha_lost": 0.0})
         errors = (weighted["alpha_sum"] + weighted["alpha_lost"] - 1).abs().fillna(math.inf)
         parts.append(weighted.assign(error=errors).groupby(["arm", "seed"]).agg(totals))
-    by_task = pd.concat(parts).groupby(["arm", "seed"]).agg(totals)
+    if not parts:
+        return NO_WEIGHTS
+    by_task = parts[0] if len(parts) == 1 else pd.concat(parts).groupby(["arm", "seed"]).agg(totals)
     return by_task.assign(is_conserved=by_task["error"] <= ROUNDING_ERROR)
 
 

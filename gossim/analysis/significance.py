@@ -290,7 +290,7 @@ def compare_finals(values: np.ndarray, reference: np.ndarray, comparisons: int =
     """Compare the final values of an arm with those of a reference, by their difference.
 
     Errors and losses vary in proportion to their size, so the differences between a large and a small one are too
-    skewed for a t test. Unless a value is negative, their logarithms decide, and the interval agrees with that test.
+    skewed for a t test. Unless a value is negative, their logarithms decide. An interval that disagrees is omitted.
     """
     found = verdict(values, reference, comparisons, ratio=False)
     floor = NEGLIGIBLE_ERROR * max(median(values), median(reference))
@@ -298,9 +298,7 @@ def compare_finals(values: np.ndarray, reference: np.ndarray, comparisons: int =
         return found
 
     outcome = verdict(values + floor, reference + floor, comparisons).outcome
-    low = (np.maximum if outcome == "higher" else np.minimum)(found.low, 0.0)
-    high = (np.minimum if outcome == "lower" else np.maximum)(found.high, 0.0)
-    return found._replace(low=float(low), high=float(high), outcome=outcome)
+    return found if outcome == found.outcome else found._replace(low=math.nan, high=math.nan, outcome=outcome)
 
 
 def standings(by_arm: Mapping[str, Times], reference: str | None = None) -> list[Standing]:

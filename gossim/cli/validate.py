@@ -20,7 +20,7 @@ def validate_command(
     """Check a scenario file.
 
     Custom algorithms and models are checked only with --import, which runs their code. Errors in loading data or
-    building models may appear only when the scenario runs.
+    building models may appear only when the scenario runs. To estimate a long run, it times a few gradients.
 
     Examples:
         gossim validate mine.yaml
@@ -90,9 +90,9 @@ def _has_custom_data(scenario: Scenario) -> bool:
 def _cost_warnings(scenario: Scenario, points: tuple[Point, ...]) -> list[str]:
     """Return a warning if the run would take long, or exceeds the limits of this machine."""
     from ..errors import InputError
-    from ..estimates.limits import require_feasible, require_feasible_points
+    from ..estimates.cost import DENSE_MODELS, LONG_S
+    from ..estimates.limits import require_feasible, require_feasible_points, work_s
     from ..files.trust import current_trust, trusting
-    from ..runner.workload import Workload
 
     try:
         if points:
@@ -102,7 +102,14 @@ def _cost_warnings(scenario: Scenario, points: tuple[Point, ...]) -> list[str]:
     except InputError as error:
         return [f"this machine cannot run it: {error}"]
 
+    # Timing imports PyTorch, which is not worth it if the counts are reliable and the work is short.
+    scenarios = [point.scenario for point in points] or [scenario]
+    problems = [arm.problem for each in scenarios for arm in each.arms.values() if arm.problem and arm.problem.data]
+    if all(problem.model.name in DENSE_MODELS for problem in problems) and sum(map(work_s, scenarios)) <= LONG_S:
+        return []
+    from ..runner.workload import Workload
+
     estimates: list[str] = []
     with trusting(current_trust()._replace(downloads=False)):
-        Workload.of_runs([point.scenario for point in points] or [scenario]).announce(estimates.append)
+        Workload.of_runs(scenarios).announce(estimates.append)
     return estimates

@@ -54,6 +54,9 @@ FLOPS_PER_S = 2e10
 MOVE_FLOPS = 100
 """The speed of one core, and the operations that take as long as moving a parameter through memory."""
 
+LONG_S = 600.0
+"""Work of more than this many seconds of one core, or of the GPU, is announced."""
+
 DENSE_MODELS = ("mlp", "logistic", "linear")
 """The models that use each parameter once per sample."""
 

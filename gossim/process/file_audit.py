@@ -41,6 +41,7 @@ class _Read(NamedTuple):
 _imported: dict[str, str | None] = {}
 _read: dict[str, _Read] = {}
 _written: set[str] = set()
+_library_modules: dict[str, ModuleType] = {}  # there are thousands, which need to be examined only once
 
 
 def file_digest(file: str) -> str | None:
@@ -71,10 +72,12 @@ def imported_files() -> dict[str, str | None]:
     """Return the `imported_digest` of each of the user's modules, by absolute path."""
     files = []
     for name, module in sys.modules.copy().items():
-        if name not in SCRIPTS and issubclass(type(module), ModuleType):
+        if _library_modules.get(name) is not module and name not in SCRIPTS and issubclass(type(module), ModuleType):
             file = object.__getattribute__(module, "__dict__").get("__file__")  # `getattr` would load a lazy module
             if isinstance(file, str) and is_users(file):
                 files.append(os.path.abspath(file))
+            elif file:
+                _library_modules[name] = module
     return {file: imported_digest(file) for file in files}
 
 

@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from ..errors import InputError
-from ..estimates.cost import DENSE_MODELS, FLOPS_PER_S, MOVE_FLOPS, cost, run_length
+from ..errors import InputError, RunError
+from ..estimates.cost import DENSE_MODELS, FLOPS_PER_S, LONG_S, MOVE_FLOPS, cost, run_length
 from ..estimates.device_choice import device_of_run
 from ..estimates.machine import cores
 from ..execute.planes import TrainingFactory
@@ -28,9 +28,6 @@ from ..scenario.scenario import Scenario
 from ..settings import ProbeSettings
 from ..sim.inspection.effects import is_self_contained
 from ..sim.world import World
-
-LONG_S = 600.0
-"""Work of more than this many seconds of one core, or of the GPU, is announced."""
 
 MAX_UNDERESTIMATE = 30
 SLOW_SAMPLE_S = 0.02
@@ -91,7 +88,7 @@ class Workload(NamedTuple):
         timed = sorted(arms, key=counted_s.__getitem__, reverse=True)[:: math.ceil(len(arms) / MAX_TIMED_ARMS)]
         try:
             timed_s = sum(counts[key] * task_s(arms[key], device) for key in timed)
-        except InputError:  # `validate` may have neither the data nor the model
+        except (InputError, RunError):  # `validate` may have neither the data nor the user's code
             return total_s
         return total_s * timed_s / sum(counted_s[key] for key in timed)
 
@@ -204,7 +201,9 @@ def _simulated_length(arm: Arm) -> tuple[float, float]:
 
 
 def _dim(arm: Arm) -> int:
-    return parameter_bytes(arm) * 8 // arm.number_bits if arm.problem else 0
+    with suppress(InputError):  # `validate` may not import the model
+        return parameter_bytes(arm) * 8 // arm.number_bits if arm.problem else 0
+    return 0
 
 
 def _slowest_s(arm: Arm) -> float:

@@ -79,10 +79,13 @@ def require_named_classes(scenario: Scenario) -> None:
             continue
         if unstored := unstored_fields(arm.algorithm):
             raise InputError(f"arm '{name}': {', '.join(unstored)} has `exclude=True`, but {reason}; remove that")
+        if _is_preset(arm.algorithm):
+            continue
+
         named = None
         with suppress(ValueError):
             named = algorithm_class(arm.algorithm.name) if is_path(arm.algorithm.name) else None
-        if named is None and not _is_preset(arm.algorithm):
+        if named is None:
             remedy = "define it at the top level of a module, script or notebook, with a `worker` that yields"
             raise InputError(f"arm '{name}': {cls.__name__} cannot be found, but {reason}; {remedy}")
         if named is not cls:

@@ -36,3 +36,25 @@ def test_a_scenario_shows_what_the_gallery_says(name: str, tmp_path: Path) -> No
     for outcome in ("better", "unresolved"):
         for arm, reference in entry.get(outcome, ()):
             assert results.standings(reference).loc[arm, "outcome"] == outcome, (arm, reference)
+
+
+FIRST_LINES = {
+    "straggler": r"gosgd_pull reaches [^,]*, \S+ faster than allreduce\.",
+    "averaging": r"rounds ends [^,]*, lower than push_sum .* lower than lossy .* lower than stuck",
+    "when_synchronous_wins": r"allreduce reaches [^,]*, \S+ faster than push_often\.",
+    "own_models": r"allreduce reaches [^,]*, \S+ faster than dpsgd\. The mean model of dpsgd ends",
+    "convex": r"gradient_tracking ends [^,]*, lower than dpsgd ",
+    "consensus_noise": r"p_1 ends [^,]*, lower than every_10 \S+ In last place, p_0.0175",
+    "crash_and_return": r"allreduce reaches [^,]*, \S+ faster than back_with_its_own\.",
+    "stuck_worker": r"trimmed_stuck ends [^,]*, lower than clipping_stuck \S+ In last place, mean_stuck",
+}
+
+
+@pytest.mark.sample("averaging")
+@pytest.mark.parametrize("name", WRITTEN["lessons"])
+def test_a_lesson_opens_with_its_subject(name: str) -> None:
+    results = gossim.run(name, quiet=True)
+    screen = " ".join(str(results).split())
+    assert re.match(FIRST_LINES[name], screen), screen
+    assert "too coarse" not in screen
+    assert not results.scenario.warnings

@@ -14,7 +14,7 @@ from torch.utils.data import TensorDataset
 import gossim
 from support.commands import gossim_command
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.usefixtures("short_samples")]
 
 PULL = {"algorithm": {"name": "gosgd_pull", "pull_probability": 0.5}}
 SCENARIO = {
@@ -314,7 +314,7 @@ def test_written_arms_meet_the_baseline_of_their_own_cluster():
     assert re.match(r"pull reaches [^,]*, \S+ faster than allreduce\.", text)
     assert "× faster" in row(text, "pull")
     assert "vs its baseline" in text
-    assert "Baselines: allreduce_easy for pull_easy; allreduce for pull." in text
+    assert "Baselines: allreduce_easy for pull_easy; otherwise allreduce." in text
 
 
 def test_a_silent_loser_and_a_slow_ring_are_named():

@@ -155,6 +155,7 @@ PARAMETERS: dict[str, Draw] = {
     "a": _among(0.0, 0.5, 2.0),
     "aggregate": _among("mean", "mean", "median", "trimmed_mean", {"name": "clipping", "radius": 0.5}),
     "b": _among(0, 1, 4),
+    "stop": lambda random, _: bool(random.integers(2)),
     "backup": lambda random, workers: int(random.integers(workers)),
     "buckets": _among(None, 1, 2, 3, 100.0),
     "chunk": _among(1, 4, 64),

@@ -17,6 +17,7 @@ from unittest.mock import patch
 import pandas as pd
 
 from gossim import Results
+from gossim.analysis.controls import synchronous
 from support.commands import ROOT, gossim_command
 from support.scenarios import another_key
 
@@ -40,6 +41,22 @@ def runs_in(data: Path) -> list[str]:
     return sorted(manifest.parent.relative_to(data).as_posix() for manifest in data.rglob("manifest.json"))
 
 
+_throughputs: dict[str, float] = {}
+
+
+def _without_repeated_samples(data: Path):
+    """Simulate each candidate for a control only once, although a release's commands are repeated many times."""
+    simulate = synchronous.allreduce_steps_per_s
+
+    def remembered(*arguments):
+        key = repr((data, arguments))
+        if key not in _throughputs:
+            _throughputs[key] = simulate(*arguments)
+        return _throughputs[key]
+
+    return patch.object(synchronous, "allreduce_steps_per_s", remembered)
+
+
 @contextmanager
 def in_later_version(data: Path, folder: Path, pretend, run: str = "unfinished"):
     """Copy the data into `folder`, and simulate a later gossim with one more scenario key.
@@ -49,7 +66,7 @@ def in_later_version(data: Path, folder: Path, pretend, run: str = "unfinished")
     shutil.copytree(data, folder, dirs_exist_ok=True)
     versions = json.loads((data / run / "manifest.json").read_text())["versions"]
     pretend.versions(**{**versions, "gossim": "99.0"})
-    with another_key("later", 7):
+    with another_key("later", 7), _without_repeated_samples(data):
         yield folder
 
 
@@ -124,7 +141,11 @@ def twice(command, *arguments, **options):
     result = command(*arguments, **options)
     before = computed_work()
     options.pop("progress", None)
-    with patch.object(logging.getLogger("gossim"), "handle"):
+    with (
+        patch.object(logging.getLogger("gossim"), "handle"),
+        patch("gossim.report.page.charts", return_value=[]),
+        patch("gossim.report.page.animation", return_value=None),
+    ):
         command(*arguments, **options)
     assert computed_work() == before
     return result

@@ -100,3 +100,10 @@ def test_an_interrupted_run_resumes_to_the_same_tables(tmp_path):
     assert progress.resumed_after
     pd.testing.assert_frame_equal(resumed.probes, whole.probes, check_exact=True)
     pd.testing.assert_frame_equal(resumed.timeline, whole.timeline, check_exact=True)
+
+
+def test_a_recovery_during_a_stall_gives_no_warning(caplog):
+    faults = [{"name": "crash", "workers": [0], "at_s": 2, "back_after_s": 1, "parameters": "kept"}]
+    sections = {"workers": 6, "repeats": 10, "compute": ERRATIC, "network": FREE | {"latency_s": 0.001}}
+    gossim.run(scenario({"backup": 2, "timeout_s": 0.1}, faults=faults, until={"time_s": 6}, **sections))
+    assert "recovered worker" not in caplog.text

@@ -19,9 +19,6 @@ from .scores import THROUGHPUT, Scores, number, unconfirmed_seeds, words
 WORSE_OWN_MODELS = 1.25
 """The winner's own models undermine its lead if their loss is this many times that of its rival's."""
 
-MAX_ABLATIONS = 3
-"""With more ablations than this, only the table has their verdicts."""
-
 UNEQUAL_SAMPLES = 1.3
 """Final scores get a note if one arm has trained on more than this many times the samples of the other."""
 
@@ -34,7 +31,7 @@ def lead(scores: Scores) -> list[str]:
         return [*lines, "No arm has a usable result.", *_diagnosis(findings)]
     if pairs := _reported_pairs(scores):
         pair, *further = pairs
-        lines += [_verdict(scores, pair), *_last_arm(scores, pair), *_coarse_probes(scores), *_doubts(scores, pair)]
+        lines += [*_opening(scores, pair), *_coarse_probes(scores), *_doubts(scores, pair)]
         if not any(finding.arm in pair.names for finding in findings):
             lines += _reasons(scores, pair)
         lines += _other_arms(scores, pair)
@@ -51,6 +48,8 @@ def _premises(scores: Scores) -> Iterator[str]:
     tasks = len(scenario.arms) * scenario.repeats
     if len(scores.runs) < tasks:
         yield f"Only {len(scores.runs):,} of {counted(tasks, 'task')} finished."
+    if scores.controls and not any(map(scores.baselines.is_shared, scenario.arms.keys() - set(scores.controls))):
+        yield "The controls use the shared cluster and task, which all your arms change: make their changes shared."
     if scenario.target and scores.starts_at_target:
         yield f"The target, {scenario.target.goal_words}, is met before the first step."
     elif scenario.target and scores.order and not scores.is_timed and scores.final != THROUGHPUT:
@@ -63,12 +62,16 @@ def _reported_pairs(scores: Scores) -> list[Pair]:
     pairs = []
     for contest in scores.baselines.contests:
         pairs += islice(filter(None, map(scores.against_baseline, contest.contenders)), 1)
-    if len(scores.baselines.ablations) <= MAX_ABLATIONS:
-        pairs += filter(None, map(scores.against_baseline, scores.baselines.ablations))
+    pairs += filter(None, map(scores.against_baseline, scores.baselines.simple_ablations()))
 
     # A win over an arm that sends nothing says little, and a contest among controls nothing about the user's arms.
-    pairs.sort(key=lambda pair: (pair.names[0] in scores.controls, _ordered(pair)[1] in scores.silent))
-    return pairs[:1] + [pair for pair in pairs[1:] if math.isfinite(min(pair.medians.values()))]
+    def priority(pair: Pair) -> tuple[bool, ...]:
+        arm, baseline = pair.names
+        return arm in scores.controls, _ordered(pair)[1] in scores.silent, not scores.baselines.is_shared(baseline)
+
+    pairs.sort(key=priority)
+    further = [pair for pair in pairs[1:] if pair.names[0] not in scores.controls]
+    return pairs[:1] + [pair for pair in further if math.isfinite(min(pair.medians.values()))]
 
 
 def _rivals(scores: Scores, pair: Pair) -> list[str]:
@@ -77,13 +80,20 @@ def _rivals(scores: Scores, pair: Pair) -> list[str]:
     return next(contests, _ordered(pair))
 
 
-def _last_arm(scores: Scores, pair: Pair) -> Iterator[str]:
-    """Name the worst arm if the baseline is only the runner-up, because the best two do not show the range."""
+def _opening(scores: Scores, pair: Pair) -> list[str]:
+    """Return the main verdict. If the baseline is only the runner-up, add the worst arm, which shows the range."""
+    verdict = _verdict(scores, pair)
     rivals = [arm for arm in _rivals(scores, pair) if arm not in scores.silent]
-    if len(rivals) <= 2 or scores.synchronous.intersection(rivals) or rivals[-1] in pair.names:
-        return
-    if max(pair.medians.values()) < scores.comparison.place(rivals[-1], scores.measure)[1] < math.inf:
-        yield f"In last place, {_result(scores, rivals[-1])}."
+    if len(rivals) <= 2 or scores.synchronous.intersection(rivals):
+        return [verdict]
+    last = scores.against_baseline(rivals[-1])
+    if last is None or not max(pair.medians.values()) < last.medians[rivals[-1]] < math.inf:
+        return [verdict]
+    if last.verdict.outcome == "unresolved" and not last.verdict.seeds_needed:
+        return [verdict]
+    if pair.verdict.outcome == "unresolved" != last.verdict.outcome:
+        return [_verdict(scores, last), verdict]
+    return [verdict, f"In last place, {_result(scores, rivals[-1])}."]
 
 
 def _ordered(pair: Pair) -> list[str]:
@@ -145,6 +155,11 @@ def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
         yield (
             f"This is for the mean model of {winner}. Its workers' own models end at {words(scores.final)} "
             f"{number(own)}, and those of {loser} at {number(rival)}."
+        )
+    elif arms[loser].probe.own_models and rival > WORSE_OWN_MODELS * scores.median(loser, scores.final) > 0:
+        yield (
+            f"The mean model of {loser} ends at {words(scores.final)} {number(scores.median(loser, scores.final))}, "
+            f"but its workers' own models at {number(rival)}."
         )
 
     # Arms have different probes only if they state them, or if an earlier version began the run.
@@ -224,11 +239,13 @@ def _untrained_leader(scores: Scores) -> Iterator[str]:
 
 
 def _unconfirmed(scores: Scores) -> Iterator[str]:
-    """Name the arms that have no median time, although some of their seeds end at the target."""
+    """Name the arms that would have a median time if the seeds that end at the target could confirm it."""
     arms = []
     for arm in scores.arms:
         seeds = unconfirmed_seeds(scores.scenario, scores.rows(arm))
-        if seeds and not math.isfinite(scores.median(arm, scores.comparison.time)):
+        rows = scores.rows(arm)
+        reached = rows[scores.comparison.time].count() if seeds else 0
+        if reached <= len(rows) / 2 < reached + seeds:
             arms.append(f"{arm} ({counted(seeds, 'seed')})")
     if arms:
         yield f"The runs of {listed(arms)} end at the target, but are too short to confirm it: raise `until`."

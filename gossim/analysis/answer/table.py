@@ -20,7 +20,6 @@ from ..summary import TIME_TO_TARGET
 from ..verdicts.causes import time_shares
 from ..verdicts.conditions import base_name
 from ..verdicts.pair import Pair, format_ratio
-from .lead import MAX_ABLATIONS
 from .scores import THROUGHPUT, Scores, number, why_no_time, words
 
 Columns = dict[str, list[str]]
@@ -198,9 +197,12 @@ def _about_baselines(scores: Scores, columns: Columns) -> Iterator[str]:
     for pair in filter(None, map(scores.against_baseline, scores.arms)):
         compared.setdefault(pair.names[1], []).append(pair.names[0])
     if len(compared) > 1 and any(OWN_BASELINE in heading for heading in columns):
-        yield f"Baselines: {'; '.join(f'{baseline} for {joined(arms)}' for baseline, arms in compared.items())}."
-    if len(scores.baselines.ablations) > MAX_ABLATIONS:
-        yield f"{listed(scores.baselines.ablations)} differ from their baselines in the cluster or the task."
+        *rarer, usual = sorted(compared, key=lambda baseline: len(compared[baseline]))
+        parts = [f"{baseline} for {joined(compared[baseline])}" for baseline in rarer]
+        yield f"Baselines: {'; '.join(parts)}; otherwise {usual}."
+    explained = scores.baselines.simple_ablations()
+    if others := [arm for arm in scores.baselines.ablations if arm not in explained]:
+        yield f"No other arm has the cluster and the task of {listed(others)}."
 
     for baseline in compared:
         options = scores.scenario.arms[baseline].algorithm.model_dump()

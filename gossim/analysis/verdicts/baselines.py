@@ -10,7 +10,11 @@ from ...scenario.scenario import Scenario
 from ...sim.core.summary import Observed
 from ...tables.run_data import RunData
 from ..controls.arms import WITHOUT_COMMUNICATION, controls_in
+from .causes import MAX_SETTINGS
 from .conditions import Conditions, base_name
+
+MAX_ABLATIONS = 2
+"""Only the table has the verdicts of further ablations."""
 
 
 def synchronous_arms(results: RunData) -> Iterator[str]:
@@ -53,7 +57,7 @@ class Baselines:
 
     Attributes:
         contests: One for each group of arms under equal conditions, starting with the shared conditions.
-        ablations: The arms that are alone under their conditions.
+        ablations: The arms that are alone under other conditions.
     """
 
     def __init__(
@@ -65,11 +69,28 @@ class Baselines:
         self._silent = silent
         self._conditions = Conditions(scenario)
 
-        # If no two arms share their conditions, then the conditions themselves are what the run compares.
-        groups = [group for group in self._conditions.groups(order, synchronous) if len(group) > 1]
+        # Arms without a result count here, so that their rivals are not compared across conditions instead. So does
+        # the variant of a synchronous arm that has one worker.
+        names = set(map(base_name, synchronous))
+        single = [name for name, arm in self._arms.items() if arm.workers == 1 and base_name(name) in names]
+        groups = self._conditions.groups(list(dict.fromkeys([*order, *self._arms])), {*synchronous, *single})
+        if all(len(group) == 1 for group in groups):  # the conditions themselves are what the run compares
+            groups = []
+        groups = [group for group in groups if len(group) > 1 or self.is_shared(group[0])]
+        groups = [ranked for group in groups if (ranked := [arm for arm in group if arm in order])]
+
         self.contests = [self._contest(group) for group in groups or [list(order)] if group]
         self._baselines = {arm: contest.baseline for contest in self.contests for arm in contest.arms}
         self.ablations = [arm for arm in order if arm not in self._baselines]
+
+    def is_shared(self, arm: str) -> bool:
+        """Return whether an arm has the scenario's shared cluster and task."""
+        return not self._conditions.environment[arm]
+
+    def simple_ablations(self) -> list[str]:
+        """Return the best few of the ablations whose changes a sentence can list."""
+        changes = {arm: sum(self._conditions.distance(arm, self.of(arm) or arm)) for arm in self.ablations}
+        return [arm for arm, count in changes.items() if count <= MAX_SETTINGS][:MAX_ABLATIONS]
 
     def _contest(self, order: list[str]) -> Contest:
         """The baseline is the best control that communicates, or the best synchronous arm, or else the runner-up."""

@@ -138,7 +138,7 @@ class Pair:
             return f"{first} and {second} have the same final {words} ({counted(self.seeds, 'seed')})."
         difference = -sign * found.estimate  # first − second
         direction = -sign * (-1 if difference < 0 else 1)
-        interval = self._interval(direction * found.low, direction * found.high, "{:z.3g}".format)
+        interval = self._interval(direction * found.low, direction * found.high, "{:.3g}".format)
         medians = " and ".join(f"{sign * m:.3g}" if m < math.inf else "none" for m in self.medians.values())
         details = "; ".join([interval, f"medians {medians}", *failures])
         size = f"{abs(difference):.3g}" if math.isfinite(difference) else ""

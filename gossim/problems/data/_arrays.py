@@ -116,15 +116,16 @@ def from_arrays(
     else:
         data = Dataset(train_x, train_y, test_x, test_y)
     data = _with_vocabulary(place, data) if task == "tokens" else data
-    data = replace(data, rows=kept, given_samples=given_samples, narrow_inputs=_narrow_inputs(train[0], task))
+    data = replace(data, rows=kept, given_samples=given_samples)
+    data = replace(data, narrow_inputs=_narrow_inputs(train[0], task) & _narrow_inputs((test or train)[0], task))
     return _with_declared_classes(place, replace(data, columns=columns, notes=(*data.notes, *notes)))
 
 
-def _narrow_inputs(inputs: Any, task: Task) -> dict[str, str]:
-    """Return `Dataset.narrow_inputs`. Sequences of tokens are narrow only to save space, so they are left out."""
+def _narrow_inputs(inputs: Any, task: Task) -> frozenset[tuple[str, str]]:
+    """Return `narrow_inputs` of a split. Sequences of tokens are narrow only to save space, so they are left out."""
     fields = fields_of("", np.asarray(seen(inputs)[:1]))
     integers = {key: x.dtype for key, x in fields.items() if x.dtype.kind in "iu" and (task != "tokens" or x.ndim > 2)}
-    return {key: dtype.name for key, dtype in integers.items() if dtype.itemsize < 8}
+    return frozenset((key, dtype.name) for key, dtype in integers.items() if dtype.itemsize < 8)
 
 
 def _test_split(place: str, inputs: Any) -> list[np.ndarray]:
@@ -218,7 +219,8 @@ def with_validation(place: str, data: Dataset, part: Pair) -> Dataset:
     for tokens in (main_field(seen(x)), seen(y)) if data.task == "tokens" else ():
         if tokens.dtype.kind != "f" and not 0 <= (ends := label_range([tokens]))[0] <= ends[1] < data.classes:
             raise InputError(f"{place}: only the validation split has tokens outside 0 to {data.classes - 1}")
-    return replace(data, validation=(x, y), label_range=None)
+    narrow_inputs = data.narrow_inputs & _narrow_inputs(part[0], data.task)
+    return replace(data, validation=(x, y), label_range=None, narrow_inputs=narrow_inputs)
 
 
 def _validate_split(place: str, part: str, inputs: Any, targets: Any, task: Task) -> Pair:

@@ -55,8 +55,8 @@ class Dataset:
     keeps_labels: bool = False
     """Whether the labels are the user's integers, which may exceed `classes`; see `with_original_labels`."""
 
-    narrow_inputs: Mapping[str, str] = field(default_factory=dict)
-    """The user's dtype of each integer input of under 64 bits, by its key in a dictionary sample, or else by ""."""
+    narrow_inputs: frozenset[tuple[str, str]] = frozenset()
+    """The key, or "" without a dictionary, and the dtype of each input that all splits gave as narrower integers."""
     form: Any = None
     """For custom data, the `TargetForm`, or the `BatchForm` of whole samples."""
     rows: np.ndarray | None = None

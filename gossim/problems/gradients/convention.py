@@ -250,7 +250,7 @@ def _first_accepted(
 ) -> tuple[Convention, Any]:
     """Return the first convention with which the model accepts a batch, and what it returned."""
     # A model gets integers as the user gave them. Only those that it rejects, as `nn.Embedding` does bytes, are int64.
-    narrow = tuple(samples.narrow_inputs.items())
+    narrow = sorted(samples.narrow_inputs)
     for count in range(len(narrow), 0, -1):
         for dtypes in islice(combinations(narrow, count), MAX_DTYPE_TRIALS):
             try:

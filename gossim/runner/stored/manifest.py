@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Literal
 
+from ...compat.widened_inputs import warn_of_widened_inputs
 from ...errors import InputError, RunError
 from ...files.atomic import WriteFailed
 from ...files.schema_version import SCHEMA_VERSION
@@ -97,6 +98,7 @@ def stored_state(
         reject_overwrite(directory, f"; the requested run differs: {list_changes(changes)}{way}", changes)
         return "none"
     warn_of_another_gossim(directory.path, manifest)
+    warn_of_widened_inputs(manifest, scenario)
     can_be_repeated = identity.device in (None, stored.device) and not stored.real
     if finished and can_be_repeated and has_lost_models(directory, manifest, scenario):
         return "unfinished"

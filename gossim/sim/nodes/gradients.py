@@ -119,6 +119,7 @@ class WithGradients(WithLocalSteps):
             if self.dropped_step is not None:
                 unused = yield from group.await_dropped_step()
                 if unused is not None:
+                    self._record_work()  # this round is an iteration too
                     return unused
 
         gradient, computed = self._start_gradient(at, batch)

@@ -31,7 +31,7 @@ def test_validate_imports_no_heavy_package(tmp_path):
     names = ("straggler", "heterogeneous_cluster", "straggler_sweep", "two_regions")
     (tmp_path / "ring.yaml").write_text(yaml.safe_dump({**BASE, "topology": "ring"}))
     files = [tmp_path / "ring.yaml", *(f"scenarios/{name}.yaml" for name in names)]
-    assert not imported_by(*(f"validate {file}" for file in files)) & HEAVY
+    assert not imported_by(*(f"validate {file} --set repeats=1" for file in files)) & HEAVY, "only long work is timed"
 
 
 def test_every_public_name_of_the_package_exists() -> None:

@@ -157,3 +157,17 @@ def test_the_hint_for_a_split_column_can_be_followed():
         gossim.run(table("split", ["train", "test"]))
     results = gossim.run(table("split", ["train", "test", "validation"], validation="own"))
     assert results.probes["validation_loss"].notna().all()
+
+
+def test_a_wider_test_split_is_not_narrowed():
+    model = Net("scales")
+    mixed, wide = (gossim.run(scenario(model, ((x, Y), (PIXELS * 9, Y)))).probes for x in (PIXELS.byte(), PIXELS))
+    assert mixed.equals(wide)
+
+
+def test_stored_work_that_had_int64_says_so(pretend, caplog):
+    task = scenario(Net("scales"), ((PIXELS.byte(), Y), (PIXELS.byte(), Y)))
+    pretend.versions(gossim="0.9.0.dev0")
+    for is_stored in (False, True):
+        gossim.run(task, "run")
+        assert ("inputs as int64" in caplog.text) == is_stored

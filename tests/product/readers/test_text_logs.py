@@ -328,7 +328,10 @@ def test_communication_can_be_subtracted_from_a_trace(folder):
     assert "must be shorter" in too_much.stderr
 
 
-def test_ranks_on_one_host_get_the_caveat_without_a_matrix(folder):
+@pytest.mark.system
+def test_ranks_on_one_host_get_the_caveat_without_a_matrix(folder, monkeypatch):
+    monkeypatch.setattr("gossim.report.page.charts", lambda _: [])
+    monkeypatch.setattr("gossim.report.page.animation", lambda _: None)
     Path("log.csv").write_text("host,rank,seconds\n" + "a,0,0.1\na,1,0.1\n" * 20)
     done = gossim_command("advise", "log.csv", *CLUSTER, "--details", "--jobs=1", cwd=folder)
     assert "each has the whole of it" in " ".join(done.stdout.split())

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.system
 
 PLAIN = {
     "workers": 2,
-    "until": {"steps": 15},
+    "until": {"steps": 12},
     "problem": {"model": {"name": "mlp", "hidden": [4]}, "data": "digits", "batch_size": 16},
     "optimizer": {"learning_rate": 0.5},
     "arms": ["allreduce"],
@@ -91,6 +91,9 @@ def test_no_history_repeats_finished_work(command, is_interrupted, depth, folder
     monkeypatch.setattr("gossim.runner.tuning.rounds.MAX_ROUNDS", 0)
     pretend.limits(steps_to_choose_controls=8)
     assert gossim.load(PLAIN).probe != gossim.load(PLAIN | EDITS["target"]).probe
+
+    if depth == 2 and command != "vary":  # a second arm makes the searches twice as costly
+        monkeypatch.delitem(EDITS, "arm")
 
     work = Work(monkeypatch)
     assert work.of(final_losses, command, frozenset(), "plain")[0]

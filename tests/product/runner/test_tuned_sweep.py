@@ -185,7 +185,7 @@ DIGITS = TASK | {
     "target": {"test_accuracy": 0.6},
     "problem": {"model": "logistic", "data": "digits", "batch_size": [4, 8, 2]},
     "optimizer": {"learning_rate": 0.3, "accumulate": 2},
-    "until": {"time_s": 5},
+    "until": {"time_s": 8},
     "probe": {"every_s": 0.5, "train_samples": 10},
     "arms": TASK["arms"] | {"slow": {"algorithm": "dpsgd", "optimizer": {"learning_rate": 1e-6}}},
     "sweep": {"topology": ["ring", "complete"], "network.latency_s": [0.001, 0.1]},

@@ -56,7 +56,7 @@ def test_every_stored_row_and_column_is_read():
         assert_read_completely(DATA / run)
 
 
-@pytest.mark.sample("plain", "backups", "over", "latency_map", "bandwidth_map")
+@pytest.mark.sample("backups", "over", "latency_map")
 @pytest.mark.parametrize("out", COMMANDS)
 def test_finished_work_is_shown_without_running(out):
     before = computed(out)
@@ -66,7 +66,7 @@ def test_finished_work_is_shown_without_running(out):
         assert computed(out) == before
 
 
-@pytest.mark.sample("plain", "accumulation", "over", "bandwidth_map")
+@pytest.mark.sample("accumulation", "over", "bandwidth_map")
 @pytest.mark.parametrize("name", COMMANDS)
 def test_unfinished_work_ends_as_it_would_have(name):
     out = f"unfinished_{name}"

@@ -54,8 +54,13 @@ def test_a_better_run_synchronous_arm_is_the_baseline_of_all(remedy):
 
 @pytest.mark.parametrize("key", ["workers", "problem.batch_size", "network.latency_s", "optimizer.accumulate"])
 def test_varied_arms_meet_the_best_rate_at_their_own_value(key):
-    _, of = baselines({"push": PUSH, "sync": SYNC}, {key: [4, 6], "optimizer.learning_rate": [0.1, 0.2]})
+    _, of = baselines({"push": PUSH, "sync": SYNC}, {key: [1, 6], "optimizer.learning_rate": [0.1, 0.2]})
     assert of == {arm: arm.replace("push", "sync").replace("0.2", "0.1") for arm in of}
+
+
+def test_an_arm_whose_rival_has_no_result_is_no_ablation():
+    arms = {"push": PUSH, "sync": SYNC, "push2": PUSH | CHANGES[0], "sync2": SYNC | CHANGES[0]}
+    assert Baselines(gossim.load(SHARED | {"arms": arms}), ["push", "sync", "push2"], ["sync"]).of("push2") == "push2"
 
 
 def test_an_arm_that_sends_nothing_is_no_baseline():

@@ -78,11 +78,11 @@ def test_the_controls_get_every_axis_and_each_entrant_has_valid_values(monkeypat
     assert axis.points[axis.start - 1 : axis.start + 2] == [{PERIOD: 5}, {PERIOD: 20}, {PERIOD: 80}]
 
 
-def test_the_full_size_has_the_task_of_the_published_map():
+def test_the_full_size_has_the_task_of_the_finding():
     scenarios, _ = benchmark_scenarios(benchmarks_file(), "full", {})
     assert list(scenarios) == ["even", "low_bandwidth"]
     ranked = alone(scenarios["even"])
-    mapped = gossim.load(ROOT / "tools" / "maps.yaml")
+    mapped = gossim.load(ROOT / "tools" / "finding" / "task.yaml")
     for section in ("workers", "problem", "compute", "network", "probe", "target"):
         assert getattr(ranked, section) == getattr(mapped, section)
 

@@ -357,5 +357,5 @@ def test_a_large_ring_needs_no_dense_matrix():
 @pytest.mark.parametrize(("changes", "jobs"), [({}, 1), ({"until.steps": 10**5}, 3), ({"problem.batch_size": 4}, 3)])
 def test_a_run_that_is_short_in_lockstep_starts_no_processes(changes, jobs, pretend, tmp_path):
     pretend.cores(4, tmp_path)
-    plan = plan_run(gossim.load("convex").override(changes), None, RunOptions(limits=False, jobs=None))
+    plan = plan_run(gossim.load("convex").override({"repeats": 1} | changes), None, RunOptions(limits=False, jobs=None))
     assert plan._default_jobs("cpu") == jobs

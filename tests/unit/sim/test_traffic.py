@@ -14,14 +14,14 @@ from hypothesis import strategies as st
 import gossim
 from gossim import InputError
 from gossim.sim.network.traffic import Direction, Exchange, by_pair, exchange_of, total
-from support.algorithms import WITH_COLLECTIVE, WITHOUT_READS
+from support.algorithms import NEW, WITH_COLLECTIVE, WITHOUT_READS
 from support.drawing import figure_of
 from support.files import of_earlier_version
 from support.registry import LATER, TABLES, USUAL_FIGURES
 from support.runs import staleness_by
 from support.scenarios import only_arm, scenario, world_of
 
-pytestmark = pytest.mark.system
+pytestmark = [] if NEW else pytest.mark.system  # its run has every algorithm
 
 
 @pytest.fixture(scope="module")
