@@ -25,9 +25,10 @@ from matplotlib.figure import Figure
 
 import gossim
 from gossim.analysis import per_seed
+from gossim.analysis.answer.scores import Scores, number
 from gossim.report import animation_page
 
-from .gallery_figures import MEASURES, panel_row, seconds
+from .gallery_figures import MEASURES, panel_row
 
 ROOT = Path(__file__).resolve().parent.parent
 RUNS = ROOT / "runs" / "gallery"
@@ -39,21 +40,8 @@ FRONT_PAGE = "front_page"
 TRAINED_ACCURACY = 0.9
 """The test accuracy on digits from which a model counts as trained."""
 
-NUMBERS = {
-    "loss": ("test_loss", "{:.2f}"),
-    "train": ("train_loss", "{:.2f}"),
-    "accuracy": ("test_accuracy", "{:.0%}"),
-    "percent": ("test_accuracy", "{:.1%}"),
-    "time": ("time_s", "{:.1f}"),
-    "goodput": ("goodput", "{:.1%}"),
-    "own": ("own_test_loss", "{:.2f}"),
-    "own_accuracy": ("own_test_accuracy", "{:.0%}"),
-    "distance": ("consensus_distance", "{:.3g}"),
-    "error": ("mean_error", "{:,.0f}"),
-    "sent": ("megabytes_sent", "{:.1f} MB"),
-    "steps": ("gradient_steps", "{:,.0f}"),
-}
-"""The placeholders for final values, each with its summary column and its number format."""
+NUMBERS = {"loss": "test_loss", "time": "time_s", "distance": "consensus_distance"}
+"""The placeholders for final values, each with its column. `placeholders` adds `own` and `accuracy`."""
 
 
 @dataclass(frozen=True)
@@ -177,19 +165,20 @@ class Entry:
 
 
 def placeholders(results: gossim.Results) -> dict[str, Any]:
-    """Return the texts of a run's placeholders, by arm."""
-    summary = results.summary()
-    summary["megabytes_sent"] = summary["bytes_sent"] / 1e6
-    texts = {key: summary[name].dropna().map(form.format) for key, (name, form) in NUMBERS.items() if name in summary}
-    probes = results.probes
-    second_half = probes[probes["time_s"] > probes["time_s"].max() / 2].groupby("arm")["consensus_distance"]
-    texts["mean_distance"] = second_half.mean().map("{:.1f}".format)
-    if not results.scenario.target:
-        return texts
-    medians_s = results.standings().query("measure == 'time_to_model_s'")["median"]
-    to = {arm: seconds(time_s) for arm, time_s in medians_s.items() if math.isfinite(time_s)}
-    missed = {arm: f"{time_s:.0f} s" for arm, time_s in summary["time_s"].items() if arm not in to}
-    return {**texts, "to": to, "missed": missed}
+    """Return the texts of a run's placeholders, by arm. They are the medians as the command prints them."""
+    scores = Scores(results)
+    texts = {key: {arm: number(scores.median(arm, name)) for arm in scores.arms} for key, name in NUMBERS.items()}
+    texts["own"] = {arm: number(scores.own(arm, "test_loss")) for arm in scores.arms}
+    texts["accuracy"] = {arm: f"{number(100 * scores.median(arm, 'test_accuracy'))}%" for arm in scores.arms}
+
+    texts |= {"to": {}, "missed": {}}
+    for arm in scores.arms if scores.is_timed else ():
+        time_s = scores.median(arm, scores.measure)
+        if math.isfinite(time_s):
+            texts["to"][arm] = results.scenario.format_time(time_s)
+        else:
+            texts["missed"][arm] = results.scenario.format_time(scores.median(arm, "time_s"))
+    return texts
 
 
 def write_picture(figure: Figure, name: str) -> None:

@@ -93,13 +93,13 @@ def times(axes: Axes, results: gossim.Results, arms: Sequence[str]) -> None:
 
 
 def final(axes: Axes, results: gossim.Results, arms: Sequence[str], measure: str, up_to: float | None = None) -> None:
-    """Draw each arm's mean final value of a measure, on an axis that ends at `up_to`."""
+    """Draw each arm's median final value of a measure, on an axis that ends at `up_to`."""
     seeds = per_seed(results).set_index("arm")
     seeds["megabytes_sent"] = seeds["bytes_sent"] / 1e6
-    means = seeds.groupby(level="arm")[measure].mean()[list(arms)]
+    medians = seeds.groupby(level="arm")[measure].median()[list(arms)]
     label, form = MEASURES[measure]
-    _bars(axes, results, means, seeds[measure], [form.format(mean) for mean in means])
-    axes.set(title="At the end, mean", xlabel=label, xlim=(0, up_to))
+    _bars(axes, results, medians, seeds[measure], [form.format(median) for median in medians])
+    axes.set(title="At the end, median", xlabel=label, xlim=(0, up_to))
     if "%" in form:
         axes.xaxis.set_major_formatter(PercentFormatter(1))
 
