@@ -108,12 +108,12 @@ def _unstated(settings: Settings, sections: Sections, probes: Sections, fixed: M
     return defaults
 
 
-def _is_stated(sections: Sections, key: str) -> bool:
+def _is_stated(sections: Mapping[str, Any], key: str) -> bool:
     parent, _, name = key.rpartition(".")
     return name in (get_path(sections, parent) or {})
 
 
-def stated_keys(given: Sections) -> list[str]:
+def stated_keys(given: Mapping[str, Any]) -> list[str]:
     """Return those of the `DERIVED_KEYS` that the shared sections state."""
     return [key for key in DERIVED_KEYS if _is_stated(given, key) and not isinstance(get_path(given, key), Implied)]
 

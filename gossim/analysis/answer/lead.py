@@ -59,7 +59,7 @@ def _premises(scores: Scores) -> Iterator[str]:
 
 def _reported_pairs(scores: Scores) -> list[Pair]:
     """Return one comparison for each set of conditions, starting with the main one."""
-    pairs = []
+    pairs: list[Pair] = []
     for contest in scores.baselines.contests:
         pairs += islice(filter(None, map(scores.against_baseline, contest.contenders)), 1)
     pairs += filter(None, map(scores.against_baseline, scores.baselines.simple_ablations()))
@@ -83,7 +83,8 @@ def _rivals(scores: Scores, pair: Pair) -> list[str]:
 def _opening(scores: Scores, pair: Pair) -> list[str]:
     """Return the main verdict. If the baseline is only the runner-up, add the worst arm, which shows the range."""
     verdict = _verdict(scores, pair)
-    rivals = [arm for arm in _rivals(scores, pair) if arm not in scores.silent]
+    rivals = _rivals(scores, pair)
+    rivals = [arm for arm in rivals if scores.median(arm, "bytes_sent")] or rivals  # beating silence says little
     if len(rivals) <= 2 or scores.synchronous.intersection(rivals):
         return [verdict]
     last = scores.against_baseline(rivals[-1])

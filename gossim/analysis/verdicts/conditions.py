@@ -64,7 +64,7 @@ class Conditions:
         def kinds(group: list[str]) -> set[tuple[bool, bool]]:
             return {(arm in self._controls, arm in synchronous) for arm in group}
 
-        groups = []
+        groups: list[list[str]] = []
         for together in _partition(arms, self.environment):
             parts = _partition(together, self.settings)
             centers = [
@@ -87,7 +87,7 @@ def _partition(arms: Sequence[str], changes: Mapping[str, dict[str, Any]]) -> li
 
 
 def _by_dotted_key(sections: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
-    values = {}
+    values: dict[str, Any] = {}
     for key, value in sections.items():
         values |= _by_dotted_key(value, f"{prefix}{key}.") if isinstance(value, dict) else {f"{prefix}{key}": value}
     return values

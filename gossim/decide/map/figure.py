@@ -138,7 +138,7 @@ def _legend(rows: Sequence[Any]) -> dict[str, Patch]:
     shown = {family for row in rows for family in contenders(row)}
     entries = {f"{family} is fastest": Patch(facecolor=colour) for family, colour in COLOURS.items() if family in shown}
     notes = {
-        "pale stripes: no significant difference": any(len(contenders(row)) > 1 for row in rows),
+        "pale stripes: no clear winner": any(len(contenders(row)) > 1 for row in rows),
         WITHOUT_SLOW_NOTE: any("†" in "".join(speedup_lines(row)) for row in rows),
         NO_GAIN: any(contenders(row) and not row.beats_controls for row in rows),
     }
