@@ -1,10 +1,10 @@
 """Measure how time and memory grow with the number of workers, the dimension and p, and draw a figure of it.
 
-    python -m benchmarks.growth            runs everything (twenty minutes, 8 GB) and writes docs/assets/growth.png
+    python -m benchmarks.growth            runs everything (five minutes, 3 GB) and writes docs/assets/growth.png
     python -m benchmarks.growth M DIM P    makes a single run, and prints seconds and bytes
 
 Every run uses the noise problem and GoSGD push, with 20 steps per worker and probes at the beginning and the end. Each
-is a separate process, so that its peak memory can be measured. Time and memory do not include imports.
+is a separate process, which has its own peak memory. Processor time and memory do not include imports.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ STEPS = 20
 """The number of steps of each worker."""
 
 GRIDS: dict[str, list[tuple[int, int, float]]] = {
-    "workers M": [*((8 * 8**k, 16, 0.1) for k in range(6)), (10**6, 16, 0.1)],
+    "workers M": [(10**k, 16, 0.1) for k in range(1, 6)],
     "dimension": [(8, 10**k, 0.1) for k in range(2, 8)],
     "probability p": [(2000, 16, p) for p in (0.01, 0.03, 0.1, 0.3, 1.0)],
 }
@@ -56,9 +56,9 @@ def run_one(workers: int, dim: int, probability: float) -> None:
     described = gossim.Scenario.parse(scenario, "growth")
     gossim.run(described.override({"workers": 2, "until": {"gradient_steps": 4}, "problem.model.dim": 2}))  # imports
     before = _peak_bytes()
-    began = time.perf_counter()
+    began = time.process_time()
     gossim.run(described)
-    print(time.perf_counter() - began, max(_peak_bytes() - before, 1))
+    print(time.process_time() - began, max(_peak_bytes() - before, 1))
 
 
 def _peak_bytes() -> int:

@@ -2,15 +2,21 @@
 
 Both train eight models with D-PSGD on a ring, for one epoch of 60,000 images. The script scores the test set ten times.
 Each runs in a new process on one thread, after a small job that takes care of the imports.
+
+With the directory of CIFAR-10 as its argument, it measures LeNet instead, for one and for ten epochs. gossim then has
+a target, which makes its probes denser, and the script scores only once, at the end.
 """
 
 from __future__ import annotations
 
 import copy
+import itertools
 import multiprocessing
 import resource
+import sys
 import time
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import torch
@@ -18,6 +24,7 @@ from torch import nn
 from torch.utils.data import DataLoader, Dataset, TensorDataset
 
 import gossim
+from gossim.problems.data import DATA, load_data
 
 WORKERS = 8
 BATCH_SIZE = 32
@@ -61,12 +68,21 @@ def augmented(count: int) -> list[Any]:
     return [model, Images(count, True), Images(count // 6, False)]
 
 
-def script(model: nn.Module, train: Any, test: Any, steps: int) -> None:
+def cifar10(directory: str, count: int) -> list[Any]:
+    data = load_data(DATA["cifar10"].model_validate({"directory": directory, "augment": {}}))
+    splits = [TensorDataset(torch.tensor(x[:count]).float(), torch.tensor(y[:count])) for x, y in data.splits.values()]
+    first = nn.Conv2d(3, 6, 5), nn.ReLU(), nn.MaxPool2d(2)
+    second = nn.Conv2d(6, 16, 5), nn.ReLU(), nn.MaxPool2d(2)
+    head = nn.Linear(400, 120), nn.ReLU(), nn.Linear(120, 84), nn.ReLU(), nn.Linear(84, 10)
+    return [nn.Sequential(*first, *second, nn.Flatten(), *head), *splits]
+
+
+def script(model: nn.Module, train: Any, test: Any, steps: int, scorings: int = 10) -> None:
     networks = [copy.deepcopy(model) for _ in range(WORKERS)]
     optimizers = [torch.optim.SGD(network.parameters(), 0.01, 0.9) for network in networks]
     identity = torch.eye(WORKERS)
     mixing = (identity + identity.roll(1, 0) + identity.roll(-1, 0)) / 3
-    batches = iter(train)
+    batches = itertools.chain.from_iterable(itertools.repeat(train))
     for step in range(1, steps + 1):
         for network, optimizer in zip(networks, optimizers, strict=True):
             inputs, labels = next(batches)
@@ -77,13 +93,13 @@ def script(model: nn.Module, train: Any, test: Any, steps: int) -> None:
             for copies in zip(*(network.parameters() for network in networks), strict=True):
                 for parameter, mixed in zip(copies, mixing @ torch.stack(copies).flatten(1), strict=True):
                     parameter.copy_(mixed.view_as(parameter))
-            if step % max(1, steps // 10) == 0:
+            if step % max(1, steps // scorings) == 0:
                 networks[0].eval()
                 sum((networks[0](inputs).argmax(1) == labels).sum() for inputs, labels in test)
                 networks[0].train()
 
 
-def simulation(model: nn.Module, train: Any, test: Any, steps: int, **cluster: Any) -> None:
+def simulation(model: nn.Module, train: Any, test: Any, steps: int, **sections: Any) -> None:
     scenario = {
         "workers": WORKERS,
         "until": {"steps": steps},
@@ -92,10 +108,12 @@ def simulation(model: nn.Module, train: Any, test: Any, steps: int, **cluster: A
         "topology": "ring",
         "arms": ["dpsgd"],
     }
-    gossim.run(scenario | cluster, device="cpu", quiet=True)
+    gossim.run(scenario | sections, device="cpu", quiet=True)
 
 
-def measured(job: Callable[..., None], problem: Callable[[int], list[Any]], **cluster: Any) -> tuple[float, float]:
+def measured(
+    job: Callable[..., None], problem: Callable[[int], list[Any]], epochs: int = 1, **options: Any
+) -> tuple[float, float]:
     """Return the processor seconds of a job, and the peak memory of the process in GB."""
     torch.set_num_threads(1)
     for count in (512, SAMPLES):
@@ -103,7 +121,7 @@ def measured(job: Callable[..., None], problem: Callable[[int], list[Any]], **cl
         model, train, test = problem(count)
         loaders = DataLoader(train, BATCH_SIZE, shuffle=True), DataLoader(test, 100)
         began = time.process_time()
-        job(model, *loaders, count // (WORKERS * BATCH_SIZE), **cluster)
+        job(model, *loaders, epochs * len(train) // (WORKERS * BATCH_SIZE), **options)
     return time.process_time() - began, resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024 / 1e9
 
 
@@ -118,5 +136,18 @@ def print_table() -> None:
                 print(f"| {problem.__name__} | {name} |", *numbers, flush=True)
 
 
+def print_with_target(directory: str) -> None:
+    problem = partial(cifar10, directory)
+    print("| epochs | seconds | of the script | ratio |")
+    with multiprocessing.get_context("forkserver").Pool(1, maxtasksperchild=1) as pool:
+        for epochs in (1, 10):
+            script_s, _ = pool.apply(measured, (script, problem, epochs), {"scorings": 1})
+            own_s, _ = pool.apply(measured, (simulation, problem, epochs), {"target": {"test_accuracy": 0.5}})
+            print(f"| {epochs} | {own_s:.1f} | {script_s:.1f} | {own_s / script_s:.2f} |", flush=True)
+
+
 if __name__ == "__main__":
-    print_table()
+    if len(sys.argv) > 1:
+        print_with_target(sys.argv[1])
+    else:
+        print_table()

@@ -14,7 +14,7 @@ from gossim.files.atomic import write_text
 from .row import TOTAL, WAITING, Row
 
 PAGE = Path(__file__).parents[2] / "docs" / "findings" / "validation.md"
-REAL_PROCESSES = ("recorded processes", "processes on this machine")
+REAL_PROCESSES = ("recorded processes", "local processes")
 COLUMNS = ("part", "case", "quantity", "measured", "simulated", "ratio", "goal", "met")
 BEGIN, END = "<!-- table: make validation writes what follows -->\n", "<!-- end of the table -->\n"
 

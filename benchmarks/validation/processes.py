@@ -1,4 +1,4 @@
-"""Compare gossim with real processes on this machine. Measurements of the same processes calibrate its network.
+"""Compare gossim with real, local processes. Measurements of the same processes calibrate its network.
 
 On a single machine, links are copies in memory, and an all-reduce of four processes uses them in a different way than a
 single message does. So messages and collectives have separate `network` sections, which are the same for all cases and
@@ -50,7 +50,7 @@ def rows() -> Iterator[Row]:
             found = in_rounds(arm, seed, ROUNDS[name]) if name in ROUNDS else in_time(arm, seed)
             for quantity, value in real.items():
                 goal = QUANTITIES.get(quantity, WAITING)
-                yield Row("processes on this machine", f"{name}, seed {seed}", quantity, value, found[quantity], goal)
+                yield Row("local processes", f"{name}, seed {seed}", quantity, value, found[quantity], goal)
 
 
 def run_workers(folder: Path) -> None:
