@@ -1,6 +1,6 @@
 """Measure how time and memory grow with the number of workers, the dimension and p, and draw a figure of it.
 
-    python -m benchmarks.growth            runs everything (five minutes, 3 GB) and writes docs/assets/growth.png
+    python -m benchmarks.growth            runs everything (seven minutes, 2 GB) and writes docs/assets/growth.png
     python -m benchmarks.growth M DIM P    makes a single run, and prints seconds and bytes
 
 Every run uses the noise problem and GoSGD push, with 20 steps per worker and probes at the beginning and the end. Each
