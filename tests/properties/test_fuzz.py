@@ -15,6 +15,8 @@ from support.registry import ALGORITHMS
 from support.scenarios import scenario
 from support.speed import UNIT_S
 
+pytestmark = pytest.mark.system
+
 
 @pytest.mark.parametrize("name", sorted(ALGORITHMS))
 def test_every_parameter_of_an_algorithm_is_drawn(name: str) -> None:

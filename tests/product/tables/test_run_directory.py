@@ -32,6 +32,8 @@ from support.scenarios import BASE, scenario
 from support.speed import LONGEST_S
 from support.sweeps import Watched
 
+pytestmark = pytest.mark.system
+
 ARMS = {name: {"algorithm": {"name": name}} for name in ("allreduce", "dpsgd")}
 
 
@@ -144,7 +146,6 @@ def test_only_one_of_two_simultaneous_processes_may_write(tmp_path: Path) -> Non
 # Never a mixture.
 
 
-@pytest.mark.system
 def test_a_run_killed_between_any_two_renames_leaves_consistent_tables(tmp_path, monkeypatch, pretend):
     """An earlier run stands there; a new one is killed before its n-th rename, for each n.
 
@@ -384,7 +385,6 @@ def test_only_temporary_files_of_a_killed_run_are_deleted(run: Path, tmp_path: P
 # A full disk.
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(
     "where",
     [
