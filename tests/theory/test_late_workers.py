@@ -1,10 +1,14 @@
 """With `stop: false`, a worker whose gradient is dropped starts the next one only when that would have ended."""
 
+import re
+
 import numpy as np
 import pandas as pd
 import pytest
 
 import gossim
+from gossim.analysis.controls.synchronous import stops_by_default
+from support.commands import gossim_command
 from support.interrupted import NEVER, Stopped
 from support.scenarios import BASE
 
@@ -107,3 +111,10 @@ def test_a_recovery_during_a_stall_gives_no_warning(caplog):
     sections = {"workers": 6, "repeats": 10, "compute": ERRATIC, "network": FREE | {"latency_s": 0.001}}
     gossim.run(scenario({"backup": 2, "timeout_s": 0.1}, faults=faults, until={"time_s": 6}, **sections))
     assert "recovered worker" not in caplog.text
+
+
+@pytest.mark.parametrize(("name", "stops"), [("allreduce", True), ("ringmaster", True), ("rennala", False)])
+def test_a_users_copy_gets_the_rule_of_the_original(name, stops, folder):
+    assert gossim_command("new", name, cwd=folder).returncode == 0
+    copied = re.search(rf"my_{name}:\w+", (folder / f"my_{name}.yaml").read_text(encoding="utf-8"))[0]
+    assert stops_by_default({"name": copied}) == stops_by_default({"name": name}) == stops

@@ -16,8 +16,6 @@ import numpy as np
 from ...algorithms import ALGORITHMS, Algorithm
 from ...algorithms._by_path import algorithm_class, is_path
 from ...algorithms.allreduce import AllReduce
-from ...algorithms.demo import DeMo
-from ...algorithms.ringmaster import Ringmaster
 from ...cluster.collectives.base import Collective
 from ...cluster.collectives.buckets import DDP_BYTES
 from ...cluster.collectives.standard import HierarchicalCollective, OneHop, RecursiveDoubling
@@ -332,9 +330,13 @@ def with_timeout(algorithm: Sections, timeout_s: float) -> Sections:
 
 
 def stops_by_default(algorithm: Sections) -> bool:
-    """Return whether the late workers of an algorithm abandon their gradients unless it has `stop: false`."""
+    """Return whether the late workers of an algorithm abandon their gradients unless it has `stop: false`.
+
+    As with `timeout_s`, the name of the parameter decides, so that a user's copy gets the rule of the original.
+    """
     kind = _class_of(algorithm)
-    return kind is not None and issubclass(kind, AllReduce | DeMo | Ringmaster)
+    field = kind.model_fields.get("stop") if kind else None
+    return field is not None and field.annotation in (bool, bool | None) and field.default is not False
 
 
 def can_drop_gradients(algorithm: Sections) -> bool:
