@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -11,11 +10,12 @@ from ..problems.data._base import ReadSpec
 from ..process.call_cache import warn_once
 from ..scenario.overrides import get_path
 from ..scenario.scenario import Scenario
+from .controls import is_before_0_10
 
 
 def warn_of_widened_inputs(manifest: Mapping[str, Any], scenario: Scenario) -> None:
     """Warn if the stored tasks of a run gave a custom model another dtype than new tasks do."""
-    if manifest.get("device") == "none" or not re.match(r"0\.[1-9]\.", str(get_path(manifest, "versions.gossim"))):
+    if manifest.get("device") == "none" or not is_before_0_10(get_path(manifest, "versions.gossim")):
         return
     for problem in (arm.problem for arm in scenario.arms.values()):
         data = problem.data if problem and not problem.model.known else None

@@ -193,6 +193,7 @@ class StageProgress(LiveProgress):
         super().__init__(scenario, console)
         self.console = Console(quiet=True, force_terminal=True)
         self.lines = console
+        self.name_stage("this stage")
         self.printed_s = time.perf_counter()
         for task in self.tasks.values():
             self.bars.update(task, visible=False)
@@ -201,7 +202,7 @@ class StageProgress(LiveProgress):
         left = super()._show()
         if left and not self.lines.is_terminal and time.perf_counter() > self.printed_s + LINE_EVERY_S:
             self.printed_s = time.perf_counter()
-            self.lines.print(f"  {left.replace('in total', 'in this stage')}", highlight=False)
+            self.lines.print(f"  {left}", highlight=False)
         return left
 
 

@@ -48,7 +48,8 @@ def _premises(scores: Scores) -> Iterator[str]:
     tasks = len(scenario.arms) * scenario.repeats
     if len(scores.runs) < tasks:
         yield f"Only {len(scores.runs):,} of {counted(tasks, 'task')} finished."
-    if scores.controls and not any(map(scores.baselines.is_shared, scenario.arms.keys() - set(scores.controls))):
+    own_arms = scenario.arms.keys() - set(scores.controls)
+    if scores.controls and own_arms and not any(map(scores.baselines.is_shared, own_arms)):
         yield "The controls use the shared cluster and task, which all your arms change: make their changes shared."
     if scenario.target and scores.starts_at_target:
         yield f"The target, {scenario.target.goal_words}, is met before the first step."
@@ -152,14 +153,16 @@ def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
     arms = scores.scenario.arms
     own, rival = (scores.own(arm, scores.final) for arm in (winner, loser))
     expected = max(rival, scores.median(winner, scores.final))
-    if scores.comparison.sign(scores.final) > 0 and own > WORSE_OWN_MODELS * expected > 0:
+    rival_mean = scores.median(loser, scores.final)
+    is_loss = scores.comparison.sign(scores.final) > 0
+    if is_loss and own > WORSE_OWN_MODELS * expected > 0:
         yield (
             f"This is for the mean model of {winner}. Its workers' own models end at {words(scores.final)} "
             f"{number(own)}, and those of {loser} at {number(rival)}."
         )
-    elif arms[loser].probe.own_models and rival > WORSE_OWN_MODELS * scores.median(loser, scores.final) > 0:
+    elif is_loss and arms[loser].probe.own_models and rival > WORSE_OWN_MODELS * rival_mean > 0:
         yield (
-            f"The mean model of {loser} ends at {words(scores.final)} {number(scores.median(loser, scores.final))}, "
+            f"The mean model of {loser} ends at {words(scores.final)} {number(rival_mean)}, "
             f"but its workers' own models at {number(rival)}."
         )
 
@@ -243,8 +246,8 @@ def _unconfirmed(scores: Scores) -> Iterator[str]:
     """Name the arms that would have a median time if the seeds that end at the target could confirm it."""
     arms = []
     for arm in scores.arms:
-        seeds = unconfirmed_seeds(scores.scenario, scores.rows(arm))
         rows = scores.rows(arm)
+        seeds = unconfirmed_seeds(scores.scenario, rows)
         reached = rows[scores.comparison.time].count() if seeds else 0
         if reached <= len(rows) / 2 < reached + seeds:
             arms.append(f"{arm} ({counted(seeds, 'seed')})")

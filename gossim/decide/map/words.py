@@ -8,7 +8,7 @@ from typing import Any
 
 from ...analysis.significance import ROUNDING
 from ...scenario.key_labels import key_words, value_label
-from .decision import NO_FAMILY, column_of
+from .decision import MIN_LEAD, NO_FAMILY, column_of
 from .entrants import FAMILIES, GOSSIP, LEFT_OUT, LOCAL, SYNC
 from .grid import SLOWDOWN, STRAGGLERS
 
@@ -86,7 +86,7 @@ def _pair(key: str, value: Any) -> str:
 def _tie_lines(row: Any) -> list[str]:
     """Return the lead of the soonest contender over the next, and the largest difference that the seeds allow."""
     if math.isnan(row.within):
-        return ["not significant"]
+        return [f"(lead {row.lead:.2f}×)" if row.lead < MIN_LEAD else "not significant"]
     return [f"(lead {row.lead:.2f}×,", f"within {_factor(row.within, math.ceil)})"]
 
 
