@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from ..errors import InputError
+from ..files.trust import Trust, current_trust, trusting
 from ..process.console import show_warnings
 from .options import Changes, Imports, ScenarioFile, parse_set_option, permit_imports
 
@@ -25,7 +27,6 @@ def validate_command(
     Examples:
         gossim validate mine.yaml
     """
-    from ..files.trust import Trust, trusting
     from ..scenario.yaml_file import read_scenario
 
     if imports:
@@ -36,11 +37,9 @@ def validate_command(
         scenarios = [point.scenario for point in points] or [base]
         if imports:
             _import_models(scenarios)
-        if imports or not any(
-            _has_custom_data(variant) for variant in scenarios
-        ):  # the cost of a run depends on its data
-            warnings = [*warnings, *_cost_warnings(base, points)]
         show_warnings(warnings)
+        if imports or not any(map(_has_custom_data, scenarios)):  # the cost of a run depends on its data
+            _warn_of_cost(scenarios, points)
     arms = ", ".join(base.arms)
     print(f"{scenario}: valid{sweep_note}; arms {arms}; {base.repeats} seed(s) from {base.seed}")
     unchecked = sorted({name for variant in scenarios for name in variant.own_code()})
@@ -87,29 +86,19 @@ def _has_custom_data(scenario: Scenario) -> bool:
     return any(":" in arm.problem.data.name for arm in scenario.arms.values() if arm.problem and arm.problem.data)
 
 
-def _cost_warnings(scenario: Scenario, points: tuple[Point, ...]) -> list[str]:
-    """Return a warning if the run would take long, or exceeds the limits of this machine."""
-    from ..errors import InputError
-    from ..estimates.cost import DENSE_MODELS, LONG_S
-    from ..estimates.limits import require_feasible, require_feasible_points, work_s
-    from ..files.trust import current_trust, trusting
+def _warn_of_cost(scenarios: list[Scenario], points: tuple[Point, ...]) -> None:
+    """Warn if a scenario, or those of a sweep's `points`, would take long or exceed the limits of this machine."""
+    from ..estimates.limits import require_feasible, require_feasible_points
+    from ..runner.workload import Workload
 
     try:
         if points:
             require_feasible_points(points)
         else:
-            require_feasible(scenario, stored=True)
+            require_feasible(scenarios[0], stored=True)
     except InputError as error:
-        return [f"this machine cannot run it: {error}"]
-
-    # Timing imports PyTorch, which is not worth it if the counts are reliable and the work is short.
-    scenarios = [point.scenario for point in points] or [scenario]
-    problems = [arm.problem for each in scenarios for arm in each.arms.values() if arm.problem and arm.problem.data]
-    if all(problem.model.name in DENSE_MODELS for problem in problems) and sum(map(work_s, scenarios)) <= LONG_S:
-        return []
-    from ..runner.workload import Workload
-
-    estimates: list[str] = []
-    with trusting(current_trust()._replace(downloads=False)):
-        Workload.of_runs(scenarios).announce(estimates.append)
-    return estimates
+        show_warnings([f"this machine cannot run it: {error}"])
+    else:
+        # Timing imports PyTorch, which takes longer than the rest of this command, so the count gets no margin.
+        with trusting(current_trust()._replace(downloads=False)):
+            Workload.of_runs(scenarios).announce(lambda line: show_warnings([line]), margin=1)

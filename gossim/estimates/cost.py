@@ -248,15 +248,14 @@ def _relative_speed(arm: Arm, rule: Straggler, step_s: float) -> float:
 
 def _state_changes(arm: Arm, end_s: float) -> float:
     """Estimate the total number of failures, recoveries, and starts and ends of slow intervals."""
-    failures = [(rule, rule.mean_up_s + rule.mean_down_s) for rule in arm.faults if isinstance(rule, Churn)]
-    rates = [(rule, rule.profile(0).changes_per_s) for rule in arm.compute.stragglers]
-    intervals = [(rule, 2 / changes_per_s) for rule, changes_per_s in rates if changes_per_s]
-    machines = [
-        (r, r.mean_time_to_failure_s / r.machines_per_worker + r.repair_s)
-        for r in arm.faults
-        if isinstance(r, Failures)
+    churn = [(rule, 2 / (rule.mean_up_s + rule.mean_down_s)) for rule in arm.faults if isinstance(rule, Churn)]
+    slowdowns = [(rule, rule.profile(0).changes_per_s) for rule in arm.compute.stragglers]
+    failures = [
+        (rule, 2 / (rule.mean_time_to_failure_s / rule.machines_per_worker + rule.repair_s))
+        for rule in arm.faults
+        if isinstance(rule, Failures)
     ]
-    return sum(2 * rule.count(arm.workers) * end_s / cycle_s for rule, cycle_s in failures + intervals + machines)
+    return sum(rule.count(arm.workers) * end_s * per_s for rule, per_s in churn + slowdowns + failures if per_s)
 
 
 def _parameter_memory(arm: Arm, dim: int, steps: float, peers: float) -> Amounts:

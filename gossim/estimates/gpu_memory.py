@@ -10,7 +10,7 @@ from contextlib import suppress
 
 from ..algorithms._base import averages_every_gradient
 from ..problems.models._base import LARGE_ROW_BYTES
-from ..process.call_cache import call_cache
+from ..process.call_cache import cached_for_object
 from ..program import INITIAL_ROW, Combine, Probe
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, steps_limit, window_size
@@ -43,13 +43,15 @@ def gpu_memory(arm: Arm, dim: int | None, total_bytes: float) -> Amounts:
     held = ROWS * arm.nodes
     in_window = held
     if (1 + peers) * MOST_ROWS * arm.nodes * row_bytes > total_bytes:
-        held, in_window = _counted_rows(arm, row_bytes)
+        held, in_window = cached_for_object(arm, ("rows", row_bytes), lambda: _counted_rows(arm, row_bytes))
     if arm.problem.data is None or row_bytes < LARGE_ROW_BYTES["cuda"]:
         stored: float = 2 * in_window + SHARED_ROWS  # the buffer exists twice while it grows
         in_batch = BATCH_ROWS * min(arm.nodes * row_bytes, WAVE_SHARE * total_bytes)
         probed = arm.nodes
     else:
-        stored = _distinct_rows(arm, peers, held) + BATCH_ROWS
+        # Equal rows are stored once, so the count overstates the memory of workers that share their state.
+        counted = 0 if averages_every_gradient(arm.algorithm, arm) else held + SHARED_ROWS
+        stored = max(large_rows(arm, peers), counted) + BATCH_ROWS
         in_batch = 0.0
         probed = 0
     in_probe = probed * row_bytes + min(TILE_BYTES, 8 * arm.workers * dim)
@@ -63,23 +65,8 @@ def gpu_memory(arm: Arm, dim: int | None, total_bytes: float) -> Amounts:
     } | data_memory(arm, dim, on_gpu=True)
 
 
-def _distinct_rows(arm: Arm, peers: float, held: int) -> float:
-    """Estimate the rows of a large model, of which equal ones are stored only once."""
-    if averages_every_gradient(arm.algorithm, arm):
-        return large_rows(arm, peers)
-    return max(large_rows(arm, peers), held + SHARED_ROWS)
-
-
 def _counted_rows(arm: Arm, row_bytes: int) -> tuple[int, int]:
     """Return the largest number of rows that are held at a time, and that one window uses."""
-    key = "counted rows", id(arm), row_bytes
-    if key not in call_cache():
-        call_cache()[key] = arm, _count(arm, row_bytes)  # holds the arm, so its id is not reused
-    counts: tuple[int, int] = call_cache()[key][1]
-    return counts
-
-
-def _count(arm: Arm, row_bytes: int) -> tuple[int, int]:
     steps = max(COUNTED_STEPS, COUNTED_STEPS_EACH * arm.workers)
     values: dict[int, object] = {INITIAL_ROW: object()}  # copies share a value, which executors store once
     held = 0

@@ -13,7 +13,7 @@ from typing import NamedTuple, TypeVar
 from ..algorithms import Capability, capabilities_of
 from ..optimizers.from_torch import TorchSettings
 from ..problems.models._base import LARGE_ROW_BYTES
-from ..process.call_cache import call_cache
+from ..process.call_cache import cached_for_object
 from ..scenario.arm import Arm
 from ..scenario.derived import parameter_bytes
 from ..sim.inspection.code import methods_used
@@ -45,9 +45,7 @@ class BatchingKey(NamedTuple):
 
 def batching_key(arm: Arm, seed: int, has_timeline: bool, device: str) -> BatchingKey | None:
     """Return what a run with gradients can share with others, or None if it runs alone."""
-    if ("batching key", id(arm)) not in call_cache():
-        call_cache()["batching key", id(arm)] = arm, _of_arm(arm, device)  # holds the arm, so its id is not reused
-    key = call_cache()["batching key", id(arm)][1]
+    key = cached_for_object(arm, BatchingKey, lambda: _of_arm(arm, device))
     if key is None:
         return None
     # A custom model may have frozen parameters or constants that depend on the seed.

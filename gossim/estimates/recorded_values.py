@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-from ..process.call_cache import call_cache
+from ..process.call_cache import cached_for_object
 from ..scenario.arm import Arm
 from ..scenario.derived import parameter_bytes
 from ..scenario.scenario import Scenario
@@ -44,13 +44,10 @@ def records_values(scenario: Scenario, name: str, budget_bytes: float) -> bool:
         return False
     if arm.probe.values is not None:
         return arm.probe.values
-    return budget_bytes > 0 and _counted_bytes(arm) * scenario.repeats * len(scenario.arms) <= budget_bytes
+    share_bytes = budget_bytes / (scenario.repeats * len(scenario.arms))
+    return budget_bytes > 0 and cached_for_object(arm, "values", lambda: _counted_bytes(arm)) <= share_bytes
 
 
 def _counted_bytes(arm: Arm) -> float:
-    key = "values", id(arm)
-    if key not in call_cache():
-        dim = parameter_bytes(arm) * 8 // arm.number_bits
-        size_bytes = 0.0 if dim <= FEW_PARAMETERS else values_bytes(arm, dim)
-        call_cache()[key] = arm, size_bytes  # holds the arm, so its id is not reused
-    return float(call_cache()[key][1])
+    dim = parameter_bytes(arm) * 8 // arm.number_bits
+    return 0.0 if dim <= FEW_PARAMETERS else values_bytes(arm, dim)

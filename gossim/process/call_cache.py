@@ -6,11 +6,11 @@ Results are not reused in the next call, because the function's code or a file t
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import wraps
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 Cache = dict[Any, Any]
 Result = TypeVar("Result")
@@ -53,6 +53,14 @@ def cached_for_class(function: Callable[[type], Result]) -> Callable[[type], Res
         return result
 
     return cached
+
+
+def cached_for_object(owner: object, key: Hashable, compute: Callable[[], Result]) -> Result:
+    """Compute a fact about one object, such as an arm, only once per call. The object need not be hashable."""
+    cache = call_cache()
+    if (key, id(owner)) not in cache:
+        cache[key, id(owner)] = owner, compute()  # holds the object, so its id is not reused
+    return cast(Result, cache[key, id(owner)][1])
 
 
 @contextmanager

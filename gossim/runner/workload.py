@@ -67,8 +67,13 @@ class Workload(NamedTuple):
         tasks = [(arm, scenario.repeats) for scenario in scenarios for arm in scenario.arms.values()]
         return cls(counted(sum(count for _, count in tasks), "task"), tasks, remedy)
 
-    def seconds(self, device: str | None = None) -> float:
-        """Estimate the time on one core or GPU. `device` is that for `device: auto`, or `none` without gradients."""
+    def seconds(self, device: str | None = None, margin: float = MAX_UNDERESTIMATE) -> float:
+        """Estimate the time on one core or GPU.
+
+        Args:
+            device: The device for `device: auto`, or `none` without gradients.
+            margin: Nothing is timed if the work is short even at this multiple of its count.
+        """
         if device == "none":
             return sum(count * cost(arm, gradients=False).work_s for arm, count in self.tasks)
 
@@ -82,7 +87,7 @@ class Workload(NamedTuple):
         counted_s = {key: counts[key] * cost(arm, dim=_dim(arm)).work_s for key, arm in arms.items()}
         slowest_s = sum(counts[key] * _slowest_s(arm) for key, arm in arms.items())
         total_s = sum(counted_s.values())
-        if MAX_UNDERESTIMATE * total_s + slowest_s <= LONG_S:
+        if margin * total_s + slowest_s <= LONG_S:
             return total_s
 
         timed = sorted(arms, key=counted_s.__getitem__, reverse=True)[:: math.ceil(len(arms) / MAX_TIMED_ARMS)]
@@ -92,12 +97,14 @@ class Workload(NamedTuple):
             return total_s
         return total_s * timed_s / sum(counted_s[key] for key in timed)
 
-    def announce(self, tell: Callable[[str], None], device: str | None = None) -> None:
+    def announce(
+        self, tell: Callable[[str], None], device: str | None = None, margin: float = MAX_UNDERESTIMATE
+    ) -> None:
         """Pass a line to `tell` if the work is long."""
         seconds = 0.0
         with suppress(Exception):  # a user's code may raise anything, which its task then reports
             device = device or device_of_run({arm.algorithm.name: arm for arm, _ in self.tasks})
-            seconds = self.seconds(device)
+            seconds = self.seconds(device, margin)
         if seconds > LONG_S:
             where = "one GPU" if device == "cuda" else f"one core (this machine has {cores()})"
             estimate = f"about {duration(seconds)} on {where}, less whatever is stored"

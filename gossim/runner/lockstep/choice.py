@@ -11,7 +11,7 @@ from ...cluster.network.section import NetworkSettings
 from ...execute.planes import NUMPY
 from ...optimizers.from_torch import TorchSettings
 from ...problems.models._base import LARGE_ROW_BYTES
-from ...process.call_cache import call_cache
+from ...process.call_cache import cached_for_object
 from ...scenario.arm import Arm
 from ...scenario.defaults import NO_CLUSTER
 from ...scenario.derived import message_bytes, parameter_bytes, window_size
@@ -86,17 +86,17 @@ def begin(task: Task, plane: Any, new_world: Callable[..., World], reason: str |
 
 def exchanges_in_lockstep(task: Task) -> bool:
     """Return whether a task sends messages in lockstep within two steps. It is then faster alone than in a group."""
+    return cached_for_object(task.arm, "messages in lockstep", lambda: _first_messages(task)) > 0
+
+
+def _first_messages(task: Task) -> int:
     arm = task.arm
-    key = "exchanges in lockstep", id(arm)
-    if key not in call_cache():
-        messages = 0
-        if not obstacle(task) and _has_suitable_model(arm):
-            with suppress(Exception):  # the task itself reports errors
-                world = LockstepWorld(arm, arm.algorithm, task.seed, message_bytes(arm), 2 * arm.workers)
-                deque(world.checked_windows(*window_size(arm.workers, 1)), maxlen=0)
-                messages = world.network.messages_sent
-        call_cache()[key] = arm, messages  # holds the arm, so its id is not reused
-    return bool(call_cache()[key][1])
+    if not obstacle(task) and _has_suitable_model(arm):
+        with suppress(Exception):  # the task itself reports errors
+            world = LockstepWorld(arm, arm.algorithm, task.seed, message_bytes(arm), 2 * arm.workers)
+            deque(world.checked_windows(*window_size(arm.workers, 1)), maxlen=0)
+            return world.network.messages_sent
+    return 0
 
 
 def _has_suitable_model(arm: Arm) -> bool:
