@@ -212,7 +212,7 @@ def _about_baselines(scores: Scores, columns: Columns) -> Iterator[str]:
         if (share := time_shares(scores.results, baseline).get("sending", 0)) >= LONG_SENDING:
             yield (
                 f"{baseline} sends for {format_share(share)} of its time, in a ring without overlap; another "
-                "`collective`, or `buckets`, may be faster."
+                "`collective` may be faster."
             )
             return
 
