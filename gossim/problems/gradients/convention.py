@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import math
 import warnings
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from itertools import combinations, islice, product
 from typing import Any
 
@@ -66,7 +66,7 @@ def _convention_on(
         return _of_step(network, samples, loss, inputs, targets)
 
     with in_eval_mode(network):
-        convention, returned = _first_accepted(network, samples, inputs, targets)
+        convention, returned = _first_accepted(samples.narrow_inputs, network, samples, inputs, targets)
         outputs = outputs_in(returned)
         misfit = _misfit(returned, samples, targets)
         has_loss = convention.takes_labels and _has_loss(returned)
@@ -75,6 +75,15 @@ def _convention_on(
         if misfit and not _leaves_shapes_to(loss, outputs, samples, has_loss):
             raise InputError(misfit)
         shifts = has_loss and samples.task == "tokens" and _ignores_first_label(network, convention, inputs, targets)
+
+    if convention.dtypes:  # a model may need int64 only in train mode, for example to augment its inputs
+        try:
+            in_training, _ = _first_accepted(convention.dtypes, network, samples, inputs, targets)
+            convention = convention._replace(dtypes=in_training.dtypes)
+        except CachedDrawsError:
+            raise
+        except InputError:  # the dtype is not the cause, and the check of the gradients names the true one
+            pass
 
     is_opaque = not isinstance(outputs, torch.Tensor)
     convention = convention._replace(has_loss=has_loss, shifts=shifts, is_standard=not misfit, is_opaque=is_opaque)
@@ -219,7 +228,7 @@ def _usable_devices() -> list[torch.device]:
 @torch.no_grad()
 def _count_logits(network: nn.Module, samples: Samples) -> int:
     with in_eval_mode(network):
-        _, returned = _first_accepted(network, samples, *samples.read(samples.test, slice(2)))
+        _, returned = _first_accepted(samples.narrow_inputs, network, samples, *samples.read(samples.test, slice(2)))
     outputs = outputs_in(returned)
     if isinstance(outputs, torch.Tensor) and outputs.dim() == 2:
         return outputs.shape[1]
@@ -246,13 +255,12 @@ def _candidates(network: nn.Module, inputs: Inputs) -> list[Convention]:
 
 
 def _first_accepted(
-    network: nn.Module, samples: Samples, inputs: Inputs, targets: torch.Tensor
+    narrow: Collection[tuple[str, str]], network: nn.Module, samples: Samples, inputs: Inputs, targets: torch.Tensor
 ) -> tuple[Convention, Any]:
     """Return the first convention with which the model accepts a batch, and what it returned."""
     # A model gets integers as the user gave them. Only those that it rejects, as `nn.Embedding` does bytes, are int64.
-    narrow = sorted(samples.narrow_inputs)
     for count in range(len(narrow), 0, -1):
-        for dtypes in islice(combinations(narrow, count), MAX_DTYPE_TRIALS):
+        for dtypes in islice(combinations(sorted(narrow), count), MAX_DTYPE_TRIALS):
             try:
                 with warnings.catch_warnings():
                     warnings.filterwarnings("error", "indexing with dtype torch.uint8")  # bytes would act as a mask

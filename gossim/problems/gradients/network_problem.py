@@ -93,8 +93,10 @@ class NetworkProblem(Problem):
         self.shapes = [p.shape for p in self.parameters.values()]
         self.dim = sum(self.sizes)
 
-        # A new module, because a custom model may modify its parameters.
-        convention = convention or find_convention(self.fresh()[0], samples, loss, spec.known, batch_size)
+        if convention is None:
+            network, draws = self.fresh()  # a new module, because a custom model may modify its parameters
+            with keyed_draws(draws, torch.tensor(0, device=self.device)):
+                convention = find_convention(network, samples, loss, spec.known, batch_size)
         self.objective = Objective(loss, convention, autocast)
         if not convention.is_standard:  # the mask of a loss is known only for the standard shape
             metrics = [Metric(name=metric.name) for metric in metrics]

@@ -97,12 +97,17 @@ def stored_state(
         way = _way_to_continue(directory, stored, is_complete) if has_other_file else ""
         reject_overwrite(directory, f"; the requested run differs: {list_changes(changes)}{way}", changes)
         return "none"
-    warn_of_another_gossim(directory.path, manifest)
-    warn_of_widened_inputs(manifest, scenario)
+    warn_of_stored_version(directory.path, manifest, scenario)
     can_be_repeated = identity.device in (None, stored.device) and not stored.real
     if finished and can_be_repeated and has_lost_models(directory, manifest, scenario):
         return "unfinished"
     return "finished" if finished else "unfinished"
+
+
+def warn_of_stored_version(path: Path, manifest: Mapping[str, Any], scenario: Scenario) -> None:
+    """Warn if another version of gossim began the work in `path`, and if that affects this scenario's inputs."""
+    warn_of_another_gossim(path, manifest)
+    warn_of_widened_inputs(manifest, scenario)
 
 
 def stored_device(directory: RunDirectory | None) -> str | None:

@@ -34,8 +34,17 @@ from ...tables.model_files import ModelFiles
 from ...tables.parts import Part, Parts, RecordedTables
 from ...tables.pieces import PIECE_ROWS
 from ...tables.run_directory import RunDirectory
-from ..task import Identity, Outcome, OutOfMemory, Resources, Task, stored_digest, warn_of_another_gossim
-from .manifest import carried_over, has_all_tasks, is_finished, new_manifest, stored_record, task_errors, timestamp
+from ..task import Identity, Outcome, OutOfMemory, Resources, Task, stored_digest
+from .manifest import (
+    carried_over,
+    has_all_tasks,
+    is_finished,
+    new_manifest,
+    stored_record,
+    task_errors,
+    timestamp,
+    warn_of_stored_version,
+)
 from .recovery import lost_model, restore_parts
 from .reuse import is_run_of_earlier_version, reusable_parts
 
@@ -124,7 +133,7 @@ class TaskStore:
         for source in self.sources:
             if is_run_of_earlier_version(source, self.scenario, self.identity):
                 self.manifest |= carried_over(source.manifest())
-                warn_of_another_gossim(source.path, self.manifest)
+                warn_of_stored_version(source.path, self.manifest, self.scenario)
                 return self.identity._replace(versions=self.manifest["versions"], inputs=self.manifest["inputs"])
         return self.identity
 

@@ -27,9 +27,9 @@ from ..plan import RunPlan
 from ..progress import Progress, announce
 from ..scheduler import Work, open_backend, run_work
 from ..stored.keys import ARM_KEYS
-from ..stored.manifest import OtherWork, outdated
+from ..stored.manifest import OtherWork, outdated, warn_of_stored_version
 from ..stored.reuse import same_arms
-from ..task import Identity, Task, list_changes, warn_of_another_gossim
+from ..task import Identity, Task, list_changes
 from .early_stopping import UNBOUNDED, BatchResult, TrialBatch, batch_capacity, run_batch
 from .search import Search, SortKey
 
@@ -184,7 +184,7 @@ class Screening:
                 changes,
             )
         if bounds == self.bounds:
-            warn_of_another_gossim(folder.path, stored)
+            warn_of_stored_version(folder.path, stored, scenario)
             self.header = stored
             self.keys = {name: keys[name] for name in scenario.arms if name in keys}
 

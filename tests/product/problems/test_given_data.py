@@ -29,6 +29,9 @@ class Net(nn.Module):
         self.method = method
         self.linear = nn.Linear(4, 3)
         self.embedding = nn.Embedding(128, 1)
+        if method == "embeds_in_training":
+            self.norm = nn.BatchNorm1d(3)
+            self.dropout = nn.Dropout()
 
     def forward(self, x):
         return getattr(self, self.method)(x)
@@ -38,6 +41,10 @@ class Net(nn.Module):
 
     def embeds(self, x):
         return self.linear(self.embedding(x).flatten(1))
+
+    def embeds_in_training(self, x):
+        outputs = self.norm(self.linear(x.flatten(1) / 128)) + 0 * self.dropout(self.linear.bias)
+        return outputs + self.embeds(x) if self.training else outputs
 
     def does_both(self, x):
         return self.scales(x["image"]) + self.embeds(x["codes"])
@@ -82,6 +89,12 @@ def test_integers_keep_their_dtype_unless_the_model_needs_int64(method, given, p
     )
 
 
+def test_a_model_may_need_int64_only_in_train_mode():
+    model = Net("embeds_in_training")
+    narrow, wide = (gossim.run(scenario(model, ((x, Y), (x, Y)))).probes for x in (PIXELS.byte(), PIXELS))
+    assert narrow.equals(wide)
+
+
 def loss_of_pair(outputs, labels):
     return cross_entropy(outputs[0], labels) + 0.01 * outputs[1]["penalty"]
 
@@ -98,6 +111,15 @@ def test_several_outputs_have_a_metric_and_a_target():
     results = gossim.run(task | {"target": {"test_hits": expected - 0.01}})
     assert results.probes["test_hits"].iloc[-1] == pytest.approx(expected, abs=1.5 / len(Y))
     assert results.summary()["time_to_target_s"].item() <= STEPS
+
+
+def noisy_hits(outputs, labels):
+    return hits(outputs, labels) + torch.rand(()).item()
+
+
+def test_a_random_metric_of_several_outputs_is_rejected():
+    with pytest.raises(gossim.InputError, match="draws from torch's global generator"):
+        gossim.run(scenario(Net("pair"), ((X, Y), (X, Y)), loss=loss_of_pair, metrics=[noisy_hits]))
 
 
 class InWorker(Dataset):
@@ -171,3 +193,16 @@ def test_stored_work_that_had_int64_says_so(pretend, caplog):
     for is_stored in (False, True):
         gossim.run(task, "run")
         assert ("inputs as int64" in caplog.text) == is_stored
+
+
+def test_a_new_target_or_point_on_work_that_had_int64_says_so(pretend, caplog):
+    task = scenario(Net("scales"), ((PIXELS.byte(), Y), (PIXELS.byte(), Y)))
+    pretend.versions(gossim="0.9.0.dev0")
+    gossim.run(task, "run")
+    gossim.sweep(task, {"workers": [1]}, "sweep", jobs=1)
+    caplog.clear()
+
+    pretend.versions(gossim="0.10.0")
+    gossim.run(task | {"target": {"test_loss": 1}}, "run")
+    gossim.sweep(task, {"workers": [1, 2]}, "sweep", jobs=1)
+    assert caplog.text.count("inputs as int64") == 2
