@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, Literal, NamedTuple
 
@@ -12,6 +12,7 @@ import pandas as pd
 
 from ..formatting import format_seconds, format_share, format_workers
 from ..scenario.arm import Arm
+from ..scenario.scenario import Scenario
 from ..scenario.warnings import log_warnings, observed_warnings
 from ..schema.violations import short
 from ..sim.core.summary import Observed
@@ -94,32 +95,33 @@ class Finding(NamedTuple):
 def diagnose(results: RunData) -> list[Finding]:
     """Return the findings, in the order of the arms. A healthy run has none."""
     weights = weight_totals(results).to_dict("index")
-    growing = _growing_distances(results)
-    drained = _drained_weights(results)
+    probes_by_task = _probes_by_task(results)
     by_arm: dict[str, dict[Kind, dict[int, Symptom]]] = {arm: {} for arm in results.scenario.arms}
-    ends_s = _ends_s(results)
+    completed: dict[str, dict[int, pd.DataFrame]] = {arm: {} for arm in by_arm}
 
     for entry in sorted(results.manifest["runs"], key=lambda entry: entry["seed"]):
         task = entry["arm"], entry["seed"]
+        probes = probes_by_task[task]
         symptoms = [
             *_error(entry),
-            *_stalled(entry, ends_s.get(task, 0.0)),
-            *([growing[task]] if task in growing else []),
+            *_stalled(entry, probes["time_s"].to_numpy().max(initial=0.0)),
+            *_growing_distance(probes),
             *_discarded(entry, results.scenario.arms[entry["arm"]]),
-            *([drained[task]] if task in drained else []),
+            *_drained_weight(probes),
             *_stranded(entry),
-            *_apart_after_recovery(entry, results),
+            *_apart_after_recovery(entry, probes, results.scenario),
             *(_weight(weights[task]) if task in weights else []),
         ]
         for symptom in symptoms:
             by_arm[entry["arm"]].setdefault(symptom.kind, {})[entry["seed"]] = symptom
+        if entry["status"] == "complete" and len(probes):
+            completed[entry["arm"]][entry["seed"]] = probes
 
     seeds = Counter(entry["arm"] for entry in results.manifest["runs"])
-    completed = _completed_probes(results)
     findings = []
     for arm, kinds in by_arm.items():
         findings += [_finding(arm, by_seed, seeds[arm]) for by_seed in kinds.values()]
-        for finding in _loss_findings(results, arm, completed.get(arm, {}), seeds[arm]):
+        for finding in _loss_findings(results, arm, completed[arm], seeds[arm]):
             findings.append(finding._replace(text=finding.text + _rate_remark(results.scenario.arms[arm])))
     return findings
 
@@ -169,15 +171,11 @@ def _finding(arm: str, by_seed: dict[int, Symptom], seeds: int) -> Finding:
     return Finding(arm, kind, tuple(by_seed), label, text)
 
 
-def _completed_probes(results: RunData) -> dict[str, dict[int, pd.DataFrame]]:
-    """Return the losses of each completed task, by arm and seed."""
-    completed = {(entry["arm"], entry["seed"]) for entry in results.manifest["runs"] if entry["status"] == "complete"}
-    by_arm: dict[Any, dict[Any, pd.DataFrame]] = {}
-    pieces = results.pieces("probes", judged_columns(results.scenario))
-    for (arm, seed), probes in pd.concat(pieces).groupby(["arm", "seed"]):
-        if (arm, seed) in completed:
-            by_arm.setdefault(arm, {})[seed] = probes
-    return by_arm
+def _probes_by_task(results: RunData) -> dict[Any, pd.DataFrame]:
+    """Return the diagnosed columns of `probes` by arm and seed. A task that failed at its start has no rows."""
+    columns = [*judged_columns(results.scenario), "consensus_distance", "alpha_sum", "alpha_in_flight"]
+    probes = pd.concat(results.pieces("probes", list(dict.fromkeys(columns))))
+    return defaultdict(lambda: probes.iloc[:0], iter(probes.groupby(["arm", "seed"])))
 
 
 def _loss_findings(results: RunData, arm: str, by_seed: dict[int, pd.DataFrame], seeds: int) -> Iterator[Finding]:
@@ -195,14 +193,6 @@ def _rate_remark(arm: Arm) -> str:
     if arm.optimizer is None:
         return ""
     return f"; its learning rate is {short(arm.optimizer.learning_rate)}, and `gossim tune` can try others"
-
-
-def _ends_s(results: RunData) -> dict[Any, float]:
-    """Return the time of each task's last probe."""
-    pieces = results.pieces("probes", ["arm", "seed", "time_s"])
-    last = pd.concat(piece.groupby(["arm", "seed"])["time_s"].max() for piece in pieces)
-    ends_s: dict[Any, float] = last.groupby(level=[0, 1]).max().to_dict()
-    return ends_s
 
 
 def _error(entry: TaskEntry) -> Iterator[Symptom]:
@@ -225,21 +215,20 @@ def _stalled(entry: TaskEntry, end_s: float) -> Iterator[Symptom]:
         yield Symptom("stalled", label, "; ".join(clauses))
 
 
-def _growing_distances(results: RunData) -> dict[Any, Symptom]:
-    """Return the symptom of each task whose consensus distance grows much faster than by drift."""
-    symptoms = {}
-    pieces = results.pieces("probes", ["arm", "seed", "time_s", "consensus_distance"])
-    apart = pd.concat(piece[piece["consensus_distance"] > 0] for piece in pieces)
-    for task, probes in apart.groupby(["arm", "seed"]):
-        time_s = probes["time_s"].to_numpy()
-        distances = probes["consensus_distance"].to_numpy()
-        elapsed = (time_s - time_s[0]) / (time_s[-1] - time_s[0] or math.inf)
-        early = int(np.argmax(distances[elapsed <= 1 / 3]))
-        if len(distances) >= MIN_PROBES and _is_growing(distances, distances[early], elapsed):
-            first, last = (f"{distances[at]:.3g} at {format_seconds(time_s[at])}" for at in (early, -1))
-            text = f"the consensus distance grows without bound, from {first} to {last}"
-            symptoms[task] = Symptom("growing_distance", "consensus distance grows", text)
-    return symptoms
+def _growing_distance(probes: pd.DataFrame) -> Iterator[Symptom]:
+    """Report a consensus distance that grows much faster than by drift."""
+    distances = probes["consensus_distance"].to_numpy()
+    time_s = probes["time_s"].to_numpy()[distances > 0]
+    distances = distances[distances > 0]
+    if len(distances) < MIN_PROBES:
+        return
+
+    elapsed = (time_s - time_s[0]) / (time_s[-1] - time_s[0] or math.inf)
+    early = int(np.argmax(distances[elapsed <= 1 / 3]))
+    if _is_growing(distances, distances[early], elapsed):
+        first, last = (f"{distances[at]:.3g} at {format_seconds(time_s[at])}" for at in (early, -1))
+        text = f"the consensus distance grows without bound, from {first} to {last}"
+        yield Symptom("growing_distance", "consensus distance grows", text)
 
 
 def _is_growing(distances: np.ndarray, early_peak: float, elapsed: np.ndarray) -> bool:
@@ -276,36 +265,35 @@ def _discarded(entry: TaskEntry, arm: Arm) -> Iterator[Symptom]:
         yield Symptom("discarded_updates", f"{format_share(share)} of updates discarded", text)
 
 
-def _apart_after_recovery(entry: TaskEntry, results: RunData) -> Iterator[Symptom]:
+def _apart_after_recovery(entry: TaskEntry, probes: pd.DataFrame, scenario: Scenario) -> Iterator[Symptom]:
     """Report workers that were equal until one recovered, and whose distance the later steps leave unchanged."""
     observed = Observed.of_entry(entry)
     if observed is None or observed.recovered_alone_s is None:
         return
-    columns = ["time_s", "gradient_steps", "consensus_distance"]
-    probes = results.of_run("probes", entry["arm"], entry["seed"], columns).drop_duplicates("gradient_steps")
+    probes = probes.drop_duplicates("gradient_steps")
     is_later = probes["time_s"] >= observed.recovered_alone_s
     before = probes.loc[~is_later, "consensus_distance"]
     last = probes.loc[is_later, "consensus_distance"].to_numpy()[-3:]
     if (before == 0).all() and len(last) == 3 and last[0] > ROUNDED_DISTANCE and np.allclose(last, last[0], rtol=1e-4):
-        time = results.scenario.format_time(observed.recovered_alone_s)
+        time = scenario.format_time(observed.recovered_alone_s)
         text = f"the workers were equal until one recovered at {time}, and stay {last[-1]:.3g} apart since"
         yield Symptom("stays_apart", "workers stay apart", text)
 
 
-def _drained_weights(results: RunData) -> dict[Any, Symptom]:
-    """Return the symptom of each task in which nearly all weight has left the workers, and does not come back."""
-    symptoms = {}
-    pieces = results.pieces("probes", ["arm", "seed", "alpha_sum", "alpha_in_flight"])
-    for task, probes in pd.concat(piece[piece["alpha_sum"] > 0] for piece in pieces).groupby(["arm", "seed"]):
-        held = (1 - probes["alpha_in_flight"] / probes["alpha_sum"]).to_numpy()
-        quarter = math.ceil(len(held) / 4)
-        late = held[-quarter:].max()
-        earlier = np.median(held[quarter : 2 * quarter]) if len(held) >= MIN_PROBES else 0
-        if late < max(NO_WEIGHT, min(DRAINED_SHARE, earlier / 2)):
-            share = format_share(1 - held[-1])
-            text = f"{share} of the mixing weight is in messages that no worker has merged, and it does not come back"
-            symptoms[task] = Symptom("lost_weight", f"{share} of the weight in flight", text)
-    return symptoms
+def _drained_weight(probes: pd.DataFrame) -> Iterator[Symptom]:
+    """Report that nearly all weight has left the workers, and does not come back."""
+    has_weight = probes["alpha_sum"].to_numpy() > 0
+    if not has_weight.any():
+        return
+
+    held = (1 - probes["alpha_in_flight"] / probes["alpha_sum"]).to_numpy()[has_weight]
+    quarter = math.ceil(len(held) / 4)
+    late = held[-quarter:].max()
+    earlier = np.median(held[quarter : 2 * quarter]) if len(held) >= MIN_PROBES else 0
+    if late < max(NO_WEIGHT, min(DRAINED_SHARE, earlier / 2)):
+        share = format_share(1 - held[-1])
+        text = f"{share} of the mixing weight is in messages that no worker has merged, and it does not come back"
+        yield Symptom("lost_weight", f"{share} of the weight in flight", text)
 
 
 def _stranded(entry: TaskEntry) -> Iterator[Symptom]:

@@ -14,6 +14,7 @@ import sysconfig
 from contextlib import suppress
 from functools import cache, lru_cache
 from pathlib import Path
+from stat import S_ISREG
 from types import FrameType, ModuleType
 from typing import Any, NamedTuple
 
@@ -46,13 +47,11 @@ _library_modules: dict[str, ModuleType] = {}  # there are thousands, which need 
 
 def file_digest(file: str) -> str | None:
     """Return the SHA-256 of a regular file, or None if it cannot be read."""
-    if not os.path.isfile(file):
-        return None
-    try:
+    with suppress(OSError, ValueError):  # the latter for a name that no file can have
         stat = os.stat(file)
-        return _digest(file, (stat.st_dev, stat.st_ino, stat.st_mtime_ns, stat.st_size))
-    except OSError:
-        return None
+        if S_ISREG(stat.st_mode):
+            return _digest(file, (stat.st_dev, stat.st_ino, stat.st_mtime_ns, stat.st_size))
+    return None
 
 
 @cache

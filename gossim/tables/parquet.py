@@ -149,6 +149,8 @@ def _is_in_order(data: RunData, table: str, by: Sequence[str]) -> bool:
 
 
 def _scenario_mismatches(name: str, frame: pd.DataFrame, scenario: Scenario) -> Iterator[str]:
+    if frame.empty:  # most runs leave several tables empty, and pandas is slow to find that out
+        return
     yield from (f"there is no arm {arm!r}" for arm in frame["arm"].unique() if arm not in scenario.arms)
     seeds = frame["seed"].unique()
     yield from (f"there is no seed {seed}" for seed in seeds if int(seed) not in scenario.seeds)

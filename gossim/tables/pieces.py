@@ -28,21 +28,17 @@ def cut(frames: Iterable[pd.DataFrame], rows: int | None = None) -> Iterator[pd.
     pending: list[pd.DataFrame] = []
     count = 0
     pieces = 0
-    empty: list[pd.DataFrame] = []
     for frame in frames:
-        empty = empty or [frame.iloc[:0]]
-        while len(frame):
-            taken = frame.iloc[: max_rows - count]
-            pending.append(taken)
-            count += len(taken)
-            frame = frame.iloc[len(taken) :]
-            if count == max_rows:
-                yield concat_tables("", pending)
-                pending = []
-                count = 0
-                pieces = pieces + 1
-    if pending or not pieces:
-        yield concat_tables("", pending or empty)
+        while count + len(frame) >= max_rows:
+            yield concat_tables("", [*pending, frame.iloc[: max_rows - count]])
+            frame = frame.iloc[max_rows - count :]
+            pending = []
+            count = 0
+            pieces += 1
+        pending.append(frame)
+        count += len(frame)
+    if count or not pieces:
+        yield concat_tables("", pending)
 
 
 def write_pieces(frames: Iterable[pd.DataFrame], path: Path | BinaryIO, attributes: dict[str, Any]) -> None:
