@@ -44,7 +44,8 @@ class Scores:
         self.scenario = results.scenario
         self.comparison = RunComparison(results)
         self.runs = self.comparison.runs
-        self.arms = [arm for arm in self.scenario.arms if (self.runs["arm"] == arm).any()]
+        self._rows = {arm: self.runs[self.runs["arm"] == arm] for arm in self.scenario.arms}
+        self.arms = [arm for arm, rows in self._rows.items() if len(rows)]
 
         self._typical_first = sorted(self.arms, key=self._mismatches)
         self.first = next(iter(self._typical_first or self.scenario.arms))
@@ -98,7 +99,7 @@ class Scores:
         return Pair(self.comparison, arm, other, self.measure)
 
     def rows(self, arm: str) -> pd.DataFrame:
-        return self.runs[self.runs["arm"] == arm]
+        return self._rows[arm]
 
     def median(self, arm: str, column: str) -> float:
         """Return the median over the seeds. One that has diverged or missed the target counts as infinitely bad."""
