@@ -81,6 +81,18 @@ def _check_sample(ids, cases):
         assert not numbered, f"{test} selects {numbered} by position; give `parametrize` the argument `ids`"
 
 
+def pytest_itemcollected(item):
+    """Hide each test module until its turn, because gossim examines every imported file of its user in each run."""
+    sys.modules.pop(item.module.__name__, None)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def importable(request):
+    sys.modules[request.module.__name__] = request.module
+    yield
+    sys.modules.pop(request.module.__name__, None)
+
+
 def pytest_collection_finish() -> None:
     """What has been imported stays, and the garbage collector need not look through it again. With its rare visits that
     saves a twentieth of the time."""
@@ -164,6 +176,21 @@ def swept(tmp_path_factory: pytest.TempPathFactory):
 def short_samples(pretend):
     """Choose backup workers and timeouts from short simulations, which suffice if step times are constant."""
     pretend.limits(steps_to_choose_controls=120)
+
+
+@pytest.fixture
+def short_searches(monkeypatch):
+    """Tune the learning rates of controls on two values with one seed, for tests that do not need the best rate."""
+    monkeypatch.setattr("gossim.analysis.controls.arms.RATE_FACTORS", (0.5, 1.0))
+    monkeypatch.setattr("gossim.runner.tuning.stages.RATE_SEEDS", 1)
+    monkeypatch.setattr("gossim.runner.tuning.rounds.MAX_ROUNDS", 0)
+
+
+@pytest.fixture
+def short_previews(monkeypatch):
+    """Shorten previews, which run to their limit if an algorithm sends nothing. Other tests do not get these."""
+    monkeypatch.setattr("gossim.algorithms._preview.MAX_EVENTS", 500)
+    monkeypatch.setattr("gossim.algorithms._preview._previews", {})
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 import gossim
-from support.advice import keep_synchronous_candidates
+from support.advice import keep_candidates, keep_synchronous_candidates
 from support.browser import CHROMIUM, measured
 from support.stored import unpacked
 
@@ -34,7 +34,8 @@ def write_log(*seconds):
 
 
 @pytest.mark.system
-def test_a_slow_first_machine_is_dropped_or_gets_a_smaller_batch(advise):
+def test_a_slow_first_machine_is_dropped_or_gets_a_smaller_batch(advise, monkeypatch):
+    keep_candidates(monkeypatch, "without_slowest", "alone", "balanced", "backup", "dpsgd", "gosgd_push")
     advice = advise(write_log(5, 1, 1), **FAST, price=3600)
     frame, fastest_s = advice.frame(), 3 / (2 + 1 / 5)
     expected = {"ddp": 5, "allreduce": 5, "without_slowest": 1.5, "alone": 3, "balanced": fastest_s, "dpsgd": 5}

@@ -6,6 +6,8 @@ import pytest
 import torch
 
 import gossim
+from support.advice import keep_candidates
+from support.drawing import tables_only
 
 pytestmark = pytest.mark.system
 
@@ -20,7 +22,9 @@ def advice(tmp_path_factory):
     return advise
 
 
-def test_the_shares_of_time_and_the_gain_of_16_bits_follow_from_the_table(advice):
+@tables_only()
+def test_the_shares_of_time_and_the_gain_of_16_bits_follow_from_the_table(advice, monkeypatch):
+    keep_candidates(monkeypatch, "gosgd_push")
     answer = advice()
     ddp = answer.frame().loc["ddp"]
     shares, remedy, *_ = answer.lead()

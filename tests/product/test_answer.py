@@ -44,6 +44,7 @@ def lead(results):
     return " ".join(str(results).split("\n\n")[0].split())
 
 
+@pytest.mark.usefixtures("short_searches")
 def test_the_first_sentence_has_the_ratio_of_the_medians_and_controls_keep_it():
     plain = run()
     medians_s = plain.standings()["median"]
@@ -127,7 +128,8 @@ def test_results_at_the_rounding_error_are_marked(dtype):
         pytest.param(["--vary", "optimizer.learning_rate=0.5,1e38"], marks=pytest.mark.slow),
     ],
 )
-def test_the_screen_fits_and_its_command_works_when_pasted(options, tmp_path):
+def test_the_screen_fits_and_its_command_works_when_pasted(options, tmp_path, monkeypatch):
+    monkeypatch.setattr("gossim.runner.tuning.stages.RATE_SEEDS", 1)
     (tmp_path / "my file.yaml").write_text(yaml.safe_dump(SCENARIO | {"repeats": 1}, sort_keys=False))
     printed = gossim_command("run", "my file.yaml", *options, cwd=tmp_path).stdout
     (command,) = re.findall(r"gossim ((?:run|tune) .*)", printed.replace("\\\n", ""))

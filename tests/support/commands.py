@@ -29,6 +29,15 @@ FLUSH = atomic.flush_to_disk
 
 GOSSIM = [sys.executable, "-m", "gossim"]
 
+UNDRAWN = [
+    sys.executable,
+    "-c",
+    "import runpy; from gossim.runner import figures, progress_bars\n"
+    "figures._draw_all = lambda *_: None; progress_bars.LINE_EVERY_S = 0.1\n"
+    "runpy.run_module('gossim', run_name='__main__')",
+]
+"""The command without figures, and with frequent lines of progress."""
+
 
 TERMINAL = {"COLUMNS": "80", "NO_COLOR": "1"}
 ENVIRONMENT = {**os.environ, **TERMINAL}

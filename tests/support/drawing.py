@@ -31,6 +31,16 @@ def no_figures() -> Iterator[None]:
 
 
 @contextmanager
+def tables_only() -> Iterator[None]:
+    """Let reports and tuned sweeps write their text and tables, with empty figures."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("gossim.report.page.charts", lambda _: [])
+        patch.setattr("gossim.report.page.animation", lambda _: None)
+        patch.setattr("gossim.plots.comparison.draw_comparison", lambda *_: Figure(figsize=(0.1, 0.1)))
+        yield
+
+
+@contextmanager
 def no_layout() -> Iterator[None]:
     """Leave the panels of figures where matplotlib first puts them. Their labels may then overlap."""
 

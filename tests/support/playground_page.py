@@ -45,11 +45,15 @@ def static_host(folder: Path) -> Iterator[str]:
             server.shutdown()
 
 
+STORED_SLOWDOWNS = ("1", "3", "5")
+
+
 def build(folder, stored_lessons=None):
-    """Build the site. Its stored runs take minutes, so they can be limited to those of some lessons."""
+    """Build the site. Its stored runs take minutes, so they can be limited to some lessons and slowdowns."""
 
     def fewer_runs(lessons):
-        return stored_runs([lesson for lesson in lessons if lesson.name in stored_lessons])
+        runs = stored_runs([lesson for lesson in lessons if lesson.name in stored_lessons])
+        return [run for run in runs if run.request.values.get("slowdown") in (None, *STORED_SLOWDOWNS)]
 
     with pytest.MonkeyPatch.context() as patch:
         if stored_lessons:

@@ -19,6 +19,7 @@ import pandas as pd
 from gossim import Results
 from gossim.analysis.controls import synchronous
 from support.commands import ROOT, gossim_command
+from support.drawing import tables_only
 from support.scenarios import another_key
 
 
@@ -143,8 +144,8 @@ def twice(command, *arguments, **options):
     options.pop("progress", None)
     with (
         patch.object(logging.getLogger("gossim"), "handle"),
-        patch("gossim.report.page.charts", return_value=[]),
-        patch("gossim.report.page.animation", return_value=None),
+        patch("gossim.decide.advice.page.write_page"),
+        tables_only(),
     ):
         command(*arguments, **options)
     assert computed_work() == before

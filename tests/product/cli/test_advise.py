@@ -89,6 +89,8 @@ def test_the_written_scenario_reproduces_the_answer(advise, monkeypatch):
     }.items():
         monkeypatch.setattr(f"gossim.decide.advice.training.{name}", value)
     keep_candidates(monkeypatch, "alone", "alone_momentum", "diloco_overlap", "adpsgd", "no_communication")
+    monkeypatch.setattr("gossim.runner.tuning.rounds.MAX_ROUNDS", 1)
+    monkeypatch.setattr("gossim.decide.advice.timing.STEPWISE_ROUNDS", 41)
     done = advise(*TWO, "--model", "logistic", "--data", "digits", "--model-size", "3MB")
     assert "stands in for your model" in done.stdout
     assert "test data" not in done.stdout

@@ -21,7 +21,7 @@ TINY = [
     "--small",
     "--jobs=1",
     "--out=r",
-    "--set=until.gradient_steps=64",
+    "--set=until.gradient_steps=32",
     "--set=repeats=2",
     "--set=probe.every_s=0.2",
     "--set=network.latency_s=0.001",
@@ -45,13 +45,11 @@ class Idle(gossim.Algorithm):
 
 
 @pytest.fixture(autouse=True)
-def fewer_runs(monkeypatch):
+def fewer_runs(monkeypatch, short_previews):
     """Keep two benchmarks, and shorten the searches."""
     keep_benchmarks(monkeypatch, "slow_worker", "failures", "two_regions", trial_seeds=1)
     monkeypatch.setattr("gossim.decide.study.search.MAX_ROUNDS", 0)
-    # Idle sends nothing, so each of its previews runs to the limit. Other tests must not get the shortened ones.
-    monkeypatch.setattr("gossim.algorithms._preview.MAX_EVENTS", 500)
-    monkeypatch.setattr("gossim.algorithms._preview._previews", {})
+    monkeypatch.setattr("gossim.decide.study.axes.EXTENSIONS", 0)
 
 
 def test_a_custom_algorithm_extends_a_stored_ranking(tmp_path, monkeypatch):

@@ -13,7 +13,7 @@ import pytest
 import yaml
 
 import gossim
-from support.commands import GOSSIM, gossim_command
+from support.commands import GOSSIM, UNDRAWN, gossim_command
 from support.drawing import only
 from support.files import sha256
 from support.processes import started
@@ -152,7 +152,7 @@ def test_ctrl_c_leaves_a_readable_run(small: Path) -> None:
 
 def test_a_closed_output_pipe_interrupts_a_run(small):
     out = small.parent / "out"
-    with started([*GOSSIM, "run", small, "--set=until.time_s=100000", "--out", out]) as process:
+    with started([*UNDRAWN, "run", small, "--set=until.time_s=100000", "--no-gradients", "--out", out]) as process:
         assert any("0 of 1 task" in line for line in process.stderr)
         process.stderr.close()
         assert process.wait(LONGEST_S) != 0

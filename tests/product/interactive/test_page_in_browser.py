@@ -14,7 +14,7 @@ import pytest
 import gossim
 from support.browser import CHROMIUM
 from support.playground import LESSONS, STARTERS, WITH_QUESTIONS, traced
-from support.playground_page import BUDGETS_S, Page, build, hosted_widget, launched, static_host
+from support.playground_page import BUDGETS_S, STORED_SLOWDOWNS, Page, build, hosted_widget, launched, static_host
 from support.reports import EVIL
 from support.speed import LONGEST_S
 
@@ -73,7 +73,7 @@ def test_the_page_opens_with_the_race_and_one_slider(without_python: Page) -> No
     page.open()
     assert page.visible_controls() == ["slowdown"]
     assert page.page.get_attribute("main", "data-engine") == "off"
-    for slowdown in ("1", "3", "5"):
+    for slowdown in STORED_SLOWDOWNS:
         page.choose("slowdown", slowdown)
         assert "finished" not in page.text("#race")
         page.page.press("#cursor", "End")

@@ -16,8 +16,10 @@ import pytest
 import gossim
 from gossim import InputError
 from support import logs
+from support.advice import keep_candidates
 from support.cases import one_in
 from support.commands import gossim_command
+from support.drawing import tables_only
 
 START = datetime(2026, 5, 4, 9, 30)
 
@@ -329,9 +331,9 @@ def test_communication_can_be_subtracted_from_a_trace(folder):
 
 
 @pytest.mark.system
+@tables_only()
 def test_ranks_on_one_host_get_the_caveat_without_a_matrix(folder, monkeypatch):
-    monkeypatch.setattr("gossim.report.page.charts", lambda _: [])
-    monkeypatch.setattr("gossim.report.page.animation", lambda _: None)
+    keep_candidates(monkeypatch)
     Path("log.csv").write_text("host,rank,seconds\n" + "a,0,0.1\na,1,0.1\n" * 20)
     done = gossim_command("advise", "log.csv", *CLUSTER, "--details", "--jobs=1", cwd=folder)
     assert "each has the whole of it" in " ".join(done.stdout.split())

@@ -51,7 +51,8 @@ def test_the_record_of_the_shipped_scenarios_is_up_to_date() -> None:
     assert RECORD.read_text(encoding="utf-8") == recorded(), "run `python tests/support/record_forms.py`"
 
 
-def test_every_released_form_is_still_valid() -> None:
+def test_every_released_form_is_still_valid(monkeypatch):
+    monkeypatch.setattr("gossim.algorithms._preview.REDUCED_WORKERS", 16)
     for entry in json.loads(RECORD.read_text(encoding="utf-8")).values():
         for form in entry["released"].values():
             assert list(gossim.load({key: form[key] for key in form if key != "sweep"}).arms) == list(form["arms"])

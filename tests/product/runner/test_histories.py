@@ -13,7 +13,7 @@ import pytest
 import gossim
 from support.work import Work
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.usefixtures("short_searches")]
 
 PLAIN = {
     "workers": 2,
@@ -87,8 +87,6 @@ def explore(work, command, states, folder, depth, is_interrupted):
 @pytest.mark.parametrize("command", ["vary", "controls", "tune", "sweep"])
 def test_no_history_repeats_finished_work(command, is_interrupted, depth, folder, monkeypatch, pretend):
     monkeypatch.setattr("gossim.scenario.default_probes.LARGE_SAMPLES", 1000)
-    monkeypatch.setattr("gossim.runner.tuning.stages.RATE_SEEDS", 1)
-    monkeypatch.setattr("gossim.runner.tuning.rounds.MAX_ROUNDS", 0)
     pretend.limits(steps_to_choose_controls=8)
     assert gossim.load(PLAIN).probe != gossim.load(PLAIN | EDITS["target"]).probe
 

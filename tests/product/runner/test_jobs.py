@@ -15,7 +15,7 @@ import yaml
 
 import gossim
 from gossim import InputError, Results
-from support.commands import ENVIRONMENT, GOSSIM
+from support.commands import ENVIRONMENT, GOSSIM, UNDRAWN
 from support.files import written
 from support.interrupted import NEVER, Stopped, table_bytes
 from support.processes import ran, started
@@ -132,7 +132,7 @@ def test_finished_runs_are_kept_whatever_signal_ends_the_command(
     whom: str, number: int, status: int, tmp_path: Path
 ) -> None:
     out = tmp_path / "out"
-    command = [*GOSSIM, "run", str(long(tmp_path)), "--out", str(out), "--jobs", "2"]
+    command = [*UNDRAWN, "run", str(long(tmp_path)), "--out", str(out), "--jobs", "2"]
     with started(command, cwd=tmp_path) as process:
         begun(process, out, 2)
         if whom == "all":

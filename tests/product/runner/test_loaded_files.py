@@ -16,7 +16,7 @@ from support.files import sha256, written
 from support.scenarios import BASE, scenario
 from support.stored import kept_in_earlier
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.usefixtures("short_previews")]
 
 ALGORITHM = """
 import importlib.util, pathlib, runpy

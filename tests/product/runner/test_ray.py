@@ -18,7 +18,7 @@ import yaml
 
 import gossim
 from gossim import InputError, RunError
-from support.commands import ENVIRONMENT, GOSSIM, ROOT, gossim_command
+from support.commands import ENVIRONMENT, GOSSIM, ROOT, UNDRAWN, gossim_command
 from support.interrupted import Stopped, table_bytes
 from support.processes import ran, started
 from support.runs import Here
@@ -184,7 +184,7 @@ def appeared(path: Path, process: subprocess.Popen[str]) -> str:
 
 def test_a_killed_task_is_run_again_and_the_bytes_are_the_same(nodes: Nodes, folder: Path) -> None:
     (folder / "what").write_text("die")
-    done = ran([*GOSSIM, "run", "s.yaml", "--out", "two", "--cluster", nodes.address], folder, DRIVER)
+    done = ran([*UNDRAWN, "run", "s.yaml", "--out", "two", "--cluster", nodes.address], folder, DRIVER)
     assert done.returncode == 0, done.stderr
     assert not (folder / "what").exists()  # somebody has died of it
     assert table_bytes(folder / "one") == table_bytes(folder / "two")

@@ -16,6 +16,7 @@ import gossim
 from gossim import InputError, RunError
 from gossim.analysis import per_seed
 from support.commands import gossim_command
+from support.drawing import tables_only
 
 pytestmark = pytest.mark.system
 
@@ -248,6 +249,7 @@ def test_plot_writes_the_same_tables_afterwards(study, tmp_path):
 
 @pytest.mark.sample("time", "bytes")
 @pytest.mark.parametrize("x", ["time", "steps", "samples", "bytes"])
+@tables_only()
 def test_the_latex_table_has_the_numbers_of_the_frame_in_the_unit_of_its_caption(study, x, tmp_path):
     tuned, _ = study
     tuned.write(tmp_path, x=x)
@@ -259,6 +261,7 @@ def test_the_latex_table_has_the_numbers_of_the_frame_in_the_unit_of_its_caption
     assert shown == pytest.approx([round(time_s, 1) for time_s in exact] if x == "time" else exact, rel=5e-3)
 
 
+@tables_only()
 def test_plot_keeps_the_tuned_metric_and_leaves_no_figure_of_another_view(tmp_path):
     tune(SWEEP, out=tmp_path, metric="train_loss", figures=True)
     written = (tmp_path / "figures" / "results.tex").read_text()
@@ -269,6 +272,7 @@ def test_plot_keeps_the_tuned_metric_and_leaves_no_figure_of_another_view(tmp_pa
     assert [path.name for path in tmp_path.glob("figures/comparison.*")] == ["comparison.svg"]
 
 
+@tables_only()
 def test_the_best_arm_is_bold_and_ties_have_their_own_mark(study, tmp_path):
     tuned, _ = study
     tuned.write(tmp_path, "test_accuracy")
@@ -286,6 +290,7 @@ def test_the_best_arm_is_bold_and_ties_have_their_own_mark(study, tmp_path):
     assert "mathbf" not in (tmp_path / "results.tex").read_text()  # two seeds show nothing
 
 
+@tables_only()
 def test_a_value_at_an_edge_is_marked_unless_its_key_ends_there(tmp_path):
     over = {
         f"arms.gossip.{RATE}": [0.03, 0.1],
@@ -335,6 +340,7 @@ def test_samples_that_are_not_counted_are_not_shown(tmp_path):
     assert (done.returncode, "chooses its own samples" in done.stderr) == (2, True)
 
 
+@tables_only()
 def test_plot_finds_the_points_of_a_custom_algorithm_with_a_default(tmp_path):
     (tmp_path / "own.py").write_text(CUSTOM.format(scale=1))
     (tmp_path / "grid.yaml").write_text(yaml.safe_dump(SWEEP | {"arms": {"mine": {"algorithm": "own:Scaled"}}}))

@@ -11,6 +11,7 @@ import pytest
 
 import gossim
 from gossim import Results
+from support.drawing import tables_only
 from support.stored import (
     assert_read_completely,
     in_later_version,
@@ -73,6 +74,7 @@ def test_a_finished_tuned_sweep_is_shown_without_running(command):
 
 
 @pytest.mark.usefixtures("stored")
+@tables_only()
 def test_an_unfinished_tuned_sweep_continues_from_its_trials():
     shutil.rmtree(RUNS[0])
     Path("tuned/sweep.parquet").unlink()

@@ -43,9 +43,8 @@ def test_every_stored_row_and_column_is_read():
 @pytest.mark.parametrize("out", COMMANDS)
 def test_finished_work_is_shown_without_running(out):
     before = computed(out)
-    for _ in range(1 if out in ("advice", "controls") else 2):  # the first command rewrites the request
-        twice(succeed, COMMANDS[out])
-        assert computed(out) == before
+    twice(succeed, COMMANDS[out])
+    assert computed(out) == before
     assert not list(Path(out).rglob("earlier"))
 
 

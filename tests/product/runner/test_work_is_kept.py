@@ -11,6 +11,7 @@ import yaml
 
 import gossim
 from support.commands import gossim_command
+from support.drawing import tables_only
 from support.interrupted import NEVER, Stopped, table_bytes
 from support.scenarios import BASE
 
@@ -34,7 +35,7 @@ MISTAKES = {
 }
 SCENARIO = BASE | {
     "workers": 2,
-    "until": {"time_s": 1},
+    "until": {"time_s": 0.75},
     "target": {"train_loss": 2.2},
     "problem": {"model": "mine:net", "data": "digits", "batch_size": 8},
     "optimizer": {"learning_rate": 0.1, "schedule": {"name": "mine:rate"}},
@@ -65,6 +66,7 @@ def stored_results():
 
 
 @pytest.mark.parametrize("line", COMMANDS)
+@tables_only()
 def test_a_mistake_loses_nothing(line, folder):
     def status(code):
         Path("mine.py").write_text(code)

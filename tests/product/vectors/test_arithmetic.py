@@ -14,7 +14,7 @@ from support.engine import gradients_of
 from support.on_vectors import algorithm_of, idle, logs_of, rows_allocated, run
 from support.scenarios import DIGITS, only_arm
 
-pytestmark = pytest.mark.system
+pytestmark = [pytest.mark.system, pytest.mark.usefixtures("short_previews")]
 
 SHORT = {"until": {"time_s": 1.0}, "workers": 2, "compute": {"time_s": 0.1}}
 MLP = {"model": {"name": "mlp", "hidden": [6]}, "data": DIGITS, "batch_size": 8}

@@ -64,12 +64,12 @@ def test_edits_in_a_row(out, computed):
         ({"workers": 5}, "s-6", 3),
         ({"seed": 1}, "s-7", 3),
     ]
-    data = FIRST
+    data = FIRST | {"until": {"steps": 4}}
     kept = set()
     for edit, name, count in edits:
         data = data | edit
         computed.clear()
-        command(data, "run", *out)
+        command(data, "run", "--quiet", *out)
         assert len(computed) == count, edit
         assert_fresh("out" if out else Path("runs", name), data)
         stored = {path.read_bytes() for path in Path("out" if out else "runs").rglob("probes.parquet")}
