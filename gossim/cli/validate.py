@@ -13,6 +13,9 @@ if TYPE_CHECKING:
     from ..scenario.scenario import Scenario
     from ..scenario.sweep import Point
 
+COUNT_MARGIN = 5
+"""The `margin` of the estimate. It is lower than a run's, because timing imports PyTorch, which takes seconds."""
+
 
 def validate_command(
     scenario: ScenarioFile,
@@ -99,6 +102,5 @@ def _warn_of_cost(scenarios: list[Scenario], points: tuple[Point, ...]) -> None:
     except InputError as error:
         show_warnings([f"this machine cannot run it: {error}"])
     else:
-        # Timing imports PyTorch, which takes longer than the rest of this command, so the count gets no margin.
         with trusting(current_trust()._replace(downloads=False)):
-            Workload.of_runs(scenarios).announce(lambda line: show_warnings([line]), margin=1)
+            Workload.of_runs(scenarios).announce(lambda line: show_warnings([line]), margin=COUNT_MARGIN)

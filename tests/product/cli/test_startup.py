@@ -28,10 +28,11 @@ def test_command_help_imports_no_heavy_package() -> None:
 
 
 def test_validate_imports_no_heavy_package(tmp_path):
-    names = ("straggler", "heterogeneous_cluster", "straggler_sweep", "two_regions")
+    names = ("straggler", "heterogeneous_cluster", "two_regions")
     (tmp_path / "ring.yaml").write_text(yaml.safe_dump({**BASE, "topology": "ring"}))
     files = [tmp_path / "ring.yaml", *(f"scenarios/{name}.yaml" for name in names)]
-    assert not imported_by(*(f"validate {file} --set repeats=1" for file in files)) & HEAVY, "only long work is timed"
+    short_sweep = "validate scenarios/straggler_sweep.yaml --set until.time_s=1"  # the whole one is long, and timed
+    assert not imported_by(short_sweep, *(f"validate {file}" for file in files)) & HEAVY
 
 
 def test_every_public_name_of_the_package_exists() -> None:

@@ -9,8 +9,10 @@ import torch
 from torch import nn
 
 import gossim
+from gossim.estimates.limits import work_s
 from gossim.execute.batched import ParameterBuffer
 from gossim.runner import checkpoint, workload
+from support.commands import gossim_command
 from support.interrupted import NEVER, Stopped
 
 pytestmark = pytest.mark.system
@@ -95,3 +97,12 @@ def test_a_window_that_runs_in_parts_frees_its_rows(monkeypatch):
     monkeypatch.setattr(checkpoint.time, "monotonic", lambda: next(ticks))
     gossim.run(SCENARIO | {"repeats": 1, "until": {"steps": 60}, "optimizer": {"learning_rate": 0.1, "momentum": 0.9}})
     assert max(sizes) <= 20
+
+
+def test_validate_has_the_estimate_of_a_run_although_its_count_is_short(monkeypatch):
+    scenario = gossim.load("straggler").override({"repeats": 100})
+    assert work_s(scenario) < workload.LONG_S
+    monkeypatch.setattr(workload, "task_s", lambda *_: 10)
+    lines = []
+    workload.Workload.of_runs([scenario]).announce(lines.append)
+    assert lines[0] in gossim_command("validate", "straggler", "--set=repeats=100").stderr
