@@ -6,6 +6,7 @@ import inspect
 import math
 import warnings
 from collections.abc import Callable, Collection, Mapping
+from contextlib import suppress
 from itertools import combinations, islice, product
 from typing import Any
 
@@ -60,15 +61,22 @@ def find_convention(
 
 
 def _convention_on(
-    network: nn.Module, samples: Samples, loss: Loss, is_built_in: bool, inputs: Inputs, targets: torch.Tensor
+    network: nn.Module,
+    samples: Samples,
+    loss: Loss,
+    is_built_in: bool,
+    inputs: Inputs,
+    targets: torch.Tensor,
+    unwraps: bool = True,
 ) -> Convention:
+    """Return the convention for one batch. If it `unwraps`, the loss gets only the `logits` of an output object."""
     if isinstance(loss, Step):
         return _of_step(network, samples, loss, inputs, targets)
 
     with in_eval_mode(network):
         convention, returned = _first_accepted(samples.narrow_inputs, network, samples, inputs, targets)
-        outputs = outputs_in(returned)
-        misfit = _misfit(returned, samples, targets)
+        outputs: Any = outputs_in(returned) if unwraps else None
+        misfit = _misfit(returned, outputs, samples, targets)
         has_loss = convention.takes_labels and _has_loss(returned)
         if not (misfit or has_loss or is_built_in):
             misfit = _ambiguous_class_axis(outputs, loss, convention.is_ragged)
@@ -76,16 +84,24 @@ def _convention_on(
             raise InputError(misfit)
         shifts = has_loss and samples.task == "tokens" and _ignores_first_label(network, convention, inputs, targets)
 
-    if convention.dtypes:  # a model may need int64 only in train mode, for example to augment its inputs
+    # In train mode, a model may need int64 to augment its inputs, or return the outputs of auxiliary heads.
+    in_training = None
+    if convention.dtypes or isinstance(loss, CustomLoss):
         try:
-            in_training, _ = _first_accepted(convention.dtypes, network, samples, inputs, targets)
-            convention = convention._replace(dtypes=in_training.dtypes)
+            accepted, in_training = _first_accepted(convention.dtypes, network, samples, inputs, targets)
+            convention = convention._replace(dtypes=accepted.dtypes)
         except CachedDrawsError:
             raise
         except InputError:  # the dtype is not the cause, and the check of the gradients names the true one
             pass
 
     is_opaque = not isinstance(outputs, torch.Tensor)
+    if not is_opaque and in_training is not None and outputs_in(in_training) is None:
+        raise InputError(
+            f"problem.model: returns a {type(in_training).__name__} only in train mode; return the same outputs in "
+            "eval mode, or compute the loss in `problem.step`, a function of the model and the batch"
+        )
+    convention = convention._replace(drops_outputs=not is_opaque and any(map(_has_more, (returned, in_training))))
     convention = convention._replace(has_loss=has_loss, shifts=shifts, is_standard=not misfit, is_opaque=is_opaque)
     convention = convention._replace(outputs=1 if is_opaque else math.prod(outputs.shape[1:]))
 
@@ -94,8 +110,13 @@ def _convention_on(
         aligned = Objective(loss, convention).aligned(targets)
         passed = returned if is_opaque else outputs
         try:
-            convention = _accepted_by(loss.for_any_shape(), convention, as_given, passed, aligned)
+            with warnings.catch_warnings():
+                warnings.filterwarnings("ignore", "Using a non-tuple sequence")  # a tensor is indexed with a key
+                convention = _accepted_by(loss.for_any_shape(), convention, as_given, passed, aligned)
         except InputError as error:
+            if isinstance(loss, CustomLoss) and passed is not returned and not isinstance(error, CachedDrawsError):
+                with suppress(InputError):  # the loss may expect all outputs, as in a plain loop
+                    return _convention_on(network, samples, loss, is_built_in, inputs, targets, unwraps=False)
             raise (error if isinstance(loss, CustomLoss) else InputError(misfit)) from None
         with torch.enable_grad(), seeded(0, samples.device):
             copied = passed if is_opaque else passed.clone()
@@ -301,14 +322,14 @@ def _accepted_with(
     raise forward_call_error(samples.shape, samples.integer_inputs, errors[0])
 
 
-def _misfit(returned: Any, samples: Samples, targets: torch.Tensor) -> str:
+def _misfit(returned: Any, outputs: Any, samples: Samples, targets: torch.Tensor) -> str:
     """Say how the outputs differ from the standard shape. More logits than labels fit, as in a large vocabulary."""
-    outputs = outputs_in(returned)
     if not isinstance(outputs, torch.Tensor):
         keys = f" with {', '.join(map(str, returned))}" if isinstance(returned, Mapping) else ""
         return (
             f"problem.model: returns a {type(returned).__name__}{keys}, not a tensor of logits or an object with "
-            "the attribute or key 'logits'; compute the loss in `problem.step`, a function of the model and the batch"
+            "the attribute or key 'logits'; set `problem.loss` to a function of the outputs and the targets, or "
+            "compute the loss in `problem.step`, a function of the model and the batch"
         )
     count = len(targets)
     is_regression = samples.task == "regression"
@@ -337,6 +358,13 @@ def _ambiguous_class_axis(outputs: torch.Tensor, loss: Loss, is_ragged: bool) ->
         "dimension; if they are in dimension 1, as for nn.CrossEntropyLoss, return `outputs.transpose(1, 2)`"
     )
     return ""
+
+
+def _has_more(returned: Any) -> bool:
+    """Return whether an output object has tensors besides its logits and its loss."""
+    fields = returned._asdict() if hasattr(returned, "_asdict") else getattr(returned, "__dict__", {})
+    fields = returned if isinstance(returned, Mapping) else fields
+    return any(isinstance(value, torch.Tensor) for name, value in fields.items() if name not in ("logits", "loss"))
 
 
 def _has_loss(returned: Any) -> bool:

@@ -45,6 +45,7 @@ class Convention(NamedTuple):
         is_collated: Whether a `collate_fn` makes the batches.
         is_ragged: Whether the shape of a target then differs between batches.
         dtypes: The integer inputs that the model gets in their own dtype instead of int64, as `Dataset.narrow_inputs`.
+        drops_outputs: Whether the model returns tensors besides its `logits`, which the loss and metrics do not get.
     """
 
     passing: Passing = "whole"
@@ -60,6 +61,7 @@ class Convention(NamedTuple):
     is_collated: bool = False
     is_ragged: bool = False
     dtypes: tuple[tuple[str, str], ...] = ()
+    drops_outputs: bool = False
 
     def given(self, targets: torch.Tensor, outputs: Any) -> torch.Tensor:
         """Return stored targets as the loss gets them. Floating-point numbers get the precision of the outputs."""

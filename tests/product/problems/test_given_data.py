@@ -2,6 +2,7 @@
 
 import copy
 import re
+from collections import namedtuple
 
 import numpy as np
 import pandas as pd
@@ -19,6 +20,7 @@ PIXELS = torch.randint(128, (1030, 1, 2, 2), generator=torch.Generator().manual_
 X = PIXELS.flatten(1) / 128
 Y = X[:, :3].argmax(1)
 STEPS = 4
+Named = namedtuple("Named", "logits features")
 
 
 class Net(nn.Module):
@@ -51,6 +53,18 @@ class Net(nn.Module):
 
     def pair(self, x):
         return self.linear(x), {"features": x, "penalty": self.linear.weight.norm()}
+
+    def named(self, x):
+        return Named(self.linear(x), x)
+
+    def keyed(self, x):
+        return self.named(x)._asdict()
+
+    def named_in_training(self, x):
+        return self.named(x) if self.training else self.linear(x)
+
+    def pair_in_training(self, x):
+        return self.pair(x) if self.training else self.linear(x)
 
     def fixed(self, x):
         return self.linear(x.view(12, -1))
@@ -113,6 +127,35 @@ def test_several_outputs_have_a_metric_and_a_target():
     assert results.summary()["time_to_target_s"].item() <= STEPS
 
 
+def loss_by_key(outputs, labels):
+    return cross_entropy(outputs["logits"] + outputs["features"][:, :3], labels)
+
+
+def test_a_loss_that_rejects_bare_logits_gets_all_outputs(caplog):
+    model = Net("keyed")
+    expected = loss_by_key(plain_outputs(model, X, loss_by_key), Y).item()
+    last = gossim.run(scenario(model, ((X, Y), (X, Y)), loss=loss_by_key, metrics=[loss_by_key])).probes.iloc[-1]
+    assert [last["test_loss"], last["test_loss_by_key"]] == pytest.approx([expected] * 2, rel=1e-5)
+    assert "only its `logits`" not in caplog.text
+
+
+def second_output(outputs, _):
+    return outputs[1].mean()
+
+
+def loss_of_either(outputs, labels):
+    return cross_entropy(outputs[0] if isinstance(outputs, tuple) else outputs, labels)
+
+
+@pytest.mark.parametrize(
+    ("method", "problem"),
+    [("named", {}), ("named", {"metrics": [second_output]}), ("named_in_training", {"loss": loss_of_either})],
+)
+def test_a_warning_says_if_custom_functions_do_not_get_all_outputs(method, problem, caplog):
+    gossim.run(scenario(Net(method), ((X, Y), (X, Y)), **problem))
+    assert ("only its `logits`" in caplog.text) == bool(problem)
+
+
 def noisy_hits(outputs, labels):
     return hits(outputs, labels) + torch.rand(()).item()
 
@@ -137,6 +180,8 @@ class InWorker(Dataset):
         (Net("fixed"), (X, Y), {"step": lambda net, batch: net(batch[0]).sum()}, "take the size from the input"),
         (nn.Bilinear(2, 2, 3), (PIXELS, Y), {}, "input2.*problem.step[^;]*$"),
         (nn.Linear(4, 3), InWorker(), {}, "also reads in the main process"),
+        (Net("pair"), (X, Y), {}, "set `problem.loss`"),
+        (Net("pair_in_training"), (X, Y), {"loss": loss_of_either}, "a tuple only in train mode"),
     ],
 )
 def test_an_error_names_the_true_cause(model, split, problem, cause):
