@@ -24,8 +24,6 @@ from support.processes import ran
 from support.registry import ALL_TABLES, STRAGGLERS, USUAL_FIGURES
 from support.sweeps import sweep_of
 
-pytestmark = pytest.mark.system
-
 LARGE = ("gosgd_experiment", "gosgd_experiment_fashion", "gosgd_experiment_cifar10", "language_model", "diloco_family")
 LARGE += ("gosgd_experiment_tuned", "diloco_gpt", "lora_finetuning", "relaysgd_cifar10")
 LARGE += ("slides_batch_size", "slides_experiment", "slides_straggler")
@@ -170,6 +168,7 @@ def without_numbers(text):
     return re.sub(r"\d[\d.,e-]*", "#", " ".join(text.split()))
 
 
+@pytest.mark.system
 def test_the_python_examples_run(tmp_path):
     (tmp_path / "example.py").write_text(
         "".join(blocks(page("reference/commands") + page("reference/results"), "python"))

@@ -12,7 +12,7 @@ import pytest
 import gossim
 from support.advice import keep_candidates, keep_synchronous_candidates
 from support.browser import CHROMIUM, measured
-from support.stored import unpacked
+from support.stored import twice, unpacked
 
 FAST = {"latency": 0, "bandwidth": "100Gbit/s", "model_size": "1kB"}
 DIGITS = {"model": "logistic", "data": "digits"}
@@ -132,7 +132,7 @@ def test_timing_only_advice_of_the_previous_release_is_reused(advise, pretend):
     before = Path("advice/run/probes.parquet").stat().st_mtime_ns
     pretend.versions(**gossim.Results.open("advice/run").manifest["versions"] | {"gossim": "99.0"})
     cluster = {"step_time": "1s", "workers": 2, "latency": "10ms", "bandwidth": "1MB/s", "model_size": "1MB"}
-    advice = advise(**cluster, seeds=3)
+    advice = twice(advise, **cluster, seeds=3)
     assert Path("advice/run/probes.parquet").stat().st_mtime_ns == before
     assert advice.frame()["time_s"]["allreduce"] == pytest.approx(2.02)
     assert "ddp" in advise(**cluster, seeds=3, force=True).frame().index

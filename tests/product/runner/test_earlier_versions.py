@@ -100,7 +100,7 @@ def test_a_tuned_run_opens_and_its_trials_are_kept() -> None:
     for file in Path("tuned").glob("*.*"):
         file.unlink()  # as if it had been interrupted after the trials
     written = {path: path.stat().st_mtime_ns for path in Path("tuned/trials/1").glob("*.parquet")}
-    again = tune("tuned.yaml", RATES, "tuned", seeds=1)
+    again = twice(tune, "tuned.yaml", RATES, "tuned", seeds=1)
     pd.testing.assert_frame_equal(again.trials[[*trials]], trials, check_dtype=False)
     assert again.chosen == {"push": {"optimizer.learning_rate": 0.2}}
     assert {path: path.stat().st_mtime_ns for path in written} == written
