@@ -213,5 +213,8 @@ def test_the_released_gallery_script_runs(tmp_path: Path) -> None:
     entry = tomllib.loads(entries.read_text(encoding="utf-8"))["consensus_noise"]
     lines = [f"{key} = {json.dumps(value)}" for key, value in entry.items()]
     entries.write_text("\n".join(["[consensus_noise]", *lines]), encoding="utf-8")
+
+    # The script stops if its checkout's scenario differs from the installed one, and shipped scenarios may change.
+    shutil.copy(ROOT / "scenarios" / "consensus_noise.yaml", tmp_path / "scenarios")
     run_script(tmp_path, "gallery.py")
     assert (tmp_path / "docs" / "gallery.md").read_text(encoding="utf-8").count("\n## ") == 1

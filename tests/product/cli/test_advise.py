@@ -97,7 +97,7 @@ def test_the_written_scenario_reproduces_the_answer(advise, monkeypatch):
     results = Results.open("runs/advice/run")
     assert gossim.run("runs/advice/scenario.yaml").probes.equals(results.probes)
     trials = pd.read_parquet("runs/advice/run/trials.parquet")
-    assert set(trials.groupby("arm").size()) <= {*range(4, 21, 2)}  # two rates and those of a wider grid, on two seeds
+    assert set(trials.groupby("arm").size()) <= {*range(4, 9, 2)}  # two rates and those of a wider grid, on two seeds
     assert not {*trials["seed"]} & {*results.scenario.seeds}
 
 

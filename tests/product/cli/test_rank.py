@@ -26,7 +26,7 @@ TINY = [
     "--set=probe.every_s=0.2",
     "--set=network.latency_s=0.001",
     "--set=target.hold_probes=1",
-    "--set=target.test_loss=2.3",
+    "--set=target.test_loss=2.25",
 ]
 
 CUSTOM_MODULE = """
@@ -70,14 +70,17 @@ def test_a_custom_algorithm_extends_a_stored_ranking(tmp_path, monkeypatch):
         assert line in output
     page = (tmp_path / "r/ranking.html").read_text()
     assert "<no>" not in page
-    assert "to test loss 2.3. Predicting by the frequency of the classes gives 2.3" in page
+    assert "to test loss 2.25. Predicting by the frequency of the classes gives 2.3" in page
     assert base64.b64encode((tmp_path / "r/ranking.png").read_bytes()).decode() in page
     assert {*re.findall('href="#(.*?)"', page)} <= {*re.findall('id="(.*?)"', page)}
     shown = re.search('id="failures-dpsgd".*?<pre>(.*?)</pre>', page, re.S)[1]
-    again = per_seed(gossim.run(read_yaml(html.unescape(shown))))
-    spent = json.loads((tmp_path / "r/failures/dpsgd.json").read_text())["score"]["spent"]
+    scenario = gossim.load(read_yaml(html.unescape(shown)))
+    again = per_seed(gossim.run(scenario))
+    score = json.loads((tmp_path / "r/failures/dpsgd.json").read_text())["score"]
+    spent = score["spent"]
     assert spent["time_to_model_s"] == pytest.approx(again["time_to_model_s"].tolist(), rel=0, abs=0, nan_ok=True)
     assert again["time_to_model_s"].notna().any()
+    assert scenario.arms["dpsgd"].optimizer.learning_rate == score["chosen"]["optimizer.learning_rate"]
     only_control = gossim_command("rank", "sync_backup", "--force", *TINY, cwd=tmp_path).stdout
     assert only_control.startswith("2 tuned runs")
     assert "with different rules" in gossim_command("rank", "--small", "--out=r", cwd=tmp_path).stderr

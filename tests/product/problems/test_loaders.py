@@ -87,6 +87,7 @@ def test_every_algorithm_gets_the_same_masked_batches():
 
     sentences = {tuple(filter(None, words)) for batch in together for words in batch}
     assert len(sentences) > TRAIN, "each epoch has new masks"
+    assert {batch[0][1] == 0 for batch in together} == {True, False}, "each batch has its own first random number"
 
 
 @pytest.mark.sample("mask")

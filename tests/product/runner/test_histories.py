@@ -81,18 +81,27 @@ def explore(work, command, states, folder, depth, is_interrupted):
         yield from explore(work, command, longer, out, depth - 1, is_interrupted)
 
 
+@pytest.fixture
+def work(folder, monkeypatch, pretend):
+    monkeypatch.setattr("gossim.scenario.default_probes.LARGE_SAMPLES", 1000)
+    pretend.limits(steps_to_choose_controls=8)
+    assert gossim.load(PLAIN).probe != gossim.load(PLAIN | EDITS["target"]).probe
+    return Work(monkeypatch)
+
+
 @pytest.mark.sample("vary-interrupted-2", "controls-whole-2", "tune-interrupted-2", "sweep-whole-2")
 @pytest.mark.parametrize("depth", [2, 3])
 @pytest.mark.parametrize("is_interrupted", [False, True], ids=["whole", "interrupted"])
 @pytest.mark.parametrize("command", ["vary", "controls", "tune", "sweep"])
-def test_no_history_repeats_finished_work(command, is_interrupted, depth, folder, monkeypatch, pretend):
-    monkeypatch.setattr("gossim.scenario.default_probes.LARGE_SAMPLES", 1000)
-    pretend.limits(steps_to_choose_controls=8)
-    assert gossim.load(PLAIN).probe != gossim.load(PLAIN | EDITS["target"]).probe
-
+def test_no_history_repeats_finished_work(command, is_interrupted, depth, work, monkeypatch):
     if depth == 2 and command != "vary":  # a second arm makes the searches twice as costly
         monkeypatch.delitem(EDITS, "arm")
 
-    work = Work(monkeypatch)
     assert work.of(final_losses, command, frozenset(), "plain")[0]
     assert "\n".join(explore(work, command, [frozenset()], "plain", depth, is_interrupted)) == ""
+
+
+def test_undoing_an_edit_finds_the_defaults_of_an_earlier_run(work):
+    """This takes three edits, and only the slow cases enumerate as many."""
+    history = [[], ["target"], ["target", "rate"], ["target"]]
+    assert [work.of(final_losses, "vary", edits, "out")[0] for edits in history] == [1, 0, 1, 0]
