@@ -105,3 +105,7 @@ def test_undoing_an_edit_finds_the_defaults_of_an_earlier_run(work):
     """This takes three edits, and only the slow cases enumerate as many."""
     history = [[], ["target"], ["target", "rate"], ["target"]]
     assert [work.of(final_losses, "vary", edits, "out")[0] for edits in history] == [1, 0, 1, 0]
+
+
+def test_a_target_keeps_the_training_of_a_directory_that_began_with_variants(work):
+    assert [work.of(final_losses, "vary", edits, "out")[0] for edits in (["option"], ["option", "target"])] == [2, 0]

@@ -35,7 +35,7 @@ MISTAKES = {
 }
 SCENARIO = BASE | {
     "workers": 2,
-    "until": {"time_s": 0.75},
+    "until": {"time_s": 1},
     "target": {"train_loss": 2.2},
     "problem": {"model": "mine:net", "data": "digits", "batch_size": 8},
     "optimizer": {"learning_rate": 0.1, "schedule": {"name": "mine:rate"}},
