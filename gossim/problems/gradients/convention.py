@@ -96,7 +96,8 @@ def _convention_on(
             pass
 
     is_opaque = not isinstance(outputs, torch.Tensor)
-    if not is_opaque and in_training is not None and outputs_in(in_training) is None:
+    lacks_logits = in_training is not None and outputs_in(in_training) is None
+    if lacks_logits and not is_opaque and isinstance(loss, CustomLoss):  # a model's own loss needs no logits
         raise InputError(
             f"problem.model: returns a {type(in_training).__name__} only in train mode; return the same outputs in "
             "eval mode, or compute the loss in `problem.step`, a function of the model and the batch"

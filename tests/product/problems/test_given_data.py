@@ -109,6 +109,19 @@ def test_a_model_may_need_int64_only_in_train_mode():
     assert narrow.equals(wide)
 
 
+class OwnLoss(nn.Linear):
+    def forward(self, image, labels):
+        logits = super().forward(image.flatten(1) / 128)
+        return {"loss": cross_entropy(logits, labels), "logits": None if self.training else logits}
+
+
+def test_a_model_with_its_own_loss_needs_no_logits_in_train_mode():
+    model = OwnLoss(4, 3)
+    splits = [({"image": x}, Y) for x in (PIXELS.byte(), PIXELS)]
+    narrow, wide = (gossim.run(scenario(model, (split, split))).probes for split in splits)
+    assert narrow.equals(wide)
+
+
 def loss_of_pair(outputs, labels):
     return cross_entropy(outputs[0], labels) + 0.01 * outputs[1]["penalty"]
 
