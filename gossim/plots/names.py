@@ -25,13 +25,17 @@ VARIED_SECTION = re.compile(r"(?<=\w=)name: (\w+(?:, \w+: [^,():]+)*)(?=[,)])")
 """A section among the varied values in an arm's name, as in `push (partition=name: shards, per_worker: 1)`."""
 
 
+def verbatim(text: str) -> str:
+    """Escape `text` so that matplotlib does not parse it as math and an SVG file can contain it."""
+    return drawable(text).replace("$", r"\$")
+
+
 def as_text(name: str) -> str:
-    """Escape `name` so that matplotlib does not parse it as math and an SVG file can contain it.
+    """Escape a name like `verbatim`, and make it readable.
 
     A varied section is written like the other varied values, as in `push (partition=shards, per_worker=1)`.
     """
-    readable = VARIED_SECTION.sub(lambda section: section[1].replace(": ", "="), name)
-    return drawable(readable).replace("$", r"\$")
+    return verbatim(VARIED_SECTION.sub(lambda section: section[1].replace(": ", "="), name))
 
 
 def drawable(text: str) -> str:

@@ -15,7 +15,7 @@ from matplotlib.font_manager import fontManager
 
 from ..tables.run_data import RunData
 from ..tables.sweep_data import SweepData
-from .names import as_text
+from .names import verbatim
 
 SLIDE_INCHES = 12.0
 """The reference figure width, at which fonts and lines are sized for a slide ("slide size")."""
@@ -179,7 +179,7 @@ def title(results: RunData | SweepData, subject: str = "") -> str:
         _caption.get()[:0] = [subject, results.scenario.shown_title]
     if not _look.get().titled:
         return ""
-    return "\n".join(filter(None, [subject, as_text(results.scenario.shown_title)]))
+    return "\n".join(filter(None, [subject, verbatim(results.scenario.shown_title)]))
 
 
 def explanation(text: str) -> str:

@@ -13,7 +13,7 @@ from matplotlib.patches import Patch, Rectangle
 
 from ...formatting import counted
 from ...plots.drawing.layout import finish_figure
-from ...plots.names import as_text, shorten_text, wrap_text
+from ...plots.names import as_text, shorten_text, verbatim, wrap_text
 from ...plots.style import SLIDE_INCHES, inches, points, style
 from ...scenario.key_labels import key_words
 from ...scenario.scenario import Scenario
@@ -94,7 +94,7 @@ def draw_panels(panels: Sequence[Panel], title: str, per_row: int = PANELS_PER_R
             row, column = divmod(number, columns)
             tick_points = 72 * (figure.get_figwidth() - 2) / sum(widths)
             _draw_panel(figure.add_subplot(layout[row, column]), panel, column == 0, tick_points)
-        figure.suptitle(as_text(title))
+        figure.suptitle(verbatim(title))
         return finish_figure(figure, _legend([row for panel in panels for row in panel.rows]))
 
 

@@ -9,6 +9,7 @@ import networkx as nx
 import numpy as np
 import pandas as pd
 import pytest
+from matplotlib.text import Text
 
 import gossim
 from gossim.analysis import per_seed
@@ -180,3 +181,9 @@ def test_a_tuned_rate_is_not_called_unfair():
 )
 def test_a_varied_section_has_a_readable_label(name, label):
     assert as_text(name) == label
+
+
+def test_a_title_that_looks_like_a_varied_section_is_drawn_as_written():
+    title = "Data (partition=name: shards, per_worker: 1)"
+    results = gossim.run(SCENARIO | {"repeats": 1, "title": title}, quiet=True)
+    assert title in " ".join(text.get_text() for text in results.plot("loss").findobj(Text)).replace("\n", " ")
