@@ -18,7 +18,7 @@ from .overrides import LEARNING_RATE, Sections, get_path, plain_copy, set_path
 
 NO_CLUSTER: Sections = {"compute": {"time_s": 1.0}, "network": {"latency_s": 0.0, "bandwidth_bytes_per_s": None}}
 
-NO_CLUSTER_NOTE = "Time counts steps, because the scenario describes no cluster, so that messages take no time."
+NO_CLUSTER_NOTE = "The scenario describes no cluster, so messages take no time, and time is counted in steps."
 
 IMPLIED_KEYS = ("optimizer.progress", SAMPLING)
 DERIVED_KEYS = (*PROBE_KEYS, *IMPLIED_KEYS)

@@ -193,7 +193,7 @@ def _differences(scores: Scores, pair: Pair) -> Iterator[str]:
     if variants and variants[winner].arm == variants[loser].arm:  # their names show the difference
         return
     if differing_settings(arms[winner], arms[loser], with_rate=False) and not is_with_control:
-        yield f"{winner} and {loser} differ in {differing_settings(arms[winner], arms[loser])}."
+        yield f"{winner} and {loser} have different settings: {differing_settings(arms[winner], arms[loser])}."
 
 
 def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:
@@ -281,5 +281,5 @@ def _diagnosis(findings: list[Finding]) -> Iterator[str]:
         first, *others = (finding for finding in findings if finding.kind == kind)
         arms = list(dict.fromkeys(finding.arm for finding in others))
         named = joined(arms) if len(arms) <= MAX_NAMES else listed(arms)
-        likewise = f" The same happened in {named}." if others else ""
+        likewise = f" This diagnosis also applies to {named}." if others else ""
         yield f"Diagnosis of {first.sentence}{likewise}"

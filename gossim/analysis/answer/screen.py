@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import html
 import io
+import re
 import textwrap
 
 from ...errors import printable
@@ -15,6 +16,9 @@ from .scores import Scores
 from .table import table_of
 
 WIDTH = 80
+
+UNBREAKABLE = re.compile(r"(?<=\d) (?=s\b)|(?:(?<=[Ww]orker)|(?<=seed)) (?=\d)")
+"""The spaces at which a line must not break: in a time such as `4 s`, and in a name such as `worker 7`."""
 
 
 def answer_text(results: RunData, width: int = WIDTH) -> str:
@@ -43,7 +47,9 @@ def answer_html(results: RunData) -> str:
 
 
 def wrapped(text: str, width: int) -> str:
-    return "\n".join(textwrap.fill(line, width, break_on_hyphens=False) for line in printable(text).splitlines())
+    lines = [UNBREAKABLE.sub("\0", line) for line in printable(text).splitlines()]
+    filled = [textwrap.fill(line, width, break_on_hyphens=False) for line in lines]
+    return "\n".join(filled).replace("\0", " ")
 
 
 def table_text(table: ShownTable, width: int, label: str = "arm") -> str:

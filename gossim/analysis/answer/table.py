@@ -34,8 +34,8 @@ BASELINE = "baseline"
 OWN_BASELINE = "its baseline"
 
 STOPPED = (
-    "Each run stopped when it had reached the target, so a later divergence would not be seen, and the final scores "
-    "come from different times."
+    "Each run stopped when it had reached the target, so a later divergence would not be seen. The final scores "
+    "therefore come from different times."
 )
 
 LONG_SENDING = 0.25
@@ -213,7 +213,8 @@ def _notes(scores: Scores, columns: Columns) -> Iterator[str]:
     yield " ".join(_about_consensus(scores, columns))
     yield " ".join(_about_late_workers(scores))
     if scores.controls:
-        yield f"Among the controls, {'; '.join(f'{name} {MEANINGS[name]}' for name in scores.controls)}."
+        yield "gossim added these baselines:"
+        yield from (f"  {name} {MEANINGS[name]}." for name in scores.controls)
 
 
 def _about_baselines(scores: Scores, columns: Columns) -> Iterator[str]:
@@ -222,8 +223,10 @@ def _about_baselines(scores: Scores, columns: Columns) -> Iterator[str]:
         compared.setdefault(pair.names[1], []).append(pair.names[0])
     if len(compared) > 1 and any(OWN_BASELINE in heading for heading in columns):
         *rarer, usual = sorted(compared, key=lambda baseline: len(compared[baseline]))
-        parts = [f"{baseline} for {joined(compared[baseline])}" for baseline in rarer]
-        yield f"The baseline is {'; '.join(parts)}, and {usual} for the other arms."
+        for baseline in rarer:
+            verb = "is" if len(compared[baseline]) == 1 else "are"
+            yield f"{joined(compared[baseline])} {verb} compared with {baseline}."
+        yield f"The other arms are compared with {usual}."
     explained = scores.baselines.simple_ablations()
     if others := [arm for arm in scores.baselines.ablations if arm not in explained]:
         yield f"No other arm runs on the same cluster and task as {listed(others)}."
@@ -247,7 +250,8 @@ def _about_late_workers(scores: Scores) -> Iterator[str]:
         if any(get_path(entry, "observed.stopped_by_default") for entry in scores.entries(arm)):
             arms.append(arm)
     if arms:
-        yield f"In {listed(arms)}, a late worker abandons its step at no cost; with `stop: false`, it finishes it."
+        yield f"In {listed(arms)}, a late worker abandons its step at no cost."
+        yield "To make it finish that step, set `stop: false`."
 
 
 def _about_shares(scores: Scores, columns: Columns) -> Iterator[str]:
@@ -259,7 +263,8 @@ def _about_shares(scores: Scores, columns: Columns) -> Iterator[str]:
     *others, usual = sorted(arms_by_fair, key=lambda fair: len(arms_by_fair[fair]))
     exceptions = "".join(f", or {fair} in {listed(arms_by_fair[fair])}" for fair in others)
     seed = next(iter(scores.shares.values()))[0]
-    yield f'"Share of slow" is the slow workers\' part of the total weight of all gradients, in seed {seed}.'
+    yield "Each gradient enters the final model with some weight."
+    yield f'"Share of slow" is the percentage of this weight that the slow workers get (in seed {seed}).'
     yield f"Their fair share is {usual}{exceptions}."
     if "–" in columns[SHARE]:
         yield "A dash marks an arm that has no slow steps, sends nothing, or cannot be replayed."
@@ -267,11 +272,11 @@ def _about_shares(scores: Scores, columns: Columns) -> Iterator[str]:
 
 def _about_consensus(scores: Scores, columns: Columns) -> Iterator[str]:
     if DISTANCE in columns:
-        yield "The consensus distance is the mean of ‖x_m − x̄‖."
+        yield "The consensus distance is the workers' average distance from their mean, ‖x_m − x̄‖."
     weights = weight_totals(scores.results)
     is_diagnosed = any(finding.kind == "lost_weight" for finding in scores.comparison.findings)
     if len(weights) and weights["is_conserved"].all() and not is_diagnosed:
-        yield f"The total mixing weight Σα stayed 1 (error {weights['error'].max():.1g})."
+        yield f"The total mixing weight Σα stayed 1, up to a rounding error of {weights['error'].max():.1g}."
 
 
 def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
@@ -293,10 +298,10 @@ def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
         count, total = missed.split()[-1].split("/")
         yield f'"{missed}" means that {count} of {total} seeds did not reach the target.'
     if scenario.target and scores.is_timed and scenario.target.hold_probes > 1:
-        evaluations = f"{scenario.target.hold_probes} evaluations in a row"
-        yield f"An arm must meet the target at {evaluations}, which span {_held_for(scores, scenario.target)}."
+        yield f"The target counts as reached only if {scenario.target.hold_probes} evaluations in a row meet it."
+        yield f"These evaluations span {_held_for(scores, scenario.target)}."
     if scores.is_timed and (scores.runs[scores.measure] > (1 + VISIBLE_CHARGE) * scores.runs[TIME_TO_TARGET]).any():
-        yield "Times include the final average."
+        yield "Times include one final average of the workers' models."
 
 
 def _held_for(scores: Scores, target: Target) -> str:
@@ -310,17 +315,17 @@ def _held_for(scores: Scores, target: Target) -> str:
 def _about_models(scores: Scores, columns: Columns) -> str:
     target = scores.scenario.target
     is_plain_target = scores.is_timed and target and of_mean_model(target.measure) == target.measure
-    subject = "The target and the final scores" if is_plain_target else "The final scores"
-    sentences = [f"{subject} refer to the mean x̄ of the workers' models."]
+    sentences = ["The scores are final values for the mean x̄ of the workers' models."]
+    if is_plain_target:
+        sentences.append("The target also applies to this mean model.")
     if scores.with_output:
-        sentences.append(
-            f"In {listed(scores.with_output)}, they refer to the server's model or the algorithm's output."
-        )
+        sentences.append(f"In {listed(scores.with_output)}, the server's model or the algorithm's output replaces x̄.")
     if OWN in columns:
         counts = {arm: scores.own(arm, "workers") for arm in scores.arms}
         sampled = [count for arm, count in counts.items() if count < scores.scenario.arms[arm].workers]
-        sample = f", over {int(min(sampled))} of the workers" if sampled else ""
-        sentences.append(f'"Own models" is the mean score of the individual models x_m{sample}.')
+        sentences.append('"Own models" is the average score of the workers\' individual models x_m.')
+        if sampled:
+            sentences.append(f"Only {int(min(sampled))} of these models were evaluated.")
     return " ".join(sentences)
 
 

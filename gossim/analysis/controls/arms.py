@@ -58,16 +58,16 @@ BASELINES = (*SYNCHRONOUS, LOCAL_DELAYED, LOCAL_TIMED)
 CONTROLS = (*WITHOUT_COMMUNICATION, *BASELINES)
 
 MEANINGS = {
-    NO_COMMUNICATION: "averages only at the end",
+    NO_COMMUNICATION: "averages the models only once, at the end",
     ONE_WORKER: "trains alone",
-    SYNC_BEST: "is the fastest all-reduce that waits for all",
+    SYNC_BEST: "is the fastest all-reduce that waits for all workers",
     SYNC_BACKUP: "drops late gradients",
     SYNC_WITHOUT_SLOW: "leaves out the slow workers",
     SYNC_BALANCED: "gives faster workers larger batches",
     SYNC_ACCUMULATE: "accumulates gradients",
     SYNC_NESTEROV: "adds Nesterov momentum",
     LOCAL_DELAYED: "is local SGD that computes while it averages",
-    LOCAL_TIMED: "is local SGD that averages by the clock",
+    LOCAL_TIMED: "is local SGD that averages at fixed time intervals",
 }
 """What each control does, as a phrase that follows its name."""
 

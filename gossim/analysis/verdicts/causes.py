@@ -130,7 +130,8 @@ def differing_settings(first: Arm, second: Arm, with_rate: bool = True) -> str |
         if dumped.get("optimizer") and not with_rate:
             del dumped["optimizer"]["learning_rate"]
         sections.append(dumped | {"workers": arm.workers})
-    found = list(_differences("", *sections))
+    # Settings without values come last, so that a reader does not attach the values of another setting to them.
+    found = sorted(_differences("", *sections), key=lambda text: not text.endswith(")"))
     if len(found) > MAX_SETTINGS:
         found[MAX_SETTINGS - 1 :] = [f"{len(found) - MAX_SETTINGS + 1} more settings"]
     return joined(found) if found else None

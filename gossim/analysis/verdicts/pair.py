@@ -87,14 +87,15 @@ class Pair:
         scenario = self.comparison.scenario
         verb = "processes" if found.unit == "samples" else "takes"
         period = "per second" if scenario.time_unit == "s" else "per round of steps"
-        throughput = f"{verb} {_format_factor(found.throughput_ratio)}× as many {found.unit} {period}"
+        throughput = f"{verb} {_as_many(found.throughput_ratio)} {found.unit} {period}"
         if any(map(self._visible_charge_s, self.names)):
             throughput += ", counting the time of the final average"
 
         if not math.isnan(found.samples_ratio):
-            needs = f"needs {_format_factor(found.samples_ratio)}× as many {found.unit} to reach the target"
+            needs = f"needs {_as_many(found.samples_ratio)} {found.unit} to reach the target"
             if _format_factor(found.throughput_ratio) != "1.00":
-                sentences = [f"{subject} {throughput}, and {needs}."]
+                is_trade_off = (found.throughput_ratio - 1) * (found.samples_ratio - 1) > 0
+                sentences = [f"{subject} {throughput}, {'but' if is_trade_off else 'and'} {needs}."]
             elif _format_factor(found.samples_ratio) != "1.00":
                 sentences = [f"{subject} {needs}."]
             else:
@@ -301,6 +302,12 @@ def _format_decimal(number: float, decimals: int) -> str:
 
 def _format_factor(factor: float) -> str:
     return f"{factor:.2f}" if 0.9 < factor < 1.1 else format_ratio(factor)
+
+
+def _as_many(factor: float) -> str:
+    """Format a ratio of two counts, and stress that a factor well below 1 means fewer."""
+    text = f"{_format_factor(factor)}× as many"
+    return f"only {text}" if factor <= 0.9 else text
 
 
 def format_ratio(ratio: float) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pandas as pd
 
-from ...formatting import counted, listed
+from ...formatting import counted, joined, listed
 from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...sim.core.summary import Observed
 from ...tables.run_data import RunData
@@ -123,7 +123,7 @@ def _controls_sentence(comparison: RunComparison) -> str | None:
 
     # The momentum of sync_nesterov, which the two controls lack, may be the cause of its lead.
     fair = [arm for arm in found.winners if not unequal.get(arm) and arm != SYNC_NESTEROV]
-    beat = f"{', '.join(fair)} {'beat' if len(fair) > 1 else 'beats'}"
+    beat = f"{joined(fair)} {'beat' if len(fair) > 1 else 'beats'}"
     if set(fair) & set(own):
         return f"Communication matters on this problem: {beat} {controls}."
 
