@@ -131,6 +131,7 @@ plugins:
           paths: [.]
           options:
             docstring_style: google
+            docstring_options: {returns_multiple_items: false}  # otherwise, each line of `Returns:` is an item
             docstring_section_style: list
             show_root_heading: true
             show_root_full_path: false

@@ -82,17 +82,18 @@ first use.
 
 
 def lab(scenario: Source | None = None) -> Any:
-    """Show the page of `gossim lab` in a notebook.
+    """Show the interactive playground in a notebook.
 
-    With the extra `gossim[lab]`, the page is a widget that talks through the kernel, which may be on another machine.
-    Without it, the page is served from a thread of this process, and only to this machine.
+    If you installed `gossim[lab]`, the playground is a widget, which also works if the kernel is on another machine.
+    Otherwise, this function starts a web server that only the local machine can reach.
 
     Args:
         scenario: A scenario in any form that `run` accepts. Without one, the page opens with the race.
 
     Returns:
-        An object that a notebook displays if it is the last expression of a cell. Its `url` is an address of the page,
-        `save(path)` writes its first runs as an HTML file, and `close()` ends it.
+        An object that a notebook displays if it is the last expression of a cell. Its attribute `url` is the address of
+        the playground. Its method `save(path)` writes the initial view as an HTML file, and `close()` stops the
+        playground.
 
     Raises:
         InputError: If the scenario is invalid, or exceeds the limits of a run.

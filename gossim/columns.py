@@ -40,14 +40,14 @@ PROBES = (
         "bytes_carried",
         "Int64",
         "bytes",
-        "the part of bytes_sent that has arrived; the bytes of a collective count when it finishes",
+        "the part of bytes_sent that has arrived; an all-reduce is added when it finishes",
     ),
-    Column("messages_sent", "int64", "messages", "messages with parameters sent so far"),
+    Column("messages_sent", "int64", "messages", "number of messages so far that carried a vector"),
     Column(
         "consensus_distance",
         "float64",
         "parameters",
-        "mean Euclidean norm of x_m - mean(x); both means exclude workers that are down",
+        "mean distance of the active workers from their mean model, in the Euclidean norm",
         needs_parameters=True,
     ),
     Column("consensus_max", "float64", "parameters", "largest Euclidean norm of x_m - mean(x)", needs_parameters=True),
@@ -55,16 +55,22 @@ PROBES = (
         "alpha_sum",
         "float64",
         "",
-        "sum of the weights alpha, including weight in flight; alpha_sum + alpha_lost = 1; empty without weights",
+        "sum of the mixing weights of all workers and of all messages in flight; empty if the algorithm has no "
+        "mixing weights",
     ),
     Column("alpha_in_flight", "float64", "", "the part of alpha_sum in messages that have not been merged yet"),
-    Column("alpha_lost", "float64", "", "weight lost with messages and crashed workers"),
+    Column(
+        "alpha_lost",
+        "float64",
+        "",
+        ("mixing weight that was in lost messages or on failed workers; alpha_sum + alpha_lost = 1"),
+    ),
     Column(
         "train_loss",
         "float64",
         "nats",
-        "loss of mean(x), or of a server's parameters, on the training set: the mean cross-entropy; for regression, "
-        "the mean squared error in the target's unit squared; or the loss that the problem defines",
+        "loss of the mean model on the training set. If there is a server, its model is evaluated instead. The unit "
+        "is nats for cross-entropy, and depends on the data for other losses",
         needs_parameters=True,
     ),
     Column("test_loss", "float64", "nats", "like train_loss, on the test set", needs_parameters=True),
@@ -72,7 +78,7 @@ PROBES = (
         "test_accuracy",
         "float64",
         "",
-        "fraction of the test set that mean(x) classifies correctly; empty if not measured",
+        "fraction of the test set that the evaluated model classifies correctly; empty if not measured",
         needs_parameters=True,
     ),
     Column(
@@ -86,7 +92,8 @@ PROBES = (
         "mean_error",
         "float64",
         "parameters squared",
-        "mean squared Euclidean norm of x_m minus the true mean of the initial values; empty except for `average`",
+        "mean squared distance of the workers from the mean of their initial values; empty unless the task is plain "
+        "averaging",
         needs_parameters=True,
     ),
 )
@@ -97,7 +104,7 @@ WORKERS = (
     _TIME,
     Column("worker", "int64", "", "index of the worker, from 0"),
     Column("steps", "int64", "steps", "gradient steps that this worker has taken"),
-    Column("alpha", "float64", "", "weight of this worker; empty without weights"),
+    Column("alpha", "float64", "", "mixing weight of this worker; empty if the algorithm has no mixing weights"),
     Column(
         "distance",
         "float64",
@@ -114,7 +121,13 @@ TIMELINE = (
     _SEED,
     Column("worker", "int64", "", "index of the worker, from 0; for a message, its sender"),
     Column(
-        "activity", "str", "", "computing, waiting, sending (a collective), down, or message (from sending to arrival)"
+        "activity",
+        "str",
+        "",
+        (
+            "`computing`, `waiting`, `sending`, `down` or `message`. `sending` means that the worker is in an "
+            "all-reduce. `message` is the travel time of one message"
+        ),
     ),
     Column("start_s", "float64", "s", "simulated time at which the activity started"),
     Column("end_s", "float64", "s", "simulated time at which the activity finished"),
@@ -122,23 +135,31 @@ TIMELINE = (
         "receiver",
         "Int64",
         "",
-        "index of the receiver of a message (servers follow the last worker); empty for an all-reduce bucket",
+        "index of the node that receives the message; empty if the message is part of an all-reduce",
     ),
     Column("size_bytes", "Int64", "bytes", "size of the message"),
-    Column("alpha", "float64", "", "weight that the message carries; empty without weights"),
+    Column(
+        "alpha", "float64", "", ("mixing weight that the message carries; empty if the algorithm has no mixing weights")
+    ),
 )
 
 EXCHANGES = (
     _ARM,
     _SEED,
-    Column("sender", "int64", "", "index of the sending node; servers follow the last worker"),
-    Column("receiver", "Int64", "", "index of the receiving node; empty if there were too many pairs to count"),
+    Column("sender", "int64", "", "index of the sending node"),
+    Column(
+        "receiver",
+        "Int64",
+        "",
+        ("index of the receiving node; empty in a large cluster, where the table has one row per sender"),
+    ),
     Column(
         "messages",
         "int64",
         "messages",
-        "messages with parameters, including retransmissions; excludes collectives timed by a formula, and the "
-        "parameters that allreduce sends to a recovering worker",
+        "number of messages that carried a vector, including retransmissions. An all-reduce is included only if its "
+        "messages are simulated individually. The parameters that `allreduce` sends to a recovering worker are not "
+        "included",
     ),
     Column("size_bytes", "int64", "bytes", "bytes in these messages"),
     Column("bytes_carried", "Int64", "bytes", "the part of size_bytes that has arrived"),
@@ -146,17 +167,23 @@ EXCHANGES = (
         "utilisation",
         "float64",
         "",
-        "bytes_carried divided by what the slower end of this link can carry during the run; above 1 only with "
-        "`sharing: none`; empty if the bandwidth is unlimited, or if pairs are not counted separately",
+        "fraction of the link's capacity that was used. The capacity is that of the slower end. The value can exceed "
+        "1 with `sharing: none`. It is empty if the bandwidth is unlimited, or if `receiver` is empty",
     ),
-    Column("merged", "int64", "messages", "messages that were merged, or applied by a server"),
+    Column("merged", "int64", "messages", "number of messages that the receiver used to update its parameters"),
     Column(
         "staleness_steps",
         "float64",
         "steps",
-        "mean number of gradient steps of all workers between sending and merging; empty if none was merged",
+        "mean age of a message when it was used, counted in the gradient steps of all workers together; empty if no "
+        "message was used",
     ),
-    Column("staleness_s", "float64", "s", "mean simulated time between sending and merging; empty if none was merged"),
+    Column(
+        "staleness_s",
+        "float64",
+        "s",
+        ("mean age of a message when it was used, in simulated time; empty if no message was used"),
+    ),
 )
 
 ACTIVITIES = (
@@ -171,14 +198,15 @@ ACTIVITIES = (
         "up_utilisation",
         "float64",
         "",
-        "bytes from this worker that arrived, including collectives, divided by what its uplink can carry during the "
-        "run; empty if the bandwidth is unlimited",
+        "fraction of the worker's upload capacity that was used, including all-reduces; empty if the bandwidth is "
+        "unlimited",
     ),
     Column(
         "down_utilisation",
         "float64",
         "",
-        "like up_utilisation, for the downlink; also empty if pairs are not counted separately",
+        "fraction of the worker's download capacity that was used; empty if the bandwidth is unlimited, or if the "
+        "table `exchanges` has no receivers",
     ),
 )
 
@@ -186,14 +214,20 @@ GAPS = (
     _ARM,
     _SEED,
     _TIME,
-    Column("worker", "int64", "", "index of the worker, from 0; only active workers"),
+    Column("worker", "int64", "", "index of the worker, from 0; only active workers have a row"),
     Column(
         "gradient_gap",
         "float64",
         "nats per parameter",
-        "Euclidean norm of grad L_m(x_m) - grad L_m(mean(x)), both on the worker's next minibatch",
+        "distance between the gradient at x_m and the gradient at mean(x); both gradients use the worker's next "
+        "minibatch",
     ),
-    Column("gradient_norm", "float64", "nats per parameter", "Euclidean norm of grad L_m(mean(x)) on that minibatch"),
+    Column(
+        "gradient_norm",
+        "float64",
+        "nats per parameter",
+        ("Euclidean norm of the gradient at mean(x), on that minibatch"),
+    ),
     Column("ratio", "float64", "", "gradient_gap / gradient_norm; empty if gradient_norm is 0"),
 )
 
@@ -214,7 +248,7 @@ PAIRWISE = (
     _ARM,
     _SEED,
     _TIME,
-    Column("worker", "int64", "", "index of the worker, from 0; only active workers"),
+    Column("worker", "int64", "", "index of the worker, from 0; only active workers have a row"),
     Column("other", "int64", "", "index of another active worker, greater than `worker`"),
     Column("distance", "float64", "parameters", "Euclidean norm of the difference between the two workers' parameters"),
 )
@@ -224,7 +258,12 @@ MODES = (
     _SEED,
     _TIME,
     Column("mode", "int64", "", "index of an eigenspace of the mixing matrix, from 0, by descending eigenvalue"),
-    Column("eigenvalue", "float64", "", "the factor by which one round of x <- Wx multiplies this mode"),
+    Column(
+        "eigenvalue",
+        "float64",
+        "",
+        ("eigenvalue of the mixing matrix; each round of averaging multiplies this component by it"),
+    ),
     Column("multiplicity", "int64", "", "dimension of this eigenspace"),
     Column("variance", "float64", "parameters squared", "the part of consensus_variance that lies in this eigenspace"),
 )
@@ -233,7 +272,15 @@ OWN_MODELS = (
     _ARM,
     _SEED,
     _TIME,
-    Column("worker", "int64", "", "index of the worker, from 0; only active workers that are evaluated"),
+    Column(
+        "worker",
+        "int64",
+        "",
+        (
+            "index of the worker, from 0; only active workers have a row, and `probe.own_models_sample` can limit them "
+            "further"
+        ),
+    ),
     Column("train_loss", "float64", "nats", "loss of x_m on the training samples of all workers"),
     Column("test_loss", "float64", "nats", "like train_loss, on the test set"),
     Column("test_accuracy", "float64", "", "fraction of the test set that x_m classifies correctly"),
@@ -251,9 +298,14 @@ LOGS = (
     _ARM,
     _SEED,
     _TIME,
-    Column("worker", "int64", "", "index of the node that called `log`; servers follow the last worker"),
+    Column("worker", "int64", "", "index of the node that called `w.log`"),
     Column("name", "str", "", "the name that the node passed to `log`"),
-    Column("value", "float64", "", "the value; empty for a scalar in a timing-only or real run"),
+    Column(
+        "value",
+        "float64",
+        "",
+        ("the logged value; empty if it depends on vectors, and the run used `--no-gradients` or `--real`"),
+    ),
 )
 
 CLASS_COUNTS = (
@@ -261,19 +313,37 @@ CLASS_COUNTS = (
     _SEED,
     Column("worker", "int64", "", "index of the worker, from 0"),
     Column("label", "int64", "", "index of the class, from 0"),
-    Column("samples", "int64", "samples", "training samples of this class that the worker has; no row if none"),
+    Column(
+        "samples",
+        "int64",
+        "samples",
+        ("number of the worker's training samples in this class; classes without samples have no row"),
+    ),
 )
 
 TIMES = (
     _ARM,
     _SEED,
     Column("activity", "str", "", "`gradient`, `message` or `allreduce`"),
-    Column("worker", "int64", "", "the worker that computed or sent; for an all-reduce, its first member"),
+    Column(
+        "worker",
+        "int64",
+        "",
+        ("the worker that computed the gradient or sent the message; for an all-reduce, the first participant"),
+    ),
     Column("receiver", "Int64", "", "index of the receiver of a message"),
     Column("members", "int64", "", "number of processes that took part"),
     Column("size_bytes", "Int64", "bytes", "size of the message, or of the vector that was averaged"),
-    Column("start_s", "float64", "s", "wall-clock time at which the last member started the activity"),
-    Column("duration_s", "float64", "s", "duration as measured by the processes, excluding the controller"),
+    Column(
+        "start_s",
+        "float64",
+        "s",
+        (
+            "wall-clock time at which the activity started; for an all-reduce, the time at which the last participant "
+            "joined"
+        ),
+    ),
+    Column("duration_s", "float64", "s", "duration of the activity, excluding any wait for the controller process"),
 )
 
 TABLES = {
@@ -345,24 +415,27 @@ GRADIENT_WEIGHTS = (
     _ARM,
     _SEED,
     Column("worker", "int64", "", "index of the worker, from 0"),
-    Column("step", "int64", "", "tau, the index of this gradient at its worker, from 0"),
+    Column("step", "int64", "", "position of this gradient in its worker's sequence of gradients, from 0"),
     Column("time_s", "float64", "s", "simulated time at which the worker read the parameters for this gradient"),
     Column(
         "used_s", "float64", "s", "simulated time at which the gradient first changed parameters; empty if it never did"
     ),
-    Column("eta_a", "float64", "", "minus the coefficient of this gradient in the final model"),
+    Column("eta_a", "float64", "", "the multiple of this gradient that was subtracted to obtain the final model"),
     Column(
-        "a", "float64", "", "eta_a divided by the learning rate at step tau and time used_s; empty if that rate is 0"
+        "a",
+        "float64",
+        "",
+        ("weight of this gradient: eta_a divided by the scheduled learning rate; empty if that rate is 0"),
     ),
 )
 
 GRADIENT_WEIGHT_SUMS = (
     _ARM,
     _SEED,
-    Column("step", "int64", "", "tau, the index of the gradient at each worker"),
-    Column("workers", "int64", "", "number of workers whose tau-th gradient was used"),
-    Column("eta_a_sum", "float64", "", "sum over workers of eta_a"),
-    Column("a_sum", "float64", "", "sum over workers of a"),
+    Column("step", "int64", "", "position in each worker's sequence of gradients, from 0"),
+    Column("workers", "int64", "", "number of workers whose gradient at this position was used"),
+    Column("eta_a_sum", "float64", "", "sum of the column `eta_a` over the workers"),
+    Column("a_sum", "float64", "", "sum of the gradient weights (the column `a`) over the workers"),
 )
 
 SHARES = (
@@ -373,12 +446,17 @@ SHARES = (
         "share",
         "float64",
         "",
-        "sum of eta_a over the worker's gradients with plain SGD, divided by the same sum for all workers",
+        "this worker's fraction of the sum of `eta_a` over all gradients, computed as if the optimizer were plain SGD",
     ),
     Column(
         "fair_share", "float64", "", "weight of the worker's loss in the objective: 1/M, or as set by problem.weighting"
     ),
-    Column("slow", "bool", "", "whether the worker's steps took clearly longer than those of the fastest worker"),
+    Column(
+        "slow",
+        "bool",
+        "",
+        ("whether the worker's steps took at least 1.5 times as long as those of the fastest worker"),
+    ),
 )
 
 DERIVED = {"gradient_weights": GRADIENT_WEIGHTS, "gradient_weight_sums": GRADIENT_WEIGHT_SUMS, "shares": SHARES}

@@ -29,15 +29,16 @@ def _no_wait() -> None:
 
 
 class Stopwatch:
-    """Measure the wall-clock time since creation, divided into the categories of `SHARES`.
+    """Measure where a run spends its wall-clock time. `SHARES` lists the categories.
 
     The values of `seconds` sum to `total_s`. Only one category is timed at once: a nested block pauses the outer one.
     `settle` is called before every reading of the clock; on a GPU, it waits for queued work to finish.
 
-    In a run with several `jobs`, the time spent waiting for the processes is divided in proportion to their own
-    categories. The time spent waiting for a `cluster` or a real run counts as `rest`.
+    With several `jobs`, the main process mostly waits for the others. That time is attributed to whatever the other
+    processes were doing. The time spent waiting for a `cluster` or a real run counts as `rest`.
 
-    `paths` has the names of the arms that ran `in lockstep`, and those of the others by the reason why they did not.
+    `paths` says which arms used the fast path `in lockstep`. For the other arms, it gives the reason why they could
+    not.
     """
 
     def __init__(self, clock: Callable[[], float] = time.perf_counter):
@@ -82,7 +83,7 @@ class Stopwatch:
     def reassign(self, seconds: float, weights: Mapping[str, float]) -> None:
         """Move `seconds` from the current category to the categories of `weights`, in proportion to their values.
 
-        This accounts for the time spent waiting for other processes by what they did. The total stays the same.
+        Use this to attribute the time spent waiting for other processes to their activities. The total stays the same.
         """
         total = sum(weights.values())
         if not total:

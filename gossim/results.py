@@ -62,17 +62,17 @@ class Results(RunData):
 
         Returns:
             One row per arm. Values are means over the seeds, and columns that end in `_se` are standard errors. The
-            time to the target is given only if every seed reached it. `time_to_model_s` adds the final average.
-            The printed answer has medians instead, which exist even if some seeds miss the target. Each key of `vary`
-            has a column with its values.
+            time to the target is given only if every seed reached it. `time_to_model_s` also includes the all-reduce
+            that combines the workers' models. Note that the printed output shows medians, which exist even if some
+            seeds miss the target. Each key of `vary` has a column with its values.
         """
         return summarise(self)
 
     def values(self, arm: str | None = None, seed: int | None = None) -> np.ndarray:
         """Return every worker's parameters x at every probe.
 
-        They are recorded by default if they are small, and otherwise with `probe.values: true`. A worker that is down
-        or faulty shows the parameters that it holds; its `distance` in the table `workers` is then empty.
+        For a small model, the parameters are recorded by default. Otherwise, set `probe.values: true`. The result
+        includes workers that are down or faulty. You can recognize them by an empty `distance` in the table `workers`.
 
         Args:
             arm: The name of the arm. It may be omitted if there is only one.
@@ -95,7 +95,7 @@ class Results(RunData):
         return latex(shown_table(self.summary(), self.scenario))
 
     def weights(self, arm: str, seed: int | None = None) -> GradientWeights:
-        """Compute the weight of each gradient in the final model of an arm, by replaying its timing plane.
+        """Compute the weight with which each gradient entered an arm's final model. This simulates the run again.
 
         Args:
             arm: The name of the arm.
@@ -168,14 +168,14 @@ class Results(RunData):
         Returns:
             One row per pair and measure, with the mean difference, paired by seed, and its 95% confidence interval.
             Times to the target are compared as a ratio: how many times faster the first arm reaches the target.
-            This is a mean over seeds, and can differ from the printed answer, which divides the median times.
+            This ratio is a mean over seeds. It can differ from the printed speedup, which is a ratio of median times.
         """
         from .analysis.comparison import compare
 
         return compare(self, arms)
 
     def standings(self, reference: str | None = None) -> pd.DataFrame:
-        """Order the arms by their median, and compare each with one reference, correcting for the number of arms.
+        """Rank the arms, and test each against one reference arm, with a correction for multiple tests.
 
         The measure is `time_to_model_s` if the scenario has a target, and otherwise the final loss. A seed that
         diverged or did not reach the target counts as infinitely bad.
@@ -184,11 +184,12 @@ class Results(RunData):
             reference: The name of the arm to compare with; by default the first.
 
         Returns:
-            One row per arm, best first, with the `measure`, its `median`, the finished `seeds`, and in how many it
-            `reached` a value. `estimate` is the arm's median time divided by the reference's, or the difference of the
-            median losses, with the interval `low` to `high`. The `outcome` is `better`, `worse`, `unresolved` (not
-            significant) or `reference`. `seeds_needed` is the number of seeds that a test needs, if the run has fewer.
-            `diagnosis` has the labels of the arm's findings, and is empty for a healthy arm.
+            One row per arm, with the best median first. The column `measure` names what was compared, and `median` is
+            its median. `seeds` counts the finished seeds, and `reached` counts those that reached the target. For
+            times, `estimate` is the arm's median divided by the reference's median. For losses, it is the difference of
+            the medians. Its confidence interval runs from `low` to `high`. The `outcome` is `better`, `worse`,
+            `unresolved` (not significant) or `reference`. If the run has too few seeds for a test, `seeds_needed` gives
+            the minimum. `diagnosis` summarizes any problems of the arm.
 
         Raises:
             InputError: If there is no such arm.
@@ -210,9 +211,9 @@ class Results(RunData):
 
         Returns:
             One row per other arm. `speedup` is the ratio of the median times, and equals `throughput_ratio` divided
-            by `samples_ratio`. If one arm has no median, there are only a bound, `at_least` or `at_most`, and the
-            `throughput_ratio`. `unit` is `samples`, or `steps` if samples cannot be counted. All numbers are NaN if
-            one arm learned nothing or collapsed.
+            by `samples_ratio`. If one arm missed the target in most seeds, the speedup is only a bound, in `at_least`
+            or `at_most`. `unit` is `samples`, or `steps` if samples cannot be counted. All numbers are NaN if one arm
+            learned nothing or collapsed.
 
         Raises:
             InputError: If there is no such arm.
@@ -228,8 +229,8 @@ class Results(RunData):
         Returns:
             One row per `arm` and `kind` of finding: `failed`, `diverged`, `learned_nothing`, `collapsed`,
             `target_not_held`, `stalled`, `growing_distance`, `stays_apart`, `discarded_updates`, `unfair_share`,
-            `lost_weight` or `wrong_weight`. `seeds` are those in which it was found. `label` describes the first of
-            them in a few words, and `text` in full.
+            `lost_weight` or `wrong_weight`. The column `seeds` lists the affected seeds. `label` has a short
+            description of the finding in the first of these seeds, and `text` has the full description.
         """
         from .analysis.diagnosis import Finding, diagnose
 
@@ -238,7 +239,8 @@ class Results(RunData):
     def sentences(self) -> list[str]:
         """Compare the first arm with each other arm in plain sentences, with the verdicts of `standings`.
 
-        The findings of `diagnosis` follow, except errors. The printed answer compares the best arm with the baseline.
+        The list ends with the findings of `diagnosis`, except for errors. Note that `print(results)` makes a different
+        comparison, between the best arm and the baseline.
         """
         from .analysis.verdicts.sentences import sentences
 
@@ -381,7 +383,7 @@ class SweepResults(SweepData):
         return f"<p>{html.escape(self.scenario.shown_title)}</p>{self.table.to_html(max_rows=20)}"
 
     def values(self, *_: object, **__: object) -> NoReturn:
-        """Raise InputError with the way to the workers' parameters, which only the run of each point has."""
+        """Always raise InputError. The message explains how to get the workers' parameters from a point's own run."""
         folder = f"OUT/points/{self.sweep.points[0].name}"
         raise InputError(
             f'a sweep has values for each point: run it with out=OUT, and call Results.open("{folder}").values(); '

@@ -281,7 +281,7 @@ def trajectory(
         arm: An arm of a scenario, or a scenario with one arm in any form that `gossim.run` accepts.
         executor: The executor class. Defaults to the batched executor.
         seed: The seed of the run.
-        window: The number of gradients by which the timing plane may run ahead of the executor.
+        window: The number of gradients that are simulated before the executor computes them.
         problem: A problem that replaces the arm's.
         **more: Options of the world, such as `stepwise=True`.
 

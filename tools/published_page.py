@@ -18,6 +18,7 @@ from typing import NamedTuple
 
 from gossim.cli.reproduce import open_finished
 from gossim.errors import InputError
+from gossim.formatting import counted
 from gossim.published.catalogue import RESULTS
 from gossim.published.comparison import HEADINGS, Row, compare
 
@@ -43,7 +44,7 @@ def on_page(written: str) -> dict[str, Measured]:
     """Return the table and the number of seeds of each section that the page has."""
     found = {}
     for name, text in re.findall(r"(?ms)^## (\w+)\n(.*?)(?=^## |\Z)", written):
-        seeds = re.search(r"Seeds:\s(\d+)", text)
+        seeds = re.search(r"We ran gossim with (\d+)", " ".join(text.split()))
         table = "\n".join(line for line in text.splitlines() if line.startswith("|"))
         found[name] = Measured(table, int(seeds[1]) if seeds else 0)
     return found
@@ -54,22 +55,23 @@ def section(name: str, measured: Measured) -> str:
     result = RESULTS[name]
     facts = [f"{result.title}."]
     if measured.seeds:
-        facts.append(f"Seeds: {measured.seeds}.")
+        facts.append(f"We ran gossim with {counted(measured.seeds, 'seed')}.")
     if result.slow:
-        facts.append(f"It takes {result.slow}.")
-    about = textwrap.fill(f"{' '.join(facts)} Source: {result.source}", 140, break_on_hyphens=False)
+        facts.append(f"The experiment takes {result.slow}.")
+    about = textwrap.fill(" ".join(facts), 140, break_on_hyphens=False)
+    source = textwrap.fill(f"Source: {result.source}", 140, break_on_hyphens=False)
     caveats = [
         textwrap.fill(f"- {text}", 140, subsequent_indent="  ", break_on_hyphens=False) for text in result.caveats
     ]
-    return "\n\n".join([f"## {name}", about, measured.table, "\n".join(caveats)]) + "\n"
+    return "\n\n".join([f"## {name}", about, source, measured.table, "\n".join(caveats)]) + "\n"
 
 
 def tally(page: str) -> str:
-    """Return a sentence with the number of values that have each verdict."""
+    """Return a list with the number of values that have each verdict."""
     cells = re.findall(r"(?m)^\|.*\| ([^|:]+?)(?::[^|]*)? \|$", page)
     counts = Counter(cell for cell in cells if cell not in (HEADINGS[-1], "---"))
-    listed = ", ".join(f"**{verdict}** for {count}" for verdict, count in counts.most_common())
-    return f"Of the {counts.total()} values below, the verdict is {listed}.\n"
+    listed = [f"- {verdict}: {count}\n" for verdict, count in counts.most_common()]
+    return f"The {counts.total()} values below have these verdicts:\n\n{''.join(listed)}"
 
 
 def main(arguments: list[str]) -> None:

@@ -73,7 +73,7 @@ class Median(Aggregate):
 
 
 class TrimmedMean(Aggregate):
-    """The mean in each coordinate without the `trim` smallest and the `trim` largest values, and without weights.
+    """In each coordinate, drop the smallest and the largest values, and take the unweighted mean of the rest.
 
     If there are at most 2 · `trim` vectors, the median is taken instead.
     Source: Yin et al. 2018, arXiv:1803.01498.
@@ -94,11 +94,14 @@ class TrimmedMean(Aggregate):
 
 
 class Clipping(Aggregate):
-    """c + Σ_j w_j · clip(v_j − c), where clip shortens a vector to the norm `radius` if it is longer.
+    """Limit each vector's distance from a centre c, and then take the weighted mean.
 
-    In `dpsgd`, c is the worker's own x, and the weights w_j are the worker's row of W (ClippedGossip). In `allreduce`,
-    c is the previous aggregate, or 0 in the first round (centered clipping). A vector that is not finite contributes
-    nothing.
+    For vectors v_j with weights w_j, the result is c + Σ_j w_j · clip(v_j − c). The function clip scales a vector down
+    to the norm `radius` if it is longer.
+
+    In `dpsgd`, c is the worker's own x, and the weights come from W. This method is called ClippedGossip. In
+    `allreduce`, c is the result of the previous round, starting from 0. This method is called centered clipping. A
+    vector that is not finite contributes nothing.
     Source: He, Karimireddy, Jaggi 2022, arXiv:2202.01545; Karimireddy, He, Jaggi 2021, arXiv:2012.10333.
 
     Attributes:

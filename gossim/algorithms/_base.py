@@ -50,45 +50,47 @@ SHARED = "all workers share the algorithm, so keep their state in local variable
 class Algorithm(Frozen):
     """A distributed training algorithm. Its fields are the hyperparameters that a scenario sets.
 
-    A scenario names a custom class by its import path, `package.module:Class`. A built-in algorithm, and its copy,
-    also fixes its `name` as a `Literal`. A scenario that breaks a rule of a method that it calls is then rejected;
-    for any other class, that rule gives a warning.
+    A scenario names a custom class by its import path, `package.module:Class`. Some worker methods have requirements on
+    the scenario, and an unmet requirement normally causes a warning. If your class declares its `name` as a `Literal`,
+    as the built-in algorithms do, gossim rejects the scenario instead.
 
     To handle requests, define a method and pass its name to `ask`: `w.ask(peer, "average", [w.x])` calls
     `average(self, other, message, reply)` when the message reaches the node `other`.
 
-    The class attributes below describe the algorithm. The fields `clients_per_round` and `client_sampling` of a class
-    with a method `serve` mean the same as in `local_sgd`.
+    The class attributes below describe the algorithm. If your class has a method `serve`, gossim interprets fields
+    named `clients_per_round` and `client_sampling` as in `local_sgd`.
 
     Attributes:
         weighted: Whether workers carry mixing weights α. They start at 1/M and always sum to 1, including weight that
             is in flight or lost.
-        counts_samples: Whether it supports `problem.weighting: samples`, where each worker has the weight
-            `w.counts_for`.
-        one_rate: Why all workers need the same learning rate, as a phrase that follows the algorithm's name in an error
-            message. Empty if the rates may differ.
-        clips_mean: As the argument of `w.group`, for an algorithm without a group.
+        counts_samples: Whether the algorithm supports `problem.weighting: samples`. If so, it must weight each worker
+            by `w.counts_for`.
+        one_rate: Set this if all workers need the same learning rate. The value is the reason, which the error message
+            prints after the algorithm's name.
+        clips_mean: Whether `optimizer.clip_norm` clips the mean gradient, like the option of `w.group`.
         own_epochs: Whether a period in epochs is proportional to each worker's number of samples, as in FedAvg. If not,
             it is the same number of steps for all workers.
-        one_start: Why all workers must start at the same parameters, as a phrase like `one_rate`. Empty if it mixes
-            the workers' parameters, so that each may have its own start, as in plain averaging.
-        composite_messages: How its messages differ from one complete vector, as a phrase like `one_rate`, or empty.
-            If they do, `byzantine` workers can only scale them.
-        servers: The number of servers that it needs in addition to the workers.
-        brings_back: Whether it restores the parameters of a recovering worker itself, regardless of the fault's
-            `parameters` setting.
+        one_start: The reason why all workers must start from the same parameters, written as for `one_rate`. Leave it
+            empty if the algorithm averages parameters, and can therefore start from different ones.
+        composite_messages: Set this if a message is not exactly one complete vector. The value describes the messages,
+            written as for `one_rate`. Byzantine workers can then only scale the messages.
+        servers: The number of servers that the algorithm needs in addition to the workers.
+        brings_back: Whether the algorithm itself restores the parameters of a recovering worker, regardless of the
+            fault's `parameters` setting.
         family: The group under which `gossim list` shows it.
         waits_for: The nodes that a worker waits for, as shown by `gossim list`.
-        sends_parameters: Whether its messages begin with its parameters. A `stuck` faulty worker then sends its start.
-        all_up: Whether it requires that no worker fails.
-        all_messages: Whether it requires that every message eventually arrives.
-        cannot_skip: Why it has these two requirements, as a phrase like `one_rate`.
-        uses_topology: If false, the topology is not checked before a run. The run warns if it is used nevertheless.
-        uses_weights: What it does with a mixing matrix: `average` (x ← Wx), `convex` (the same, without negative
-            weights), `push_sum`, or `none`. Weights that a scenario gives are checked for this use, or rejected. A
-            class that calls `w.gossip` need not set it.
-        undirected: Whether it requires an undirected topology.
-        static: Whether it requires a topology that does not change over time.
+        sends_parameters: Whether the first vector in each message holds the sender's parameters. If so, a Byzantine
+            worker of the kind `stuck` sends its initial parameters.
+        all_up: Whether the algorithm requires that no worker fails.
+        all_messages: Whether the algorithm requires that every message eventually arrives.
+        cannot_skip: The reason for the previous two requirements, written as for `one_rate`.
+        uses_topology: Whether the algorithm uses the topology. If false, gossim does not check the topology, and warns
+            if the algorithm uses it anyway.
+        uses_weights: How the algorithm uses the mixing matrix. `average` means x ← Wx, and `convex` additionally
+            forbids negative weights. The other values are `push_sum` and `none`. gossim checks that the scenario's
+            matrix suits this use. If your class calls `w.gossip`, you can leave this attribute unset.
+        undirected: Whether the algorithm requires an undirected topology.
+        static: Whether the algorithm requires a topology that does not change over time.
     """
 
     weighted: ClassVar[bool] = False
@@ -177,8 +179,8 @@ class Algorithm(Frozen):
     def unfit(self, settings: Settings) -> str | None:
         """Return why the algorithm is incompatible with these settings, or None if it is compatible.
 
-        A scenario for which this returns a message is rejected before it runs. The rules of the methods that the
-        algorithm calls apply in addition.
+        If this method returns a message, gossim rejects the scenario before it runs. gossim also checks the
+        requirements of the worker methods that the algorithm calls.
         """
         return None
 
@@ -216,7 +218,7 @@ class Algorithm(Frozen):
         return count
 
     def steps_counted_together(self) -> int:
-        """Return how many gradients are computed before any counts as a step. A step limit cannot stop a run sooner."""
+        """Return how many gradients are counted as steps at once. A run cannot stop before this many steps."""
         return 1
 
     def uses_restart(self) -> bool:
@@ -232,22 +234,23 @@ class Algorithm(Frozen):
         return seen.observed.used_graph or is_undecided
 
     def agrees_after_rounds(self, settings: Settings) -> bool:
-        """Return whether all workers take the same parameters after every few local steps. Figures then say so."""
+        """Return whether all workers periodically get identical parameters. Figures mention this."""
         return False
 
     def discards_by_design(self) -> bool:
-        """Return whether it is meant to drop late updates, as with `backup`. The diagnosis then accepts that."""
+        """Return whether the algorithm drops late updates on purpose, so that gossim should not warn about them."""
         return bool(getattr(self, "backup", 0))
 
     def reads_values(self) -> bool:
-        """Return whether values may decide what happens, so that the timing cannot be simulated without gradients.
+        """Return whether the algorithm's decisions depend on the values of vectors. If so, it needs real gradients.
 
-        By default, this is whether the code may call `w.read`. Override it if that depends on a hyperparameter.
+        By default, the result is true if the algorithm's code contains a call of `w.read`. Override this method if a
+        hyperparameter decides whether that call is reached.
         """
         return "read" in methods_used(type(self))
 
     def weight_use(self) -> WeightUse:
-        """Return `uses_weights`, or `average` if the class does not set it and may call `w.gossip` or `w.weights`."""
+        """Return how the algorithm uses the mixing matrix: `uses_weights` if set, or else what its calls imply."""
         may_average = methods_used(type(self)) & methods_with(Trait.USES_WEIGHTS)
         return declared_weight_use(self) or ("average" if may_average else "none")
 

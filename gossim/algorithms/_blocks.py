@@ -76,8 +76,8 @@ class InverseCosineFunction(NamedTuple):
 class BlockCosine:
     """The discrete cosine transform of each block of a model's tensors, as DeMo uses it.
 
-    Pass it to `w.group` as `aggregate`. The mean of the results of `largest` is then transformed back, and each
-    coefficient is the mean over only the workers that sent it.
+    Pass this object to `w.group` as `aggregate`, and contribute the results of `largest`. The group then averages each
+    coefficient over the workers that sent it, and applies the inverse transform.
 
     Args:
         w: The worker.

@@ -177,7 +177,7 @@ class NoCompression(Compression):
 
 
 class TopK(Compression):
-    """Keep the `fraction` of the coordinates with the largest magnitude, and set the rest to 0.
+    """Keep the coordinates with the largest magnitudes, and set the rest to 0.
 
     Each value is sent with its index, which takes as many bits as the value. Ties are broken as in `torch.topk`.
 
@@ -234,8 +234,8 @@ class Sign(Compression):
 class Quantize(Compression):
     """Quantize each coordinate to `bits` bits with unbiased stochastic rounding.
 
-    Coordinates are quantized in chunks of `chunk`. If m is the largest magnitude in a chunk and s = 2^(bits − 1) − 1,
-    the results are multiples of m/s. Each chunk is sent with its m.
+    The vector is cut into chunks, each of which has its own scale. Let m be the largest magnitude in a chunk, and let s
+    = 2^(bits − 1) − 1. Each coordinate is rounded to a multiple of m/s. Each chunk is sent with its m.
 
     Attributes:
         bits: The number of bits per coordinate, including the sign.
@@ -257,9 +257,9 @@ class LowRank(Compression):
     """PowerSGD: send each matrix of the model as two factors with `rank` columns.
 
     Each tensor is treated as a matrix of n × m elements, with all axes after the first flattened. Its factors have
-    `rank` · (n + m) elements. They come from one step of subspace iteration, which starts from the factors of the
-    previous message. As in PyTorch's `powerSGD_hook`, a tensor is sent uncompressed unless it is more than
-    `min_compression_rate` times as large as its factors. Use `low_rank` with `error_feedback: 1`.
+    `rank` · (n + m) elements. The factors come from one step of subspace iteration, which starts from the factors of
+    the previous message. As in PyTorch's `powerSGD_hook`, a tensor is compressed only if this reduces its size by more
+    than the factor `min_compression_rate`. Use `low_rank` with `error_feedback: 1`.
 
     Source: Vogels, Karimireddy, Jaggi 2019, arXiv:1905.13727.
 

@@ -10,15 +10,16 @@ from ._compression import Compression
 
 
 class PairAverage:
-    """A worker's part in averages of pairs. Get it with `w.state(PairAverage)`.
+    """A helper with which a worker averages with one peer at a time. Get it with `w.state(PairAverage)`.
 
     Worker i sends s_i = x_i, and its neighbour j replies with r. Then x_j ← x_j + (s_i − r)/2 and
     x_i ← x_i + (r − s_i)/2, which preserves the sum. Normally r = x_j, which is the plain average.
 
-    If j is itself waiting for a reply, half of its s_j is already on its way, and only x_j − s_j/2 is left to share.
-    It then replies with r = x_j + (s_i − s_j)/2, the average of that half with the half s_i/2 that has arrived. Every x
-    thus stays a convex combination of earlier ones, and two workers that ask each other both end at their mean. For the
-    same reason, a worker has only one open request at a time, and it also uses a reply that comes after its timeout.
+    Worker j may itself be waiting for a reply. Half of the vector s_j that it sent then already belongs to that other
+    exchange, so only x_j − s_j/2 is left to share. In this case, j replies with r = x_j + (s_i − s_j)/2. This rule
+    keeps every x a convex combination of earlier values. It also ensures that two workers that ask each other both end
+    at their mean. The rule requires that a worker has only one open request at a time, and that it applies even a late
+    reply.
 
     Attributes:
         sent: The vector s of the worker's open request, or None. Set it before `w.ask`.

@@ -25,12 +25,12 @@ class ACiD(Algorithm):
         algorithm: {name: acid, exchanges_per_gradient: 1}
         topology: ring
 
-    Use it to study accelerated asynchronous gossip on a sparse graph, such as a ring; it needs a fixed undirected
+    Use it to study accelerated asynchronous gossip on a sparse graph, such as a ring. It needs a fixed undirected
     graph.
 
-    Each worker holds parameters x and an auxiliary vector x̃, initially equal. Let s be the time since the worker's
-    previous event, in units of the worker's mean time per gradient. Before each event at the worker, x and x̃ are
-    mixed:
+    Each worker holds parameters x and an auxiliary vector x̃, which are initially equal. The two vectors move towards
+    each other continuously, at a rate η (which here is not the learning rate). gossim applies this movement whenever
+    the worker has an event. Let s be the time since the previous event, measured in mean gradient times:
 
         (x, x̃) ← exp(s [[−η, η], [η, −η]]) (x, x̃)
 
@@ -38,16 +38,16 @@ class ACiD(Algorithm):
 
     - Gradient step: x and x̃ take the same step. The gradient is evaluated at the value that x had when the gradient
       computation started.
-    - Exchange of worker i with a random neighbour j: x ← x + ½d and x̃ ← x̃ + α̃d, where d = x_j − x_i. Each worker
-      initiates exchanges as a Poisson process, on average `exchanges_per_gradient` per gradient (`adpsgd` initiates
-      one).
+    - Exchange with a random neighbour: let d be the neighbour's x minus the worker's own x. Each of the two workers
+      updates x ← x + ½d and x̃ ← x̃ + α̃d. A worker starts exchanges at random times (a Poisson process). The key
+      `exchanges_per_gradient` sets their rate.
 
-    The constants are η = 1/(2√(χ₁χ₂)) and α̃ = ½√(χ₁/χ₂). Here χ₁ = 1/λ₂(L), χ₂ is half the largest effective
-    resistance of an edge, and L is the graph Laplacian weighted by the exchange rates. With η = 0, the algorithm is
-    `adpsgd` with different exchange times.
+    The constants are η = 1/(2√(χ₁χ₂)) and α̃ = ½√(χ₁/χ₂). They depend on the Laplacian of the graph, weighted by the
+    exchange rates. χ₁ is 1 divided by the Laplacian's second smallest eigenvalue. χ₂ is half the largest effective
+    resistance of an edge. With η = 0, the algorithm is `adpsgd` with different exchange times.
 
-    Late replies, and requests that two workers send each other at the same time, are handled as in `adpsgd`. A probe
-    (a measurement of the run) records each worker's x as it was at that worker's last event.
+    An exchange consists of a request and a reply, exactly as in `adpsgd`. When gossim measures the run, it uses each
+    worker's x as of that worker's last event.
 
     Invariant: exchanges preserve Σ (x_m + x̃_m), including messages in flight. With one worker, this is plain SGD.
     Cost per step: `exchanges_per_gradient` parameter vectors in each direction.
@@ -57,8 +57,8 @@ class ACiD(Algorithm):
 
     Attributes:
         exchanges_per_gradient: The mean number of exchanges that a worker initiates per gradient.
-        eta: The rate η at which x and x̃ are mixed, per mean gradient time; 0 disables the acceleration. By default, it
-            is 1/(2√(χ₁χ₂)), which follows from the graph.
+        eta: The rate η at which x and x̃ move towards each other. Its unit of time is the mean duration of a gradient.
+            0 disables the acceleration. By default, it is 1/(2√(χ₁χ₂)), which follows from the graph.
     """
 
     family = "gossip"

@@ -11,7 +11,7 @@ class ADPSGD(Algorithm):
 
         algorithm: {name: adpsgd}
 
-    Use it when workers differ in speed and should not wait for each other's gradients; it needs an undirected graph.
+    Use it when workers differ in speed and should not wait for each other's gradients. It needs an undirected graph.
 
     For worker i and a random neighbour j:
 
@@ -20,15 +20,15 @@ class ADPSGD(Algorithm):
         x_i ← x_i − η g
 
     The neighbour replies immediately, even while it computes, so there is no deadlock. When the request arrives, the
-    neighbour moves x_j halfway towards x_i. Worker i adds (x_j − x_i)/2 when the reply arrives, using both values as
-    they were sent. The neighbour may itself be waiting for a reply, and has then already committed half of x_j to its
-    own exchange. In that case, the neighbour shares only the other half with worker i. Two workers that send each other
-    requests at the same time thus average once, not twice.
+    neighbour moves x_j halfway towards x_i, and replies with its previous x_j. Worker i then adds (x_j − x_i)/2 to its
+    parameters, where x_i is the value that it sent. Exchanges can overlap: the neighbour may itself be waiting for a
+    reply. In that case, half of its x_j is already part of its own exchange, so it averages only the other half with
+    worker i. This rule ensures that two workers average only once if they send each other requests at the same time.
 
-    After `timeout_s`, a worker continues without the reply, and applies the reply when it arrives. The worker sends no
-    further request until the reply has arrived, or until the request or the reply is lost. With `local_steps` H, a
-    worker sends a request in every H-th step, but replies at any time. If the workers start from different parameters,
-    each sends its first request only after its first step.
+    If the reply takes longer than `timeout_s`, the worker continues training, and applies the reply later. The worker
+    sends no further request until the reply has arrived, or until the request or the reply is lost. With `local_steps:
+    H`, a worker sends a request in every H-th step, but replies at any time. If the workers start from different
+    parameters, they do not average during their first step.
 
     Invariant: averaging preserves the mean of all x_m, including messages in flight. If a reply is lost, only the
     neighbour is updated.

@@ -26,31 +26,32 @@ class AllReduce(Algorithm):
 
         algorithm: {name: allreduce, collective: ring}
 
-    Use it as the synchronous baseline, which is what DistributedDataParallel computes; without `backup` or `timeout_s`,
-    every round waits for the slowest worker. `buckets: ddp` overlaps the all-reduce with the backward pass, as
-    DistributedDataParallel does.
+    Use it as the synchronous baseline. It computes the same updates as DistributedDataParallel. Without `backup` or
+    `timeout_s`, every round waits for the slowest worker. `buckets: ddp` overlaps the all-reduce with the backward
+    pass, as DistributedDataParallel does.
 
     Each round is:
 
         x ← x − η (1/M) Σ_m ∇L^m(x)
 
-    With `problem.weighting: samples`, the mean is Σ_m n_m ∇L^m / Σ_m n_m over the gradients that arrive in time, where
-    worker m has n_m samples. `optimizer.clip_norm` applies to the mean, as with DistributedDataParallel.
+    With `problem.weighting: samples`, each gradient is weighted by its worker's number of samples.
+    `optimizer.clip_norm` applies to the mean, as with DistributedDataParallel.
 
-    A round lasts as long as its slowest gradient plus the collective. These parameters change the timing:
+    A round lasts as long as its slowest gradient plus the collective. The following keys change the timing:
 
-    - `backup: k` closes a round when M − k gradients have arrived, and all workers apply their mean. The k late workers
-      discard their gradients and continue with the others. Ties between simultaneous arrivals are broken at random.
+    - `backup: k` closes a round when M − k gradients have arrived, and all workers apply their mean. The k late
+      gradients are discarded, and their workers apply the same mean. Ties between simultaneous arrivals are broken at
+      random.
     - `timeout_s` closes a round at most that long after its first gradient. A gradient that arrives exactly at the
       deadline is included. Without `timeout_s`, a round waits for failed workers, and the run stops if one has failed
       permanently.
-    - With `stop: true`, or if `stop` is not set, a late worker abandons its gradient when the round closes, even if the
-      worker is stalled. With `stop: false`, a late worker keeps computing the dropped gradient, and starts the next one
-      only after finishing or crashing. Meanwhile, the worker takes part in every collective.
+    - `stop` says what a late worker does when the round closes. By default, it abandons its gradient at once, even in
+      the middle of a stall. With `stop: false`, it must finish the dropped gradient before it can start the next one.
+      Meanwhile, it still receives and applies the mean of every round.
 
     `aggregate` replaces the mean by a rule that resists faulty workers: `median`, `trimmed_mean` or `clipping`. These
-    rules need all gradients in one place, so `ring` becomes an all-gather, which sends M(M−1) vectors. The only other
-    collective that can apply them is `parameter_server`.
+    rules need all gradients in one place, so `ring` becomes an all-gather, which sends M(M−1) vectors. Robust
+    aggregation also works with `collective: parameter_server`, but with no other collective.
 
     A worker that recovers from a failure receives the shared x at the end of a round.
 
@@ -69,8 +70,8 @@ class AllReduce(Algorithm):
         backup: The number k of slowest workers that a round does not wait for. Their gradients are discarded.
         stop: Whether a late worker abandons its gradient when the round closes; null means true. If false, the worker
             starts its next gradient only when it has finished computing the dropped one.
-        aggregate: The rule that combines the gradients: their `mean`, or `median`, `trimmed_mean` or `clipping`, which
-            resist faulty workers.
+        aggregate: How the gradients are combined. The default is their `mean`. The alternatives `median`,
+            `trimmed_mean` and `clipping` resist faulty workers.
     """
 
     family = "synchronous"

@@ -18,16 +18,16 @@ from gossim.schema import Count, Fraction01, NonNegative, Period, Positive, Quan
 
 
 class AsyncLocalSGD(Algorithm):
-    """Asynchronous local SGD: workers send the update from several local steps to a server with delayed Nesterov
-    momentum.
+    """Asynchronous local SGD: each worker takes several local steps, and then sends its update to a server. The server
+    uses delayed Nesterov momentum.
 
         algorithm: {name: async_local_sgd, local_steps: 10, server_rate: 0.1}
 
-    Use it for DiLoCo-style training with workers of unequal speed; it needs a server.
+    Use it for DiLoCo-style training with workers of unequal speed. It needs a server.
 
-    A worker takes H = `local_steps` optimizer steps from the server's x to reach y, sends g = x − y, and receives the
-    server's new x. The server applies every g, but updates its momentum m only once every N updates. For the t-th
-    update g, counting from 0:
+    A worker starts at the server's parameters x, and takes H = `local_steps` optimizer steps. Let y be the result. The
+    worker sends the update g = x − y, and receives the server's new x. The server applies every g, but updates its
+    momentum m only once every N updates. For the t-th update g, counting from 0:
 
         Δ ← Δ + g
         if N divides t + 1:  m ← βm + Δ/N;  x ← x − η((1 − cN + c)βm + g/N);  Δ ← 0
@@ -35,14 +35,15 @@ class AsyncLocalSGD(Algorithm):
 
     Here N = `delay`, η = `server_rate`, β = `server_momentum` and c = `spread`.
 
-    - `local_steps_by_speed: true` (dynamic local updates): the fastest worker takes H steps, and worker m takes ⌊H
-      v_m/max v⌋, but at least one. Here v_m is the number of gradients per second that worker m computed in its last
-      round, and the maximum is over the running workers. Every worker starts with H steps.
+    - With `local_steps_by_speed: true` (dynamic local updates), slower workers take fewer steps. The fastest running
+      worker takes H steps. A worker with the fraction f of that speed takes ⌊fH⌋ steps, but at least one. Speeds are
+      measured in each worker's previous round. Every worker starts with H steps.
     - `grace_s`: the server delays its replies until `grace_s` seconds after the first unanswered update has arrived.
       All workers whose updates have arrived by then continue from the same x.
 
-    Losses are evaluated at the server's x. With N = 1, this is SGD with Nesterov momentum on the updates; if also β = 0
-    and η = 1, every update is applied unchanged on arrival. With one worker, this is plain SGD.
+    Losses are evaluated at the server's x. With N = 1, the server runs SGD with Nesterov momentum on the updates. With
+    N = 1, β = 0 and η = 1, it applies every update unchanged. A run with a single worker has no server, and is plain
+    SGD.
 
     Cost: one parameter vector in each direction every H steps, all through the server's link.
     Evidence: official code read. The authors' toy example, google-deepmind/asyncdiloco (e783a30), has the same grace
@@ -55,8 +56,8 @@ class AsyncLocalSGD(Algorithm):
         delay: The number N of updates that the server receives between two changes of its momentum.
         server_rate: The learning rate η of the server.
         server_momentum: The momentum factor β of the server.
-        spread: The share c of the momentum step that is applied with each update that does not change the momentum.
-            With 0, the whole step is applied with every N-th update.
+        spread: The fraction c of the momentum that the server applies early, on each update between two changes of the
+            momentum. With 0, the server applies the momentum only on every N-th update.
         local_steps_by_speed: Whether each worker's number of local steps is proportional to its speed, so that only the
             fastest takes H.
         grace_s: The time in seconds for which the server delays its replies after the first unanswered update, so that

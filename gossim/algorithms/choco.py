@@ -12,7 +12,7 @@ class Choco(Algorithm):
 
         algorithm: {name: choco, compression: {name: top_k, fraction: 0.1}, consensus_step: 0.2}
 
-    Use it for gossip with strongly compressed messages; it needs a fixed graph, and tolerates neither failures nor lost
+    Use it for gossip with strongly compressed messages. It needs a fixed graph, and tolerates neither failures nor lost
     messages.
 
     With the compression Q, γ = `consensus_step`, and all x̂ initially 0:
@@ -22,8 +22,8 @@ class Choco(Algorithm):
         x̂_j ← x̂_j + q_j    (for j = i and all senders)
         x_i ← x_i + γ Σ_j W_ij (x̂_j − x̂_i)
 
-    The compression error remains in x_i − x̂_i and is sent later. A worker stores only x̂_i and Σ_j W_ij x̂_j. With
-    `local_steps` H, each round starts with H − 1 steps without averaging.
+    The compression error remains in x_i − x̂_i and is sent later. A worker stores only x̂_i and Σ_j W_ij x̂_j. With H
+    local steps per round, the first H − 1 steps involve no averaging.
 
     Invariant: communication preserves the mean of all x_m. Without compression, this is D-PSGD (adapt then combine)
     with the mixing matrix I + γ(W − I).
@@ -38,8 +38,8 @@ class Choco(Algorithm):
     Attributes:
         consensus_step: The step size γ with which a worker moves towards its neighbours' public copies. Stronger
             compression needs a smaller γ.
-        timeout_s: The interval in seconds at which a waiting worker checks for failures and lost messages. CHOCO-SGD
-            tolerates neither, even with a timeout.
+        timeout_s: A timeout in seconds, which has no practical use here, because a timeout only detects failures and
+            lost messages. CHOCO-SGD tolerates neither, even with a timeout.
     """
 
     family = "gossip"

@@ -35,21 +35,22 @@ class D2(Algorithm):
 
         algorithm: {name: d2}
 
-    Use it for gossip when the workers' data differ; it needs a fixed undirected graph with λ_min(W) > −1/3, and
+    Use it for gossip when the workers' data differ. It needs a fixed undirected graph with λ_min(W) > −1/3, and
     tolerates neither failures nor lost messages.
 
-    With gradients g, and ⁻ and ⁺ marking the previous and the next step:
+    Let g be the gradients. The superscript ⁻ marks the previous step, and ⁺ marks the next step:
 
         x¹ = W (x⁰ − η g⁰)
         x⁺ = W (2x − x⁻ − η(g − g⁻))
 
     Let ψ = x − ηg be the result of the optimizer's step. The update then becomes x⁺ = W (x + ψ − ψ⁻). In the first
-    step, ψ⁻ = x⁰. D² is thus exact diffusion with W in place of (I + W)/2. W must be symmetric with λ_min(W) > −1/3,
-    which `mixing: lazy` always satisfies. If λ_min(W) is exactly −1/3, as on a ring of even size, gossim runs the
-    scenario with a warning. If λ_min(W) is smaller, gossim rejects the scenario.
+    step, ψ⁻ = x⁰. The algorithm `exact_diffusion` has the same update, but with (I + W)/2 in place of W. For D², W must
+    be symmetric, and its smallest eigenvalue λ_min(W) must be above −1/3. Setting `topology.mixing: lazy` guarantees
+    this. If λ_min(W) is exactly −1/3, as on a ring of even size, gossim runs the scenario with a warning. If λ_min(W)
+    is smaller, gossim rejects the scenario.
 
-    With `local_steps` H, a worker adds the correction (x − ψ⁻)/H to its parameters after each of the H steps. This is
-    local exact diffusion (Alghunaim 2023, arXiv:2302.00620).
+    With H local steps, a worker computes the correction x − ψ⁻ at the start of the round, and adds 1/H of it after each
+    step. This is local exact diffusion (Alghunaim 2023, arXiv:2302.00620).
 
     Invariant: the mean x̄ changes only by the mean optimizer step. On a noise-free quadratic, the method converges to
     the exact optimum, unlike D-PSGD. With one worker, this is plain SGD.
@@ -60,8 +61,8 @@ class D2(Algorithm):
     Source: Tang et al. 2018, arXiv:1803.07068, algorithm 1.
 
     Attributes:
-        timeout_s: The interval in seconds at which a waiting worker checks for failures and lost messages. D² tolerates
-            neither, even with a timeout.
+        timeout_s: A timeout in seconds, which has no practical use here, because a timeout only detects failures and
+            lost messages. D² tolerates neither, even with a timeout.
     """
 
     family = "gossip"

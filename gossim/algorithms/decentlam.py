@@ -7,21 +7,21 @@ from gossim.schema import Fraction01, Period, Timeout
 
 
 class DecentLaM(Algorithm):
-    """DecentLaM: D-PSGD with momentum on the combined gradient and averaging step, so that momentum adds no bias.
+    """DecentLaM: D-PSGD whose momentum includes the averaging as well as the gradient, so that momentum adds no bias.
 
         algorithm: {name: decentlam, beta: 0.9}
 
-    Use it for gossip with momentum, where the bias of ordinary momentum matters, as with large batches; DecentLaM has
-    its own momentum, so give the optimizer none. DecentLaM can diverge on a directed or changing graph.
+    Use it for gossip with momentum if ordinary momentum causes too much bias, as it can with large batches. DecentLaM
+    has its own momentum, so use an optimizer without momentum. DecentLaM can diverge on a directed or changing graph.
 
-    With β = `beta`, and m = 0 initially:
+    Let β = `beta`. The momentum m starts at 0:
 
         g̃ = (x − W (x − ηg))/η
         m⁺ = βm + g̃
         x⁺ = x − ηm⁺
 
-    gossim stores v = ηm and computes v⁺ = βv + x − Wψ and x⁺ = x − v⁺, where ψ is the result of `local_steps` optimizer
-    steps. Both forms are equivalent if η is constant.
+    gossim stores v = ηm instead of m. Let ψ be the parameters after the worker's local optimizer steps. The update is
+    then v⁺ = βv + x − Wψ, followed by x⁺ = x − v⁺. Both forms are equivalent if η is constant.
 
     Invariant: with a constant η, the fixed point is that of D-PSGD (adapt then combine), x = W (x − ηg). D-PSGD with a
     momentum optimizer has a different fixed point. With β = 0, DecentLaM is D-PSGD (adapt then combine); with one
@@ -32,8 +32,8 @@ class DecentLaM(Algorithm):
     Source: Yuan et al. 2021, arXiv:2104.11981, algorithm 2.
 
     Attributes:
-        beta: The momentum factor β, which applies to the combined gradient and averaging step. With 0, the algorithm is
-            D-PSGD.
+        beta: The momentum factor β. The momentum accumulates both the gradient and the effect of averaging. With 0, the
+            algorithm is D-PSGD.
     """
 
     family = "gossip"

@@ -25,36 +25,39 @@ from gossim.schema import Count, Fraction01, Period, Positive, Quantity, broken_
 
 
 class DecoupledDiLoCo(Algorithm):
-    """Decoupled DiLoCo: workers never wait, and a server takes an outer step when a quorum of them has sent updates.
+    """Decoupled DiLoCo: workers never wait, and a server updates the shared model as soon as enough workers have
+    reported.
 
         algorithm: {name: decoupled_diloco, period: 10, quorum: 2, grace_s: 0.2}
 
-    Use it for DiLoCo-style training that continues while some workers are slow or down; it needs a server and at least
+    Use it for DiLoCo-style training that continues while some workers are slow or down. It needs a server and at least
     `quorum` running workers.
 
-    The parameters are split into P = `fragments` fragments, each of which is merged once every H = `period` steps. All
-    workers share one count of rounds, and round t concerns fragment t mod P.
+    The parameters are split into P = `fragments` fragments, each of which is merged once every H = `period` steps.
+    Rounds are numbered globally, and round t merges fragment t mod P. A round begins when the server receives the first
+    report for it. The server then announces the round to all workers.
 
-    Worker: in each round, take H/P steps and send a report to the server. If the server announces the round earlier,
-    report after the current step. The report contains the fragment's update Δ_m = θ̂ − θ_m, where θ̂ is the worker's
-    last copy of the server's parameters θ. It also contains the number n of steps since the worker received that copy.
-    If n = 0, send no report. After each step, apply the fragments of θ that have arrived: θ̂ ← θ and
-    θ_m ← (1 − α) θ + α θ_m, where α = `mix`.
-    Server: announce a round to all workers when the first report for that round arrives. Wait until `quorum` workers
-    have reported, then wait for another `grace_s` or until all workers have reported. Weight each worker's latest
-    update by w = tokens²/n = n b², where b is the batch size and tokens = n b. With η = `outer_rate` and
-    μ = `outer_momentum`, update the fragment as follows and send it to all workers:
+    Worker: in each round, take H/P steps and send a report to the server. If the announcement arrives before these
+    steps are done, report after the current step. The report contains the fragment's update Δ_m = θ̂ − θ_m, where θ̂ is
+    the worker's last copy of the server's parameters θ. It also contains the number n of steps since the worker
+    received that copy. If n = 0, send no report. After each step, apply the fragments of θ that have arrived: θ̂ ← θ
+    and θ_m ← (1 − α) θ + α θ_m, where α = `mix`.
+    Server: in each round, wait until `quorum` workers have reported, then wait for another `grace_s` or until all
+    workers have reported. Give each worker's latest update the weight w = n b², where b is the worker's batch size.
+    (The paper writes this as tokens²/steps.) Let unit(v) = v/‖v‖. With η = `outer_rate` and μ = `outer_momentum`,
+    update the fragment as follows and send it to all workers:
 
         Δ = (Σ w ‖Δ_m‖/Σ w) · unit(Σ w unit(Δ_m))    (with average: mean, Δ = Σ w Δ_m/Σ w)
         v ← μv + Δ
         θ ← θ − η(Δ + μv)
 
-    The steps of a worker that is too late for a round are lost, so `grace_s` should cover a step and a round trip.
-    Neither the server nor the other workers wait for a failed worker. When that worker recovers, it continues from its
-    local state. The run stops if fewer than `quorum` workers remain. Losses are evaluated at the server's θ.
+    If a report arrives too late for its round, its update is discarded. To avoid this, make `grace_s` at least as long
+    as one step plus one round trip. Neither the server nor the other workers wait for a failed worker. When that worker
+    recovers, it continues from its local state. The run stops if fewer than `quorum` workers remain. Losses are
+    evaluated at the server's θ.
 
-    With one worker, this is plain SGD. With equally fast workers, instant messages, a `quorum` of M and
-    `average: mean`, the algorithm equals `diloco` with `overlap_steps: 1`.
+    A run with a single worker has no server, and is plain SGD. With equally fast workers, instant messages, a `quorum`
+    of M and `average: mean`, the algorithm equals `diloco` with `overlap_steps: 1`.
 
     Cost: one fragment (1/P of a parameter vector) to the server and one back, for each worker and round.
     Evidence: independent implementation read. agentenv/yeto (00089f0, `syncer/src/merge.rs`) has the same weights,
@@ -65,7 +68,7 @@ class DecoupledDiLoCo(Algorithm):
     after every step, and the server pulls a fragment from the workers in the quorum. In gossim, every worker pushes the
     fragment, even if the worker is too late for the round. The paper's grace window adapts to the idle time, and lasts
     up to one step in its experiments; `grace_s` is fixed. The paper and yeto's merge compute Δ_m from the server's
-    latest θ instead of θ̂. θ and θ̂ differ if a worker reports before it has received the fragment's previous merge.
+    latest θ instead of θ̂. These two differ if a worker reports before the result of the previous merge has reached it.
     The paper's fragments consist of whole tensors; gossim's are contiguous ranges of the parameter vector. The paper
     takes the plain weighted mean for embeddings. yeto averages norms and directions per tensor, and takes the weighted
     mean if the directions cancel. If they cancel in gossim, Δ = 0. The paper's server has one shard per worker;
@@ -74,11 +77,12 @@ class DecoupledDiLoCo(Algorithm):
     Source: Douillard et al. 2026, arXiv:2604.21428, algorithms 1 and 2.
 
     Attributes:
-        period: The number H of local steps between two merges of the same fragment, or a number of epochs, such as
-            `2 epochs`.
+        period: The number H of local steps between two merges of the same fragment. You can also give it in epochs, as
+            in `2 epochs`.
         quorum: The number of workers whose reports the server needs for an outer step.
         fragments: The number P of fragments into which the parameters are split. It must divide `period`.
-        mix: The share α of its own parameters that a worker keeps when a fragment of θ arrives; 0 replaces them.
+        mix: When a fragment of θ arrives, the worker mixes it with its local parameters, which get this weight α. With
+            0, the fragment replaces the local parameters.
         grace_s: The time in seconds for which the server waits for more reports once it has the quorum.
         average: How the server combines the updates: `norm_and_direction` averages their norms and their directions
             separately, and `mean` takes their weighted mean.

@@ -24,28 +24,30 @@ class DeMo(Algorithm):
         algorithm: {name: demo, top_k: 32}
         optimizer: {learning_rate: 0.003}
 
-    Use it for synchronous training over links that cannot carry whole gradients; it needs `sgd` without momentum, and a
-    learning rate typical of Adam.
+    Use it for synchronous training over links that cannot carry whole gradients. Its optimizer must be SGD without
+    momentum.
 
-    With β = `beta`, k = `top_k`, the learning rate schedule's factor f, and the discrete cosine transform DCT:
+    DeMo cuts each tensor into blocks, and applies the discrete cosine transform (DCT) to each block. Let β = `beta` and
+    k = `top_k`, and let f be the current factor of the learning-rate schedule. Worker m keeps a momentum e_m:
 
         e_m ← β e_m + f · DCT(∇L^m(x))
         send q_m, the k largest coefficients of each block of e_m
         e_m ← e_m − q_m
         x ← x − η sign(DCT⁻¹(q))
 
-    Each coefficient of q is the mean over the workers that sent it. Each tensor is treated as a matrix, with all axes
-    after the first flattened into one, and is split into blocks. Along each axis, a block's length is the largest
-    number up to `chunk` that divides the matrix's length.
+    Here q combines all q_m: each coefficient is averaged over the workers that sent that coefficient. To form the
+    blocks, each tensor is reshaped into a matrix, by flattening all axes after the first. The height of a block is the
+    largest divisor of the matrix's height that does not exceed `chunk`. Its width is chosen in the same way.
 
-    The optimizer receives the sign as its gradient, so use `sgd` without momentum and a learning rate typical of Adam.
-    `timeout_s` and `stop` work as in `allreduce`. A late worker leaves its momentum e unchanged, and a worker that
-    recovers from a failure starts with e = 0.
+    The update consists of signs, so use a small learning rate, as you would for Adam. `timeout_s` and `stop` work as in
+    `allreduce`. A late worker leaves its momentum e unchanged, and a worker that recovers from a failure starts with e
+    = 0.
 
-    Invariant: all x_m are equal. With `chunk: 1` and `sign: false`, this is `allreduce` if f = 1 and no gradient
-    contains zeros.
-    Cost per step: k values and indices per block, encoded as in `top_k` compression, from each worker to all others. If
-    the scenario has no `problem`, the cost assumes blocks of `chunk` × `chunk` elements.
+    Invariant: all x_m are equal. With `chunk: 1`, `sign: false` and a constant learning rate, DeMo sends every
+    coordinate, and equals `allreduce`. The exception is a gradient entry that is exactly zero, which counts as not
+    sent.
+    Cost per step: each worker sends k values per block, with their indices, to all other workers. If the scenario has
+    no `problem`, the cost assumes blocks of `chunk` × `chunk` elements.
     Evidence: official code run. The iterates match the optimizer of bloc97/DeMo (0e48145) for a 10 × 64 matrix and a
     bias, with `top_k: 3` and `chunk: 9`. The defaults are the same.
     Differences: in the official code, an index takes 64 bits, a zero coefficient can count as sent, and tensors have at
@@ -57,8 +59,8 @@ class DeMo(Algorithm):
         top_k: The number k of coefficients that a worker sends from each block.
         chunk: The maximum side length of the blocks into which each tensor is split for the cosine transform.
         sign: Whether the optimizer receives the sign of the decoded update, instead of the update itself.
-        collective: How the coefficients are all-gathered. It must be `ring`, with or without `events`.
-        compression: An additional compression. It must be `none`, because `top_k` and `chunk` set DeMo's own.
+        collective: The collective that distributes the coefficients. It must be `ring`.
+        compression: This key must be `none`. DeMo has its own compression, which the keys `top_k` and `chunk` control.
         stop: Whether a worker that misses `timeout_s` abandons its gradient; null means true. If false, the worker
             starts its next gradient only when it has finished computing the dropped one.
     """

@@ -31,7 +31,7 @@ class DiLoCo(Algorithm):
 
         algorithm: {name: diloco, period: 10, outer: {learning_rate: 0.7, momentum: 0.9, nesterov: true}}
 
-    Use it when communication must be rare, as between data centres; by default, every outer step waits for all workers.
+    Use it when communication must be rare, as between data centres. By default, every outer step waits for all workers.
 
     With H = `period`:
 
@@ -43,25 +43,25 @@ class DiLoCo(Algorithm):
     rate 0.7 and Nesterov momentum 0.9. With an outer learning rate of 1 and no momentum, this is local SGD.
 
     All workers share θ and the outer optimizer's state; the inner optimizers' states are not sent. gossim averages θ_m
-    instead of θ − θ_m. The result differs only if a worker recovers from a failure with a different θ: averaging θ_m
-    pulls that worker towards the others. With `problem.weighting: samples`, the mean is weighted by the workers' sample
-    counts.
+    instead of θ − θ_m. The two forms are equivalent, except after a failure. A recovered worker may have an outdated θ,
+    and averaging θ_m pulls that worker back towards the others. With `problem.weighting: samples`, the mean is weighted
+    by the workers' sample counts.
 
-    With `compression`, each worker sends Q(θ − θ_m) to all others. `top_k` with `error_feedback: 0.95` is SparseLoCo
-    (arXiv:2508.15706) without quantization.
+    With `compression`, each worker sends Q(θ − θ_m) to all others. To get SparseLoCo (arXiv:2508.15706), use the
+    compression `top_k` with `error_feedback: 0.95`. gossim omits SparseLoCo's additional quantization.
 
     `clients_per_round` and `client_sampling` select clients as in `local_sgd`. A server then holds θ and takes the
     outer step, and Δ is the mean over the sampled clients. With SGD as the inner optimizer, this is FedAvg with a
     server optimizer.
 
-    In EXO Gym's implementation of DiLoCo, the first round is one step longer than the others; `extra_first_steps: 1`
-    reproduces this.
+    The library EXO Gym makes the first round of DiLoCo one step longer than the others. To reproduce this, set
+    `extra_first_steps: 1`.
 
     **Streaming DiLoCo.** The parameters are split into P = `fragments` fragments, each with a separate state of the
     outer optimizer. Every H/P steps, the next fragment is averaged. Meanwhile, the workers take τ = `overlap_steps`
     more steps, and then wait for the fragment's new θ. On that fragment, they set θ_m ← (1 − α) θ + α θ_m, where
-    α = `mix` (0.5 in the paper). θ_m includes those τ steps, but Δ does not. The defaults P = 1, τ = 0 and α = 0 give
-    plain DiLoCo. Compression and error feedback apply to each fragment separately.
+    α = `mix` (0.5 in the paper). The overlapping steps thus change θ_m, but come too late to be part of Δ. The defaults
+    P = 1, τ = 0 and α = 0 give plain DiLoCo. Compression and error feedback apply to each fragment separately.
 
     Cost: one collective every H steps; with P fragments, one collective on 1/P of the parameters every H/P steps.
     Evidence: independent implementation read. pytorch/torchft exchanges and mixes fragments in the same steps.
@@ -73,13 +73,14 @@ class DiLoCo(Algorithm):
     Source: Douillard et al. 2023, arXiv:2311.08105, algorithm 1; streaming: Douillard et al. 2025, arXiv:2501.18512.
 
     Attributes:
-        period: The number H of local steps between two outer steps, or a number of epochs, such as `2 epochs`.
+        period: The number H of local steps between two outer steps. You can also give it in epochs, as in `2 epochs`.
         outer: The outer optimizer, which takes the workers' mean update Δ as its gradient. It has the keys of
             `optimizer`.
         fragments: The number P of fragments of the parameters, one of which is averaged every H/P steps. It must divide
             `period`.
         overlap_steps: The number τ of steps that the workers take while a fragment is averaged. It must be below H/P.
-        mix: The share α of its own parameters that a worker keeps after an outer step; 0 replaces them by θ.
+        mix: After an outer step, a worker mixes the new θ with its local parameters, which get this weight α. With 0, θ
+            replaces the local parameters.
         extra_first_steps: The number of steps by which the first round is longer than the others.
         clients_per_round: The number of workers that a server selects in each round. By default, all workers take part,
             and there is no server.

@@ -23,18 +23,18 @@ class Downpour(Algorithm):
 
         algorithm: {name: downpour, staleness_aware: true}
 
-    Use it as the asynchronous baseline, in which no worker waits for another; it needs a server, whose link carries all
+    Use it as the asynchronous baseline, in which no worker waits for another. It needs a server, whose link carries all
     traffic.
 
     Worker: send g = ∇L^m(x_m) to the server, and replace x_m with the reply x̃.
     Server: x̃ ← x̃ − η s g for every gradient that arrives.
 
-    Here s = `gradient_scale`, which is 1 in the paper. With s = 1/M, M gradients have the effect of their mean. A
-    gradient's staleness is the number of other gradients that the server has applied since sending x̃ to that
-    gradient's worker.
+    Here s = `gradient_scale`, which is 1 in the paper. With s = 1/M, M gradients have the effect of their mean. While a
+    worker computes a gradient, the server applies the gradients of other workers. Their number is the staleness of that
+    gradient.
 
-    The optimizer and its state are on the server. The learning rate schedule advances by one step per M gradients used.
-    Losses are evaluated at the server's x̃.
+    The optimizer and its state are on the server. The learning-rate schedule advances by one step for every M gradients
+    that the server applies. Losses are evaluated at the server's x̃.
 
     Cost per step: one parameter vector in each direction, all through the server's link.
     Evidence: independent implementation read. sixin-zh/mpiT (c359666) has the same worker loop at a communication
@@ -45,7 +45,8 @@ class Downpour(Algorithm):
     arXiv:1511.05950; delay-adaptive: Mishchenko et al. 2022, arXiv:2206.07638.
 
     Attributes:
-        staleness_aware: Whether the server divides each step by the gradient's staleness, if that is above 1.
+        staleness_aware: Whether the server divides the learning rate by the staleness of each gradient. A staleness of
+            0 is treated as 1.
         delay_adaptive: Whether the server multiplies each step by M/max(M, staleness), which affects only gradients
             with a staleness above M. This key cannot be combined with `staleness_aware`.
     """

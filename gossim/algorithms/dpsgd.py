@@ -27,7 +27,7 @@ class DPSGD(Algorithm):
 
         algorithm: {name: dpsgd}
 
-    Use it as the baseline of synchronous gossip on the graph that `topology` gives; every round waits for the
+    Use it as the baseline of synchronous gossip on the graph that `topology` gives. Every round waits for the
     neighbours.
 
     - `order: combine_then_adapt`, as published: x_i ← Σ_j W_ij x_j − η ∇L^i(x_i). The parameters are sent while the
@@ -36,15 +36,17 @@ class DPSGD(Algorithm):
 
     A worker waits only for its neighbours, but they wait for theirs, so a delay spreads through the graph.
 
-    With `local_steps` H, each round starts with H − 1 steps without averaging. With adapt then combine, this is local
+    With H local steps per round, the first H − 1 steps involve no averaging. With adapt then combine, this is local
     D-SGD (Koloskova et al. 2020, arXiv:2003.10422).
 
-    With `timeout_s`, worker i finishes a round even if the message from neighbour j was lost, and adds the weight W_ij
-    to its own weight W_ii. The columns of that round's matrix then do not sum to 1, so the mean of all x_m changes.
+    With `timeout_s`, a worker can finish a round even if a neighbour's message was lost. It then uses its own
+    parameters in place of that neighbour's. The columns of that round's matrix then do not sum to 1, so the mean of all
+    x_m changes.
 
     `aggregate` replaces Σ_j W_ij x_j by a rule that resists faulty workers. `median` and `trimmed_mean` are taken in
-    each coordinate over the worker and its neighbours, and ignore W. `clipping` is x_i + Σ_j W_ij clip(x_j − x_i); with
-    adapt then combine, this is ClippedGossip (He, Karimireddy, Jaggi 2022, arXiv:2202.01545).
+    each coordinate over the worker and its neighbours, and ignore W. `clipping` computes x_i + Σ_j W_ij clip(x_j −
+    x_i), where clip limits the norm of a vector. With adapt then combine, this is ClippedGossip (He, Karimireddy, Jaggi
+    2022, arXiv:2202.01545).
 
     Invariant: averaging preserves the mean of all x_m, because W is doubly stochastic. Clipping also preserves the mean
     if W is symmetric, but `median` and `trimmed_mean` do not. With one worker, this is plain SGD.
@@ -56,8 +58,8 @@ class DPSGD(Algorithm):
     Attributes:
         order: Whether a worker averages while it computes its gradient and then takes the step (`combine_then_adapt`),
             or takes the step first and averages the results (`adapt_then_combine`).
-        aggregate: The rule that combines a worker's parameters with its neighbours': the `mean` weighted by W, or
-            `median`, `trimmed_mean` or `clipping`, which resist faulty workers.
+        aggregate: How a worker combines its own parameters with those of its neighbours. `mean` is the average with the
+            weights W. The alternatives `median`, `trimmed_mean` and `clipping` resist faulty workers.
     """
 
     family = "gossip"

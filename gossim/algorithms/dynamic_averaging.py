@@ -24,14 +24,16 @@ SMALLEST_NORM = 1e-30
 
 
 class DynamicAveraging(Algorithm):
-    """Federated dynamic averaging (FDA): workers average when a bound on their variance exceeds a threshold.
+    """Federated dynamic averaging (FDA): the workers average their models whenever these have drifted too far apart.
 
         algorithm: {name: dynamic_averaging, threshold: 0.5}
 
-    Use it to save bytes without choosing a fixed period of averaging; every step still waits for all workers. FDA needs
-    a `problem`, and a threshold on the scale of that problem's squared parameter distances.
+    Use it to reduce traffic without choosing how often to average. The workers still synchronize in every step. FDA
+    needs a `problem`, because it looks at the parameters. A suitable threshold depends on the model and the learning
+    rate.
 
-    With x the last average and Θ = `threshold`, each step is:
+    Let x be the last average, and Θ = `threshold`. The quantity H is an upper bound on the variance of the workers'
+    parameters. Each step is:
 
         x_m ← x_m − η ∇L^m(x_m)
         Δ_m = x_m − x
@@ -42,14 +44,13 @@ class DynamicAveraging(Algorithm):
     Computing H needs an all-reduce in every step. FDA therefore saves bytes, but every step still incurs the latency
     and waits for the slowest worker. Optimizer states are not averaged. With `compression`, x ← x + (1/M) Σ_j Q(Δ_j).
 
-    Until the next average, a worker that has recovered from a failure measures Δ_m from the parameters with which it
-    recovered.
+    After a failure, the recovered worker uses its parameters at the time of recovery in place of x, until the next
+    average.
 
-    Invariant: without compression, averaging preserves the mean x̄ of all x_m. Without failures, H is at least the
-    variance (1/M) Σ_m ‖x_m − x̄‖², which is therefore at most Θ after each step. With Θ = 0, this is local SGD with a
-    period of 1.
-    Cost per step: one collective of one number, or of two with `linear`. Each average costs one collective of a
-    parameter vector.
+    Invariant: without compression, averaging preserves the mean x̄ of all x_m. Without failures, the variance (1/M) Σ_m
+    ‖x_m − x̄‖² is at most Θ after each step. With Θ = 0, this is local SGD with a period of 1.
+    Cost per step: one collective that carries a single number (two numbers with `estimate: linear`). Each average costs
+    one collective of a parameter vector.
     Evidence: official code read. miketheologitis/FedL-Sync-FDA (b69536ff) has the same test and update for both values
     of `estimate`. `gossim reproduce dynamic_averaging` compares gossim's number of averages with that repository's
     logs.
@@ -60,8 +61,8 @@ class DynamicAveraging(Algorithm):
     Attributes:
         threshold: The threshold Θ, which is a squared parameter distance. The workers average when H, the bound on
             their variance, exceeds Θ.
-        estimate: How H bounds the variance: `naive` takes the mean squared drift, and `linear` subtracts the squared
-            mean drift along the last change of the average.
+        estimate: Which upper bound H is used. `naive` is the workers' mean squared distance from the last average.
+            `linear` is tighter: it discounts the common drift of all workers in the direction ξ.
         timeout_s: The time in seconds after which the workers continue without a failed one. They always wait for a
             worker that is only slow.
     """

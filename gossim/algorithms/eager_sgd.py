@@ -20,17 +20,17 @@ class EagerSGD(Algorithm):
 
         algorithm: {name: eager_sgd, trigger: majority}
 
-    Use it when step times vary from round to round and all workers should keep the same parameters; no worker may fail.
+    Use it when step times vary from round to round and all workers should keep the same parameters. No worker may fail.
 
-    In each round, all workers apply x ← x − η G, where G is the sum of the gradients that have arrived since the
-    previous round, divided by M.
+    A round is one partial all-reduce. It sums the gradients that have been finished since the previous round. All
+    workers then apply x ← x − η G, where G is this sum divided by M. The key `trigger` decides when a round starts:
 
     - `trigger: solo`: the first worker to finish its gradient starts the round.
     - `trigger: majority`: a worker chosen at random for each round starts that round when it has finished its gradient.
       On average, half of the workers have finished by then.
 
-    Waiting workers continue when the round ends. A worker that is still computing also applies the step, and its stale
-    gradient is included in the next round.
+    A worker that has finished its gradient waits until the round ends. A worker that is still computing also applies
+    the step, and its stale gradient is included in the next round.
 
     Invariant: all x_m are equal, so the consensus distance is 0. With one worker, this is plain SGD.
     Cost per round: one collective.

@@ -12,7 +12,7 @@ class EASGD(Algorithm):
 
         algorithm: {name: easgd, period: 10, moving_rate: 0.1}
 
-    Use it to let workers explore around a central model, with which they communicate only every τ steps; it needs a
+    Use it to let workers explore around a central model, with which they communicate only every τ steps. It needs a
     server.
 
     With the central model x̃, τ = `period`, ρ = `moving_rate` and `order: published`, each step is:
@@ -21,11 +21,13 @@ class EASGD(Algorithm):
         if τ divides the worker's step count:  x_m ← x_m − ρ (x − x̃);  x̃ ← x̃ + ρ (x − x̃)
         x_m ← x_m − η ∇L^m(x)
 
-    The gradient is thus evaluated before the elastic update. With `order: move_first`, a worker takes τ steps
-    x_m ← x_m − η ∇L^m(x_m), applies the elastic update, and only then evaluates the next gradient.
+    The second line is the elastic update. The gradient is evaluated at x, the parameters from before this update. With
+    `order: move_first`, a worker takes τ steps x_m ← x_m − η ∇L^m(x_m), applies the elastic update, and only then
+    evaluates the next gradient.
 
-    The worker sends x_m and waits. The server replies with x̃ and then updates x̃. With `order: published`, this
-    exchange also happens before the first step, when all parameters are equal. Losses are evaluated at the server's x̃.
+    The worker sends x_m and waits. The server replies with the old x̃, and then updates its own copy. With `order:
+    published`, this exchange also happens before the first step, when all parameters are equal. Losses are evaluated at
+    the server's x̃.
 
     Invariant: communication preserves x̃ + Σ x_m, including messages in flight, because the elastic force is symmetric.
     If a reply is lost or arrives after `timeout_s`, only the server is updated.
@@ -36,10 +38,12 @@ class EASGD(Algorithm):
     Source: Zhang, Choromanska, LeCun 2015, arXiv:1412.6651, algorithm 1 (which writes ηρ for ρ, and suggests 0.9/M).
 
     Attributes:
-        period: The number τ of local steps between two elastic updates, or a number of epochs, such as `2 epochs`.
-        moving_rate: The fraction ρ of their difference by which a worker and the central model move towards each other.
-        order: Where the gradient that follows an elastic update is evaluated: at the parameters before that update with
-            `published`, or after it with `move_first`.
+        period: The number τ of local steps between two elastic updates. You can also give it in epochs, as in `2
+            epochs`.
+        moving_rate: How far a worker and the central model move towards each other, as a fraction ρ of the distance
+            between them.
+        order: The order of the gradient and the elastic update. With `published`, the gradient is evaluated before the
+            elastic update moves the parameters. With `move_first`, it is evaluated afterwards.
     """
 
     family = "server"

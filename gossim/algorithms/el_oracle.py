@@ -11,7 +11,7 @@ class ELOracle(Algorithm):
 
         algorithm: {name: el_oracle, degree: 2}
 
-    Use it to compare a graph that changes in every round with a fixed one; any two workers must be able to communicate,
+    Use it to compare a graph that changes in every round with a fixed one. Any two workers must be able to communicate,
     and every round waits for the neighbours.
 
     Each step is:
@@ -20,8 +20,9 @@ class ELOracle(Algorithm):
         send x_i to the s neighbours
         x_i ← (x_i + Σ_j x_j)/(s + 1)
 
-    Here s = `degree`. `topology` is ignored: this is `dpsgd` with `order: adapt_then_combine` on `redrawn_regular`.
-    Agreeing on the graph takes no time. With `local_steps` H, workers send and average after every H-th step.
+    Here s = `degree`. The scenario's `topology` is ignored. The algorithm equals `dpsgd` with `order:
+    adapt_then_combine` on the topology `redrawn_regular`. Agreeing on the graph takes no time. With `local_steps: H`,
+    workers send and average after every H-th step.
 
     Invariant: averaging preserves the mean of all x_m, unlike in `epidemic`. With one worker, this is plain SGD.
     Cost per step: s parameter vectors sent, and s received.
@@ -32,8 +33,8 @@ class ELOracle(Algorithm):
     Source: De Vos et al. 2023, arXiv:2310.01972, algorithm 1.
 
     Attributes:
-        degree: The number s of neighbours of each worker in each round. By default, it is ⌈log₂ M⌉, plus one if both
-            ⌈log₂ M⌉ and M are odd.
+        degree: The number s of neighbours of each worker in each round. The default is ⌈log₂ M⌉. It is raised by one if
+            no regular graph has that degree.
     """
 
     family = "gossip"

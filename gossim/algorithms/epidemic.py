@@ -7,13 +7,13 @@ from gossim.schema import Count, Period
 
 
 class Epidemic(Algorithm):
-    """Epidemic learning: after each step, a worker sends its parameters to k random peers and averages them with the
-    parameters it has received.
+    """Epidemic learning: after each step, a worker sends its parameters to k random peers, and averages with whatever
+    it has received.
 
         algorithm: {name: epidemic, peers: 2}
 
-    Use it for gossip that needs no waiting, no mixing weights and no coordination, if the mean of the parameters need
-    not be preserved exactly.
+    Use it as the simplest asynchronous gossip, with no waiting, mixing weights or coordination. In return, averaging
+    does not exactly preserve the mean of the parameters.
 
     With k = `peers`:
 
@@ -22,7 +22,7 @@ class Epidemic(Algorithm):
         x_i ← mean of x_i and all x received since the previous average
 
     Workers never wait. The mean of all x_m is preserved only in expectation, because the number of vectors in each
-    average is random. With `local_steps` H, workers send and average after every H-th step.
+    average is random. With `local_steps: H`, workers send and average after every H-th step.
 
     Cost per step: k parameter vectors.
     Evidence: official code read. EL-Local in sacs-epfl/decentralizepy (a5d46be) also sends to k random peers and takes

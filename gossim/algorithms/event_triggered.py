@@ -23,8 +23,8 @@ class EventTriggered(Algorithm):
 
         algorithm: {name: event_triggered, threshold: 0.5, consensus_step: 0.5}
 
-    Use it to send less often as the parameters settle; it needs a fixed graph, and a threshold on the scale of the
-    problem's parameter distances.
+    Use it to send less often as the parameters settle. It needs a fixed graph. A suitable threshold depends on the
+    model and the learning rate.
 
     Each worker starts by sending its neighbours a copy x̂_i = x_i of its parameters. Workers never wait. With
     θ = `threshold`, d = `threshold_decay` and γ = `consensus_step`, a worker's k-th step is:
@@ -33,19 +33,19 @@ class EventTriggered(Algorithm):
         if ‖x_i − x̂_i‖ > θ/k^d:  x̂_i ← x_i, and send it to the neighbours
 
     x̂_j is the newest copy that worker i has received from neighbour j by the time it finishes its gradient. If worker
-    i has no copy from a neighbour, that neighbour is left out of the sum. This also applies after worker i has failed
-    and lost its copies. If neighbour j fails, its last copy x̂_j stays in the sum with the same weight. With
-    `local_steps` H, only every H-th step includes the sum over the neighbours and the threshold test.
+    i has no copy from a neighbour, that neighbour is left out of the sum. A worker that fails loses all its copies, and
+    recovers without them. If neighbour j fails, its last copy x̂_j stays in the sum with the same weight. With
+    `local_steps: H`, only every H-th step includes the sum over the neighbours and the threshold test.
 
     With `send_probability` instead of `threshold`, a worker broadcasts at random. This is a control experiment that
     shows what the threshold test adds. With random broadcasts, nothing bounds the age of a copy, so a smaller
     probability needs a smaller γ, or the workers diverge.
 
     Invariant: after each test, ‖x_i − x̂_i‖ ≤ θ/k^d, under any latency and message loss. Averaging preserves the mean
-    of all x_m if all steps end together and every message arrives within a step. If also θ = 0 and γ = 1, this is
-    D-PSGD. With unequal step times, a longer latency, lost messages or failures, the mean moves. A lost message that
-    the network does not resend leaves the receiver with an outdated copy. The workers can then settle on different
-    parameters.
+    of all x_m under two conditions: all workers finish their steps at the same times, and every message arrives within
+    one step. Under these conditions, θ = 0 and γ = 1 give D-PSGD. Unequal step times, slower messages, lost messages
+    and failures all shift the mean. A lost message that the network does not resend leaves the receiver with an
+    outdated copy. The workers can then settle on different parameters.
     Cost: one parameter vector to each neighbour per broadcast. A worker stores x̂_i and one vector per neighbour.
     Evidence: independent implementation read. SPARQ-SGD in OscarYau525/FSPDA (7268e8f, `pcode/optim/sparq_sgd.py`) also
     tests ‖x_i − x̂_i‖ after the gradient step, and has the same consensus term.
@@ -55,13 +55,13 @@ class EventTriggered(Algorithm):
     Source: Singh, Data, George, Diggavi 2019 (SPARQ-SGD), arXiv:1910.14280.
 
     Attributes:
-        threshold: A worker broadcasts its parameters again when they are more than this distance θ from those it last
+        threshold: A worker broadcasts its parameters when they have moved by more than this distance θ since its last
             broadcast. Give either this key or `send_probability`.
         threshold_decay: The exponent d with which the threshold shrinks to θ/k^d in step k; 0 keeps it constant.
         consensus_step: The step size γ with which a worker moves towards its neighbours' copies.
         send_probability: The probability that a worker broadcasts after an averaging step, in place of the test with
             `threshold`.
-        local_steps: The number H of steps for each averaging and test of the trigger, or a number of epochs, such as
+        local_steps: A worker averages and tests the threshold once every H steps. You can also give H in epochs, as in
             `2 epochs`.
     """
 

@@ -11,8 +11,8 @@ class ExactDiffusion(Algorithm):
 
         algorithm: {name: exact_diffusion}
 
-    Use it for gossip when the workers' data differ and W does not meet the condition of `d2`; it needs a fixed
-    undirected graph, and tolerates neither failures nor lost messages.
+    Use it for gossip when the workers' data differ, and W has an eigenvalue that is too negative for `d2`. It needs a
+    fixed undirected graph, and tolerates neither failures nor lost messages.
 
     With ψ = x⁰ initially:
 
@@ -28,10 +28,10 @@ class ExactDiffusion(Algorithm):
     Source: Yuan, Ying, Zhao, Sayed 2019, arXiv:1702.05122, algorithm 1.
 
     Attributes:
-        local_steps: The number H of steps in each round, or a number of epochs, such as `2 epochs`. After each step,
-            1/H of the correction x − ψ is added.
-        timeout_s: The interval in seconds at which a waiting worker checks for failures and lost messages. Exact
-            diffusion tolerates neither, even with a timeout.
+        local_steps: The number H of steps in each round. You can also give it in epochs, as in `2 epochs`. After each
+            step, 1/H of the correction x − ψ is added.
+        timeout_s: A timeout in seconds, which has no practical use here, because a timeout only detects failures and
+            lost messages. Exact diffusion tolerates neither, even with a timeout.
     """
 
     family = "gossip"

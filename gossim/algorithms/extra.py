@@ -13,17 +13,18 @@ class EXTRA(Algorithm):
 
         algorithm: {name: extra}
 
-    Use it for gossip when the workers' data differ, with messages that travel during the computation; it needs a fixed
+    Use it for gossip when the workers' data differ, and communication should overlap with computation. It needs a fixed
     undirected graph, and tolerates neither failures nor lost messages.
 
-    For three successive iterates x, x⁺ and x⁺⁺:
+    The first step is that of D-PSGD. Each later iterate x⁺⁺ follows from the two previous iterates x and x⁺, and from
+    their gradients g and g⁺:
 
         x¹ = W x⁰ − η g⁰
         x⁺⁺ = (I + W) x⁺ − ½(I + W) x − η (g⁺ − g)
 
     Here −ηg stands for the optimizer's step. W must be symmetric. The parameters are sent while the gradient is
-    computed. With `local_steps` H, x is sent before the H steps, and 1/H of EXTRA's correction to D-PSGD is added after
-    each step.
+    computed. With H local steps, x is sent before the first step. The update differs from that of D-PSGD by a
+    correction term, and the worker adds 1/H of this term after each step.
 
     Invariant: the mean x̄ changes only by the mean optimizer step. On a noise-free quadratic, the method converges to
     the exact optimum, unlike D-PSGD. With one worker, this is plain SGD.
@@ -32,8 +33,8 @@ class EXTRA(Algorithm):
     Source: Shi, Ling, Wu, Yin 2015, arXiv:1404.6264, algorithm 1 with W̃ = (I + W)/2.
 
     Attributes:
-        timeout_s: The interval in seconds at which a waiting worker checks for failures and lost messages. EXTRA
-            tolerates neither, even with a timeout.
+        timeout_s: A timeout in seconds, which has no practical use here, because a timeout only detects failures and
+            lost messages. EXTRA tolerates neither, even with a timeout.
     """
 
     family = "gossip"

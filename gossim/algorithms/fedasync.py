@@ -7,14 +7,15 @@ from gossim.schema import Count, Index, NonNegative, Period, SomeProbability, Ti
 
 
 class FedAsync(Algorithm):
-    """FedAsync: a server mixes in each worker's parameters on arrival, with a weight that decreases with their
-    staleness.
+    """FedAsync: whenever a worker's parameters arrive, a server averages them into its model. Stale parameters get less
+    weight.
 
         algorithm: {name: fedasync, local_steps: 10}
 
-    Use it for federated learning in which every client's result is applied on arrival; it needs a server.
+    Use it for federated learning in which every client's result is applied on arrival. It needs a server.
 
-    Worker: take `local_steps` optimizer steps from the server's x to reach y, send y, and receive the server's new x.
+    Worker: start at the server's x, and take `local_steps` optimizer steps. Send the result y, and receive the server's
+    new x.
     Server: x ← (1 − α_τ) x + α_τ y, where α_τ = α s(τ) and α = `mixing_rate`. The staleness τ is the number of server
     updates since the server sent x to that worker.
 
@@ -24,10 +25,10 @@ class FedAsync(Algorithm):
     - `hinge`: s = 1 for τ ≤ b, and 1/(a (τ − b) + 1) otherwise.
     - `constant`: s = 1.
 
-    `clients_per_round` is the concurrency: only that many workers train at a time, and after each update, the server's
-    x goes to a random idle worker instead of the sender.
+    `clients_per_round` limits how many workers train at the same time. After each update, the server then sends its x
+    to a random idle worker, instead of replying to the worker that sent the update.
 
-    Losses are evaluated at the server's x. With one worker, this is plain SGD.
+    Losses are evaluated at the server's x. A run with a single worker has no server, and is plain SGD.
 
     Cost: one parameter vector in each direction every `local_steps` steps, all through the server's link.
     Evidence: official code read. xcgoner/async_fl (912ecf3) has the same three staleness functions.
@@ -42,8 +43,9 @@ class FedAsync(Algorithm):
         a: The constant a of the staleness function: the exponent of `polynomial`, or the slope of `hinge`.
         b: The staleness b, in server updates, up to which `hinge` gives the full weight.
         clients_per_round: The number of workers that train at the same time. By default, all do.
-        timeout_s: The maximum time in seconds that a worker waits for the server's reply. With `clients_per_round`,
-            this key is the interval at which the server replaces failed clients.
+        timeout_s: The maximum time in seconds that a worker waits for the server's reply. If you set
+            `clients_per_round`, the timeout instead says how often the server checks for failed clients and replaces
+            them.
     """
 
     family = "local steps"

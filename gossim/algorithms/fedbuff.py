@@ -17,27 +17,27 @@ from gossim.schema import Count, Period, Positive, Timeout
 
 
 class FedBuff(Algorithm):
-    """FedBuff: workers send the update from several local steps to a server, which buffers K updates before it applies
-    them.
+    """FedBuff: each worker takes several local steps, and sends its update to a server. The server applies the updates
+    in groups of K.
 
         algorithm: {name: fedbuff, local_steps: 10, buffer: 4}
 
-    Use it for federated learning with clients of unequal speed, whose updates are applied in groups; it needs a server.
+    Use it for federated learning with clients of unequal speed, whose updates are applied in groups. It needs a server.
 
-    Worker: take Q = `local_steps` optimizer steps from the server's x to reach y, send Δ = x − y, and receive the
-    server's new x.
-    Server: buffer ← buffer + s(τ) Δ, where the staleness τ is the number of server steps since the server sent x to
-    that worker. After K = `buffer` updates, x ← x − η_g buffer/K, where η_g = `server_rate`.
+    Worker: start at the server's x, and take H = `local_steps` optimizer steps. Let y be the result. Send Δ = x − y,
+    and receive the server's new x.
+    Server: add s(τ) Δ to a sum S. The staleness τ is the number of server steps since the server sent x to that worker.
+    After K = `buffer` updates, set x ← x − η_g S/K and reset S, where η_g = `server_rate`.
 
     s(τ) = 1/√(1 + τ), or 1 with `staleness_weight: none`.
 
-    `clients_per_round` is the concurrency: only that many workers train at a time, and after each update, the server's
-    x goes to a random idle worker instead of the sender.
+    `clients_per_round` limits how many workers train at the same time. After each update, the server then sends its x
+    to a random idle worker, instead of replying to the worker that sent the update.
 
-    Losses are evaluated at the server's x. With K = Q = η_g = 1 and no staleness weight, this is `downpour`. With one
-    worker, this is plain SGD.
+    Losses are evaluated at the server's x. With K = H = η_g = 1, plain SGD and no staleness weight, this is `downpour`.
+    A run with a single worker has no server, and is plain SGD.
 
-    Cost: one parameter vector in each direction every Q steps, all through the server's link.
+    Cost: one parameter vector in each direction every H steps, all through the server's link.
     Evidence: official code read. facebookresearch/FLSim (7311f2d), to which the paper's first author contributes, has
     the same buffer and polynomial staleness weight.
     Differences: by default, FLSim sums the K updates instead of averaging them, so set `server_rate` to K times FLSim's
@@ -46,8 +46,8 @@ class FedBuff(Algorithm):
     Source: Nguyen et al. 2021, arXiv:2106.06639, algorithm 1.
 
     Attributes:
-        local_steps: The number Q of optimizer steps for each update that a worker sends, or a number of epochs, such as
-            `2 epochs`.
+        local_steps: The number H of optimizer steps that a worker takes for each update. You can also give it in
+            epochs, as in `2 epochs`.
         buffer: The number K of updates that the server collects for each of its steps.
         server_rate: The learning rate η_g with which the server applies the mean of the buffered updates.
         staleness_weight: The weight s of an update with the staleness τ: 1/√(1 + τ) with `square_root`, or 1 with
@@ -55,8 +55,9 @@ class FedBuff(Algorithm):
         clients_per_round: The number of workers that train at the same time. By default, all do.
         compression: The compression of the updates Δ that the workers send. `gossim list compressions` shows the
             choices.
-        timeout_s: The maximum time in seconds that a worker waits for the server's reply. With `clients_per_round`,
-            this key is the interval at which the server replaces failed clients.
+        timeout_s: The maximum time in seconds that a worker waits for the server's reply. If you set
+            `clients_per_round`, the timeout instead says how often the server checks for failed clients and replaces
+            them.
     """
 
     family = "local steps"

@@ -7,13 +7,13 @@ from gossim.schema import Period, Probability, Timeout
 
 
 class GoSGDPull(Algorithm):
-    """GoSGD, pull variant: with probability p, a worker requests a random peer's parameters and half of its mixing
-    weight.
+    """GoSGD, pull variant: with probability p, a worker fetches a random peer's parameters, and takes half of that
+    peer's mixing weight.
 
         algorithm: {name: gosgd_pull, pull_probability: 0.05}
 
-    Use it for asynchronous gossip in which the receiver starts each exchange; the receiver waits for a round trip, so
-    set `timeout_s` if workers can fail or replies can be lost.
+    Use it for asynchronous gossip in which each worker fetches parameters when it wants them. A worker waits for each
+    reply, so set `timeout_s` if workers can fail or replies can be lost.
 
     After each step, with probability p = `pull_probability`, worker i chooses a peer j:
 
@@ -23,7 +23,7 @@ class GoSGDPull(Algorithm):
 
     Worker j replies immediately, even while it computes. Worker i waits for the reply, for at most `timeout_s` if that
     key is set. If the reply arrives after the timeout, worker i merges the reply before computing its next gradient.
-    With `local_steps` H, a worker can pull only after every H-th step.
+    With `local_steps: H`, a worker can pull only after every H-th step.
 
     Invariant: the mixing weights α sum to 1, and communication preserves Σ α_m x_m. Both sums include messages in
     flight. With `compression`, Σ α_m x_m is preserved only in expectation.
@@ -36,7 +36,8 @@ class GoSGDPull(Algorithm):
     Attributes:
         pull_probability: The probability p that a worker pulls from a random peer after a step, or after every H-th
             step with `local_steps`.
-        local_steps: The number H of steps between two chances to pull, or a number of epochs, such as `2 epochs`.
+        local_steps: The number H of steps between two chances to pull. You can also give it in epochs, as in `2
+            epochs`.
     """
 
     family = "gossip"

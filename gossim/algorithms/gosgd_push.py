@@ -11,8 +11,8 @@ class GoSGDPush(Algorithm):
 
         algorithm: {name: gosgd_push, push_probability: 0.05}
 
-    Use it when no worker should ever wait, as with stragglers; it needs no server, and p trades traffic against the
-    consensus distance.
+    Use it when no worker should ever wait, as with stragglers. It does not use a server. A larger p keeps the workers
+    closer together, but causes more traffic.
 
     After each step, with probability p = `push_probability`, worker s halves α_s and sends (x_s, α_s) to a peer r,
     which merges the message before its next gradient:
@@ -20,7 +20,7 @@ class GoSGDPush(Algorithm):
         x_r ← (α_r x_r + α_s x_s) / (α_r + α_s)
         α_r ← α_r + α_s
 
-    Workers never wait. With `local_steps` H, they send and merge only after every H-th step.
+    Workers never wait. With `local_steps: H`, they send and merge only after every H-th step.
 
     Invariant: the mixing weights α sum to 1, and communication preserves Σ α_m x_m. Both sums include messages in
     flight. With `compression`, Σ α_m x_m is preserved only in expectation.
@@ -33,7 +33,7 @@ class GoSGDPush(Algorithm):
     Attributes:
         push_probability: The probability p that a worker sends to a random peer after a step, or after every H-th step
             with `local_steps`.
-        local_steps: The number H of steps between two chances to send and merge, or a number of epochs, such as
+        local_steps: The number H of steps between two chances to send and merge. You can also give it in epochs, as in
             `2 epochs`.
     """
 

@@ -12,7 +12,7 @@ class GossipPGA(Algorithm):
         algorithm: {name: gossip_pga, period: 10}
         topology: ring
 
-    Use it when gossip on a sparse graph mixes too slowly and an occasional all-reduce is affordable; that all-reduce
+    Use it when gossip on a sparse graph mixes too slowly and an occasional all-reduce is affordable. That all-reduce
     waits for all workers.
 
     Each step is:
@@ -31,8 +31,9 @@ class GossipPGA(Algorithm):
     Source: Chen et al. 2021, arXiv:2105.09080, algorithm 1.
 
     Attributes:
-        period: The number H of rounds from one global average to the next, or a number of epochs, such as `2 epochs`.
-        local_steps: The number of steps in each round, or a number of epochs, such as `2 epochs`.
+        period: The number H of rounds from one global average to the next. You can also give it in epochs, as in `2
+            epochs`.
+        local_steps: The number of steps in each round. You can also give it in epochs, as in `2 epochs`.
     """
 
     family = "gossip"

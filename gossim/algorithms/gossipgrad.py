@@ -14,7 +14,7 @@ class GossipGraD(Algorithm):
 
         algorithm: {name: gossipgrad}
 
-    Use it for synchronous gossip with one message per worker and step; any two workers must be able to communicate.
+    Use it for synchronous gossip with one message per worker and step. Any two workers must be able to communicate.
 
     Each step is:
 
@@ -22,16 +22,16 @@ class GossipGraD(Algorithm):
         send x_i to one worker, and receive x_j from another
         x_i ← ½ (x_i + x_j)
 
-    The workers are arranged in a ring. In step t, each sends to the worker 2^(t mod ⌈log₂ M⌉) positions ahead. The ring
-    is reshuffled every ⌈log₂ M⌉ steps. `topology` is ignored. With `local_steps` H, workers send after every H-th step,
-    and t counts these exchanges.
+    The workers are arranged in a ring. In step t, each worker sends to the worker that is d positions ahead, where d =
+    2^(t mod ⌈log₂ M⌉). The ring is reshuffled every ⌈log₂ M⌉ steps. `topology` is ignored. With `local_steps: H`,
+    workers send after every H-th step, and t counts these exchanges.
 
-    Invariant: averaging preserves the mean of all x_m. If M is a power of two, ⌈log₂ M⌉ exchanges compute the exact
-    mean. With one worker, this is plain SGD.
+    Invariant: averaging preserves the mean of all x_m. If M is a power of two, the exchanges between two reshuffles
+    compute the exact mean. With one worker, this is plain SGD.
     Cost per step: one parameter vector to one worker.
     Evidence: independent implementation read. pytorch/torchdistx (9c1b9f5) has the same partners, weight of ½ and
-    reshuffling period. That code does not confirm that parameters are what is averaged; gossim's averaging of
-    parameters was implemented from memory.
+    reshuffling period. gossim averages parameters, as we recall from the paper, but that code does not confirm this
+    choice.
     Differences: torchdistx averages gradients instead of parameters, and cycles through M fixed orders of the workers.
     gossim omits the paper's rotation of training samples among workers.
     Source: Daily et al. 2018, arXiv:1803.05880, dissemination with rotating partners.

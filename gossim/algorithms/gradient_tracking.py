@@ -12,7 +12,7 @@ class GradientTracking(Algorithm):
 
         algorithm: {name: gradient_tracking}
 
-    Use it for gossip when the workers' data differ, even if the graph changes over time; it sends twice as much as
+    Use it for gossip when the workers' data differ, even if the graph changes over time. It sends twice as much as
     `dpsgd`, and tolerates neither failures nor lost messages.
 
     With y_i = ∇L^i(x_i) initially:
@@ -21,10 +21,10 @@ class GradientTracking(Algorithm):
         y_i ← Σ_j W_ij y_j + ∇L^i(x_i, new) − ∇L^i(x_i, old)
 
     This is `order: combine_then_adapt`. With `adapt_then_combine`, the first line is x_i ← Σ_j W_ij (x_j − η y_j),
-    which is often stable at larger learning rates. The two gradients use different minibatches, as in stochastic
-    gradient tracking (Pu and Nedić 2021, arXiv:1805.11454). With `local_steps` H, W is the identity except in every
-    H-th step. That variant is gradient tracking with local updates (GTA-1 in Berahas, Bollapragada, Gupta 2023,
-    arXiv:2303.14289).
+    which is often stable at larger learning rates. The new and the old gradient in the second line use different
+    minibatches, as in stochastic gradient tracking (Pu and Nedić 2021, arXiv:1805.11454). With `local_steps: H`, W is
+    the identity except in every H-th step. That variant is gradient tracking with local updates (GTA-1 in Berahas,
+    Bollapragada, Gupta 2023, arXiv:2303.14289).
 
     Invariant: averaging preserves the means of x and y, and Σ y_m equals the sum of the workers' latest gradients.
     Cost per step: two parameter vectors to each neighbour.
@@ -36,10 +36,10 @@ class GradientTracking(Algorithm):
     Source: Nedić, Olshevsky, Shi 2017, arXiv:1607.03218, algorithm 1.
 
     Attributes:
-        order: Whether a worker averages x before it takes the step along y (`combine_then_adapt`), or after it
-            (`adapt_then_combine`).
-        timeout_s: The interval in seconds at which a waiting worker checks for failures and lost messages. Gradient
-            tracking tolerates neither, even with a timeout.
+        order: With `combine_then_adapt`, a worker first averages x, and then takes the step along y. With
+            `adapt_then_combine`, it takes the step first.
+        timeout_s: A timeout in seconds, which has no practical use here, because a timeout only detects failures and
+            lost messages. Gradient tracking tolerates neither, even with a timeout.
     """
 
     family = "gossip"

@@ -11,7 +11,7 @@ class Hierarchical(Algorithm):
 
         algorithm: {name: hierarchical, group_size: 4, push_probability: 0.05}
 
-    Use it for machines with several GPUs, or for several sites; the workers that share fast links must have consecutive
+    Use it for machines with several GPUs, or for several sites. The workers that share fast links must have consecutive
     indices.
 
     A group has g = `group_size` consecutive workers (0 to g − 1, g to 2g − 1, …). After each step, the members of a
@@ -19,11 +19,12 @@ class Hierarchical(Algorithm):
     unweighted mean of the members' α. Next, with probability p = `push_probability`, each worker halves its α and sends
     (x, α) to a random worker in another group. The receiver merges the message as in `gosgd_push`.
 
-    With `local_steps` H, each round starts with H − 1 steps without averaging.
+    With H local steps per round, the first H − 1 steps involve no averaging.
 
     Invariant: the mixing weights α sum to 1, and communication preserves Σ α_m x_m. Both sums include messages in
-    flight. With `compression`, Σ α_m x_m is preserved only in expectation. With `collective.barrier: false`, the
-    invariant holds only between collectives, because members receive the mean of α before the mean of x.
+    flight. With `compression`, Σ α_m x_m is preserved only in expectation. If the group's all-reduce has no barrier
+    (`collective.barrier: false`), the members receive their new α before their new x. The invariant then holds only
+    while no all-reduce is in progress.
     Cost per step: one collective within the group, and on average p parameter vectors to other groups.
     Evidence: own design. This combination is gossim's own.
     Source: no known publication; it combines `local_sgd` and `gosgd_push`.

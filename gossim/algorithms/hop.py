@@ -7,24 +7,25 @@ from gossim.schema import Count, Index, Period, Timeout
 
 
 class Hop(Algorithm):
-    """Hop: D-PSGD in which a worker skips its `backup` slowest neighbours, but stays within a bounded number of rounds
-    of every neighbour.
+    """Hop: D-PSGD in which a worker does not wait for its slowest neighbours, but may get only a few rounds ahead of
+    them.
 
         algorithm: {name: hop, backup: 1, gap: 4}
 
-    Use it for gossip in rounds when workers are slow only at times; it needs a fixed undirected graph. A worker that is
-    always slow still sets the pace.
+    Use it for synchronous gossip when workers have occasional slowdowns. It needs a fixed undirected graph. A worker
+    that is always slow still sets the pace.
 
-    In round r, worker i sends x_i and computes g = ∇L^i(x_i). Once at most `backup` of its neighbours' messages are
-    missing, the worker averages its own x_i and the received x_j:
+    In round r, worker i sends x_i and computes g = ∇L^i(x_i). It then waits for its neighbours' messages, except for
+    the last few. The key `backup` says how many messages may be missing. The worker averages its own x_i and the
+    received x_j:
 
         x_i ← Σ_j W_ij x_j / Σ_j W_ij − η g
 
-    The worker starts round r + 1 when all neighbours have started round r + 1 − k, where k = `gap`.
+    A worker does not start a round that would put it more than k = `gap` rounds ahead of a neighbour.
 
     The average also includes any message that arrives at the same instant as the last required message. Later messages
-    of that round are discarded, but still tell the worker which round their sender has reached. With `local_steps` H,
-    each round starts with H − 1 steps without averaging.
+    of that round are discarded, but still tell the worker which round their sender has reached. With H local steps per
+    round, the first H − 1 steps involve no averaging.
 
     Invariant: neighbours are at most k rounds apart. With `backup: 0`, this is `dpsgd` (combine then adapt). With one
     worker, this is plain SGD.

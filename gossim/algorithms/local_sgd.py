@@ -28,7 +28,7 @@ class LocalSGD(Algorithm):
 
         algorithm: {name: local_sgd, period: 10}
 
-    Use it as the baseline for communicating less often, and for federated averaging; without `timeout_s`, every average
+    Use it as the baseline for communicating less often, and for federated averaging. Without `timeout_s`, every average
     waits for all workers that take part.
 
     With τ = `period`:
@@ -44,9 +44,9 @@ class LocalSGD(Algorithm):
     With μ = `proximal_mu`, each worker adds (μ/2) ‖x_m − x‖² to its loss, where x is the previous mean. This is FedProx
     (arXiv:1812.06127).
 
-    With `delayed_average`, the workers keep computing while they average, and apply each average one period late:
-    x_m ← x_m + (1/M) Σ_j s_j − s_m, where s_m is x_m at the start of the period. The workers' parameters then never
-    agree exactly.
+    With `delayed_average`, the workers keep computing during the all-reduce, and apply its result one period late. Let
+    s_m be the parameters that worker m contributed. One period later, the worker sets x_m ← x_m + (1/M) Σ_j s_j − s_m.
+    The workers' parameters then never agree exactly.
 
     With `compression`, each worker sends Q(x_m − x) to all others, where Q is the compressor and x is the previous
     mean. The new mean is x + (1/M) Σ_j Q(x_j − x). With `error_feedback: 1`, this is Qsparse-local-SGD
@@ -55,16 +55,17 @@ class LocalSGD(Algorithm):
     With K = `clients_per_round`, a server sends its x to K random workers in each round, and replaces x by the mean of
     their results. The other workers sit out that round. Losses are then evaluated at the server's x.
 
-    Invariant: without compression, averaging preserves the mean of all x_m. With τ = 1 and without `delayed_average`,
-    this is synchronous SGD.
-    Cost: one collective every τ steps; with `clients_per_round`, one parameter vector to and from each client instead.
+    Invariant: without compression, averaging preserves the mean of all x_m. With τ = 1 and plain SGD, the algorithm
+    equals synchronous SGD, unless you use `delayed_average`.
+    Cost: one collective every τ steps. With `clients_per_round`, each selected worker instead receives and sends one
+    parameter vector per round.
     Evidence: independent implementation run. The iterates match PyTorch's `PeriodicModelAverager` with
     `warmup_steps` = τ − 1. Qsparse-local-SGD was implemented from memory and is unchecked against a source.
     Differences: unlike in FedAvg, all workers take part in every round by default.
     Source: Blot et al. 2018 (PerSyn), arXiv:1804.01852; McMahan et al. 2017, arXiv:1602.05629.
 
     Attributes:
-        period: The number τ of local steps between two averages, or a number of epochs, such as `10 epochs`.
+        period: The number τ of local steps between two averages. You can also give it in epochs, as in `10 epochs`.
         reset_optimizer: Whether each round starts with a fresh optimizer state, such as a momentum of zero.
         proximal_mu: The weight μ of FedProx's proximal term; 0 disables it.
         clients_per_round: The number K of workers that a server selects in each round. By default, all workers take

@@ -22,16 +22,18 @@ class Moshpit(Algorithm):
 
         algorithm: {name: moshpit, group_size: 2}
 
-    Use it when the workers are too many or too unreliable for one all-reduce; it needs `timeout_s` to continue without
-    a failed member.
+    Use it when the workers are too many or too unreliable for one all-reduce. If workers can fail, set `timeout_s`, so
+    that a group continues without a failed worker.
 
-    The workers occupy cells of the smallest grid with side g = `group_size` that has room for them. The coordinates of
-    a cell are the d digits of its number in base g. In round r, after τ = `period` steps, workers whose cells differ
-    only in digit r mod d average their parameters. If M = g^d, then d rounds of averaging, with no training between
-    them, compute the exact mean. `timeout_s` excludes failed workers from an average.
+    The workers are placed on a d-dimensional grid with the side length g = `group_size`. The dimension d is the
+    smallest for which the grid has at least M cells. In each round, the workers take τ = `period` steps. They then
+    average along one axis of the grid, in groups of up to g workers. Round r uses the axis r mod d. If M = g^d, then d
+    rounds of averaging, with no training between them, compute the exact mean. `timeout_s` excludes failed workers from
+    an average.
 
-    - `cells: in_order`: worker m has cell m. This often averages faster than the published form.
-    - `cells: random`, as published: the workers have distinct random cells, which are drawn once per seed.
+    - With `cells: in_order`, the workers fill the grid in order. This often needs fewer rounds than random cells.
+    - With `cells: random`, each worker gets a different random cell, as in the paper. The cells are drawn once per
+      seed.
 
     Invariant: averaging preserves the mean of all x_m.
     Cost: one collective among g workers every τ steps.
@@ -44,7 +46,7 @@ class Moshpit(Algorithm):
 
     Attributes:
         group_size: The side g of the grid, which is the maximum number of workers in a group.
-        period: The number τ of local steps between two averages, or a number of epochs, such as `2 epochs`.
+        period: The number τ of local steps between two averages. You can also give it in epochs, as in `2 epochs`.
         cells: How the workers are placed on the grid: `in_order` gives worker m cell m, and `random` draws distinct
             cells once per seed.
         sit_out_probability: The probability that a worker skips the average of a round. It still takes its steps, and

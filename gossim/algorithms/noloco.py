@@ -8,15 +8,15 @@ from gossim.schema import Fraction01, GroupSize, NonNegative, Period, Timeout
 
 
 class NoLoCo(Algorithm):
-    """NoLoCo: DiLoCo without an all-reduce, in which random pairs of workers take the outer step and move towards each
-    other.
+    """NoLoCo: a variant of DiLoCo in which each worker synchronizes with one random partner instead of with all
+    workers.
 
         algorithm: {name: noloco, period: 10}
 
-    Use it for DiLoCo-style training in which no step involves all workers; any two workers must be able to communicate.
+    Use it for DiLoCo-style training in which no step involves all workers. Any two workers must be able to communicate.
 
-    With H = `period`, α = `outer_momentum`, β = `outer_rate`, γ = `consensus_rate`, and each mean taken over the two
-    workers of a pair:
+    Each worker i has slow parameters φ_i, fast parameters θ_i, and an outer momentum δ_i. Let H = `period`, α =
+    `outer_momentum`, β = `outer_rate` and γ = `consensus_rate`. Each mean is taken over the two workers of a pair:
 
         θ_i ← H optimizer steps from φ_i
         Δ_i = θ_i − φ_i
@@ -26,8 +26,8 @@ class NoLoCo(Algorithm):
     Pairs are redrawn in every round; if M is odd, one worker has no partner. With `timeout_s`, a failed partner is
     skipped. `topology` is ignored.
 
-    Invariant: if γ = 0 and `group_size` is the number of workers, NoLoCo equals `diloco` with outer learning rate β and
-    momentum α.
+    Invariant: `group_size` allows larger groups than pairs. With one group of all workers and γ = 0, NoLoCo equals
+    `diloco` with outer learning rate β and momentum α.
     Cost: two parameter vectors to each partner every H steps. A worker waits only for its partners.
     Evidence: official code read. gensyn-ai/noloco (a1b4a42) has the same outer step. The defaults H = 50, α = 0.5 and
     β = γ = 0.7 are those of its configuration `c4_noloco_mean_100m_8`.
@@ -35,10 +35,11 @@ class NoLoCo(Algorithm):
     Source: Kolehmainen et al. 2025, arXiv:2506.10911.
 
     Attributes:
-        period: The number H of local steps between two outer steps, or a number of epochs, such as `2 epochs`.
+        period: The number H of local steps between two outer steps. You can also give it in epochs, as in `2 epochs`.
         outer_momentum: The momentum factor α of the outer step.
         outer_rate: The learning rate β with which the outer step applies the group's mean update.
-        consensus_rate: The rate γ at which the outer step moves a worker's φ towards the mean of its group.
+        consensus_rate: The rate γ at which the outer step moves a worker's slow parameters φ towards the mean of its
+            group.
         group_size: The number of workers in each random group; 2 gives pairs.
     """
 

@@ -12,37 +12,39 @@ class OSGP(Algorithm):
         algorithm: {name: osgp, overlap: 1}
         topology: one_peer_exponential
 
-    Use it in place of `sgp` to hide the time of communication behind computation. On a dense graph, most of the
-    push-sum weight is in flight. The workers then hold little weight and take larger steps, so use a smaller learning
-    rate.
+    Use it in place of `sgp` to hide the time of communication behind computation. On a dense graph, use a smaller
+    learning rate than for `sgp`. Most of the mixing weight is then in flight, and a worker with little weight takes
+    large steps.
 
-    As in `sgp`, the numerator u_i and the weight w_i are sent together, so x_i = u_i/w_i is valid under any delay. The
-    weight w_i is M times the worker's mixing weight α_i, and does not include weight that is in flight. The step size
-    is η/w_i. `outstanding` sets how many exchanges a worker can have in flight:
+    As in `sgp`, each worker's parameters are a ratio, x_i = u_i/w_i. Messages carry parts of u_i and w_i together, so
+    delays do not bias this ratio. The denominator is w_i = M α_i, and shrinks while weight is in flight. The effective
+    learning rate is η/w_i. `outstanding` sets how many exchanges a worker can have in flight:
 
     - `one`, as published: the worker sends its messages for exchange k and keeps training. After each step, it checks
-      whether all messages of exchange k have arrived, and after `overlap` steps it waits for them. Once they have all
-      arrived, the worker merges them and starts exchange k + 1.
-    - `many`: the worker starts an exchange after every step k. It waits only for the messages of steps up to
-      k − `overlap`, and merges all messages that have arrived.
+      whether its neighbours' messages of exchange k have arrived. If they are still missing after `overlap` steps, it
+      waits for them. Once they have all arrived, the worker merges them and starts exchange k + 1.
+    - `many`: the worker starts a new exchange after every step, and merges all messages that have arrived. It waits
+      only for messages whose exchange began at least `overlap` steps ago.
 
-    A message that arrives at the instant of a check counts as received. With `local_steps` H, each step in this
+    A message that arrives at the instant of a check counts as received. With `local_steps: H`, each step in this
     description stands for H optimizer steps.
 
     Invariant: the mixing weights α sum to 1, and communication preserves Σ α_m x_m. Both sums include messages in
     flight. With `compression`, Σ α_m x_m is preserved only in expectation.
-    Cost: one parameter vector to each out-neighbour per exchange. `many` has one exchange per step. With `one`, the
-    rate ranges from one exchange per step on fast links to one per `overlap` steps on slow links.
+    Cost: one parameter vector to each out-neighbour per exchange. With `outstanding: many`, there is an exchange in
+    every step. With `outstanding: one`, the same is true on fast links. On slow links, there is an exchange every
+    `overlap` steps.
     Evidence: official code read. `outstanding: one` follows facebookresearch/stochastic_gradient_push (e682064), which
     also sends before its first gradient. That code's `synch_freq` equals `overlap` − 1.
     Source: Assran et al. 2019, arXiv:1811.10792, algorithm 2.
 
     Attributes:
         overlap: The number of steps that a worker may take before it waits for the messages of an exchange. With
-            `local_steps` H, each of these steps stands for H optimizer steps.
+            `local_steps: H`, each of these steps stands for H optimizer steps.
         outstanding: How many exchanges a worker can have in flight. With `one`, the worker starts the next exchange
             when the previous one is complete. With `many`, it starts an exchange after every step.
-        local_steps: The number H of steps between two checks for messages, or a number of epochs, such as `2 epochs`.
+        local_steps: The number H of steps between two checks for messages. You can also give it in epochs, as in `2
+            epochs`.
     """
 
     family = "gossip"

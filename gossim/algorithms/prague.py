@@ -11,15 +11,15 @@ class Prague(Algorithm):
 
         algorithm: {name: prague, group_size: 2}
 
-    Use it so that a straggler delays only a few workers at a time; any group of workers must be able to run a
-    collective.
+    Use it so that a straggler delays only a few workers at a time. Any two workers must be able to communicate.
 
     After `period` steps, a worker requests a group. If the worker has not yet been assigned to a group, all unassigned
-    workers are randomly partitioned into groups of `group_size` (the last may be smaller). Each member joins when it
-    has finished its steps. When all have joined, they average their parameters and the group is dissolved.
+    workers are randomly partitioned into groups of `group_size` (the last may be smaller). A group waits until all its
+    members have finished their steps. They then average their parameters and the group is dissolved.
 
-    With `lead: k`, workers that are more than k rounds behind the requesting worker are not assigned to a group, so
-    they delay no one. Requesting a group takes no time. Groups are disjoint, so they never wait for each other.
+    `lead: k` keeps stragglers from delaying the others. A worker is then left out of new groups if it has completed
+    over k averages fewer than the requesting worker. Requesting a group takes no time. Groups are disjoint, so they
+    never wait for each other.
 
     Invariant: averaging preserves the mean of all x_m. If every group contains all workers, this is `local_sgd`.
     Cost: one collective within a group every `period` steps.
@@ -29,9 +29,10 @@ class Prague(Algorithm):
 
     Attributes:
         group_size: The number of workers in each random group. The last group may be smaller.
-        period: The number of local steps before a worker requests a group, or a number of epochs, such as `2 epochs`.
-        lead: The maximum number of rounds by which a worker may be behind the requesting one and still be assigned to a
-            group. Null sets no limit.
+        period: The number of local steps before a worker requests a group. You can also give it in epochs, as in `2
+            epochs`.
+        lead: When a worker requests a group, workers that lag behind it by more than this number of averages are left
+            out. Null sets no limit.
     """
 
     family = "groups"

@@ -12,9 +12,10 @@ class QGDSGDm(Algorithm):
 
         algorithm: {name: qg_dsgdm, beta: 0.9}
 
-    Use it for gossip with momentum when the workers' data differ; it has its own momentum, so give the optimizer none.
+    Use it for gossip with momentum when the workers' data differ. It has its own momentum, so use an optimizer without
+    momentum.
 
-    With β = `beta`, and m = 0 initially:
+    Let β = `beta`. The momentum m starts at 0:
 
         x⁺ = W (x − η(g + βm))
         m⁺ = βm + (1 − β)(x − x⁺)/η
@@ -22,9 +23,9 @@ class QGDSGDm(Algorithm):
     gossim stores v = ηm instead of m. It computes x⁺ = W (ψ − βv) and v⁺ = βv + (1 − β)(x − x⁺), where ψ is the result
     of `local_steps` optimizer steps. Both forms are equivalent if η is constant.
 
-    Invariant: with a constant η, the fixed point is that of D-PSGD (adapt then combine), where x⁺ = x and v = 0.
-    Averaging preserves the mean of all x_m. With β = 0, this is D-PSGD (adapt then combine); with one worker, it is a
-    variant of SGD with momentum.
+    Invariant: with a constant η, the algorithm has the same fixed point as D-PSGD (adapt then combine). At that point,
+    the momentum is 0. Averaging preserves the mean of all x_m. With β = 0, this is D-PSGD (adapt then combine); with
+    one worker, it is a variant of SGD with momentum.
     Cost per step: one parameter vector to each neighbour.
     Evidence: official code run. The iterates match the optimizer of epfml/quasi-global-momentum (d1d2f75) at β = 0.9,
     and at β = 0.7 if its `factor` is set to 1 − β.
@@ -33,8 +34,8 @@ class QGDSGDm(Algorithm):
     Source: Lin et al. 2021, arXiv:2102.04761, algorithm 1.
 
     Attributes:
-        beta: The factor β of the quasi-global momentum, which is both its decay and its weight in each step. With 0,
-            the algorithm is D-PSGD.
+        beta: The momentum factor β. It sets both how slowly the momentum decays, and how much of the momentum is added
+            to each step. With 0, the algorithm is D-PSGD.
     """
 
     family = "gossip"

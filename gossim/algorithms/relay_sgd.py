@@ -24,7 +24,7 @@ class RelaySGD(Algorithm):
 
         algorithm: {name: relay_sgd}
 
-    Use it when the workers' data differ and each worker can have only a few neighbours; it needs a fixed, connected,
+    Use it when the workers' data differ and each worker can have only a few neighbours. It needs a fixed, connected,
     undirected graph.
 
     Worker i sends each tree neighbour j a sum m_ij and a count c_ij:
@@ -33,14 +33,15 @@ class RelaySGD(Algorithm):
         m_ij = x_i + Σ_{k≠j} m_ki;  c_ij = 1 + Σ_{k≠j} c_ki    (from the previous round's messages)
         x_i ← (x_i + Σ_j m_ji)/(1 + Σ_j c_ji)                  (from this round's messages)
 
-    In the first rounds, the parameters of distant workers have not arrived yet. With `start_rule: counts`, they are
-    left out, as above. With `start_rule: initial` (the default in the official code), the worker's own x⁰ stands in for
-    each missing parameter vector, so that the sum is always divided by M.
+    In the first rounds, the parameters of distant workers have not arrived yet. With `start_rule: counts`, the average
+    covers only the parameters that have arrived, as in the equations above. With `start_rule: initial`, a worker
+    substitutes its own initial parameters for the missing ones, and always divides by M. The authors' code uses
+    `initial` by default.
 
-    On the `complete` topology, two binary trees each carry half of the vector, and the interior nodes of one tree are
-    leaves of the other. On other topologies, the tree comes from a breadth-first search from worker 0. `mixing` is
-    ignored. While a worker is down, the subtrees that it connects average separately. With `local_steps` H, workers
-    send and average after every H-th step.
+    On the `complete` topology, gossim uses two binary trees, each of which carries half of the parameters. A worker
+    that is an interior node in one tree is a leaf in the other. On other topologies, the tree comes from a
+    breadth-first search from worker 0. The topology's weights are ignored. If a worker fails, the tree falls into
+    parts, and each part averages separately. With `local_steps: H`, workers send and average after every H-th step.
 
     Invariant: every x_j has the same weight in worker i's average. If worker j is d hops from worker i, the x_j in that
     average is d − 1 rounds old. The delays reduce the effective step size, so η should be larger than for `allreduce`.
@@ -54,8 +55,8 @@ class RelaySGD(Algorithm):
     Source: Vogels et al. 2021, arXiv:2110.04175.
 
     Attributes:
-        start_rule: How a worker treats distant workers whose parameters have not arrived yet: `counts` leaves them out,
-            and `initial` uses its own x⁰ in their place.
+        start_rule: What a worker does in the first rounds, before the parameters of distant workers have arrived. With
+            `counts`, it leaves them out. With `initial`, it uses its own initial parameters in their place.
     """
 
     family = "gossip"

@@ -23,10 +23,13 @@ class Rennala(Algorithm):
 
         algorithm: {name: rennala, batch_gradients: 8}
 
-    Use it when workers differ greatly in speed and no gradient may be stale; it needs a server, and is designed for IID
-    data, because fast workers contribute more gradients than slow ones.
+    Use it when workers differ greatly in speed, and you want to avoid stale gradients. It needs a server. Fast workers
+    contribute more gradients than slow ones, so the data should be IID.
 
-    Worker: send a gradient computed at the server's x^k, and receive the server's current x.
+    Let x^k be the server's parameters after k updates.
+
+    Worker: compute a gradient at the parameters that the server last sent. Send the gradient, and receive the server's
+    current parameters.
     Server: collect B = `batch_gradients` gradients computed at x^k, from any workers, and then set
     x^{k+1} ← x^k − (η/B) Σ g.
 
@@ -37,9 +40,9 @@ class Rennala(Algorithm):
     - `restart_rule: old`, as in the published pseudocode: that worker continues from x^k, so its next gradient is
       discarded.
 
-    A gradient adds one to its worker's step count only if the server uses the gradient. The learning rate schedule
-    advances by one step per M gradients used. Losses are evaluated at the server's x. With one worker, this is SGD on
-    means of B gradients, and the schedule advances by one step per update.
+    Discarded gradients do not count as steps. The learning-rate schedule advances by one step for every M gradients
+    that the server applies. Losses are evaluated at the server's x. With one worker, this is SGD on means of B
+    gradients, and the schedule advances by one step per update.
 
     Cost: one parameter vector in each direction per gradient; with `stop: true`, the server also sends x to all the
     other workers whenever a worker completes a batch of B gradients.
@@ -47,8 +50,8 @@ class Rennala(Algorithm):
     `code/distributed_optimization_library/asynchronous/algorithm.py`) collects and discards gradients in the same way.
     That code corresponds to gossim's defaults, `stop: false` and `restart_rule: new`. That repository belongs to a
     later paper. The other settings are unchecked against a source.
-    Differences: in that code, messages take no time. In one case with B = 6, the default `restart_rule: new` gave 9%
-    more updates than the published pseudocode's rule.
+    Differences: in that code, messages take no time. The default `restart_rule: new` differs from the published
+    pseudocode. In one test with B = 6, it gave 9% more updates.
     Source: Tyurin, Richtárik 2023, arXiv:2305.12387, algorithm 2.
 
     Attributes:
@@ -56,8 +59,8 @@ class Rennala(Algorithm):
             server's current x.
         stop: Whether the server broadcasts each new x, so that the workers abandon their stale gradients. If false, the
             workers finish their stale gradients, and the server discards these.
-        restart_rule: Where the worker whose gradient completes a batch continues: from the updated x with `new`, or
-            from the previous x with `old`, which wastes its next gradient.
+        restart_rule: Which parameters the server returns to the worker that completed a batch. `new` returns the
+            updated parameters. `old` returns the previous ones, so that worker's next gradient is wasted.
     """
 
     family = "server"

@@ -23,25 +23,25 @@ class Ringleader(Algorithm):
 
         algorithm: {name: ringleader, gradient_scale: 0.125}
 
-    Use it when workers differ both in speed and in their data; it needs a server, and no worker may fail.
+    Use it when workers differ both in speed and in their data. It needs a server, and does not tolerate failures.
 
-    The server keeps a table with the mean gradient ḡ_m of each worker. In each round, the server first collects
-    gradients until every worker has contributed. The server then takes M steps, one for each worker, and sends each
-    worker only the x that results from the step for that worker:
+    Each round has two phases. First, the server collects gradients until every worker has contributed at least one. It
+    keeps a table with the mean ḡ_m of each worker's gradients in this round. Second, the server takes M steps, one on
+    behalf of each worker. After each step, it sends the new x to that worker only. Each step is:
 
         x ← x − η s (1/M) Σ_m ḡ_m
 
-    As soon as a worker's gradient completes the table, the server takes the step for that worker. Every other worker
-    gets its server step once its next gradient has been added to the table. After a worker has had its server step, its
-    later gradients go into the next round's table.
+    The first step belongs to the last worker that contributed in the first phase. The server takes each remaining step
+    when the next gradient of the corresponding worker arrives, and adds that gradient to the table first. Once a worker
+    has received its new x, its further gradients belong to the next round.
 
-    The factor s on the server's learning rate is `gradient_scale`. Each gradient adds one to its worker's step count
-    when the server first uses the gradient. The learning rate schedule advances by one step per M gradients used.
-    Losses are evaluated at the server's x.
+    The factor s is `gradient_scale`. A gradient takes part in several server steps, but counts as only one step of its
+    worker. The learning-rate schedule advances by one step for every M gradients that the server applies. Losses are
+    evaluated at the server's x.
 
     Invariant: if no reply times out, the staleness is at most 2M − 2 steps. With one worker, this is plain SGD.
-    Cost: one parameter vector to the server per gradient, and one to each worker per round. All other replies are
-    one-byte acknowledgements, which workers also wait for. The server stores M + 2 vectors.
+    Cost: one parameter vector to the server per gradient, and one to each worker per round. The server answers all
+    other gradients with a one-byte acknowledgement, for which the worker waits. The server stores M + 2 vectors.
     Evidence: official code read. The first author's `RingleaderASGD` in vectozavr/ringmaster-lmo (9013e25,
     `code/experiments/asynchronous/algorithm.py`) has the same two tables and the same order of steps. That repository
     belongs to a later paper.

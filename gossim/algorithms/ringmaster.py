@@ -17,20 +17,19 @@ from gossim.schema import Count, Positive, Timeout
 
 
 class Ringmaster(Algorithm):
-    """Ringmaster ASGD: asynchronous SGD in which the server discards gradients that are R = `delay_bound` or more steps
-    old.
+    """Ringmaster ASGD: asynchronous SGD in which the server discards gradients that are too stale.
 
         algorithm: {name: ringmaster, delay_bound: 16, gradient_scale: 0.25}
 
-    Use it for asynchronous SGD when some gradients would be very stale; it needs a server, and is designed for IID
-    data, because slow workers may never contribute.
+    Use it for asynchronous SGD when some gradients would be very stale. It needs a server. The gradients of slow
+    workers might all be discarded, so the data should be IID.
 
     When the gradient g of worker j arrives, the server applies x ← x − η s g, and j continues from the new x. Here
     s = `gradient_scale`, as in `downpour`.
 
-    A worker's delay is the number of server steps since the server sent x to that worker. When the delay reaches R, the
-    worker abandons its gradient and restarts from the current x; if the gradient is already in flight, the server
-    discards it.
+    A worker's delay is the number of server steps since the server sent x to that worker. When the delay reaches R =
+    `delay_bound`, the gradient is too stale. By default, the worker then abandons its gradient, and restarts from the
+    current x. If the gradient has already been sent, the server discards it.
 
     Losses are evaluated at the server's x. With R = 1 and constant compute times, only the fastest worker contributes.
     If R exceeds all delays, this is `downpour`. With one worker, this is plain SGD.

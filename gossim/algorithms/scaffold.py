@@ -12,31 +12,31 @@ class Scaffold(Algorithm):
 
         algorithm: {name: scaffold, period: 10}
 
-    Use it for federated learning with local steps when the clients' data differ; it needs a server, and sends two
+    Use it for federated learning with local steps when the clients' data differ. It needs a server, and sends two
     vectors where FedAvg sends one.
 
-    In each round, a server sends its parameters x and its control variate c to `clients_per_round` random workers, by
-    default to all. Each client i has its own control variate c_i. The client starts at y = x and takes K = `period`
-    steps:
+    In each round, a server sends its parameters x and its control variate c to the clients. By default, all workers are
+    clients. With `clients_per_round`, the server selects that many workers at random. Each client i has its own control
+    variate c_i. The client starts at y = x and takes K = `period` steps:
 
         g = ∇L^i(y),  y ← y − η (g − c_i + c)    (K times)
         c_i ← the mean of these K gradients
 
-    The client sends y − x and c_i. Let S be the set of clients whose updates arrive in time, and let
-    η_g = `server_rate`. The server sets:
+    The client sends y − x and c_i. Let S be the set of clients whose updates arrive before any timeout, and let η_g =
+    `server_rate`. The server sets:
 
         x ← x + η_g (1/|S|) Σ_{i ∈ S} (y_i − x)
         c ← (1/M) Σ_i c_i    (the last c_i received from each of the M workers, or 0)
 
-    With plain SGD at a constant rate, the new c_i equals c_i − c + (x − y)/(Kη), computed with the old c_i. This is the
-    paper's option II. An optimizer other than plain SGD takes g − c_i + c as its gradient. A client keeps its optimizer
-    state between rounds. With `problem.weighting: samples`, the means in the server's updates of x and c are weighted
-    by the workers' sample counts. Losses are evaluated at the server's x.
+    With plain SGD at a constant learning rate, this update of c_i is equivalent to c_i ← c_i − c + (x − y)/(Kη). The
+    paper calls this form option II. An optimizer other than plain SGD takes g − c_i + c as its gradient. A client keeps
+    its optimizer state between rounds. With `problem.weighting: samples`, the means in the server's updates of x and c
+    are weighted by the workers' sample counts. Losses are evaluated at the server's x.
 
-    Invariant: c is the mean of all c_i, so the corrections sum to 0. A client that is still training when its round
-    times out keeps its earlier c_i. The invariant breaks if a client fails, or if a client's update is still in flight
-    when the round times out. The invariant holds again once that client's next update arrives in time. With one worker,
-    this is plain SGD.
+    Invariant: c is the mean of all c_i, so the corrections c − c_i sum to 0. A client that is still training when its
+    round times out keeps its earlier c_i. The invariant breaks if a client fails, or if a client's update is still in
+    flight when the round times out. The invariant holds again once that client's next update arrives in time. With one
+    worker, this is plain SGD.
     Cost per round: two parameter vectors to and from each client. Each worker stores its own c_i, and the server stores
     the c_i of every worker.
     Evidence: independent implementation read. The baseline niid_bench of adap/flower (8c0e099, ca0f2fe) has the same
@@ -47,13 +47,13 @@ class Scaffold(Algorithm):
     Source: Karimireddy et al. 2020, arXiv:1910.06378.
 
     Attributes:
-        period: The number K of local steps that a client takes in each round, or a number of epochs, such as
-            `2 epochs`.
+        period: The number K of local steps that a client takes in each round. You can also give it in epochs, as in `2
+            epochs`.
         server_rate: The learning rate η_g with which the server applies the clients' mean update.
         clients_per_round: The number of random workers that the server selects in each round. By default, all take
             part.
-        timeout_s: The maximum time from a round's first update until the round closes, in seconds. The server also
-            gives up on failed clients at this interval.
+        timeout_s: How long the server waits for the remaining clients after the first client has replied, in seconds.
+            The server also checks for failed clients at this interval, and stops waiting for them.
     """
 
     family = "local steps"

@@ -11,10 +11,10 @@ class SGD(Algorithm):
         algorithm: {name: sgd}
         workers: 1
 
-    Use it as the reference when you measure the gain from adding workers; synchronous SGD on several workers is
+    Use it as the reference when you measure the gain from adding workers. Synchronous SGD on several workers is
     `allreduce`.
 
-    M > 1 workers perform M independent runs from the same initial parameters.
+    If there are several workers, each trains independently, starting from the same parameters.
 
     Cost: nothing is sent.
     Evidence: independent implementation run. After 40 steps of one worker, the parameters match `torch.optim.SGD`,

@@ -11,20 +11,21 @@ class SGP(Algorithm):
 
         algorithm: {name: sgp}
 
-    Use it for gossip in rounds on a directed or changing graph, where W need not be doubly stochastic; every round
-    waits for the in-neighbours.
+    Use it for synchronous gossip on a directed or changing graph. Its mixing matrix does not have to be doubly
+    stochastic. Every round waits for the in-neighbours.
 
-    Each worker holds a numerator u_i and a weight w_i (recorded as α_i = w_i/M). Its parameters are x_i:
+    The parameters of worker i are the ratio of a vector u_i and a weight w_i. The results report this weight as the
+    mixing weight α_i = w_i/M. With the mixing matrix P, each step is:
 
         u_i ← u_i − η ∇L^i(x_i)
         u_i ← Σ_j P_ij u_j;  w_i ← Σ_j P_ij w_j
         x_i = u_i/w_i
 
-    Let d_j be the number of out-neighbours of worker j in this round. P_ij = 1/(d_j + 1) if i = j or if i is one of
-    those neighbours. In terms of x, the update is a step of size η/w_i followed by a w-weighted mean. With
-    `problem.weighting: samples`, the step is scaled by M n_i/n, where worker i has n_i of the n samples. With
-    `local_steps` H, each round starts with H − 1 steps without averaging. If the topology specifies its own weights, P
-    is the topology's matrix, whose columns must sum to 1.
+    Each worker j divides u_j and w_j equally among itself and its d_j out-neighbours. The nonzero entries of P are
+    therefore P_ij = 1/(d_j + 1). For the parameters x, this amounts to a gradient step of size η/w_i, followed by an
+    average with the weights w. With `problem.weighting: samples`, the step is scaled by M n_i/n, where worker i has n_i
+    of the n samples. With H local steps per round, the first H − 1 steps involve no averaging. If the topology
+    specifies its own weights, P is the topology's matrix, whose columns must sum to 1.
 
     Invariant: the mixing weights α sum to 1, and communication preserves Σ α_m x_m. Both sums include messages in
     flight. With `compression`, Σ α_m x_m is preserved only in expectation. On an undirected regular graph, this is

@@ -20,27 +20,26 @@ from gossim.schema import Count, Period, Timeout
 
 
 class Shatter(Algorithm):
-    """Shatter: a worker splits its parameters into k fragments, and sends each to different random peers in every
-    round.
+    """Shatter: a worker splits its parameters into k fragments, and sends each fragment to its own set of random peers.
 
         algorithm: {name: shatter, virtual_nodes: 2, degree: 2}
 
-    Use it to study the cost of a privacy scheme that sends fragments instead of whole models; gossim does not measure
+    Use it to study the cost of a privacy scheme that sends fragments instead of whole models. Gossim does not measure
     privacy.
 
-    Each worker has k = `virtual_nodes` virtual nodes, one per fragment. Every round uses a new random r-regular graph
-    on all Mk virtual nodes, where r = `degree`:
+    Each fragment is sent by a separate identity of the worker, called a virtual node. The key `virtual_nodes` sets
+    their number k. Every round uses a new random r-regular graph on all Mk virtual nodes, where r = `degree`:
 
         x_i ← x_i − η ∇L^i(x_i)
         each virtual node sends its fragment to its neighbours
-        each fragment of x_i ← mean of itself and all copies of it received by the virtual nodes of i
+        worker i averages each fragment with the other workers' versions of it that its virtual nodes received
 
-    `topology` is ignored. With `local_steps` H, workers send and average after every H-th step.
+    `topology` is ignored. With `local_steps: H`, workers send and average after every H-th step.
 
     Invariant: the mean of all x_m is preserved only in expectation. With k = 1, this is `el_oracle`. With one worker,
     this is plain SGD.
-    Cost per step: kr fragments (r parameter vectors), minus those between virtual nodes of the same worker. Fragments
-    for the same receiver are sent as one message.
+    Cost per step: k · r fragments, which add up to r parameter vectors. Fragments that stay within one worker are free.
+    Fragments for the same receiver are sent as one message.
     Evidence: official code run. The contiguous splitting and the averaging of sacs-epfl/shatter (8738297) were run on
     gossim's graphs. The resulting iterates match gossim's to float32 precision.
     Differences: only the defaults k = 2 and r = 4 come from the official small CIFAR-10 experiment. That experiment

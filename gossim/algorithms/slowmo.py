@@ -11,9 +11,10 @@ class SlowMo(Algorithm):
 
         algorithm: {name: slowmo, period: 10, slow_momentum: 0.5}
 
-    Use it to add an outer momentum to gossip or to local SGD; every global average waits for all workers.
+    Use it to add an outer momentum to gossip or to local SGD. Every global average waits for all workers.
 
-    From the shared x, the workers take τ = `period` steps of `base` and compute their mean x̄ by all-reduce. With
+    The key `base` selects the base algorithm, which is `dpsgd` or `local_sgd`. Starting from the shared x, the workers
+    run this algorithm for τ = `period` steps. They then compute the mean x̄ of their parameters by an all-reduce. With
     α = `slow_rate`, β = `slow_momentum`, and u = 0 initially:
 
         u ← βu + (x − x̄)/η
@@ -25,22 +26,24 @@ class SlowMo(Algorithm):
     A worker that recovers from a failure starts from its local x with u = 0. Later global averages gradually pull that
     worker towards the others.
 
-    Invariant: without failures, all workers start each period at the same x. With α = 1 and β = 0, this is `gossip_pga`
-    or `local_sgd`. With `base: local_sgd` and any α and β, this is `diloco` with outer learning rate α and momentum β.
-    Cost: one collective every τ steps; with `dpsgd`, one parameter vector to each neighbour in all other steps.
+    Invariant: without failures, all workers start each period at the same x. With α = 1 and β = 0, the base `dpsgd`
+    gives `gossip_pga`, and the base `local_sgd` gives plain local SGD. With `base: local_sgd` and any α and β, this is
+    `diloco` with outer learning rate α and momentum β.
+    Cost: one collective every τ steps. With `base: dpsgd`, each step in between also sends one parameter vector to each
+    neighbour.
     Evidence: independent implementation read. pytorch/torchdistx (9c1b9f5) has the same outer step.
     Differences: when a schedule changes η, gossim keeps the product ηu unchanged, instead of the momentum u.
     Source: Wang, Tantia, Ballas, Rabbat 2019, arXiv:1910.00643, algorithm 1.
 
     Attributes:
-        period: The number τ of steps of `base` from one global average to the next, or a number of epochs, such as
-            `2 epochs`.
+        period: The number τ of steps of `base` from one global average to the next. You can also give it in epochs, as
+            in `2 epochs`.
         slow_rate: The learning rate α of the outer step that follows each global average.
         slow_momentum: The momentum factor β of the outer step.
-        base: The algorithm between global averages: `dpsgd` averages with the neighbours after each step except the
-            last, and `local_sgd` does not communicate.
-        local_steps: The number H of optimizer steps that make up each of the τ steps of `base`, or a number of epochs,
-            such as `2 epochs`.
+        base: The algorithm that runs between two global averages. With `dpsgd`, the workers gossip with their
+            neighbours. With `local_sgd`, they do not communicate.
+        local_steps: The number H of optimizer steps in each round of the base algorithm. A period then has τ · H
+            optimizer steps. You can also give H in epochs, as in `2 epochs`.
     """
 
     family = "local steps"

@@ -22,14 +22,15 @@ class SPARTA(Algorithm):
 
         algorithm: {name: sparta, fraction: 0.05}
 
-    Use it when bandwidth is scarce but latency is low, because every step still has a collective of all workers.
+    Use it when bandwidth is scarce. Latency must be low, because every step still has an all-reduce.
 
     Each step is:
 
         x_m ← x_m − η ∇L^m(x_m)
         x_m ← (1/M) Σ_j x_j    (on the selected coordinates only)
 
-    Each step selects a new random fraction p = `fraction` of the coordinates, the same for all workers.
+    Each step draws a new random subset of the coordinates, and all workers use the same subset. The subset contains the
+    fraction p = `fraction` of all coordinates.
 
     Invariant: averaging preserves the mean of all x_m. With p = 1, this is `local_sgd` with period 1.
     Cost per step: one collective on ⌈pd⌉ of the d coordinates.

@@ -18,23 +18,22 @@ from gossim.schema import Index, Positive, Timeout
 
 
 class SSP(Algorithm):
-    """Stale synchronous parallel: Downpour SGD in which no worker gets more than `staleness` gradients ahead of the
-    slowest.
+    """Stale synchronous parallel: Downpour SGD that limits how far a worker can run ahead of the slowest worker.
 
         algorithm: {name: ssp, staleness: 3, gradient_scale: 0.25}
 
-    Use it to interpolate between synchronous and asynchronous SGD by varying `staleness`; it needs a server, and
+    Use it to interpolate between synchronous and asynchronous SGD by varying `staleness`. It needs a server, and
     tolerates no lost message.
 
-    The update is that of `downpour`, but the server replies to a worker's c-th gradient only when every worker has sent
-    at least c − `staleness` gradients.
+    The update is that of `downpour`, but the server can hold back its reply. Let s = `staleness`. When a worker sends
+    its n-th gradient, it gets no reply until every worker has sent at least n − s gradients.
 
     - `staleness: 0` is synchronous. With a `gradient_scale` of 1/M and plain SGD, it takes the same steps as
       `allreduce`.
     - `staleness: null` sets no bound, which gives `downpour`.
 
-    Once a worker has waited `timeout_s` seconds for its reply, the server stops waiting for workers that are down. The
-    server ignores those workers until they recover. Losses are evaluated at the server's x̃.
+    A failed worker would block all others. After holding back a reply for `timeout_s` seconds, the server therefore
+    ignores all workers that are down, until they recover. Losses are evaluated at the server's parameters.
 
     Cost per step: one parameter vector in each direction, all through the server's link.
     Evidence: official code read. sailing-pmls/bosen (06cb589,
@@ -47,7 +46,7 @@ class SSP(Algorithm):
 
     Attributes:
         staleness: The number of gradients by which a worker may be ahead of the slowest one before the server delays
-            its reply. With 0, the workers are synchronous, and null sets no bound.
+            its reply. With 0, the workers are synchronous. With null, there is no bound.
         timeout_s: The time in seconds after which the server stops waiting for a worker that is down. The server then
             ignores that worker until it recovers. This key is required if workers can fail.
     """

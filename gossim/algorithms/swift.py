@@ -21,8 +21,8 @@ class SWIFT(Algorithm):
 
         algorithm: {name: swift}
 
-    Use it for gossip on a graph without waiting, if a worker can store a copy of each neighbour's parameters; it needs
-    a fixed graph.
+    Use it for gossip in which no worker waits. Each worker must store a copy of each neighbour's parameters. It needs a
+    fixed graph.
 
     Each step is:
 
@@ -30,18 +30,20 @@ class SWIFT(Algorithm):
         send x_i to the neighbours
         x_i ← W_ii x_i + Σ_j W_ij x̂_j − η g
 
-    x̂_j is the newest x_j received. Until the first x_j arrives, x̂_j is the x with which worker i started or
-    recovered. The stale copy x̂_j of a slow or failed neighbour keeps its weight W_ij in the average, which slows the
-    other workers' progress. With `local_steps` H, workers send and average in every H-th step.
+    The sum runs over the neighbours, and x̂_j is the newest copy that has arrived from neighbour j. Until the first
+    copy arrives, worker i uses its own starting parameters in its place. The stale copy x̂_j of a slow or failed
+    neighbour keeps its weight W_ij in the average, which slows the other workers' progress. With `local_steps: H`,
+    workers send and average in every H-th step.
 
-    With `order: send_first`, a worker sends x_i before it computes g, so that its neighbours' copies are one step
-    newer. This order and the default, `gradient_first`, give different results, above all on non-IID data. The default
-    order is the one that the official code uses.
+    By default, a worker sends x_i after computing the gradient, as in the official code. With `order: send_first`, it
+    sends x_i before computing the gradient, so its neighbours receive x_i one step earlier. The two orders give
+    different results, especially on non-IID data.
 
-    Invariant: averaging preserves consensus, but not the mean of all x_m. With one worker, this is plain SGD.
+    Invariant: if all parameters are equal, averaging leaves them unchanged. Averaging does not preserve the mean of all
+    x_m. With one worker, this is plain SGD.
     Cost per step: one parameter vector to each neighbour. A worker also stores one vector per neighbour.
     Evidence: official code read. umd-huang-lab/SWIFT (a991074) also sends after the gradient, and then averages with
-    stored copies of its neighbours' parameters. Which order the paper has was not checked.
+    stored copies of its neighbours' parameters. We did not check whether the paper uses this order.
     Differences: the official code also sends x in steps without averaging. gossim takes W from the topology; the
     official weights equal `metropolis_hastings` on regular graphs.
     Source: Bornstein et al. 2022, arXiv:2210.14026.

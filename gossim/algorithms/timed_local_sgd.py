@@ -11,12 +11,12 @@ ROUNDING = 1e-9
 
 
 class TimedLocalSGD(Algorithm):
-    """Local SGD by the clock: all workers average their parameters every `period_s`, however many steps they took.
+    """Timed local SGD: all workers average their parameters at fixed time intervals, regardless of their step counts.
 
         algorithm: {name: timed_local_sgd, period_s: 0.1}
 
-    Use it when step times are erratic or unequal, because it neither waits for slow gradients nor discards them; a slow
-    worker's data have less influence than a fast worker's.
+    Use it when step times are erratic or unequal, because it neither waits for slow gradients nor discards them. The
+    drawback is that a slow worker's data have less influence than a fast worker's.
 
     With T = `period_s`:
 
@@ -24,11 +24,11 @@ class TimedLocalSGD(Algorithm):
         x_m ← (1/M) Σ_j x_j    (at the times T, 2T, 3T, …)
 
     A gradient computation that is under way continues during the average, and the gradient is then applied to the
-    averaged parameters. No new gradient starts during an average. If an average lasts beyond a multiple of T, the
-    average that was due at that time is skipped. With `timeout_s`, an average goes on without failed workers.
+    averaged parameters. No new gradient starts during an average. If an all-reduce is still running when the next one
+    is due, the next one is skipped. With `timeout_s`, the all-reduce leaves out failed workers.
 
-    Invariant: averaging preserves the mean of all x_m. If every step takes T/τ and an average takes no time, this is
-    `local_sgd` with the period τ. With one worker, this is plain SGD.
+    Invariant: averaging preserves the mean of all x_m. If exactly τ steps fit into each interval, and averaging takes
+    no time, this is `local_sgd` with the period τ. With one worker, this is plain SGD.
     Cost: one collective every T seconds.
     Evidence: own design. It is tested against `local_sgd`, and against a plain loop with random step times.
     Source: none. It is a baseline that gossim adds to comparisons.

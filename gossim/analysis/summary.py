@@ -105,11 +105,11 @@ def _idle_share(results: RunData) -> pd.Series:
 
 
 def staleness(exchanges: pd.DataFrame, by: Sequence[str] = ("arm", "seed", "receiver")) -> pd.DataFrame:
-    """Compute the mean staleness of merged messages.
+    """Compute the mean age of the messages at the time when their receivers used them.
 
     Args:
         exchanges: The `exchanges` table of a run.
-        by: The columns to group by. Receivers that are aggregated in the table form one group.
+        by: The columns to group by. If the table has no receivers, all rows of a sender form one group.
 
     Returns:
         One row per group, indexed by `by`, with the number of `merged` messages and their mean staleness in steps
@@ -125,7 +125,7 @@ def staleness(exchanges: pd.DataFrame, by: Sequence[str] = ("arm", "seed", "rece
 
 
 def per_seed(results: RunData) -> pd.DataFrame:
-    """Return the final values of each arm and seed.
+    """Return the final losses, metrics and totals of each arm and seed.
 
     Args:
         results: The results of a run.
@@ -141,9 +141,9 @@ def per_seed(results: RunData) -> pd.DataFrame:
         - `idle_share`: the fraction of the workers' time spent waiting rather than computing.
         - `time_to_target_s` and `bytes_to_target`, if the scenario has a target; NaN if it was not reached. If cost or
             energy is recorded, there is also `cost_to_target` or `energy_to_target_kwh`.
-        - `time_to_model_s`, `bytes_to_model`, `cost_to_model` and `energy_to_model_kwh`: the same, plus one average of
-            the workers' parameters unless a node already holds the scored model. They are also NaN if a stored run does
-            not determine that average, and `Results.sentences` then says why.
+        - `time_to_model_s`, `bytes_to_model`, `cost_to_model` and `energy_to_model_kwh`: the same totals, plus the
+          all-reduce that combines the workers' models, if one is needed. These columns are NaN if an old run lacks the
+          information for this all-reduce. `Results.sentences` then says why.
         - `logged_<name>_last` for each name of `w.log`: the mean, over the nodes that logged it, of their last values.
         - Each key of `vary`, such as `compute.stragglers.0.factor`, with the values that a sweep's table would have. It
             is empty for an arm that the key does not affect.

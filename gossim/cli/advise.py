@@ -84,7 +84,8 @@ def advise_command(
         str | None, _option("SIZE", "Size of the real model's parameters, e.g. 500MB.", MODEL)
     ] = None,
     message_bits: Annotated[
-        int | None, _option("16|32", "Bits per number in --model-size; with 16, no 16-bit saving is offered.", MODEL)
+        int | None,
+        _option("16|32", ("Bits per parameter in --model-size. Use 16 if you already send 16-bit numbers."), MODEL),
     ] = None,
     optimizer: Annotated[
         str | None, _option("NAME", "Your optimizer, e.g. adamw, '{name: sgd, momentum: 0.9}'  [default: sgd]", MODEL)
@@ -110,7 +111,7 @@ def advise_command(
     what_if: Annotated[list[str], _option("KEY=VALUE", "Also evaluate this change; *= multiplies.")] = [],  # noqa: B006
     seeds: Annotated[
         int | None,
-        _option("N", "Number of seeds for the final runs  [default: 10, or fewer where they add little]", min=3),
+        _option("N", "Number of seeds for the final runs  [default: 10, or fewer if results barely vary]", min=3),
     ] = None,
     minutes: Annotated[
         float, _option("N", "Time budget. If training would take longer, report timing only.", min=0)
@@ -124,8 +125,8 @@ def advise_command(
 ) -> None:
     r"""Compare algorithms by training time and cost on your cluster.
 
-    Three inputs are required: the step times, the links and the model. Give each as a file, with the options of its
-    group, or in a scenario.
+    Three inputs are required: the step times, the links and the model. Each can come from a file, from the options
+    below, or from a scenario.
 
     Examples:
         gossim advise --step-time 120ms --workers 4 --latency 0.1ms \

@@ -140,7 +140,7 @@ def _key_lines(cls: type[BaseModel]) -> str:
     lines = []
     for key in keys(cls):
         lines.append(describe_key(cls, key))
-        lines.append(indent(fill(key_meaning(cls, key), width=74), "    "))
+        lines.append(indent(fill(key_meaning(cls, key), width=74, break_on_hyphens=False), "    "))
     return "\n".join(lines)
 
 

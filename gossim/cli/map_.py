@@ -27,11 +27,11 @@ if TYPE_CHECKING:
     import pandas as pd
 
 VARY = (
-    "A scenario key, or slowdown, and its values, e.g. workers=8,64. The first gives the columns, the second the rows, "
-    "and others give panels."
+    "A scenario key, or slowdown, and its values, e.g. workers=8,64. The first --vary defines the columns, the "
+    "second defines the rows, and any others define panels."
 )
 FACTORS = "Without --vary: how many times slower a straggler is.  [default: 1,2,5,10]"
-SEEDS = "Most seeds per cell. Only close cells get all of them."
+SEEDS = "Maximum number of seeds per cluster. Clear results need fewer."
 BANDWIDTHS = "Without --vary: link speeds, e.g. 100Mbit/s,10Gbit/s  [default: one model takes 0.01 to 10 steps to send]"
 
 
@@ -52,8 +52,8 @@ def map_command(
 ) -> None:
     """Map which of gossip, local SGD and synchronous SGD is fastest.
 
-    Every cell is tuned. Without --vary, the map covers link speed and slowdown, for persistent and for random
-    stragglers.
+    The map is a grid of clusters, and the algorithms are tuned on each. By default, the clusters differ in their
+    bandwidth and their stragglers.
 
     Examples:
         gossim map straggler --factors 1,2,5

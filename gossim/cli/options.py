@@ -194,7 +194,7 @@ YOption = Annotated[
     typer.Option(
         "--y",
         metavar="METRIC",
-        help="Show this metric, and tabulate its final value  [default: the target's, and what reaching it takes]",
+        help="Plot this metric, and tabulate its final value [default: tabulate the time to the target]",
     ),
 ]
 XOption = Annotated[Budget | None, typer.Option("--x", help="The x-axis of the comparison  [default: time]")]

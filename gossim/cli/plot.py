@@ -120,8 +120,9 @@ def plot_command(
 ) -> None:
     """Draw the figures of a run, of two runs, or of a sweep.
 
-    For a sweep, these are its own figures and the curves of all points. For a tuned sweep, or with --y, --x or
-    --columns, this writes a comparison instead: one figure with a panel for each point, and its tables.
+    For a sweep, this draws the summary figures and the curves of all points. The options --y, --x and --columns select
+    a layout for papers instead: one figure with a panel for each point, plus tables. A tuned sweep always gets this
+    layout.
 
     Examples:
         gossim plot runs/straggler --style paper --format pdf --out figures

@@ -36,8 +36,8 @@ def rank_command(
 ) -> None:
     """Rank algorithms and their controls on fixed benchmarks.
 
-    All algorithms are screened. The best two of each family, the controls and those that you name are then tuned
-    and run in full. Algorithms can be added to a stored ranking.
+    All algorithms first get a short trial. The best two of each family are then tuned thoroughly, together with the
+    baselines and any algorithms that you name. Algorithms can be added to a stored ranking.
 
     Examples:
         gossim rank --small gosgd_push dpsgd

@@ -37,7 +37,8 @@ def reproduce_command(
 ) -> None:
     """Run published experiments, and compare with their sources.
 
-    Each is an ordinary scenario, which `gossim new NAME` copies. A difference from the source is not an error.
+    Each experiment is an ordinary scenario, which `gossim new NAME` copies. A difference from the source is not an
+    error.
 
     Examples:
         gossim reproduce

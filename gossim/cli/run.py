@@ -50,7 +50,8 @@ Out = Annotated[
     Path | None, typer.Option(metavar="DIR", help="Run directory  [default: runs/<scenario>, plus the changes]")
 ]
 Controls = Annotated[
-    bool, typer.Option("--controls", help="Add tuned controls: no communication, one worker, well-run synchronous SGD.")
+    bool,
+    typer.Option("--controls", help=("Add tuned baselines: no communication, one worker, optimized synchronous SGD.")),
 ]
 SPLIT = "Under torchrun: split each simulation among all processes  [default: with fewer tasks than ranks]"
 NO_GRADIENTS = "Timing-only simulation: no parameters, no losses, no torch."

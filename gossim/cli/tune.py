@@ -62,7 +62,7 @@ def tune_command(
     ] = False,
     prune: Annotated[
         bool,
-        typer.Option("--prune", help="Stop trials that can no longer reach the target first. The choice is the same."),
+        typer.Option("--prune", help="Stop hopeless trials early. This does not change the selected values."),
     ] = False,
     controls: Controls = False,
     y: YOption = None,
@@ -80,8 +80,8 @@ def tune_command(
 ) -> None:
     """Choose each arm's learning rate, or another hyperparameter.
 
-    Each arm is tried with every value on trial seeds. Then it runs with its best value on the scenario's seeds.
-    With a `sweep:`, every point is tuned, and the result is one figure and its tables for a paper.
+    Each arm tries every value on separate tuning seeds. It then runs with its best value on the scenario's seeds. If
+    the scenario has a `sweep:`, every point is tuned, and gossim writes a figure and tables for a paper.
 
     Examples:
         gossim tune straggler

@@ -25,7 +25,8 @@ def validate_command(
     """Check a scenario file.
 
     Custom algorithms and models are checked only with --import, which runs their code. Errors in loading data or
-    building models may appear only when the scenario runs. To estimate a long run, it times a few gradients.
+    building models may appear only when the scenario runs. For a long run, the command also times a few gradients to
+    estimate the duration.
 
     Examples:
         gossim validate mine.yaml

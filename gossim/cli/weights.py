@@ -32,8 +32,8 @@ def weights_command(
 ) -> None:
     """Compute the weight of each gradient in the final model.
 
-    Repeats the run as a timing-only simulation, then prints and plots the sums of the weights, and each worker's share
-    of them beside its fair share.
+    This simulates the run again without gradients. It prints and plots the sum of the weights in each step, and each
+    worker's share of the total.
 
     Examples:
         gossim weights runs/straggler --arm gosgd_push

@@ -35,8 +35,9 @@ class Stuck(Byzantine):
     """The workers always send the same vector.
 
     Attributes:
-        value: The vector that is sent: a list, or one number for every coordinate. The default is the worker's initial
-            parameters if the algorithm sends parameters, and otherwise the first vector that the worker sends.
+        value: The vector that is sent: a list, or one number for every coordinate. By default, the worker sends its
+            initial parameters. If the algorithm exchanges gradients or updates, the worker repeats its first message
+            instead.
     """
 
     name: Literal["stuck"] = "stuck"
@@ -44,7 +45,7 @@ class Stuck(Byzantine):
 
 
 class Noisy(Byzantine):
-    """The workers send v + `scale` · z, with a new standard normal vector z in every message.
+    """The workers add normal noise to every vector that they send.
 
     Attributes:
         scale: The standard deviation of the noise in each coordinate.
@@ -55,7 +56,7 @@ class Noisy(Byzantine):
 
 
 class SignFlipped(Byzantine):
-    """The workers send −v."""
+    """The workers flip the sign of every vector that they send."""
 
     is_linear: ClassVar[bool] = True
     factor: ClassVar[float] = -1.0
@@ -63,7 +64,7 @@ class SignFlipped(Byzantine):
 
 
 class Scaled(Byzantine):
-    """The workers send `factor` · v.
+    """The workers multiply every vector that they send by `factor`.
 
     Attributes:
         factor: The factor by which each vector is multiplied before it is sent. It may be negative.

@@ -40,19 +40,20 @@ COLUMNS = {"ms_per_sample": "ms", "upload_bits_per_s": "bit/s", "download_bits_p
 class Trace(FromFile):
     """A device trace: a CSV file with a header and one row per worker, giving its compute speed and bandwidths.
 
-    The default columns use the units of published device traces: milliseconds per sample and bits per second. Row m,
-    counted from 0, describes worker m; a column `worker` or `rank`, if present, must agree with this. An arm with fewer
-    workers uses the first rows. The trace is used if `compute.time_s` or `network.bandwidth_bytes_per_s` is `trace`.
+    The default columns use the units of published device traces: milliseconds per sample and bits per second. The first
+    row describes worker 0, the second worker 1, and so on. If the file has a column `worker` or `rank`, that column
+    must have the same order. If there are more rows than workers, the extra rows are ignored. To use the trace, write
+    `time_s: trace` in `compute`, or `bandwidth_bytes_per_s: trace` in `network`.
 
     Attributes:
         file: The path of the CSV file with one row per worker.
-        ms_per_sample: The name of the column with the compute time per sample, by default in milliseconds. A column
-            with another name must state its unit in that name, or have an entry in `units`.
-        upload_bits_per_s: The name of the column with the upload rates, by default in bits per second. A column with
-            another name must state its unit in that name, or have an entry in `units`.
-        download_bits_per_s: The name of the column with the download rates, by default in bits per second. A column
-            with another name must state its unit in that name, or have an entry in `units`.
-        units: The units of the columns whose names state none, such as `{upload_bits_per_s: Mbit/s}`.
+        ms_per_sample: The name of the column with the milliseconds per sample. If you use another column, either
+            include its unit in its name, or give the unit in `units`.
+        upload_bits_per_s: The name of the column with the upload rates in bits per second. If you use another column,
+            either include its unit in its name, or give the unit in `units`.
+        download_bits_per_s: The name of the column with the download rates in bits per second. If you use another
+            column, either include its unit in its name, or give the unit in `units`.
+        units: The units of columns that have no unit in their name, such as `{upload_bits_per_s: Mbit/s}`.
         samples_per_gradient: The number of samples per gradient; null means the problem's batch_size.
     """
 

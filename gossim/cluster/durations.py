@@ -155,7 +155,8 @@ class ShiftedExponential(Distribution):
 class Empirical(Distribution):
     """Measured durations, sampled with replacement from one column of a CSV file.
 
-    Values are in seconds (bandwidths in bytes per second), unless the column name or `unit` states another unit.
+    The default unit is seconds, or bytes per second if you use this distribution for a bandwidth. For another unit,
+    include it in the column's name, or set `unit`.
 
     Attributes:
         file: The path of the CSV file with the measurements.

@@ -51,8 +51,8 @@ class Fault(Chosen):
     other workers are not notified.
 
     Attributes:
-        parameters: The parameters with which a worker recovers: its previous ones (`kept`), the initial ones (`reset`),
-            or those of a random peer (`fetched`).
+        parameters: The model with which a worker recovers. With `kept`, it keeps its own model. With `reset`, it
+            returns to the initial model. With `fetched`, it copies the model of a random peer.
     """
 
     purpose: ClassVar[Purpose] = Purpose.FAULTS
@@ -64,7 +64,7 @@ class Fault(Chosen):
 
 
 class Crash(Fault):
-    """Workers go down at `at_s` and recover `back_after_s` later (null: never).
+    """Workers fail at a given time, and may recover later.
 
     Attributes:
         at_s: The simulated time at which the workers go down, in seconds.
@@ -115,7 +115,8 @@ class Churn(Fault):
 
 
 class Failures(Fault):
-    """Each machine fails after an exponentially distributed time, and is replaced `repair_s` later.
+    """Machines fail at exponentially distributed times, and are then replaced. A worker consists of one or more
+    machines.
 
     Attributes:
         mean_time_to_failure_s: The mean time until one machine fails, in seconds.
@@ -146,11 +147,10 @@ class Restart(Frozen):
     steps since then.
 
     Attributes:
-        checkpoint_every_s: The minimum time between two checkpoints, in seconds. A checkpoint is saved after the first
-            round that finishes at least this long after the previous one.
-        load_s: The time between the moment when all workers are up again and the start of the first gradient, in
-            seconds.
-        save_s: The time for which saving a checkpoint pauses the job, in seconds.
+        checkpoint_every_s: The minimum time between two checkpoints, in seconds. Once this time has passed, the job
+            saves a checkpoint at the end of the current round.
+        load_s: The time to load a checkpoint, in seconds. Loading starts when all workers are up again.
+        save_s: The time to save a checkpoint, in seconds. Training pauses meanwhile.
     """
 
     checkpoint_every_s: Lasting

@@ -28,8 +28,8 @@ class Prices(Frozen):
         worker_per_hour: The hourly price of a worker: one number, a list with one number per worker, or an amount
             with its currency, such as `$2.49/hr`.
         sent_per_gb: The price per 10⁹ bytes sent.
-        between_regions_per_gb: The price per 10⁹ bytes sent to another region or place. It replaces `sent_per_gb` for
-            that traffic.
+        between_regions_per_gb: The price per 10⁹ bytes sent to another region or continent. It replaces `sent_per_gb`
+            for that traffic.
         currency: The name of the currency, shown in tables and figures.
     """
 

@@ -27,8 +27,8 @@ class Chosen(Frozen):
 
     Attributes:
         workers: The indices of the workers, such as `[6, 7]`; −1 is the last.
-        fraction: In place of `workers`, the fraction to select at random. If neither key is given, the rule applies to
-            all workers; a rule that requires a selection of workers is rejected instead.
+        fraction: The fraction of the workers to select at random. Use it in place of `workers`. Some rules need one of
+            these two keys, and the others apply to all workers by default.
     """
 
     workers: Annotated[tuple[SignedIndex, ...], AS_TUPLE] | None = None

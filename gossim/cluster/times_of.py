@@ -25,9 +25,9 @@ class Kind(NamedTuple):
 
 
 class TimesOf(FromFile):
-    """The measured times of one `arm` of a real run.
+    """The compute and message times that a run with `--real` measured for one arm.
 
-    For seeds that the real run did not include, the times of the real run's seeds are reused cyclically.
+    If the simulation has more seeds than the real run, it reuses the recordings in turn.
 
     Attributes:
         file: The path of the real run's times.parquet.

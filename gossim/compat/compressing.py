@@ -44,13 +44,13 @@ class Compressing(Algorithm):
 
 
 class WithErrorFeedback(Compressing):
-    """Base class for algorithms that compress gradients or updates v with error feedback.
+    """Base class for algorithms that use compression with error feedback.
 
     With Q = `compression`, β = `error_feedback`, and e = 0 initially: e ← βe + v, send Q(e), e ← e − Q(e). With β = 0,
     the compression error is discarded; with β = 1, it is sent later.
 
-    If v is excluded from an average, or a server discards it and replies in time, e is left unchanged. A worker that
-    gets no reply assumes that v was used. After a failure, a worker starts with e = 0.
+    If the worker learns that v was not used, e stays unchanged. A worker that gets no reply assumes that v was used.
+    After a failure, a worker starts with e = 0.
     """
 
     error_feedback: Probability = 0.0
@@ -63,7 +63,7 @@ class WithErrorFeedback(Compressing):
 
 
 class Compressor(RowCompressor):
-    """Compresses one worker's gradients or updates, and keeps its error feedback memory e.
+    """Compresses what one worker sends, and keeps the accumulated error e for error feedback.
 
     Call it on a row to compress the row in place, and send the row with `size_bytes`. If the rows go into an
     all-reduce, call `attach` first.

@@ -33,7 +33,8 @@ class WithCollective(Compressing):
     With `timeout_s`, a round closes that long after the first worker has arrived. Without it, the round waits for
     workers that are down, and the run stops if one has failed permanently.
 
-    Compressed vectors cannot be summed in transit, so they are exchanged by all-gather. The factors of `low_rank` can.
+    Compressed vectors cannot be summed in transit, so they are exchanged by all-gather. Only the factors of `low_rank`
+    can be summed.
 
     Attributes:
         attaches_compressor: Whether `worker` calls `Compressor.attach`, which lets its all-reduce sum factors.
@@ -88,14 +89,15 @@ class WithCollective(Compressing):
 class Overlapping(WithCollective):
     """Base class for algorithms that can overlap the collective with the backward pass, as DDP does.
 
-    `buckets` is the number of buckets (an integer) or their size in bytes (a float). `ddp` follows torch's
-    DistributedDataParallel: it fills each bucket with whole tensors, from the last to the first, until it has 25 MiB,
-    or 1 MiB for the first. Without a model, or with `message_bytes`, the buckets have exactly these sizes.
+    `buckets` is the number of buckets (an integer) or their size in bytes (a float). The value `ddp` imitates
+    DistributedDataParallel, which fills buckets with whole tensors, starting from the last layer. The first bucket
+    closes at 1 MiB, and the others at 25 MiB. If gossim does not know the tensors' shapes, the buckets have exactly
+    these sizes.
 
-    A bucket is reduced once all workers have computed it and the previous one has finished; `gloo` reduces two at a
-    time. The backward pass is the last `backward_share` of the compute time. Overlap changes only the timing, not the
-    parameters. A round that loses a worker, by a failure or by `timeout_s`, discards its buckets and averages the whole
-    vector after it has closed. Later rounds overlap again.
+    A bucket's all-reduce starts when all workers have computed that bucket, and the previous all-reduce has finished.
+    The collective `gloo` runs two all-reduces at a time. The backward pass is the last `backward_share` of the compute
+    time. Overlap changes only the timing, not the parameters. If a worker fails or times out, the round discards its
+    buckets, and the remaining workers then average the whole vector. Later rounds overlap again.
     """
 
     buckets: Buckets | None = None
@@ -153,8 +155,8 @@ class BetweenExchanges(Algorithm):
 class InRounds(Compressing):
     """Base class for algorithms that synchronize with their neighbours in every round.
 
-    At every multiple of `timeout_s`, a waiting worker skips the neighbours that are down, and those whose message was
-    lost. The weight of a skipped neighbour goes to the worker's own value.
+    A waiting worker checks for failed neighbours and lost messages every `timeout_s` seconds. It uses its own value in
+    place of each missing one.
 
     Attributes:
         cannot_skip: Why no neighbour may be skipped, as a phrase that follows the algorithm's name in an error message.
@@ -197,7 +199,7 @@ class InRounds(Compressing):
 
 
 class BiasCorrected(BetweenExchanges, InRounds):
-    """Base class for algorithms that correct the bias from non-IID data with a term from the previous round.
+    """Base class for algorithms that use the previous round to correct the bias that non-IID data cause.
 
     This works only if every message of every round arrives, and if all rounds use the same symmetric W.
     """
@@ -251,7 +253,7 @@ class WithServer(Algorithm):
 
 @declare(Capability.EPOCHS_BY_STEPS)
 class LocalStepsWithServer(WithServer):
-    """Base class for algorithms in which workers take `local_steps` from a server's x and send it the result.
+    """Base class for algorithms in which workers train locally, and send their results to a server.
 
     A worker sends its update, or its parameters if `sends_change` is false, and continues from the server's reply.
     Subclasses implement the server in `arrived`. The `note` of the reply can set the worker's next number of local

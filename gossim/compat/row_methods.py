@@ -25,16 +25,17 @@ class RowMethods(Computing):
         """Create the auxiliary vector x̃ = x in the row `companion`.
 
         Args:
-            rate: The rate η at which `flow` mixes x and x̃.
+            rate: The rate η at which x and x̃ move towards each other (see `flow`).
         """
         self.companion = self.draft(self.row)
         self.flowed = self.context.clock.now
         self._flow_rate = rate
 
     def flow(self) -> None:
-        """Mix x and x̃ for the time since they were last mixed: (x, x̃) ← exp(sη [[−1, 1], [1, −1]]) (x, x̃).
+        """Move x and x̃ towards each other, according to the time since the previous call.
 
-        s is the elapsed time in units of `mean_gradient_s`. The coefficients depend only on time, so no tensor is read.
+        Let s be the elapsed time, in units of `mean_gradient_s`. The difference x − x̃ shrinks by the factor exp(−2ηs),
+        and the sum x + x̃ stays the same.
         """
         clock = self.context.clock
         unit_s = self.mean_gradient_s
@@ -56,9 +57,10 @@ class RowMethods(Computing):
         self.drop(before)
 
     def move_both(self, own: tuple[tuple[float, int], ...], companion: tuple[tuple[float, int], ...]) -> None:
-        """Set x to the linear combination `own` and x̃ to the linear combination `companion`.
+        """Set both x and x̃ to linear combinations of rows.
 
-        Each is given as pairs `(coefficient, row)`. Both use the values that the rows had before the call.
+        The argument `own` defines the new x, and `companion` defines the new x̃. Each consists of pairs `(coefficient,
+        row)`. Both use the values that the rows had before the call.
         """
         moved = self.draft()
         self.combine(moved, *own)
@@ -83,14 +85,16 @@ class RowMethods(Computing):
     def average(
         self, row: int, mixed: Sequence[tuple[float, Message]], place: int = 0, sent: int | None = None
     ) -> None:
-        """Average a row with those in messages: row ← (1 − Σw) row + Σ w · (the row at `place` of each message).
+        """Replace a row by its weighted average with the rows in several messages.
+
+        If the messages carry the rows r_j and have the weights w_j, the update is row ← (1 − Σ w_j) row + Σ w_j r_j.
 
         Args:
             row: The row to update.
-            mixed: Pairs `(w, message)`, as returned by `mix`.
-            place: The index of the row to use in each message.
-            sent: The row that this worker sent instead of `row`, such as a quantized copy. The update is then row ← row
-                + Σ w · (the row of the message − `sent`).
+            mixed: Pairs `(weight, message)`, as returned by `mix`.
+            place: Which of a message's rows to use, if it has several.
+            sent: The row that this worker sent instead of `row`, such as a quantized copy. The update is then row ←
+                row + Σ w_j (r_j − sent).
         """
         total = sum([weight for weight, _ in mixed])
         local_terms = [(1 - total, row)] if sent is None else [(1.0, row), (-total, sent)]

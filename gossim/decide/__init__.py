@@ -1,1 +1,1 @@
-"""Help with choosing an algorithm: `advice` for one cluster, a `map` over clusters, and a `ranking` on benchmarks."""
+"""The commands that help to choose an algorithm: `gossim advise`, `gossim map` and `gossim rank`."""

@@ -1,1 +1,1 @@
-"""Estimate the cost of a run from its scenario, compare it with the machine's limits, and plan how to group tasks."""
+"""Estimate a run's time and memory in advance, and plan the work to fit the machine."""

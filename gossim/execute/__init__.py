@@ -1,4 +1,4 @@
-"""The numeric plane: executors that run the operations of a program on parameter vectors, called rows.
+"""The numeric plane, which computes the tensor operations that the simulation of the cluster requests.
 
 `reference` runs one operation at a time. `batched` runs independent operations together, and uses `large_rows` for
 large models. `in_numpy` runs plain averaging and quadratics without PyTorch. `planes`

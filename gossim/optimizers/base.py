@@ -35,15 +35,15 @@ class OptimizerSettings(Frozen):
     Attributes:
         learning_rate: The learning rate η: one number, or a list with one per worker.
         schedule: The schedule, which multiplies the learning rate by a factor f at each step.
-        progress: What a schedule in steps or epochs counts. With `own`, the schedule counts each worker's own steps.
-            With `run`, the run's n-th step is at position ⌊n/M⌋ of the schedule, whichever of the M workers takes that
-            step. The schedule therefore ends with the run. Workers that synchronize in rounds still use the learning
-            rate of their round. A PyTorch scheduler object implies `run`.
+        progress: How a worker's position in the learning-rate schedule is determined. With `own`, each worker counts
+            its own steps, so slow workers lag behind. With `run`, all workers follow their average number of steps. In
+            both cases, workers that synchronize in rounds use the same learning rate within a round. If you pass a
+            PyTorch scheduler, the default is `run`.
         weight_decay: The weight decay coefficient λ.
         clip_norm: The maximum norm of a gradient, over all parameters. A larger gradient is scaled down.
         accumulate: The number of minibatches whose gradients are averaged for one step. Each minibatch takes
             `compute.time_s`.
-        groups: Tensors with their own weight decay, learning rate, schedule or optimizer.
+        groups: Parameter groups, each of which can have its own weight decay, learning rate, schedule or optimizer.
     """
 
     only_matrices: ClassVar[bool] = False

@@ -48,20 +48,23 @@ Dimensions: Any = _one_or_more(Index)
 
 
 class Group(Frozen):
-    """Tensors with their own settings. A group inherits all other settings from its optimizer.
+    """A parameter group, which gives some of the model's tensors their own settings. A group inherits all other
+    settings from its optimizer.
 
     A tensor belongs to the first group that it matches. If a group sets both `pattern` and `ndim`, the tensor must
     match both.
 
     Attributes:
-        pattern: Shell-style patterns for the whole name in `named_parameters()`, such as `*.bias`.
-        ndim: The numbers of dimensions of the group's tensors, such as 1 for biases and normalization layers.
+        pattern: Selects tensors by their full name in `named_parameters()`. Give a wildcard pattern such as `*.bias`,
+            or a list of patterns.
+        ndim: Selects tensors by their number of dimensions. For example, 1 selects biases and normalization layers. You
+            can also give a list.
         weight_decay: The weight decay coefficient λ.
         learning_rate: The learning rate η, before the schedule is applied.
-        rate_factor: The factor on the optimizer's learning rate. Unlike with `learning_rate`, the group's rate then
-            changes when the optimizer's rate is tuned.
+        rate_factor: The group's learning rate, as a multiple of the optimizer's learning rate. Use this instead of
+            `learning_rate` if tuning should scale both rates together.
         schedule: The schedule of the learning rate.
-        optimizer: Another optimizer, with its own learning rate and weight decay.
+        optimizer: A different optimizer for this group, with its own learning rate and weight decay.
     """
 
     pattern: Patterns | None = None

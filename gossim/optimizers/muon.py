@@ -45,20 +45,20 @@ RATE_FACTORS: dict[str, Callable[[int, int], float]] = {
 
 
 class MuonSettings(OptimizerSettings):
-    """Muon as in `torch.optim.Muon`, for matrices. Give all other parameters another optimizer with `groups`.
+    """Muon as in `torch.optim.Muon`. It updates only matrices, so use `groups` to assign another optimizer to the rest.
 
-    Two options that MuLoCo uses are not in PyTorch: a list of triples in `ns_coefficients`, and
-    `adjust_lr_fn: spectral_norm`.
+    gossim adds two options that PyTorch lacks, because the MuLoCo paper uses them. One is a different `ns_coefficients`
+    triple for each iteration. The other is `adjust_lr_fn: spectral_norm`.
 
     Attributes:
         momentum: The momentum factor μ.
         nesterov: Whether to use Nesterov momentum.
         ns_steps: The number of Newton–Schulz iterations that orthogonalize each update.
-        ns_coefficients: The coefficients (a, b, c) of the Newton–Schulz iteration: one triple, or a list with one for
-            each of the `ns_steps` iterations.
+        ns_coefficients: The coefficients (a, b, c) of the Newton–Schulz iteration. Give one triple for all iterations,
+            or a list with a triple for each iteration.
         epsilon: The small number that guards the normalization of the update against division by zero.
-        adjust_lr_fn: The factor on the learning rate of an A × B matrix: √max(1, A/B) with `original`, 0.2 √max(A, B)
-            with `match_rms_adamw`, and √(A/B) with `spectral_norm`.
+        adjust_lr_fn: How the learning rate is scaled for a matrix of shape A × B. With `original`, the factor is
+            √max(1, A/B). With `match_rms_adamw`, it is 0.2 · √max(A, B). With `spectral_norm`, it is √(A/B).
     """
 
     only_matrices: ClassVar[bool] = True

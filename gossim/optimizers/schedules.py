@@ -82,7 +82,7 @@ class TimedSchedule(Schedule):
 
     Attributes:
         over_steps: The duration T in steps. Give exactly one of `over_steps`, `over_epochs` and `over_s`.
-        over_epochs: The duration T in epochs, which need not be a whole number of steps.
+        over_epochs: The duration T in epochs. It is not rounded to whole steps.
         over_s: The duration T in simulated seconds.
     """
 
@@ -114,7 +114,7 @@ class TimedSchedule(Schedule):
 
 
 class Cosine(TimedSchedule):
-    """Cosine annealing: f = f_T + (1 − f_T)(1 + cos(π t/T))/2 until t = T, then f = f_T = `final_factor`.
+    """Cosine annealing: f = f_T + (1 − f_T)(1 + cos(π t/T))/2 until t = T. After that, f stays at f_T.
 
     Source: Loshchilov and Hutter, arXiv:1608.03983, without restarts; `torch.optim.lr_scheduler.CosineAnnealingLR`.
 
@@ -164,7 +164,7 @@ class Linear(TimedSchedule):
 
 
 class Milestones(Schedule):
-    """Multiplies f by `factor` at each of `at_steps`, `at_epochs` or `at_s`, as in PyTorch's `MultiStepLR`.
+    """Multiplies the learning rate by `factor` at each milestone, as in PyTorch's `MultiStepLR`.
 
     Milestones are counted from the start of the run, even if this schedule follows a warm-up.
 
@@ -250,10 +250,10 @@ class Scheduler(Schedule):
 
 
 class Custom(Schedule):
-    """A user's function `package.module:function`, which returns f, as for `torch.optim.lr_scheduler.LambdaLR`.
+    """Your own function, named as `package.module:function`. Like the function of `LambdaLR`, it returns the factor f.
 
-    The function's first argument is the number of steps, epochs or seconds so far, depending on `unit`. All other keys
-    are passed to the function as keyword arguments.
+    The function's first argument is the number of steps, epochs or seconds so far, depending on `unit`. Any further
+    keys that you add to the schedule are passed to the function as keyword arguments.
 
     Attributes:
         unit: What the function's first argument counts: `steps`, `epochs`, or `s` for simulated seconds.
@@ -338,8 +338,9 @@ AfterWarmup = Annotated[Schedule, _chosen(_AFTER_WARMUP)]
 class Warmup(TimedSchedule):
     """Linear warm-up: f = f_0 + (1 − f_0) t/T until t = T, with f_0 = `start_factor`.
 
-    After the warm-up, the schedule in the key `then` is evaluated at t − T. The exception is a `milestones` schedule,
-    which counts from the start of the run. If either the warm-up or `then` is given in seconds, the other must be too.
+    The key `then` gives the schedule that follows the warm-up. That schedule starts its own count when the warm-up
+    ends. The exception is `milestones`, which counts from the start of the run. You cannot mix seconds with steps or
+    epochs in the two schedules.
     Source: Goyal et al., arXiv:1706.02677, section 2.2; `torch.optim.lr_scheduler.LinearLR`.
 
     Attributes:

@@ -28,7 +28,7 @@ SUM = r"$\Sigma\alpha$"
 
 
 def alpha(results: RunData) -> Figure | None:
-    """Draw a stacked area chart of the weight α in the first seed.
+    """Draw the workers' mixing weights α as a stacked area chart, for the first seed.
 
     There is one band per worker, one for messages in flight and, on top, one for lost weight. A line shows Σα.
     """

@@ -19,7 +19,9 @@ MAX_ANNOTATED = 16
 
 
 def class_counts(results: RunData) -> Figure | None:
-    """Draw one heatmap per data partition of the first seed. Arms with the same partition share a panel."""
+    """Draw a heatmap of the samples by worker and class, for the first seed. Arms with the same partition share a
+    panel.
+    """
     seed = results.scenario.seed
     counts = results.class_counts
     partitions: dict[bytes, tuple[pd.DataFrame, list[str]]] = {}

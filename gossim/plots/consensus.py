@@ -50,7 +50,7 @@ def mean_error(results: RunData) -> Figure | None:
 
 
 def gradient_gap(results: RunData) -> Figure | None:
-    """Plot the gradient gap, averaged over workers, against simulated time."""
+    """Plot how much the gradient at a worker's parameters differs from the gradient at the mean model, over time."""
     if results.gaps.empty:
         return None
     means = results.gaps.groupby(["arm", "seed", "time_s"], sort=False)["gradient_gap"].mean().reset_index()

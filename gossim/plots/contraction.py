@@ -16,7 +16,7 @@ from .style import points, title
 
 
 def contraction(results: RunData) -> Figure | None:
-    """Plot the factor by which √consensus_variance shrinks per step of each worker, with one line per seed.
+    """Plot the factor by which the workers' disagreement shrinks per step, with one line per seed.
 
     Arms are drawn if their workers start apart, or if they record eigenmodes. The legend gives the factor over the
     second half of what was measured. The prediction is that for averaging alone, so gradients are part of any

@@ -21,12 +21,12 @@ LATEST_MEAN = "mean over the nodes of their latest values"
 
 
 def measures(results: RunData) -> Figure | None:
-    """Draw one panel for each measure of `probe.measures`, as a mean over seeds with an error band."""
+    """Draw each of your functions in `probe.measures` over time, as a mean over seeds with an error band."""
     return _draw_panels(results, measure_curves(results), [], "Custom measures")
 
 
 def logs(results: RunData) -> Figure | None:
-    """Draw one panel per `w.log` name: the nodes' latest values, averaged over nodes and seeds, with an error band."""
+    """Draw each quantity that the algorithm recorded with `w.log` over time, averaged over nodes and seeds."""
     count = len(logged_names(results))
     omitted = [f"{MAX_SHOWN_LOGS} of {count:,} names"] if count > MAX_SHOWN_LOGS else []
     return _draw_panels(results, log_curves(results), [LATEST_MEAN, *omitted], "Logged values")

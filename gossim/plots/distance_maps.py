@@ -38,7 +38,7 @@ ABSENT = "0.75"
 
 
 def worker_distances(results: RunData) -> Figure | None:
-    """Draw ‖x_m − x̄‖ for each worker and probe, with one panel per arm whose workers differ."""
+    """Draw each worker's distance from the mean model over time. Arms with identical workers are left out."""
     maps = {name: cells for name in results.scenario.arms if (cells := _by_worker_and_time(results, name)) is not None}
     if not maps:
         return None
@@ -81,7 +81,7 @@ def _by_worker_and_time(results: RunData, name: str) -> pd.DataFrame | None:
 
 
 def pairwise_distances(results: RunData) -> Figure | None:
-    """Draw ‖x_m − x_n‖ for all pairs of workers, at the first, a middle and the last probe at which they differ.
+    """Draw the distances between all pairs of workers, early in the run, in the middle and at the end.
 
     Each panel has its own colour scale, so that groups of workers show however close all of them are. A narrow figure
     has only the last of these probes.

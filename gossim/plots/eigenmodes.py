@@ -27,7 +27,7 @@ OTHERS = "other modes"
 
 
 def eigenmodes(results: RunData) -> Figure | None:
-    """Draw the variance in the largest modes, for arms with `probe.modes`. A round multiplies each variance by λ²."""
+    """Draw the workers' disagreement along the main eigenvectors of the mixing matrix, for arms with `probe.modes`."""
     arms = results.scenario.arms
     shown = {name: rows for name in arms if arms[name].probe.modes and (rows := _curves(results, name)) is not None}
     if not shown:

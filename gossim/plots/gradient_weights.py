@@ -25,7 +25,7 @@ TOLERANCE = 1e-6
 
 
 def weight_sums(results: RunData, weights: Mapping[str, GradientWeights]) -> Figure | None:
-    """Plot Σ_m a_m against the workers' local step, where a_m is the weight of worker m's gradient at that step.
+    """Plot the total weight that the workers' gradients of each step have in the final model.
 
     The sum is 1 if the gradients or parameters of all workers are averaged synchronously.
     """
@@ -58,7 +58,7 @@ def weight_sums(results: RunData, weights: Mapping[str, GradientWeights]) -> Fig
 
 
 def weight_map(results: RunData, weights: Mapping[str, GradientWeights]) -> Figure | None:
-    """Draw a heatmap of the weight a of each gradient, by worker and step. Unused gradients are white."""
+    """Draw a heatmap of each gradient's weight in the final model, by worker and step. Unused gradients are white."""
     grids = {}
     for arm, tables in weights.items():
         used = tables.gradients[tables.gradients["used_s"].notna() & tables.gradients["a"].notna()]

@@ -87,7 +87,7 @@ def loss_by_steps(results: RunData) -> Figure | None:
 
 
 def loss_by_cost(results: RunData) -> Figure | None:
-    """Plot the loss against cost if the scenario has prices, and against energy if it has power figures."""
+    """Plot the loss against cost if the scenario has `prices`, and against energy if the scenario has `watts`."""
     measure = shown_loss(results)
     probes = results.probes
     currency = as_text(results.scenario.currency)

@@ -21,7 +21,7 @@ from .style import points, title
 
 
 def metrics(results: RunData, columns: Sequence[str] = ()) -> Figure | None:
-    """Draw one panel for each metric of `problem.metrics` and of the target, as a mean over seeds with an error band.
+    """Draw each metric over time, such as the accuracy, as a mean over seeds with an error band.
 
     Like losses, metrics for which lower is better use a logarithmic axis. `columns` selects other measures.
     """

@@ -63,7 +63,7 @@ class _Section(NamedTuple):
 
 
 def overview(results: RunData) -> Figure | None:
-    """Draw the timeline, the curves and the weights α, each in a section. A panel without data is left out.
+    """Draw the timeline, the loss, the consensus distance and the mixing weights in one figure.
 
     The first arm and the synchronous baseline take precedence if there is no room for all arms. Of varied values,
     one is chosen at which something happens.

@@ -30,13 +30,13 @@ PANEL_INCHES = 2.2
 
 
 def shares(results: RunData) -> Figure | None:
-    """Draw each worker's share of the gradient weights, for the arms in which slow workers have their own data."""
+    """Draw each worker's share of the total weight of all gradients, if the data are non-IID and a worker is slow."""
     tables = {arm: measured.table(arm, seed) for arm, (seed, measured) in stored_shares(results).items()}
     return draw_shares(results, tables)
 
 
 def draw_shares(results: RunData, tables: Mapping[str, pd.DataFrame]) -> Figure | None:
-    """Draw each worker's share of the gradient weights beside its fair share, with one panel per arm."""
+    """Draw each worker's share of the total weight of all gradients, beside its fair share, for `gossim weights`."""
     if not tables:
         return None
     columns = min(3, max(1, int((fixed_width() or SLIDE_INCHES) / PANEL_INCHES)))

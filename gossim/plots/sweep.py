@@ -71,7 +71,7 @@ def draw_sweep(results: SweepData, width_inches: float | None = None, look: Look
 
 
 def against_varied_key(results: RunData) -> Figure | None:
-    """Draw the `sweep` figure of a run whose arms were made by `vary`, if one or two keys were varied."""
+    """Draw the result against the varied settings, if you used `--vary` on one or two keys."""
     sweep = as_sweep(results)
     if sweep is None or len(sweep.sweep.keys) > 2:
         return None

@@ -21,7 +21,7 @@ ALIKE = 0.02
 
 
 def time_shares(results: RunData) -> Figure | None:
-    """Draw each worker's time breakdown over all seeds.
+    """Draw how much of its time each worker spent computing, waiting, sending and down.
 
     If an arm's workers are ALIKE, or more than SHOWN_WORKERS, only their total is drawn.
     """

@@ -23,7 +23,7 @@ MAX_NAMED = 8
 
 
 def worker_values(results: RunData) -> Figure | None:
-    """Draw the first coordinate of each worker in the first seed, and their mean, with one panel per arm."""
+    """Draw each worker's first parameter over time, and their mean. There is one panel per arm, for the first seed."""
     arms = {name: arm for name, arm in results.scenario.arms.items() if arm.measures("mean_error")}
     shown = {name: first for name in arms if (first := first_coordinates(results, name)) is not None}
     if not shown:

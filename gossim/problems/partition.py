@@ -106,16 +106,16 @@ class IID(Partition):
 
 
 class Disjoint(Partition):
-    """IID data, split evenly at random: the samples are shuffled, and worker m gets positions m, m + M, m + 2M, ….
+    """IID data, split evenly at random: the samples are shuffled, and dealt out to the workers in turn.
 
     Every sample belongs to exactly one worker, and the workers' sample counts differ by at most one.
 
     With `redraw`, the samples are shuffled and split again in every epoch, as by PyTorch's `DistributedSampler` with
-    `set_epoch`. The shuffled list is padded with its first samples to a multiple of M, and each worker reads its
-    ⌈n/M⌉ samples in order, so `problem.sampling` is `shuffled`. Each worker counts its own epochs.
+    `set_epoch`. As in that sampler, a few samples are repeated so that all workers get the same number. Each worker
+    reads its samples once per epoch, which implies `problem.sampling: shuffled`. Each worker counts its own epochs.
 
     `shuffle: false` corresponds to `DistributedSampler(shuffle=False)`: the samples are split in the same way, but keep
-    their stored order in every epoch. The workers' data are then not IID unless that order is random.
+    their stored order in every epoch. The workers' data are then IID only if your data set is stored in random order.
 
     Attributes:
         redraw: Whether the samples are shuffled and split again in every epoch, instead of once per run.
@@ -154,12 +154,13 @@ class Dirichlet(Partition):
     """Non-IID label skew: each class is divided among the workers in proportions drawn from Dirichlet(α, …, α).
 
     Every sample belongs to exactly one worker.
-    Source: Yurochkin et al. 2019, arXiv:1905.12022, section 4. The authors' code corresponds to `balance: true` and
+    Source: Yurochkin et al. 2019, arXiv:1905.12022, section 4. To match the authors' code, set `balance: true` and
     `least: 10`.
 
     Attributes:
         alpha: The concentration α of the Dirichlet distribution. A smaller value makes the data more heterogeneous.
-        balance: Whether a worker that already has 1/M of all samples gets none from the remaining classes.
+        balance: Whether to keep the workers' data sets similar in size. The classes are divided one after the other. If
+            true, a worker gets no further classes once it has at least the average number of samples.
         least: The minimum number of samples per worker. If a worker gets fewer, the proportions are redrawn, up to 200
             times.
     """
@@ -211,16 +212,17 @@ class Dirichlet(Partition):
 class EvenDirichlet(Partition):
     """Non-IID label skew with the same number of samples on each worker, as in the experiments of RelaySGD.
 
-    The workers form groups of `group_size`, and each group gets a random subset of the samples, in proportion to its
-    number of workers. The group divides its samples as `dirichlet` does with `alpha` and `balance`, and redraws until
-    every worker has at least half of the mean number of samples. Then each worker's samples are sorted by class, and
-    the samples of all workers are concatenated and cut into M equal parts.
+    The partition is built in three steps. First, the workers form groups, and the samples are divided at random among
+    the groups, in proportion to their sizes. Second, each group divides its samples among its workers like the
+    partition `dirichlet` with `balance: true`. This step is repeated until every worker has at least half of the
+    average number of samples. Third, the sizes are made equal. For this, each worker's samples are sorted by class, all
+    workers' lists are joined, and the result is cut into equal parts.
     Source: epfml/relaysgd (e1e332b), tasks/cifar.py and tasks/utils/non_iid_dirichlet.py.
 
     Attributes:
         alpha: The concentration α of the Dirichlet distribution within each group. A smaller value makes the data more
             heterogeneous.
-        group_size: The number of workers that divide one random share of the samples. The last group may be smaller.
+        group_size: The number of workers in each group. The last group may be smaller.
     """
 
     name: Literal["even_dirichlet"] = "even_dirichlet"
@@ -258,10 +260,12 @@ class Shards(Partition):
     """Non-IID shards: the samples are sorted by label and cut into M · `per_worker` shards.
 
     Shards are contiguous, and their sizes differ by at most one sample. Every sample belongs to exactly one worker.
-    Source: McMahan et al. 2017, arXiv:1602.05629, section 3, with 200 shards of 300 samples for 100 workers, two each.
+    Source: McMahan et al. 2017, arXiv:1602.05629, section 3. That paper gives two shards of 300 samples to each of 100
+    workers.
 
     Attributes:
-        per_worker: The number of random shards that each worker gets. Fewer shards give a worker fewer classes.
+        per_worker: The number of shards that each worker gets. The shards are assigned at random. Fewer shards give a
+            worker fewer classes.
     """
 
     name: Literal["shards"] = "shards"
@@ -280,14 +284,15 @@ class Shards(Partition):
 
 
 class Classes(Partition):
-    """Non-IID classes: each worker has `per_worker` of the C classes.
+    """Non-IID classes: each worker has the samples of only a few classes.
 
-    Workers that share a class split its samples equally. The classes are put in a random order that repeats cyclically,
-    and worker m gets positions m · `per_worker` to (m + 1) · `per_worker` − 1. Every sample belongs to exactly one
-    worker, so M · `per_worker` must be at least C. In a run with only one worker, that worker has all classes.
+    Workers that share a class split its samples equally. The classes are shuffled, and handed out to one worker after
+    the other. When they run out, gossim starts again from the first class. Every class needs a worker, so `per_worker`
+    times the number of workers must be at least the number of classes. In a run with only one worker, that worker has
+    all classes.
 
     Attributes:
-        per_worker: The number of classes of which each worker has samples.
+        per_worker: The number of classes that each worker gets.
     """
 
     name: Literal["classes"] = "classes"
@@ -326,9 +331,8 @@ class ByColumn(Partition):
     """A natural partition: all samples with the same value in `column`, such as a user ID, go to the same worker.
 
     If there are as many distinct values as workers, worker m gets the m-th value in sorted order. Numbers are sorted
-    numerically, even if they are stored as strings. If there are more values than workers, the values are assigned at
-    random, and the number of values per worker differs by at most one. If there are fewer values than workers, the
-    partition is rejected.
+    numerically, even if they are stored as strings. If there are more values than workers, the values are divided among
+    the workers at random, as evenly as possible. If there are fewer values than workers, the partition is rejected.
 
     The column is not used as an input. For `csv`, it can be any column except the target. For `npz`, it is an array
     with one value for each sample of `train_x`.
@@ -395,9 +399,10 @@ class GivenIndices(Partition):
 
 
 class Consecutive(Partition):
-    """An explicit partition: worker m has the next `sizes[m]` training samples, and a single worker has all.
+    """An explicit partition: the training set is cut into consecutive pieces of the given sizes, one for each worker.
 
-    gossim uses this partition when you pass a list with one `Dataset` per worker.
+    gossim uses this partition if your training data are a list with one `Dataset` per worker. In a run with only one
+    worker, that worker has all samples.
 
     Attributes:
         sizes: The number of training samples of each worker. The numbers must sum to the size of the training split.

@@ -67,9 +67,9 @@ def _also_on(part: str, measures: dict[str, Measure]) -> dict[str, Measure]:
 
 
 class Evaluate(Frozen):
-    """The number of samples of each split on which losses and metrics are evaluated. By default, all are used.
+    """How many samples gossim uses to evaluate losses and metrics. By default, it uses all samples.
 
-    The samples are evenly spaced within the split, and are the same at every probe.
+    The samples are spread evenly over each split, and are the same in every evaluation.
 
     Attributes:
         train_samples: The number of training samples.
@@ -87,30 +87,33 @@ class ProblemSettings(Frozen):
 
     Attributes:
         model: The model to train.
-        data: The data set, with its partition.
-        batch_size: The number of samples per gradient: one number, a list with one per worker, or `all` for each
-            worker's whole share, without shuffling.
+        data: The data set, and how it is divided among the workers.
+        batch_size: The number of samples per gradient. Give one number for all workers, or a list with a number for
+            each worker. With `all`, each gradient uses all of the worker's samples.
         sampling: How a worker draws minibatches from its local data. `with_replacement` samples uniformly. `shuffled`
-            uses each sample once per epoch, in random order. A `DataLoader` changes the default to `shuffled`.
-        reshuffle_every: With `shuffled`, the number of minibatches after which a worker shuffles again and starts
-            over, as a loop over a `DataLoader` does. If the worker's samples run out during the last of these
-            minibatches, that minibatch is smaller.
-        weighting: The global objective. `equal` minimizes (1/M) Σ_m L^m, where L^m is the mean loss on the local data
-            of worker m. `samples` minimizes Σ_m (n_m/n) L^m, the mean over all samples. `batches` weights each
-            worker by its batch size, which gives the mean over the samples of a round.
-        loss: `cross_entropy` for labels and tokens, `mse` for regression, or a custom `package.module:function` that
-            maps outputs and targets to a scalar, or to the loss of each sample. The default depends on the task type.
+            uses each sample once per epoch, in random order. If your data are a `DataLoader`, the default is
+            `shuffled`.
+        reshuffle_every: The number of minibatches in a worker's epoch, for `sampling: shuffled`. Set it to
+            `len(loader)` to end each epoch as a `DataLoader` does. The last minibatch of an epoch may then be smaller.
+        weighting: How the workers' losses are weighted in the global objective. With `equal`, every worker has the same
+            weight. With `samples`, the weights are proportional to the sizes of the workers' data sets, so every sample
+            counts equally. With `batches`, they are proportional to the workers' batch sizes.
+        loss: The loss function. The default is `cross_entropy` for classification and language modelling, and `mse` for
+            regression. To use your own function, name it as `package.module:function`. It receives the outputs and the
+            targets, and returns either a scalar or one loss per sample.
         step: In place of `loss`, a `package.module:function` that maps the model and a batch to a scalar.
-        l2: Adds λ/2 ‖x‖² to each worker's objective, and so to its gradients and to the training loss. It covers all
-            parameters, including biases. In contrast, `optimizer.weight_decay` changes only the optimizer's step.
+        l2: The coefficient λ of a penalty λ/2 ‖x‖² on the parameters x. The penalty is part of the gradients and of the
+            reported training loss. It covers all parameters, including biases. In contrast, `optimizer.weight_decay`
+            changes only the optimizer's step.
         metrics: A list of `accuracy`, `perplexity`, `rmse`, `r2` or custom `package.module:function` entries. The
-            default depends on the task type.
-        evaluate: The number of samples that each probe evaluates.
+            default is `accuracy` for classification, `perplexity` for language modelling, and `rmse` for regression.
+        evaluate: Limits the number of samples that each probe evaluates, as in `{test_samples: 1000}`.
         autocast: With `bfloat16`, the forward pass and the loss run under `torch.autocast`. Parameters, gradients and
             messages stay in float32.
         start_from: A safetensors file with the `state_dict` from which the model starts.
-        start: Where the workers start. With `shared`, all start at the model's x⁰. With `independent`, each draws its
-            own initial weights. A list, `{file: ...}` or a distribution gives one parameter vector per worker.
+        start: The workers' initial parameters. With `shared`, all workers start from the same model. With
+            `independent`, each worker gets its own random initialization. You can also give one parameter vector per
+            worker, from a list, a file (`{file: ...}`) or a distribution.
     """
 
     model: AnyModel

@@ -1,4 +1,4 @@
-"""The program: the sequence of operations that the timing plane hands to the numeric plane.
+"""The program: the list of tensor operations that `sim` emits and `execute` computes.
 
 Operations act on *rows*: numbered parameter vectors in the parameter buffer. The timing plane handles only row indices
 and never sees a tensor. `operations` defines the operations, `program` allocates rows and collects operations into

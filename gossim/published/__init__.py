@@ -1,1 +1,1 @@
-"""Published results that gossim reproduces: their sources, their tasks, and the comparison with a run."""
+"""Published experiments that `gossim reproduce` repeats, and the comparison with their published numbers."""

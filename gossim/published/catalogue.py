@@ -31,9 +31,9 @@ _output = partial(Value, kind="authors' output")
 _TO_OPTIMUM = first_below("steps to a gap of 1e-6", loss, 1e-6)
 
 RELAYSUM = Published(
-    "Steps that four algorithms need to minimize random quadratics",
-    "Vogels et al. 2021, arXiv:2110.04175. The outputs stored in the notebooks of figures 2, 7 and 8 of "
-    "epfml/relaysgd (e1e332b).",
+    "Four algorithms minimize random quadratic functions, and we count their steps",
+    "Vogels et al. 2021, arXiv:2110.04175. The values are the stored outputs of the notebooks for figures 2, 7 and 8 "
+    "in epfml/relaysgd (e1e332b).",
     tuple(
         _output(arm, _TO_OPTIMUM, str(count))
         for arm, count in {
@@ -50,13 +50,16 @@ RELAYSUM = Published(
         }.items()
     ),
     (
-        "The stored outputs match a run with 2Aᵀ(Ax − b), the gradient of the stated loss. The authors' committed code "
-        "lacks the factor of 2. gossim measures the heterogeneity ζ² without that factor, as the committed code does. "
-        "Both conventions were chosen to match the stored outputs. If ζ² also includes the factor of 2, `d2_ring` "
-        "takes 29 steps and `tracking_ring` takes 293.",
-        "Nothing is random once the problem is drawn, and seed 0 draws the authors' problem, so one seed is exact.",
-        "Above about 100 steps, the source checks the gap only at steps that are 1% apart, so its step counts can be "
-        "up to 1% higher.",
+        "Each arm is named after its algorithm and its graph. The arms `gossip_ring_4` to `gossip_ring_32` have 4 to "
+        "32 workers. In these arms and in `tracking_ring_equal`, all workers have the same optimum. Each worker's "
+        "loss is ‖Ax − b‖², whose gradient is 2Aᵀ(Ax − b). The authors' code lacks the factor of 2, but their stored "
+        "outputs match only if it is included. We therefore made two adjustments. First, gossim includes the factor "
+        "in the gradient. Second, gossim omits it when it scales the differences between the workers' data, as the "
+        "authors' code does. Without the second adjustment, `d2_ring` would take 29 steps, and `tracking_ring` would "
+        "take 293.",
+        "Seed 0 draws exactly the authors' problem, and the training is deterministic. One seed is therefore enough.",
+        "After about 100 steps, the authors no longer check the gap in every step. Their step counts can therefore "
+        "be up to 1% too high.",
     ),
     exact=True,
 )
@@ -66,12 +69,13 @@ _GAPS = {at: value_at(f"gap at {at:,} s", loss, at, seconds) for at in (200, 100
 _replicated = partial(Value, kind="replication", seeds=5)
 # The README of the replication has the title "Replication: Ringmaster ASGD".
 _RINGMASTER_SOURCE = (
-    "Maranjyan, Tyurin, Richtárik 2025, arXiv:2501.16168, figure 2. Medians of 5 seeds from an independent "
-    "replication, whose repository is unknown, so its numbers cannot be looked up."
+    "Maranjyan, Tyurin, Richtárik 2025, arXiv:2501.16168, figure 2. The values come from an independent replication "
+    "of that figure, and are medians of 5 seeds. We do not know the address of the replication's repository, so we "
+    "cannot link to it."
 )
 
 RINGMASTER = Published(
-    "Convergence time of Ringmaster and Rennala with workers of unequal speed",
+    "The algorithms Ringmaster and Rennala minimize a quadratic function with workers of unequal speed",
     _RINGMASTER_SOURCE,
     (
         *map(partial(_replicated, "ringmaster"), _TIMES, ("176", "286", "991")),
@@ -80,23 +84,24 @@ RINGMASTER = Published(
         _replicated("rennala", _GAPS[1000], "0.026"),
     ),
     (
-        "These are not the paper's numbers. According to the replication, the paper's figure shows gaps of 1.1e-4 and "
-        "4e-4 at 1,000 s. Neither the replication nor gossim gets near those gaps with the settings that the paper "
-        "states.",
-        "Only the fastest 16 of the 6,174 workers are simulated, because the others' gradients are all discarded.",
-        "The source reports the time at which the median curve crosses a gap. gossim takes the time of each seed's "
-        "first probe below that gap, and reports the mean of these times. Probes are 5 s apart. Where the curve is "
-        "flat, noise makes gossim's time earlier.",
+        "The replication disagrees with the paper. Its authors read far smaller gaps from the paper's figure: 1.1e-4 "
+        "and 4e-4 after 1,000 s. Neither the replication nor gossim gets near those gaps with the settings that the "
+        "paper states.",
+        "The paper uses 6,174 workers. gossim simulates only the fastest 16, because both algorithms would discard "
+        "every gradient of the other workers as too stale.",
+        "The replication reports when its median curve falls below a given gap. gossim evaluates each seed every 5 "
+        "s, takes the first time below the gap, and averages these times. Where the curve is flat, a noisy seed dips "
+        "below the gap early, so gossim's method can give a shorter time.",
     ),
 )
 
 RINGMASTER_BASELINE = Published(
-    "Delay-adaptive SGD with 6,174 unequal workers",
+    "Delay-adaptive SGD minimizes a quadratic function with 6,174 workers of unequal speed",
     _RINGMASTER_SOURCE,
     (_replicated("delay_adaptive", _GAPS[200], "3.2e2"), _replicated("delay_adaptive", _GAPS[1000], "47")),
     (
-        "These are not the paper's numbers. According to the replication, the paper's figure shows gaps of about 100 "
-        "and 2.",
+        "The replication disagrees with the paper. Its authors read gaps of about 100 (at 200 s) and 2 (at 1,000 s) "
+        "from the paper's figure.",
     ),
 )
 
@@ -104,29 +109,32 @@ _SHRINKING = factor("", lambda probes, arm: 2 * loss(probes, arm) + variance(pro
 _RATE = Measure("rate r, steps 20 to 40", lambda probes, arm: 1 - _SHRINKING.of(probes, arm))
 
 BEYOND_SPECTRAL_GAP = Published(
-    "Convergence rate of gossip SGD on three graphs, with noise that grows with x",
-    "Vogels, Hendrikx, Jaggi 2022, arXiv:2206.03093. The function random_quadratic_rate of "
-    "epfml/topology-in-decentralized-learning (ecb4dea), evaluated for 32 workers and ζ = 50.",
+    "Gossip SGD runs on three graphs, with gradient noise that grows with the distance from the optimum",
+    "Vogels, Hendrikx, Jaggi 2022, arXiv:2206.03093. We computed the values with the authors' function "
+    "random_quadratic_rate in epfml/topology-in-decentralized-learning (ecb4dea), for 32 workers and the noise level "
+    "ζ = 50.",
     (
         Value("ring", _RATE, "0.1257", "formula", cause="finite run"),
         Value("hypercube", _RATE, "0.2436", "formula"),
         Value("complete", _RATE, "0.3950", "formula"),
     ),
     (
-        "The mean of ‖x_m‖² shrinks by the factor 1 − r in each step. The source prints no values of r.",
-        "The source's formula gives the long-run rate of an expected value. gossim takes the mean of 100 independent "
-        "copies of the problem over a finite run. On the ring, the rate nears its limit slowly. The exact recursion of "
-        "the covariance gives r = 0.1236 for steps 20 to 40, and r = 0.1257 for steps 180 to 200.",
+        "The rate r says how fast the workers converge: their mean squared distance from the optimum shrinks by the "
+        "factor 1 − r in each step.",
+        "The formula gives the rate of the expected distance after many steps. gossim estimates this expectation by "
+        "solving 100 independent copies of the problem in each seed, but it stops after 40 steps. On the ring, that "
+        "is too early. An exact calculation for the ring gives r = 0.1236 for steps 20 to 40, and r = 0.1257 for "
+        "steps 180 to 200.",
     ),
 )
 
 _PER_CYCLE = factor("variance factor, cycles 1 to 10", resolved_variance, 1, 10, seconds)
 
 PAIRWISE = Published(
-    "Factor by which the variance shrinks when workers average in pairs",
-    "Jelasity, Montresor, Babaoglu 2005, doi:10.1145/1082469.1082470. The factors for `random_times` and `cycles` are "
-    "derived below. The variances are the output of PeerSim's first example, taken from a translation of PeerSim's "
-    "tutorial.",
+    "Workers average their values in random pairs, and we measure how fast the variance of the values shrinks",
+    "Jelasity, Montresor, Babaoglu 2005, doi:10.1145/1082469.1082470. The first two values come from formulas that "
+    "are derived below. The last two come from the first example in the tutorial of the simulator PeerSim. We read a "
+    "translation of that tutorial.",
     (
         Value("random_times", _PER_CYCLE, "0.3679", "formula"),
         Value("cycles", _PER_CYCLE, "0.3033", "formula"),
@@ -134,24 +142,27 @@ PAIRWISE = Published(
         _output("peersim", _PER_CYCLE, "0.3158"),
     ),
     (
-        "Averaging two independent values with mean 0 halves the expected sum of their squares. If a worker takes part "
-        "in φ exchanges per cycle, the factor is therefore E[2^−φ]. If workers start exchanges at random times, φ is "
-        "Poisson with mean 2, which gives 1/e. If each worker starts one exchange per cycle, φ is 1 plus a Poisson "
-        "number with mean 1, which gives 1/(2√e). Both are limits for many workers. With 1,000 workers that average at "
-        "random times, the mean factor of 150 NumPy runs is 0.366.",
-        "PeerSim has 50,000 nodes, and gossim has 2,000. PeerSim's factor is computed from the printed variances "
-        "249.41 and 0.0078070.",
-        "No built-in algorithm lets workers take turns in a new order in each cycle, so two arms use a custom "
-        "algorithm.",
+        "In one cycle, each worker starts one exchange on average. The variance factor says how much the variance "
+        "shrinks per cycle. Each exchange halves the expected variance of the two values involved. If a worker takes "
+        "part in a random number φ of exchanges per cycle, the factor is E[2^−φ]. In the arm `random_times`, φ has a "
+        "Poisson distribution with mean 2, so the factor is 1/e. In the arm `cycles`, each worker starts exactly one "
+        "exchange, and is contacted once on average. The factor is then 1/(2√e). Both formulas assume infinitely "
+        "many workers. For the 1,000 workers of `random_times`, a separate NumPy simulation gives 0.366 (the mean of "
+        "150 runs).",
+        "The arm `peersim` differs from `cycles` in that each worker knows only 20 peers. The tutorial simulates "
+        "50,000 workers, and gossim simulates 2,000. We computed PeerSim's factor from the tutorial's variances "
+        "after cycle 1 (249.41) and after cycle 10 (0.0078070).",
+        "In `cycles` and `peersim`, the workers start their exchanges one after the other, in a new order in each "
+        "cycle. No built-in algorithm does this, so these two arms use a custom algorithm.",
     ),
 )
 
 _TO_AGREEMENT = first_below("rounds to a variance of 1e-9", variance, 1e-9)
 
 MOSHPIT = Published(
-    "Rounds of Moshpit averaging on a partly filled grid",
-    "Ryabinin et al. 2021, arXiv:2103.03239. The table stored in averaging_experiments/plot_results.ipynb of "
-    "yandex-research/moshpit-sgd (949b60b): means of 10 runs.",
+    "Up to 900 workers on a 32 × 32 grid average their values with Moshpit, and we count the rounds until they agree",
+    "Ryabinin et al. 2021, arXiv:2103.03239. The values are means of 10 runs. They are stored in the notebook "
+    "averaging_experiments/plot_results.ipynb of yandex-research/moshpit-sgd (949b60b).",
     tuple(
         _output(arm, _TO_AGREEMENT, rounds, seeds=10)
         for arm, rounds in {
@@ -161,7 +172,7 @@ MOSHPIT = Published(
             "failing_900": "6.5",
         }.items()
     ),
-    ("The source's 10 runs share one random draw of the grid cells, while gossim draws new cells for each seed.",),
+    ("The authors place the workers on the grid once for all 10 runs. gossim draws new positions for each seed.",),
 )
 
 
@@ -177,8 +188,9 @@ def _distance_factor(first: int, last: int) -> Measure:
 _LATE_FACTOR = _distance_factor(30, 40)
 
 EXPONENTIAL = Published(
-    "Consensus on exponential graphs and EquiTopo",
-    "Song et al. 2022, arXiv:2210.07881. The figures stored in consensus.ipynb of kexinjinnn/EquiTopo (e7eb8d3).",
+    "300 workers average their values on two exponential graphs and on an EquiTopo graph",
+    "Song et al. 2022, arXiv:2210.07881. We read the values from the plots in the notebook consensus.ipynb of "
+    "kexinjinnn/EquiTopo (e7eb8d3).",
     (
         _output("one_peer", _plotted(39), "1e-2", within=3e-3),
         _output("one_peer", _plotted(65), "4e-5", within=1.2e-5),
@@ -188,35 +200,44 @@ EXPONENTIAL = Published(
         _output("equi_static", _LATE_FACTOR, "0.71"),
     ),
     (
-        "The factors are printed in a legend. The errors are read off logarithmic axes, to about 30%.",
-        "Because of array broadcasting, the source plots √300 times the norm that its axis label names. The source's "
-        "iteration t is the state after t + 1 rounds. gossim's values are converted to match.",
-        "The source reports the mean error over 10 starting points, and gossim reports the root mean square over 10 "
-        "other starting points. On the static graph, only one eigenmode remains, so the error varies widely with the "
-        "starting points. The expected root mean square error at iteration 40 is 1.8e-3, and NumPy gives 1.1e-3 with "
-        "the source's own starting points.",
+        "The distance factor says how much the consensus distance shrinks per round. The authors print it in the "
+        "legend of their plot. The plotted error is a measure of the consensus distance, which we read from a "
+        "logarithmic axis. These readings are accurate to about 30%.",
+        "The authors' code sums each squared error 300 times, once for each worker. Their plotted error is therefore "
+        "√300 times as large as their axis label says. The source's iteration t is the state after t + 1 rounds. "
+        "gossim's values are converted to match.",
+        "The authors report the mean error over 10 random sets of initial values. gossim draws 10 other sets in each "
+        "seed, and reports the root mean square. On the static graph, the late error depends strongly on the initial "
+        "values, because only the slowest eigenvector survives. This explains the large difference at iteration 40. "
+        "With random initial values, the expected error is 1.8e-3, close to gossim's result. With the authors' "
+        "initial values, a NumPy calculation gives 1.1e-3, close to theirs.",
     ),
 )
 
 _TO_EXACT_MEAN = first_below("rounds to the exact mean", variance, 1e-24)
 
 BASE_GRAPHS = Published(
-    "Rounds to the exact mean on Base-(k + 1) graphs",
-    "Takezawa et al. 2023, arXiv:2305.11420. The figures stored in notebook/visualization.ipynb of "
-    "yukiTakezawa/BaseGraph (c89b116), which have one panel per round.",
+    "Workers average on the Base-(k + 1) graph, and we count the rounds until all have the exact mean",
+    "Takezawa et al. 2023, arXiv:2305.11420. The authors draw one panel per round in notebook/visualization.ipynb of "
+    "yukiTakezawa/BaseGraph (c89b116), and we counted these panels.",
     tuple(
         _output(f"degree_{degree}_of_{workers}", _TO_EXACT_MEAN, str(rounds))
         for degree, lengths in {1: (5, 4), 2: (3, 2), 3: (3, 2)}.items()
         for workers, rounds in zip((5, 6), lengths, strict=True)
     ),
-    ("The mean counts as exact once the variance, which starts at about 1, is below 1e-24.",),
+    (
+        (
+            "The arm `degree_1_of_5` has k = 1 and five workers, and the other arms are named likewise. The workers' "
+            "values start with a variance of about 1. We call the result exact when this variance is below 1e-24."
+        ),
+    ),
 )
 
 _LAST_FACTOR = _distance_factor(40, 50)
 
 FASTEST_WEIGHTS = Published(
-    "Factor by which the consensus distance shrinks, for five choices of mixing weights",
-    'Boyd 2006, "Convex optimization of graph Laplacian eigenvalues". The output stored in '
+    "Eight workers average with five different mixing matrices, and we measure how fast the consensus distance shrinks",
+    'Boyd 2006, "Convex optimization of graph Laplacian eigenvalues". The values are stored in '
     "examples/graph_laplacian/html/small_example.html of cvxr/CVX (130dbe7).",
     tuple(
         _output(arm, _LAST_FACTOR, modulus)
@@ -229,39 +250,42 @@ FASTEST_WEIGHTS = Published(
         }.items()
     ),
     (
-        "The source reports the modulus of the second eigenvalue, while gossim measures the contraction of a run.",
+        "The source computes the factor from the second largest eigenvalue of the mixing matrix. gossim measures the "
+        "factor in a simulated run.",
         "gossim does not optimize weights. The weights of the arms `fastest` and `fastest_nonnegative` were computed "
         "with SciPy, by minimizing the source's objective.",
-        "The source's Metropolis–Hastings weights are gossim's `local_degree`, not gossim's `metropolis_hastings`.",
+        "There are two definitions of Metropolis–Hastings weights. The source uses the one that gossim calls "
+        "`local_degree`.",
     ),
 )
 
 NOISY_LINKS = Published(
-    "Variance at which averaging over noisy links settles",
-    "The closed form `gossim.theory.noisy_link_consensus`, for weights of 1/3 and unit noise. It is derived below.",
+    "Eight workers on a ring average over noisy links, and we measure the variance that remains between them",
+    "The value comes from gossim's own formula, `gossim.theory.noisy_link_consensus`, which is derived below.",
     (Value("ring", mean_from("mean variance from round 50", variance, 50), "0.308", "formula"),),
     (
-        "A worker receives two values, each with a weight of 1/3. Together, they add a variance of 2/9 to that "
-        "worker, independently of all other workers. The variance between the workers settles at (2/9) (1/8) Σ 1/(1 "
-        "− λ²), over the eigenvalues λ ≠ 1 of W.",
+        "In each round, a worker receives two values, and gives each the weight 1/3. Each value carries noise with "
+        "variance 1, so the noise adds a variance of 2/9 to the worker's value. For eight workers, the variance "
+        "between the workers settles at (2/9) (1/8) Σ 1/(1 − λ²). The sum runs over all eigenvalues λ of the mixing "
+        "matrix, except for the eigenvalue 1.",
     ),
 )
 
 EVENT_AGREEMENT = Published(
-    "Number of events in event-triggered consensus of four agents with periodic sampling",
+    "Four agents (workers) average their values, and we count how often they have to broadcast",
     "Meng and Chen, Automatica 49 (2013) 2125, example 13, table 1.",
     tuple(
         Value("events", times_logged(f"events of agent {worker + 1}", "event", worker), count, "paper")
         for worker, count in enumerate(("66", "69", "75"))
     ),
     (
-        "Agent i has the value x_i, and x̂_i is its value at its last event. In each period of length h, the agents "
-        "update x ← x − hLx̂, where L is the graph Laplacian. Agent i then has an event if (x̂_i − x_i)² > σ_i "
-        "(Lx)_i², where σ_i is its threshold. An event sets x̂_i ← x_i. The start counts as an event. A separate NumPy "
-        "loop of these equations also gives 66, 68 and 61 events, so the difference from the paper does not come from "
-        "the simulator.",
-        "Checking the condition for an event needs the neighbours' current values in every period, so the arm uses a "
-        "custom algorithm. The built-in `event_triggered` tests only a worker's own movement.",
+        "A broadcast is called an event. Agent i has the current value x_i, and its last broadcast value is x̂_i. In "
+        "each period of length h, the agents update x ← x − hLx̂, where L is the graph Laplacian. After this update, "
+        "agent i broadcasts if (x̂_i − x_i)² > σ_i (Lx)_i², where σ_i is its threshold. The first broadcast, at the "
+        "start, is counted too. A separate NumPy implementation also gives 66, 68 and 61 events, so the difference "
+        "from the paper does not come from the simulator.",
+        "This rule depends on the neighbours' current values, so the experiment uses a custom algorithm. The "
+        "built-in algorithm `event_triggered` looks only at how far a worker's own parameters have moved.",
     ),
     exact=True,
 )
@@ -269,21 +293,22 @@ EVENT_AGREEMENT = Published(
 _AVERAGES = value_at("averages in 375 steps", dynamic_averages, 375)
 
 DYNAMIC_AVERAGING = Published(
-    "Number of times that FDA averages the models while training LeNet-5",
-    "Theologitis et al. 2025, doi:10.48786/edbt.2025.33. The first rows of LeNet5_naive_b32_c5_t05, "
-    "LeNet5_naive_b32_c5_t10 and LeNet5_linear_b32_c5_t05 in metrics/epoch_metrics of miketheologitis/FedL-Sync-FDA "
-    "(b69536ff): one seed.",
+    "Federated dynamic averaging trains LeNet-5, and we count how often the workers average their models",
+    "Theologitis et al. 2025, doi:10.48786/edbt.2025.33. The authors ran one seed. The values are the first rows of "
+    "three files in metrics/epoch_metrics of miketheologitis/FedL-Sync-FDA (b69536ff). These files are "
+    "LeNet5_naive_b32_c5_t05, LeNet5_naive_b32_c5_t10 and LeNet5_linear_b32_c5_t05.",
     tuple(
         _output(arm, _AVERAGES, count, seeds=1)
         for arm, count in {"naive": "21", "naive_1": "13", "linear": "19"}.items()
     ),
     (
-        "The source trains on all of MNIST, and gossim on 4,000 MNIST images. The 375 steps make 15 passes over these "
-        "images. Accuracies and later epochs are therefore not compared. The smaller data set may also explain why the "
-        "arm `linear` differs from the source, but this was not tested. That arm depends on how long training keeps "
-        "moving in the same direction.",
-        "The source's `total_rounds` starts at 1, so the number of averages is `total_rounds` minus 1. Unlike gossim, "
-        "the source would not count an average that directly follows step 375.",
+        "The arms `naive` and `linear` use the two estimates of the variance, with the threshold 0.5. The arm "
+        "`naive_1` has the threshold 1. The authors train on all of MNIST, for which 375 steps are one epoch. gossim "
+        "trains on only 4,000 images, for which the same steps are 15 epochs. We therefore compare neither "
+        "accuracies nor longer runs. The smaller data set may also explain why the arm `linear` differs, but we did "
+        "not test this.",
+        "The authors' files count rounds from 1, so we subtracted 1 to get the number of averages. If the workers "
+        "average right after step 375, gossim counts that average, but the authors' files do not.",
     ),
     slow="about two minutes",
 )
@@ -293,16 +318,18 @@ _BEST_ACCURACY = Measure(
 )
 
 FEDAVG = Published(
-    "Accuracy of FedAvg on Fashion-MNIST with IID clients",
-    "Li, Diao, Chen, He 2021 (NIID-Bench), arXiv:2102.02079. Two versions of baselines/niid_bench/README.md in "
-    "adap/flower: 1599d01 has 89.0, and afef4e5 has 89.23 ± 0.45.",
+    "FedAvg trains on Fashion-MNIST with IID clients",
+    "Li, Diao, Chen, He 2021 (NIID-Bench), arXiv:2102.02079. The values come from Flower's replication, in "
+    "baselines/niid_bench/README.md of adap/flower. One version of that file (1599d01) reports an accuracy of 89.0%. "
+    "Another version (afef4e5) reports 89.23% ± 0.45%.",
     tuple(Value("fedavg", _BEST_ACCURACY, accuracy, "replication", within=0.45) for accuracy in ("89.0", "89.23")),
     (
-        "The README at afef4e5 reports the best accuracy of all rounds. The README at 1599d01 does not say which "
-        "accuracy it reports, and gives no ±. The comparison assumes that it also reports the best accuracy, with the "
-        "same ±. Choosing the round by the test set makes all these values slightly optimistic.",
-        "A round has 938 steps instead of a DataLoader's 940, because minibatches span epochs.",
-        "gossim runs one seed. In the run for the published table, the last round had 89.4%.",
+        "The value 89.23% is the best accuracy over all rounds. For the value 89.0%, the file gives neither a "
+        "definition nor an uncertainty, so we assume the same for both values. All accuracies in the table are "
+        "slightly optimistic, because the best round is selected on the test set.",
+        "A round consists of ten local epochs. This takes 940 steps with a DataLoader, but 938 steps in gossim, "
+        "which has no short minibatch at the end of each epoch.",
+        "In gossim's run, the accuracy after the last round was 89.4%.",
     ),
     slow="about an hour",
 )
@@ -313,9 +340,10 @@ _TEST_LOSSES = [
 ]
 
 FEDAVG_SAMPLING = Published(
-    "Test loss of FedAvg with 3 of 100 clients on Fashion-MNIST",
-    "A replication of Power-of-Choice client selection. The logs of its baseline `rand` for fmnist_fig4a and "
-    "fmnist_fig4b in peng-ju/Power-of-Choice (8c857a2): one seed.",
+    "FedAvg trains on Fashion-MNIST, and selects 3 of 100 clients in each round",
+    "The repository peng-ju/Power-of-Choice (8c857a2) replicates a paper on client selection, with one seed. We use "
+    "the logs of its baseline `rand`, which selects clients at random, from the experiments fmnist_fig4a and "
+    "fmnist_fig4b.",
     tuple(
         Value(arm, measure, printed, "replication", seeds=1)
         for arm, losses in {
@@ -325,15 +353,16 @@ FEDAVG_SAMPLING = Published(
         for measure, printed in zip(_TEST_LOSSES, losses, strict=True)
     ),
     (
-        "The loss varies widely with the initial weights, so every gossim run draws them with the source's seed. With "
-        "`weights_seed: null`, the test losses of `alpha_2` for seeds 0 to 3 range from 1.40 to 1.57 after 100 rounds.",
-        "The source has one run per arm, so its values are as uncertain as the values from a single gossim seed. The "
-        "source's values are also not independent of each other.",
-        "In about 3% of the rounds, a client is drawn twice. The source then trains that client twice, whereas gossim "
-        "trains it once and counts its model twice. Another difference is that the source draws the clients of the "
-        "first round uniformly.",
-        "The source draws each minibatch without replacement, and gossim draws with replacement. Each of gossim's "
-        "seeds has its own partition.",
+        "The two arms have Dirichlet partitions with α = 2 and α = 0.3. The loss depends strongly on the initial "
+        "weights, so all of gossim's runs start from the same weights as the source. With four other initializations "
+        "(`weights_seed: null`), the test loss of `alpha_2` after 100 rounds ranged from 1.40 to 1.57.",
+        "The source ran each arm only once, so its values are noisy. All four values of an arm come from the same "
+        "run, so they tend to deviate in the same direction.",
+        "In about 3% of the rounds, a client is drawn twice. The source then trains that client twice, whereas "
+        "gossim trains it once and counts its model twice. Both draw clients in proportion to the size of their "
+        "data, except that the source draws uniformly in the first round.",
+        "The source draws each minibatch without replacement, and gossim draws with replacement. gossim also divides "
+        "the data among the clients differently in each seed.",
     ),
     slow="about three minutes",
 )

@@ -1,4 +1,4 @@
-"""The report of a run: one HTML page with its summary table, its curves and an animation of its first seconds.
+"""The report of a run: one HTML page with a summary table, the learning curves and an animation.
 
 `Results.report` writes the full report. `animation_page` is public and returns only the animation.
 """

@@ -45,29 +45,29 @@ def average(
     algorithm: str | Mapping[str, Any] | type[Algorithm] | Algorithm = "dpsgd",
     **sections: Any,
 ) -> Results:
-    """Let workers average their values by gossip, without importing PyTorch.
+    """Simulate how workers average a list of numbers by gossip. This function does not import PyTorch.
 
     A round is one simulated second, in which every worker takes one step. Messages arrive without delay, and the values
-    are recorded after each round. With `dpsgd`, round t therefore ends with Wᵗx⁰. An asynchronous algorithm, such as
-    `gosgd_push`, waits for nobody: a message that arrives after its receiver's step is merged in the next round. If an
-    algorithm takes no steps and only calls `w.gossip` or `w.all_mean`, a message takes one round instead.
+    are recorded after each round. With `dpsgd`, round t therefore ends with Wᵗx⁰. In an asynchronous algorithm such as
+    `gosgd_push`, nobody waits. A message that arrives after its receiver's step is merged in the next round. A custom
+    algorithm may take no steps at all, and only call `w.gossip` or `w.all_mean`. Each such call then takes one round.
 
-    If messages can be lost or workers can fail, an algorithm that would be rejected without a `timeout_s` gets a
-    timeout of one round, with a warning. A worker then waits that long for a missing message and goes on without it, so
-    it averages fewer than `rounds` times, and the mean may change. For another timeout, set `timeout_s` in `algorithm`.
+    If messages can be lost or workers can fail, some algorithms need a timeout. This function then sets a timeout of
+    one round, and warns. A worker that waits for a missing message loses that round, so it averages fewer than `rounds`
+    times. Missing messages can also change the mean. For another timeout, set `timeout_s` in `algorithm`.
 
-    `gossim.run(results.scenario)` gives the same numbers, up to rounding. What NumPy cannot compute, such as
-    `v.map(torch.tanh)`, is computed with PyTorch.
+    `gossim.run(results.scenario)` gives the same numbers, up to rounding. The function falls back to PyTorch if the
+    algorithm needs it, for example for `v.map(torch.tanh)`.
 
     Args:
         x0: The value of each worker: a list or an array of shape `(workers,)` or `(workers, dim)`.
         graph: The name of a topology, a `topology` section, a networkx graph, or a square matrix. A matrix of zeros and
-            ones is an adjacency matrix, in which row i lists the workers to which i sends. Any other is the mixing
-            matrix W of x ← Wx. Undirected graphs get Metropolis–Hastings weights. A list of mixing matrices is used in
-            turn, one in each round.
+            ones is an adjacency matrix, in which row i lists the workers to which i sends. Any other matrix is used as
+            the mixing matrix W in x ← Wx. Undirected graphs get Metropolis–Hastings weights. A list of mixing matrices
+            is used in turn, one in each round.
         rounds: The number of rounds.
-        algorithm: A name, an `algorithm` section, or a subclass or an instance of `Algorithm`. A name alone
-            communicates in every round: a required `push_probability`, `pull_probability` or `period` is 1.
+        algorithm: A name, an `algorithm` section, or a subclass or an instance of `Algorithm`. If you give only a name,
+            the algorithm communicates in every round: its probability of sending, or its period, is set to 1.
         **sections: Further keys of the scenario, such as `seed=1` or `network={"loss": 0.2}`. With other compute times
             or latencies, `rounds` is the duration in seconds.
 

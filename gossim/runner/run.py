@@ -63,15 +63,15 @@ def run(
 ) -> Results:
     """Run a scenario.
 
-    Every arm runs with every seed. If `out` already holds the same run, a complete run is returned without computing
-    anything, and an unfinished one is resumed. After an edit, the stored run moves into `out/earlier`, and only the
-    affected tasks are computed. A run that began with an earlier form of a built-in scenario keeps that form, with a
-    warning.
+    Every arm runs with every seed. If `out` already holds the complete results of this scenario, they are returned at
+    once. An unfinished run is resumed. After an edit, the stored run moves into `out/earlier`, and only the affected
+    tasks are computed. If a built-in scenario has changed since the run began, the run keeps the old version, and
+    gossim warns.
 
     Args:
-        scenario: A `Scenario`, the path of a scenario file, the name of a built-in scenario, or a dictionary. In a
-            dictionary, `model`, `data`, `algorithm`, `loss` and `metrics` accept Python classes and functions directly,
-            and also a module, `(train, test)`, an algorithm object and a PyTorch loss. These objects are copied.
+        scenario: A `Scenario`, the path of a scenario file, the name of a built-in scenario, or a dictionary. A
+            dictionary may contain Python objects, such as an `nn.Module` as the `model`, or a pair `(train, test)` as
+            the `data`. The keys `algorithm`, `loss` and `metrics` accept objects too. gossim copies these objects.
             Modules that the scenario names are imported, which runs their code.
         out: The run directory to write. If None, nothing is written.
         vary: Lists of values by dotted key, such as `{"workers": [4, 8]}`. Every arm runs once per combination.
@@ -79,21 +79,22 @@ def run(
             `one_worker` and well-run synchronous SGD. Their learning rates are tuned first, on separate seeds.
         device: `auto`, `cpu` or `cuda`. Overrides the scenario's `device`.
         force: Whether to start over, replacing any run in `out`.
-        executor: `batched`; `reference`, a slow and simple implementation that gives the same results; or `numpy`,
-            which does so without PyTorch for plain averaging and quadratics in float64.
+        executor: How the tensor operations are computed. The default is `batched`. `reference` is slow and simple, and
+            gives the same results. `numpy` needs no PyTorch, but supports only plain averaging and quadratics in
+            float64.
         gradients: If False, run a timing-only simulation, as with `problem: none`.
         progress: An object with the methods of `gossim.runner.progress.Progress`, which are called during the run.
         stopwatch: A `gossim.profiling.Stopwatch` that measures where the wall time goes.
         limits: Whether to reject a run that needs more memory than this machine has, or more than about 10¹⁰ events.
-        jobs: The number of processes. None means one per core, or one per visible GPU on a GPU, and one for a short
-            run. With several processes, a script must call gossim under `if __name__ == "__main__":`.
+        jobs: The number of processes. With None, gossim starts one process per core, or one per GPU if the run uses
+            GPUs. A short run gets a single process. With several processes, a script must call gossim under `if
+            __name__ == "__main__":`.
         checkpoint_every_s: The wall time between checkpoints of each arm and seed, in seconds. Ignored without `out`.
         log: The trackers (`tensorboard`, `wandb`, `csv`) for which scalars are written to the folder `logs` in `out`.
         cluster: Where to run instead of on local processes: `auto`, the address of a Ray cluster, or a custom
             `Cluster`.
         figures: Whether to write figures to `out`.
-        quiet: Whether to suppress the scenario's warnings, those of `Results.diagnosis`, and the lines of progress
-            that a call prints on standard error once it has lasted five seconds.
+        quiet: Whether to suppress all warnings and progress messages.
         real: Whether to run each worker as a separate process, in real time, instead of simulating it. A script needs
             the same guard as for `jobs`.
         verify: Whether to replay a real run and check that the parameters match.

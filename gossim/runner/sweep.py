@@ -70,19 +70,20 @@ def sweep(
         scenario: A `Sweep`, or anything that `gossim.run` accepts as a scenario.
         over: The values to try for each dotted key. Replaces the scenario's `sweep:`.
         out: The sweep directory to write. If None, nothing is kept.
-        jobs: The number of processes. None means one per core or, on a GPU, one per visible GPU (one for a short
-            sweep). With several processes, a script must call gossim under `if __name__ == "__main__":`.
+        jobs: The number of processes. With None, gossim starts one process per core, or one per GPU if the sweep uses
+            GPUs. A short sweep gets a single process. With several processes, a script must call gossim under `if
+            __name__ == "__main__":`.
         force: Whether to run all points again.
         progress: An object with the methods of `gossim.runner.progress.SweepProgress`, called during the sweep.
         limits: Whether to reject points that need more memory than this machine has, or more than about 10¹⁰ events.
-        part: `(i, n)` runs only part i of n of the points, counting from 1, and draws no figures. `gossim merge`
-            combines the parts.
+        part: A pair `(i, n)` divides the points into n parts, and runs only part i, counting from 1. No figures are
+            drawn. `gossim merge` combines the parts.
         cluster: Where to run instead of on local processes: `auto`, the address of a Ray cluster, or a custom
             `Cluster`.
         quiet: Whether to suppress the scenario's warnings, and the lines of progress of a long sweep.
 
     Returns:
-        The `table`, with one row per point, arm and seed, and in `errors` the error of each failed point by its `name`.
+        The results. Their `table` has one row per point, arm and seed. Their `errors` say why any points failed.
 
     Raises:
         ScenarioError: If a point is not a valid scenario. Nothing runs in that case.

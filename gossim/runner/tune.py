@@ -57,31 +57,33 @@ def tune(
 ) -> Any:
     """Find the best hyperparameters for each arm, and run the scenario with them.
 
-    Every arm runs with each combination of values on trial seeds, and then with its best combination on the scenario's
-    seeds. The trial seeds come after the scenario's, so no arm is evaluated on the runs that selected its values. A
-    combination is eligible only if all its trials complete, and the best mean wins. If the metric is the time to the
-    target, combinations that reach the target with more seeds rank first. An arm that has none of the keys runs only on
-    the scenario's seeds.
+    For each arm, gossim tries every combination of the candidate values. It then runs the best combination on the
+    scenario's seeds. The trials use other seeds, so no arm is evaluated on the runs that selected its values. The
+    combination with the best mean wins, provided that all its trials complete. If the metric is the time to the target,
+    reaching the target in more seeds takes precedence over the mean. An arm is not tuned if it has none of the keys in
+    `over`.
 
-    If the scenario has a `sweep:`, every point is tuned in this way. With the same `out`, only what is new is computed
-    after arms or values have been added.
+    If the scenario has a `sweep:`, every point is tuned in this way. If you add arms or values and keep the same `out`,
+    only the new runs are computed.
 
     Args:
         scenario: Anything that `gossim.run` or `gossim.sweep` accepts as a scenario.
-        over: The values to try for each dotted key, such as `{"optimizer.learning_rate": [0.1, 0.3, 1.0]}`. By
-            default, the learning rate of every arm is tuned on a grid around its own, which widens as needed.
+        over: The values to try for each dotted key, such as `{"optimizer.learning_rate": [0.1, 0.3, 1.0]}`. By default,
+            gossim tunes each arm's learning rate. It starts with a grid around the arm's current rate, and extends the
+            grid as needed.
         out: The run directory, which receives the final run, `trials.parquet` and the trial runs. If None, nothing is
             written.
         seeds: The number of trial seeds.
-        metric: The column of the summary to optimize. The default is the time to the target if the scenario has one,
-            otherwise `train_loss`, or `validation_loss` if there is validation data. With validation data, trials
-            evaluate a target for test data on the validation data instead. `time_to_model_s` adds the final average.
+        metric: The column of the summary to optimize. The default is the time to the target. Without a target, the
+            default is `validation_loss` if there are validation data, and `train_loss` otherwise. If there are
+            validation data, the trials also check the target on these data instead of the test data. Choose
+            `time_to_model_s` to include the time for combining the workers' models.
         widen: Whether to extend the grid as long as the best value lies at its edge.
         prune: Whether to stop trials that can no longer reach the target first. The chosen values and the results are
             the same, but the stopped trials have the status `pruned` and no measurements. This has no effect if the
             metric is not the time to the target, and cannot be combined with `cluster`.
-        controls: Whether to add the controls as arms, as in `gossim.run`. Their learning rates start from the values
-            in `over`, if it has any, and their grids are always widened.
+        controls: Whether to add the controls as arms, as in `gossim.run`. If `over` lists learning rates, the controls
+            start from these rates too. The grids of the controls are always extended as needed.
         force: Whether to start over, replacing any run in `out`.
         progress: A function that takes each scenario about to run, and returns a context manager that yields its
             `gossim.runner.progress.Progress`. By default, progress is shown on standard error unless `quiet` is set.
@@ -94,8 +96,8 @@ def tune(
         strict: Whether to raise RunError if a task of the final run diverges or fails.
 
     Returns:
-        A `Tuned` with the `chosen` values, the `results` obtained with them, and all `trials`. For a sweep, a
-            `TunedSweep`, which has these for each of its `points`, and the figure and the tables of a paper.
+        A `Tuned` with the `chosen` values, the `results` obtained with them, and all `trials`. For a sweep, the result
+        is a `TunedSweep`. It has the same information for each point, and can draw a figure and tables for a paper.
 
     Raises:
         InputError: If the scenario, `over`, `out` or an option is invalid.

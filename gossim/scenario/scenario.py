@@ -79,12 +79,12 @@ class Scenario(Compared):
 
     @property
     def shown_title(self) -> str:
-        """The title for figures and tables, followed by any later changes that may contradict it."""
+        """The title for figures and tables, followed by a list of the overridden settings."""
         return self._edits.title(self.title)
 
     @property
     def variants(self) -> dict[str, VariedArm]:
-        """The origin of each arm, if `vary` has made them. It is empty for any other scenario."""
+        """For each arm that `vary` created, the original arm and the varied values. Empty without `vary`."""
         origins = self._edits.variants
         return {name: origins[name] for name in self.arms} if self.arms.keys() <= origins.keys() else {}
 
@@ -110,7 +110,8 @@ class Scenario(Compared):
         Args:
             data: The content of a scenario file.
             source: The name of the scenario in error messages.
-            alone: Whether settings that no arm uses are an error. In a sweep, another point may use them.
+            alone: Whether a setting that no arm uses is an error. Pass false in a sweep, where another point may use
+                the setting.
 
         Raises:
             ScenarioError: If the scenario is invalid. The error lists all problems found.
@@ -204,8 +205,8 @@ class Scenario(Compared):
     def override(self, changes: Mapping[str, Any], source: str = "override") -> Scenario:
         """Return a copy with some values changed, such as `{"workers": 16, "problem.batch_size": 32}`.
 
-        This is equivalent to editing the file: an arm keeps the values that it overrides, and inherits the changed
-        ones.
+        This is equivalent to editing the file. The changes apply to all arms, except for arms that set the same key
+        themselves.
 
         Args:
             changes: The new values, by dotted key.
@@ -335,9 +336,7 @@ class Scenario(Compared):
 
     @property
     def imports(self) -> bool:
-        """Whether the modules that the scenario names may be imported. By default not, if it was read from a run
-        directory.
-        """
+        """Whether the modules that the scenario names may be imported. For a stored run, the default is no."""
         return self._trust.imports
 
     def trusted(self, imports: bool = True) -> Scenario:
@@ -379,7 +378,7 @@ def _extra_columns(columns_by_arm: Iterable[Iterable[str]]) -> list[str]:
 
 
 def load(path: str | Path | Mapping[str, Any]) -> Scenario:
-    """Load a scenario. Custom algorithms that it names are imported, which runs their code.
+    """Load a scenario. If the scenario names custom algorithms, gossim imports them, which runs their code.
 
     Args:
         path: A YAML file, the name of a scenario that ships with gossim, or a dictionary with the content of a file.

@@ -43,21 +43,23 @@ TITLE_RULE = (
 
 
 class Shared(Settings):
-    """The top-level keys of a scenario, other than `arms` and `sweep`.
+    """The top-level keys of a scenario.
 
-    `arms` is required. Give either a list of algorithms, or a mapping from arm names to their settings. An arm's
-    settings are its `algorithm` and any top-level keys to override for that arm, from `until` to `device`. The optional
-    `sweep` maps paths of keys to lists of values, for `gossim sweep`.
+    Besides the keys in the table, a scenario needs `arms`. Give either a list of algorithms, or a mapping from arm
+    names to their settings. Each arm has an `algorithm`. An arm can also override any key in the table, except for
+    `schema_version`, `title`, `seed`, `repeats`, `target` and `unused`.
+
+    The optional key `sweep` lists the values that `gossim sweep` should try, as in `sweep: {workers: [4, 8]}`.
 
     Attributes:
         schema_version: The version of the file format.
         title: The heading of tables and figures.
         seed: The seed of the first repetition.
         repeats: The number of seeds: `seed`, `seed + 1`, and so on. All arms use the same seeds.
-        target: The value to reach, such as `{test_accuracy: 0.9}`. Arms are compared by the time that they take to
-            reach this value. Without a target, they are compared by their final loss.
-        unused: What happens if a setting names a worker that exists in no arm, or if a fraction selects no worker:
-            `refuse` raises an error, and `warn` gives a warning.
+        target: The loss or accuracy to reach, such as `{test_accuracy: 0.9}`. Arms are compared by the time that they
+            take to reach this value. Without a target, they are compared by their final loss.
+        unused: What happens if a rule for stragglers or faults affects no worker, for example because its index is too
+            large. `refuse` raises an error, and `warn` prints a warning.
     """
 
     extra_keys = ("arms", "sweep")

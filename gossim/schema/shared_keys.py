@@ -4,22 +4,40 @@ SHARED_KEYS = {
     "regions": "The workers of each region, such as `[[0, 1], [2, 3]]`.",
     "standardize": "Whether each input feature is standardized with its mean and standard deviation in the training "
     "split.",
-    "local_steps": "The number H of optimizer steps that a worker takes for each round of communication, or a number "
-    "of epochs, such as `2 epochs`.",
-    "gradient_scale": "The factor s on the learning rate of each server step. With s = 1/M, M server steps together "
-    "are as large as one synchronous step.",
-    "client_sampling": "How the server draws the `clients_per_round` workers: `uniform` draws without replacement, and "
-    "`by_samples` with replacement, in proportion to their numbers of samples.",
-    "compression": "The compression Q of the vectors that workers send; `gossim list compressions` shows the choices. "
-    "An algorithm that compresses the parameters themselves accepts only `none` and `quantize`.",
-    "error_feedback": "The factor with which the error of a compression is added to the next vector; 0 disables it.",
-    "timeout_s": "The time in seconds after which a worker stops waiting. The timeout applies to a reply, and to the "
-    "members of a collective. It applies to a neighbour only if that neighbour has failed or its message was lost. "
-    "This key may be required if workers can fail or messages can be lost.",
+    "local_steps": (
+        "The number H of optimizer steps that a worker takes per round of communication. You can also give it in "
+        "epochs, as in `2 epochs`."
+    ),
+    "gradient_scale": (
+        "The server multiplies the learning rate by this factor s. With s = 1/M, M server steps together are as "
+        "large as one synchronous step."
+    ),
+    "client_sampling": (
+        "How the server selects the workers of a round. `uniform` draws them uniformly, without replacement. "
+        "`by_samples` draws them with replacement, in proportion to the size of their data."
+    ),
+    "compression": (
+        "How the workers compress the vectors that they send. `gossim list compressions` shows the choices. If the "
+        "algorithm sends parameters, rather than gradients or updates, only `none` and `quantize` are allowed."
+    ),
+    "error_feedback": (
+        "A worker multiplies its compression error by this factor, and adds the result to the next vector that it "
+        "sends. 0 disables error feedback."
+    ),
+    "timeout_s": (
+        "How long a worker waits for a reply or for the other workers of an all-reduce, in seconds. In gossip with "
+        "neighbours, the timeout only detects failures and lost messages, so a worker still waits for a slow "
+        "neighbour. If your scenario needs a timeout and has none, gossim reports an error."
+    ),
     "collective": "The implementation of the all-reduce, which determines how long an all-reduce takes. "
     "`gossim list collectives` shows the choices.",
-    "buckets": "The buckets in which the all-reduce overlaps with the backward pass: their number, a size such as "
-    "`25 MB`, or `ddp` for the sizes of DistributedDataParallel. With null, there is no overlap.",
-    "backward_share": "The share of a gradient's compute time that the backward pass takes. It matters with `buckets`.",
-    "reduction_s_per_byte": "The time that a node needs to add one received byte to its sum, in seconds.",
+    "buckets": (
+        "Splits the gradient into buckets, so that the all-reduce overlaps with the backward pass. Give the number "
+        "of buckets, or a bucket size such as `25 MB`. The value `ddp` selects the sizes of DistributedDataParallel. "
+        "With null, there is no overlap."
+    ),
+    "backward_share": (
+        "The duration of the backward pass, as a fraction of a gradient's compute time. It matters only with `buckets`."
+    ),
+    "reduction_s_per_byte": "The time that an all-reduce spends summing the received vectors, in seconds per byte.",
 }

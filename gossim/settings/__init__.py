@@ -1,4 +1,4 @@
-"""The validated settings of one arm, apart from its algorithm."""
+"""The validated settings of one arm, except for the algorithm."""
 
 from .probes import AGREEMENT, ProbeSettings, Target, Until
 from .sections import Settings

@@ -37,19 +37,18 @@ def _false_is_unset(value: bool | None) -> bool | None:
 
 
 class Until(Frozen):
-    """When a run stops: at the first limit that is reached.
+    """The limits of a run. The run stops as soon as it reaches one of them.
 
     Attributes:
         time_s: The simulated time after which the run stops, in seconds.
-        steps: The number of gradient steps per worker, on average. The run stops after `steps` × `workers` steps, once
-            the communication of the last round has finished.
+        steps: The number of gradient steps per worker, on average. Unlike the other limits, this one lets the last
+            round finish its communication.
         gradient_steps: The number of gradient steps of all workers together.
-        epochs: The number of passes over the training data, of all workers together.
+        epochs: The number of passes over the training set. The samples of all workers are counted together.
         cost: The cost after which the run stops, in the currency of `prices`.
         energy_kwh: The energy after which the run stops, in kilowatt-hours, according to `watts`.
-        target: Whether each arm and seed stops at the probe that confirms the scenario's `target`. Another limit is
-            still required, to stop the arms and seeds that miss the target. The trials of a hyperparameter search
-            ignore this key.
+        target: If true, each run stops as soon as it has reached the scenario's `target`. You must also set another
+            limit, for the runs that miss the target. The trials of a hyperparameter search ignore this key.
     """
 
     time_s: PositiveQuantity | None = None
@@ -70,9 +69,10 @@ class Until(Frozen):
 
 
 class RunningAverageSettings(Frozen):
-    """The running average of the models that the probes score.
+    """A running average of the mean model over the probes.
 
-    At time t, the probe at t_j has the weight (t_j − t_{j−1}) 2^(−(t − t_j)/`half_life_s`).
+    The model of each probe is weighted by the time since the previous probe. Its weight then decays exponentially with
+    its age. The weights are normalized to sum to 1.
 
     Attributes:
         half_life_s: The age at which the weight of a probe's model has halved, in simulated seconds. With null, the
@@ -87,35 +87,38 @@ def _true_is_default(value: Any) -> Any:
 
 
 class ProbeSettings(Frozen):
-    """When and what to measure. Probes are taken every `every_s` simulated seconds, at the start, and at the end.
+    """When and what to measure. gossim probes a run at its start, at regular intervals, and at its end.
 
     Attributes:
-        every_s: Interval between probes, in simulated seconds. By default, a run has about 50 probes if no worker
-            waits. A run of a large problem has 10 to 128 probes. For a small problem with `until.target`, the default
-            is one probe per step. All arms and runs that are compared with each other get the same default.
-        thin_after: After this many probes, the interval between probes doubles whenever the simulated time has doubled.
-            By default, the interval doubles only if `every_s` is not set and either the problem is large or
-            `until.target` is set.
-        train_samples: The maximum number of training samples that each probe evaluates, except for the last probe. The
-            samples are evenly spaced, and the same at each probe. By default, all samples are used, except for a large
-            problem without `every_s`.
-        gradient_gap: Whether to measure the distance of each worker's gradient from the gradient at the mean
-            parameters. This costs two more gradients per worker and probe.
-        suboptimality: Whether to measure f(x̄) − f⋆ for a convex model, where f is the objective that the workers
-            minimize together.
+        every_s: The interval between probes, in simulated seconds. The default interval gives about 50 probes, or more
+            if waiting prolongs the run. With `until.target`, the default is the duration of one step. A large problem
+            (over 10,000 samples or a million parameters) instead gets 10 to 128 probes. All runs that are compared with
+            each other get the same default.
+        thin_after: The number of probes after which probes become sparser. From then on, the interval doubles each time
+            that the simulated time doubles. This thinning is on by default for large problems and with `until.target`,
+            unless you set `every_s`.
+        train_samples: The maximum number of training samples that each probe evaluates, except for the last probe.
+            Every probe uses the same samples, which are spread evenly over the training set. By default, a small
+            problem uses all samples. A large problem uses a subset, unless you set `every_s`.
+        gradient_gap: Whether to compare two gradients on each worker's next minibatch: one at the worker's own
+            parameters, and one at the mean parameters. This costs two more gradients per worker and probe.
+        suboptimality: Whether to measure how far the mean model's objective is above its minimum. The model must be
+            convex.
         layers: Whether to measure the consensus distance in each parameter tensor of the model.
         own_models: Whether to also evaluate each worker's local model. Each local model costs as much to evaluate as
             the mean model.
-        own_models_sample: The number of workers whose local models are evaluated, sampled once per seed; by default
-            all.
-        final_own_models: Whether the last probe scores the local models of up to eight workers, if they differ.
+        own_models_sample: With `own_models`, evaluate only this many workers. They are chosen at random, once per seed.
+            By default, all workers are evaluated.
+        final_own_models: Whether the last probe also evaluates the local models of up to eight workers. This is skipped
+            if all workers have the same model.
         pairwise: Whether to measure the distance between each pair of workers.
-        modes: Whether to divide the consensus variance among the eigenspaces of a fixed, symmetric mixing matrix.
+        modes: Whether to measure the workers' disagreement along each eigenvector of the mixing matrix. The matrix must
+            be fixed and symmetric.
         running_average: Whether to also score a running average of the mean model: true, or `{half_life_s: ...}`.
-        values: Whether to record every worker's parameters, for `Results.values`. By default, they are recorded only if
-            the model is small.
-        measures: Functions of the workers' parameters, as `{name: package.module:function}` or as a list. Each adds a
-            column to `probes`.
+        values: Whether each probe stores the parameters of every worker. `Results.values` returns them. By default,
+            they are stored only if they take at most a few megabytes.
+        measures: Your own functions of the workers' parameters, each of which adds a column to the results. Write
+            `{column: package.module:function}`, or give a list of functions.
     """
 
     every_s: Lasting
@@ -164,12 +167,15 @@ AGREEMENT = ("mean_error", "consensus_variance")
 
 
 class Target(Frozen):
-    """The loss or metric value that arms should reach. Arms are compared by the time of the first probe that meets it.
+    """The loss or metric value that arms should reach. Arms are compared by the time that they need to reach it.
 
-    Give exactly one key: `train_loss`, `test_loss`, `test_accuracy`, or `test_<metric>` for another metric in
-    `problem.metrics`. The key can also be `suboptimality`, a score on validation data (such as `validation_loss`), or a
-    score of the workers' local models. If the workers only average values and train no model, give `mean_error` or
-    `consensus_variance` instead.
+    Name exactly one quantity, as in `{test_loss: 0.3}`. Besides the quantities in the table, you can use the following:
+
+    - `test_<metric>`, for any other metric in `problem.metrics`.
+    - A score on validation data, such as `validation_loss`.
+    - A score of the workers' local models, such as `own_test_loss`.
+    - `suboptimality`, for a convex problem.
+    - `mean_error` or `consensus_variance`, if the task is plain averaging.
 
     Attributes:
         train_loss: The training loss to reach.

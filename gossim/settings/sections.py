@@ -61,21 +61,23 @@ class Settings(Frozen):
         workers: The number of workers M. They are numbered from 0 to M − 1.
         problem: The model, data and loss, or `none` to simulate only the timing.
         optimizer: The optimizer of each worker; its `name` defaults to `sgd`. It is required to train a model.
-        compute: The time of a gradient, and the stragglers. If both this key and `network` are omitted, a step takes
-            one second and messages are free. If `network` is given, this key is required.
+        compute: How long a gradient takes to compute, and which workers are slow. If both this key and `network` are
+            omitted, a step takes one second and messages are free. If `network` is given, this key is required.
         network: The latency and bandwidth of the links. This key is required if `compute` is given and there are
             several workers.
         trace: A file with the compute speed and the bandwidths of each device.
-        times_of: A real run whose measured times are replayed.
+        times_of: Replays the compute and message times that were measured in a run with `--real`.
         faults: A list of rules by which workers fail and recover.
-        byzantine: Rules by which faulty workers send wrong vectors.
-        restart: Simulated checkpoints, from which a synchronous job restarts after a failure.
-        prices: The prices of workers and traffic, for the column `cost`.
-        watts: The power of a worker in watts, or a list with one value per worker, for the column `energy_kwh`.
+        byzantine: Rules that make some workers send wrong parameters or gradients.
+        restart: Makes synchronous training restart from its last checkpoint after a failure.
+        prices: The prices of workers and traffic. They add the column `cost` to the results.
+        watts: The power of a worker in watts, or a list with one value per worker. It adds the column `energy_kwh` to
+            the results.
         topology: The graph that says which workers may send to each other.
         probe: When and what to measure.
         save_models: `mean` saves the final mean model of each arm and seed, and `all` also saves each worker's model.
-        dtype: `float32`, `float64`, or on a GPU `tf32`, which multiplies faster with a 10-bit mantissa.
+        dtype: The precision of the parameters: `float32` or `float64`. On a GPU, you can also choose `tf32` for faster
+            but less precise matrix products.
         device: `cpu`, `cuda`, or `auto`, which uses a GPU if it is expected to help.
     """
 

@@ -86,9 +86,9 @@ def push_decay(workers: int, probability: float, steps: int) -> np.ndarray:
 
     X = Σ α x, including messages in flight, is constant. At each event, the same matrix K multiplies α_m x_m and α_m,
     both for workers and for messages in flight. Because X is constant, K also multiplies y_m = α_m (x_m − X). The sums
-    of the second moments of y evolve by `symmetric_map`. They start from those of y_m = (x_m − x̄)/M, which are
-    (M − 1)/M² for pairs of the same worker, and the negative of that for pairs of different workers. There is no such
-    map for the expectation of ‖x_m − X‖², because x_m is a ratio. The result is exact for exponential times.
+    of the second moments of y evolve by `symmetric_map`. Initially, y_m = (x_m − x̄)/M. The initial sum is then (M −
+    1)/M² for products of a worker with itself, and −(M − 1)/M² for products of different workers. There is no such map
+    for the expectation of ‖x_m − X‖², because x_m is a ratio. The result is exact for exponential times.
 
     Args:
         workers: M.
@@ -97,8 +97,8 @@ def push_decay(workers: int, probability: float, steps: int) -> np.ndarray:
 
     Returns:
         The values after 0 … `steps` steps, `(steps + 1,)`, if the x_m start as M orthonormal vectors with α_m = 1/M.
-            The values are proportional to the initial Σ ‖x_m − X‖². For other initial parameters, divide by M − 1 and
-            multiply by their sum.
+            The values are proportional to the initial Σ ‖x_m − X‖². For other initial parameters, multiply the result
+            by this initial sum, and divide it by M − 1.
 
     Source: Iutzeler, Ciblat, Hachem 2013, for E[K ⊗ K].
     """

@@ -1,4 +1,4 @@
-"""Monte Carlo estimate of the consensus distance of GoSGD with noise, which has no closed form.
+"""Monte Carlo estimate of GoSGD's consensus distance if the gradients are pure noise. No closed form is known.
 
 x_m = s_m/α_m is a ratio, and the moments of s = αx and of α do not determine those of s/α. This module therefore
 simulates many random event sequences (paths) in parallel. This is cheap, because a worker's n steps between two

@@ -1,4 +1,4 @@
-"""Two-state random processes: bursty stragglers, message loss and worker churn."""
+"""Formulas for processes that switch between two states: bursty stragglers, message loss and worker churn."""
 
 from __future__ import annotations
 

@@ -147,9 +147,9 @@ def spectral_radius(kind: EventMatrix, workers: int, probability: float = 1.0) -
 
     The map preserves positive semidefinite matrices, so its largest eigenvalue has such a matrix as an eigenvector
     (Krein, Rutman 1948). The mean of that matrix over all permutations of the workers has the same eigenvalue, which is
-    therefore an eigenvalue of `symmetric_map`. A zero-sum state imposes two constraints: the moments between the sum of
-    the state and all held values add up to 0, and so do those between the sum and all values in flight. The arguments
-    are the same as for `symmetric_map`.
+    therefore an eigenvalue of `symmetric_map`. A zero-sum state imposes two constraints on the moments. Its sum is
+    uncorrelated with the total of the held values, and also with the total of the values in flight. The arguments are
+    the same as for `symmetric_map`.
     """
     basis = scipy.linalg.null_space(np.array([[1, 0.5, 0, 1, 0.5, 0], [0, 0.5, 1, 0, 0.5, 1]]))
     return float(np.abs(scipy.linalg.eigvals(basis.T @ symmetric_map(kind, workers, probability) @ basis)).max())

@@ -1,4 +1,4 @@
-"""The weights α of sum-weight gossip."""
+"""Formulas for the mixing weights α of GoSGD and push-sum."""
 
 from __future__ import annotations
 
@@ -35,8 +35,9 @@ def pull_weights(mean_compute_s: np.ndarray) -> np.ndarray:
     is (1 − α_m)/(2(M − 1)) on average. The others pull from it at the rate p (R − r_m)/(M − 1), where R = Σ r, and it
     then loses α_m/2. Gains and losses balance at E[α_m] = r_m/R.
 
-    A gradient enters the final model in proportion to its worker's α. Worker m computes r_m of them per second, so its
-    gradients have a share of r_m²/Σ r² of the weight. Under `push_weights`, the two factors cancel.
+    A gradient enters the final model in proportion to its worker's α. Worker m also computes r_m gradients per second,
+    so its share of the total gradient weight is r_m²/Σ r². Under push, α is proportional to 1/r_m, so all workers have
+    equal shares.
 
     The result is exact for exponential compute times, instantaneous messages and the complete topology.
 

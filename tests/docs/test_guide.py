@@ -145,7 +145,7 @@ def test_the_tables_say_which_methods_need_yield_from() -> None:
     worker = world_of(only_arm()).workers[0]
     for name, keyword in re.findall(r"^\| `w\.(\w+)\(.*?` \| ?(\w*) \|", GUIDE, re.MULTILINE):
         assert hasattr(worker, name)
-        assert (keyword == "from") == needs_yield_from(name), name
+        assert (keyword == "yes") == needs_yield_from(name), name
     assert len(CALLS) > 60
     for name, column in CALLS.items():
         assert (column == "yield from") == needs_yield_from(name), name

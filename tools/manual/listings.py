@@ -25,10 +25,43 @@ API = ROOT / "docs" / "reference" / "api"
 HELP = "<!-- the help of each command -->"
 
 KEYS_INTRODUCTION = """\
-`gossim list SECTION` prints the same keys with their allowed ranges, and [Scenarios](../scenario.md) has examples.
-Whatever you select by `name` has further keys: see [algorithms](algorithms.md), [models and data](problems.md),
-[optimizers and schedules](optimizers.md), [times, stragglers and faults](times.md),
-[links and collectives](network.md), and [topologies](topologies.md).
+This page lists the keys of each section of a scenario. For examples, see [Scenarios](../scenario.md). A command such as
+`gossim list probe` prints the keys of one section, together with their allowed ranges. [Terms](../commands.md#terms)
+defines words such as *arm* and *probe*.
+
+Algorithms, models and other components have their own keys, which are listed on these pages:
+
+- [Algorithms](algorithms.md)
+- [Models and data](problems.md)
+- [Optimizers and schedules](optimizers.md)
+- [Times, stragglers and faults](times.md)
+- [Links and collectives](network.md)
+- [Topologies](topologies.md)
+"""
+
+METHODS_INTRODUCTION = """\
+This page describes each call that an algorithm can make. For an overview, start with
+[the page on worker methods](../worker_methods.md). The descriptions use these terms:
+
+- A *node* is a worker or the parameter server. Messages wait in a node's *mailbox* until the node takes them.
+- A *vector* has one element per parameter of the model. A *scalar* is a single value that is computed from vectors,
+  such as a norm. Both are computed lazily, unlike an ordinary Python *number*.
+- A *row* is a handle to the storage of one vector, in [the low-level interface](../worker_methods.md#rows). To
+  *release* a row means to give up this storage.
+- An *event* is a SimPy event, for which a worker waits with `yield`.
+- A round of an all-reduce *closes* when it stops accepting contributions.
+- W is the mixing matrix, α is a worker's mixing weight, and Q(v) is the compressed form of a vector v.
+- A *timing-only run* simulates the cluster without computing gradients. A *real run* uses real processes.
+"""
+
+COLUMNS_INTRODUCTION = """\
+Below, x_m is the parameter vector of worker m, and mean(x) is the mean of these vectors. A distance between parameter
+vectors has the unit "parameters". A *node* is a worker or a parameter server. With M workers, the server has the
+index M. A worker is *active* unless it is down, recovering, faulty, or left out of the current round by a server.
+"""
+
+LIMITS_INTRODUCTION = """\
+gossim rejects input that exceeds one of these limits. The error message names the limit.
 """
 
 
@@ -101,7 +134,7 @@ def member_tables(variable: str, cls: type, names: list[str]) -> str:
 def method_tables() -> str:
     """Describe the public members, which are those that the page on worker methods names."""
     page = (API.parent / "worker_methods.md").read_text(encoding="utf-8")
-    sections = ["[Worker methods](../worker_methods.md) groups these calls, and says which need `yield from`.\n"]
+    sections = [METHODS_INTRODUCTION]
     for variable, cls in {"w": Worker, "group": Group, "server": Server}.items():
         text = page.partition("## Rows")[0] if cls is Group else page  # there, `group` is an `Averaging`
         sections.append(member_tables(variable, cls, re.findall(rf"`{variable}\.(\w+)", text)))
@@ -128,7 +161,9 @@ def column_tables() -> str:
 
 def limit_table() -> str:
     found = [limit for limit in vars(limits).values() if isinstance(limit, limits.Limit)]
-    return table(["for", "at most"], [[limit.subject, f"{limit.maximum:,} {limit.unit}"] for limit in found])
+    return table(
+        ["what is limited", "maximum"], [[limit.subject, f"{limit.maximum:,} {limit.unit}"] for limit in found]
+    )
 
 
 def package_table() -> str:
@@ -147,8 +182,8 @@ def pages() -> dict[Path, str]:
         API / "keys.md": f"# Keys of a scenario\n\n{note}\n\n{key_tables()}",
         API / "methods.md": f"# Arguments of worker methods\n\n{note}\n\n{method_tables()}",
         API / "figures.md": f"# Figures\n\n{note}\n\n{figure_table()}",
-        API / "columns.md": f"# Columns of the tables\n\n{note}\n\n{column_tables()}",
-        API / "limits.md": f"# Size limits\n\n{note}\n\n{limit_table()}",
+        API / "columns.md": f"# Columns of the tables\n\n{note}\n\n{COLUMNS_INTRODUCTION}\n{column_tables()}",
+        API / "limits.md": f"# Size limits\n\n{note}\n\n{LIMITS_INTRODUCTION}\n{limit_table()}",
         API / "packages.md": f"# Packages\n\n{note}\n\n{package_table()}",
     }
 

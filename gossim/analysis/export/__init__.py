@@ -1,1 +1,1 @@
-"""Write a run for other tools: trace viewers, experiment trackers and LaTeX."""
+"""Export a run's results to trace viewers, experiment trackers and LaTeX."""

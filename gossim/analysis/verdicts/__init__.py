@@ -1,1 +1,1 @@
-"""Verdicts on the arms of a run or a sweep, from the tests of `gossim.analysis.significance`."""
+"""Decide which arms are significantly faster than others, using the statistics in `gossim.analysis.significance`."""

@@ -1,1 +1,1 @@
-"""The weight of each gradient in the final model, from a reverse pass over the recorded program."""
+"""Compute the coefficient of each gradient in the final model, by tracing a run's operations backwards."""

@@ -65,7 +65,7 @@ class Unrolled(NamedTuple):
 
 
 class GradientWeights(NamedTuple):
-    """The weight of each gradient in the final model, for one arm and seed.
+    """The weights with which the gradients were summed into the final model, for one arm and seed.
 
     Attributes:
         gradients: One row per gradient, with the columns of `columns.GRADIENT_WEIGHTS`.

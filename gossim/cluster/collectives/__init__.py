@@ -1,1 +1,1 @@
-"""The collectives that average vectors, their costs, and their buckets."""
+"""Implementations of the all-reduce, with their durations and their traffic."""

@@ -103,10 +103,10 @@ class MessageCollective(Collective):
     """A collective whose messages can share the simulated links with all other traffic (`events: true`).
 
     Attributes:
-        events: Whether the collective's messages are simulated one by one, so that they share the links with all other
-            traffic. If false, the collective's duration is calculated instead.
-        barrier: Whether all workers start and finish the collective together. If false, which needs `events: true`,
-            each worker starts as soon as it reaches the collective, and continues once it has the sum.
+        events: Whether gossim simulates each message of the all-reduce. These messages then compete with all other
+            traffic. If false, the duration comes from a formula.
+        barrier: Whether all workers start and finish the collective together. Without the barrier, each worker starts
+            as soon as it is ready, and continues once it has the sum. Turning off the barrier needs `events: true`.
     """
 
     events: bool = False

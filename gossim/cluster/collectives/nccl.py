@@ -69,37 +69,43 @@ PLATEAU_BYTES = 64
 
 
 class Nccl(Collective):
-    """NCCL's ring, for GPUs: f (base + 2(p−k)·inside + 2(k−1)·between) + 2((p−1)/p)nb / payload + ((p−1)/p)ng.
+    """The ring all-reduce of NCCL, for GPUs.
 
-    NCCL uses this cost model to select one of its three protocols: LL, LL128 or Simple. gossim uses the fastest of the
-    three. There are k nodes, each with `workers_per_node` workers connected by NVLink.
+    NCCL has three protocols: LL, LL128 and Simple. It estimates the duration of each with the formula below. gossim
+    uses the same formula, and takes the fastest protocol. Let k be the number of nodes. The workers within a node are
+    connected by NVLink. The duration is f (base + 2(p−k)·inside + 2(k−1)·between) + 2((p−1)/p)nb / payload +
+    ((p−1)/p)ng, with these constants:
 
     | | LL | LL128 | Simple |
     |---|---|---|---|
-    | base [µs] | 6.6 | 14 | 8.4 |
-    | inside: a step within a node [µs] | 0.6 | 1.9 | 3.4 |
-    | minimum of inside, with several nodes | o | o | 3o |
-    | between: a step between nodes [µs] | 2.7 + a | 4.0 + a | 14 + 2a |
-    | between, with one worker per node [µs] | 5.0 + a | 8.5 + a | 14 + 2a |
-    | payload | 0.5 | 0.92 | 1 |
+    | base: the start-up time [µs] | 6.6 | 14 | 8.4 |
+    | inside: one hop within a node [µs] | 0.6 | 1.9 | 3.4 |
+    | lower limit of that hop, if there are several nodes | o | o | 3 · o |
+    | between: one hop between nodes [µs] | 2.7 + a | 4.0 + a | 14 + 2a |
+    | that hop, if each node has one worker [µs] | 5.0 + a | 8.5 + a | 14 + 2a |
+    | payload: the usable fraction of the bandwidth | 0.5 | 0.92 | 1 |
 
-    Here, a is the latency between nodes plus `message_overhead_s`. The overhead o is 1 µs if `cpu` is `intel` (also use
-    this for Arm), and 2 µs if it is `amd`. The factor f is 1, except when the Simple protocol runs on several nodes and
-    the vector has at least 64 bytes per worker and channel (see `channels`). In that case, f is 1.9 if `gpu` is `volta`
-    (also use this for other GPUs before Ampere), and 1.4 otherwise. Depending on `gpu`, `cpu` and k, the payload rate
-    is capped at 19 to 282 GB/s for LL, and at 20 to 40 GB/s per channel for LL128.
+    Here, a is the latency between nodes plus `message_overhead_s`. The network overhead o is 1 µs on Intel CPUs, and 2
+    µs on AMD CPUs.
+
+    The factor f is normally 1. It is larger if the Simple protocol sends a large vector across several nodes. Large
+    means at least 64 bytes for each combination of a worker and a channel. In that case, f is 1.9 on Volta GPUs, and
+    1.4 on later ones.
+
+    Two protocols also have a maximum transfer rate, which depends on the GPU, the CPU and the number of nodes. For LL,
+    this maximum is between 19 and 282 GB/s. For LL128, it is between 20 and 40 GB/s per channel.
 
     NCCL's tree algorithm, which NCCL uses for small vectors on many nodes, is not modelled.
     Source: `src/graph/tuning.cc` of NCCL 2.30.7 (commit 5067397).
 
     Attributes:
-        workers_per_node: The number of consecutive workers that share a node, and are connected by NVLink.
+        workers_per_node: The number of workers (GPUs) in each node. Workers with consecutive indices share a node.
         gpu: The generation of the GPUs, which sets the factor f and the maximum rates of the protocols. Use `volta` for
             all GPUs before Ampere.
-        cpu: The maker of the CPUs, which sets the network overhead o: 1 µs for `intel`, and 2 µs for `amd`. Use `intel`
-            for Arm.
-        channels: The number of NCCL's parallel channels. It scales the maximum rate of LL128, and the size from which
-            the factor f applies.
+        cpu: The maker of the CPUs, which sets the network overhead o: 1 µs for `intel`, and 2 µs for `amd`. For ARM
+            processors, use `intel`.
+        channels: The number of NCCL's parallel channels. More channels raise the maximum rate of LL128. They also raise
+            the vector size above which f exceeds 1.
     """
 
     name: Literal["nccl"] = "nccl"

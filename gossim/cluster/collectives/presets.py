@@ -16,16 +16,19 @@ from .base import Collective, CollectiveCost, Link, ring_cost
 
 
 class Gloo(Collective):
-    """The gloo backend of torch.distributed, for CPUs: 2 max(2a + msb, ⌈m/2⌉(2a + sb) + [m even] sb) + ((p−1)/p)ng.
+    """The ring all-reduce of gloo, which is the backend of torch.distributed for CPUs.
 
-    gloo uses a ring in which the reduce-scatter and the all-gather each forward m messages of s bytes. Two messages are
-    in flight at a time: each is sent once the receiver has signalled that it is ready. The signal for message i arrives
-    one latency a after message i − 2 was received. The vector is split into pk segments of s = n/pk bytes. Here, k ≥ 2
-    is the smallest integer for which s is at most 1 MiB. The number of messages m is (p−1)k. gloo therefore sends as
-    many bytes as `ring`, but in more messages.
+    gloo sends as many bytes as `ring`, but in smaller messages. It cuts the vector into p · k segments of s bytes each.
+    It chooses k as small as possible, such that k ≥ 2 and s is at most 1 MiB. The reduce-scatter and the all-gather
+    each forward m = (p−1)k messages.
 
-    With buckets, torch runs `threads` operations concurrently (two per device, see `ProcessGroupGloo.cpp`). An
-    operation that starts while k others are running gets 1/(k+1) of the bandwidth.
+    At most two messages are in flight at a time, because the sender waits until the receiver signals that it is ready.
+    The receiver signals for message i when it has received message i − 2. Each of the two phases therefore takes
+    max(2a + m·s·b, ⌈m/2⌉(2a + s·b) + e), where e = s·b if m is even, and 0 otherwise. Summing adds ((p−1)/p)ng to the
+    total.
+
+    With buckets, PyTorch runs several all-reduces at once, by default two (see `ProcessGroupGloo.cpp`). An all-reduce
+    that starts while j others are running gets 1/(j+1) of the bandwidth.
     Source: gloo's `allreduce.cc` (commit 70dc360). docs/findings/validation.md compares this model with real processes.
 
     Attributes:
@@ -57,13 +60,14 @@ GLOO_MAX_MESSAGE_BYTES = 2**20
 class Measured(Collective, FromFile):
     """Measured all-reduce times, from a CSV file with the columns `size_bytes` and `seconds`.
 
-    `python -m gossim.measure` writes such a file. If the file also has the columns `workers` and `operation`, only the
-    `allreduce` rows for p workers are used. Columns named `time` and `size` are also accepted, with their units given
-    in the column names or by `unit` and `size_unit`.
+    `python -m gossim.measure` writes such a file. The file may hold several kinds of measurements, distinguished by the
+    columns `workers` and `operation`. gossim then uses only the all-reduces with the scenario's number of workers. For
+    other units, use column names such as `time_ms`, or name the columns `time` and `size` and set the keys `unit` and
+    `size_unit`.
 
     For each measured size, gossim uses the median of the measured times. Between these sizes, it interpolates linearly.
-    A vector below the smallest measured size takes as long as that size; a vector above the largest is rejected. Bytes
-    and messages are counted as for a ring. The network's latency and bandwidth have no effect.
+    For a vector below the measured range, gossim uses the time of the smallest size. A vector above the measured range
+    is rejected. The results report the same traffic as for a ring. The network's latency and bandwidth have no effect.
 
     Attributes:
         file: The path of the CSV file with the measured all-reduce times.

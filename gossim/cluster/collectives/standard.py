@@ -1,8 +1,8 @@
 """The duration and traffic of all-reduce implementations.
 
-The formulas use the α–β–γ cost model with p workers, n bytes, latency a, transfer time b per byte, and reduction time g
-per byte. If the links differ, the duration is instead computed from the individual messages, round by
-round, on the links that they use (`gossim.cluster.collectives.message_rounds.duration_s`).
+The formulas follow the α–β–γ cost model, with p workers, n bytes, the latency a, the transfer time b per byte, and the
+reduction time g per byte. They assume that all links are equal. Otherwise, gossim adds up the durations of the
+individual rounds of messages (`gossim.cluster.collectives.message_rounds.duration_s`).
 
 Source, unless stated otherwise: Thakur, Rabenseifner, Gropp 2005 (doi:10.1177/1094342005051521).
 """
@@ -34,7 +34,7 @@ __all__ = [
 
 
 class RingCollective(MessageCollective):
-    """Ring all-reduce: 2(p−1)a + 2((p−1)/p)nb + ((p−1)/p)ng.
+    """Ring all-reduce. Duration: 2(p−1)a + 2((p−1)/p)nb + ((p−1)/p)ng.
 
     In each of the 2(p−1) rounds, every worker forwards 1/p of the vector.
     Source: Patarasuk and Yuan 2009 (doi:10.1016/j.jpdc.2008.09.002).
@@ -76,8 +76,9 @@ class RingGather(MessageCollective):
 class RingEvents(Collective):
     """A ring all-reduce whose 2(p−1) rounds of messages are sent over the simulated links.
 
-    On a uniform network it takes as long as `ring`. If links differ, a worker waits only for its neighbour. The
-    reduction time is charged once at the end, whereas `ring` with `events: true` charges it after each round.
+    On a uniform network, it takes as long as `ring`. If some links are slower, the rounds can overlap, because each
+    worker waits only for its predecessor in the ring. This collective is almost the same as `ring` with `events: true`.
+    The only difference is that it adds all the time for summing at the end, instead of after each round.
     """
 
     name: Literal["ring_events"] = "ring_events"
@@ -91,7 +92,7 @@ class RingEvents(Collective):
 
 
 class Tree(MessageCollective):
-    """A reduction followed by a broadcast on a binomial tree: ⌈lg p⌉(2a + 2nb + ng)."""
+    """Sum up a binomial tree, and broadcast the result back down. Duration: ⌈log₂ p⌉ · (2a + 2nb + ng)."""
 
     name: Literal["tree"] = "tree"
 
@@ -120,9 +121,9 @@ def _non_power_of_two_cost(p: int, n: int, link: Link) -> CollectiveCost:
 
 
 class RecursiveDoubling(MessageCollective):
-    """Recursive doubling: lg p (a + nb + ng).
+    """Recursive doubling. Duration: log₂(p) · (a + nb + ng).
 
-    If p is not a power of two, the duration is that for the next lower power of two, plus 2a + 2nb + ng.
+    If p is not a power of two, round it down to one in this formula, and add 2a + 2nb + ng.
     """
 
     name: Literal["recursive_doubling"] = "recursive_doubling"
@@ -145,9 +146,11 @@ class RecursiveDoubling(MessageCollective):
 
 
 class Rabenseifner(MessageCollective):
-    """Reduce-scatter by recursive halving, all-gather by recursive doubling: 2 lg p a + 2((p−1)/p)nb + ((p−1)/p)ng.
+    """A reduce-scatter by recursive halving, followed by an all-gather by recursive doubling.
 
-    If p is not a power of two, the duration is that for the next lower power of two, plus 2a + 2nb + ng.
+    Duration: 2a · log₂(p) + 2((p−1)/p)nb + ((p−1)/p)ng.
+
+    If p is not a power of two, round it down to one in this formula, and add 2a + 2nb + ng.
     """
 
     name: Literal["rabenseifner"] = "rabenseifner"
@@ -173,11 +176,11 @@ class Rabenseifner(MessageCollective):
 
 
 class Direct(MessageCollective):
-    """Direct exchange: 2a + 2((p−1)/p)nb + ((p−1)/p)ng.
+    """Direct exchange. Duration: 2a + 2((p−1)/p)nb + ((p−1)/p)ng.
 
-    Each worker receives a 1/p slice of every vector, averages the slices, and sends the result to all others. The
-    connection between two workers carries only 2n/p bytes, so this is faster than a ring if individual connections are
-    slow.
+    The vector is cut into p slices, and each worker is responsible for one slice. The worker receives that slice from
+    everyone, averages it, and sends the result to all others. The traffic is spread over all pairs of workers, so this
+    is faster than a ring if individual connections are slow.
     Source: the butterfly all-reduce of hivemind; Ryabinin et al. 2021, arXiv:2103.03239.
     """
 
@@ -201,7 +204,7 @@ class Direct(MessageCollective):
 
 
 class OneHop(MessageCollective):
-    """One hop: a + (p−1)n(b + g).
+    """One hop. Duration: a + (p−1) · n · (b + g).
 
     Each worker sends its whole vector to all others, and sums what it receives. This collective incurs the latency only
     once, so it is the fastest if latency dominates. However, it sends p/2 times as many bytes as a ring.
@@ -227,9 +230,10 @@ class OneHop(MessageCollective):
 
 
 class ParameterServer(MessageCollective):
-    """A separate server whose single link carries all traffic: 2a + 2pnb + png.
+    """A separate server, whose single link carries all traffic. Duration: 2a + p · n · (2b + g).
 
-    The server is the node numbered after the last worker, so the network must define links for that node.
+    The server has the index p. If you specify latencies or bandwidths for each machine, include an entry for the
+    server.
     Source: Li et al. 2014 ("Scaling distributed machine learning with the parameter server"). The formula is derived by
     counting the messages.
     """
@@ -258,12 +262,13 @@ class ParameterServer(MessageCollective):
 
 
 class HierarchicalCollective(MessageCollective):
-    """A ring within each group of `group_size`, a ring over one worker per group, then a broadcast within each group.
+    """An all-reduce in three phases, for workers that form groups with fast internal links.
 
-    The durations of these three phases add up. The first phase lasts as long as a ring all-reduce in the largest group.
-    The broadcast to the s workers of a group takes ⌈lg s⌉(a + nb). This collective is faster than `ring` if the links
-    within groups are faster than those between groups. Specify such links with `bandwidth_bytes_per_s: {regions: …}` or
-    with a matrix.
+    First, each group runs a ring all-reduce. Second, one worker from each group takes part in a ring all-reduce between
+    the groups. Third, these workers broadcast the result within their groups. With s workers in a group, the broadcast
+    takes ⌈log₂ s⌉ · (a + nb). The durations of the three phases add up. This collective can beat `ring` if the links
+    within groups are much faster than those between groups. Specify such links with `bandwidth_bytes_per_s: {regions:
+    …}` or with a matrix.
 
     Attributes:
         group_size: The number s of consecutive workers in each group. The last group may be smaller.

@@ -1,1 +1,1 @@
-"""The time that a gradient takes: distributions, workloads, recorded times and stragglers."""
+"""The time to compute a gradient: distributions, formulas, recorded times and stragglers."""

@@ -61,10 +61,11 @@ class ComputeSettings(Frozen):
     """The time that a worker needs to compute one gradient.
 
     Attributes:
-        time_s: The time of one gradient in seconds: a constant, a distribution, recorded times for each worker
-            (`{replay: steps.csv, worker: rank, column: seconds}`), `{fixed_s, per_sample_s}`, `{flops_per_s,
-            efficiency}`, `trace` to use the device trace, or `measured` to use the times that the machines take in a
-            real run.
+        time_s: The time to compute one gradient. Give a number of seconds, or a distribution. To replay a log, write
+            `{replay: steps.csv, worker: rank, column: seconds}`. To derive the time from the batch size, give `fixed_s`
+            and `per_sample_s`. To derive it from the model's operations, give `flops_per_s` and `efficiency`. The value
+            `trace` takes the times from the scenario's section `trace`. With `--real`, the value `measured` lets each
+            gradient take as long as it really does.
         stragglers: Rules that slow down gradient computations, applied in order.
     """
 

@@ -37,9 +37,10 @@ def _known_unit(text: str) -> str:
 class Replay(FromFile):
     """Recorded step times from a table or a text log: worker m replays the times of rank m, in file order.
 
-    An arm with fewer workers ignores the remaining ranks. If `worker` and `column` are both given, every row with a
-    time is one step. Otherwise, the log is read in the same way as by `gossim advise`. In that case, if the log has
-    only one worker, all workers replay its times.
+    If the log has more ranks than there are workers, the extra ranks are ignored. By default, gossim detects the format
+    of the log, and drops rows such as warm-up steps (see docs/reference/input_files.md). If such a log has only one
+    rank, all workers replay its times. To turn off the detection, set both of the keys `worker` and `column`. Every row
+    with a time is then one step.
 
     Attributes:
         replay: The path of the table or text log with the recorded step times.
@@ -49,7 +50,8 @@ class Replay(FromFile):
         at_end: What happens after a worker's last recorded time. With `wrap`, the worker starts again from its first
             time. With `stop`, the run stops when the worker would start another gradient.
         clock: A column of timestamps, whose differences are the step times.
-        pattern: For a text log, `megatron`, `torchtitan`, or a regular expression that captures the time.
+        pattern: How to find the step times in a text log. Give `megatron`, `torchtitan`, or a regular expression that
+            captures the time.
         where: A condition that selects the rows to keep, such as `mode=train`.
         steps_per_row: The number of steps that the time in a row covers.
         subtract: The communication time to subtract from each step: a column, or a time such as `30 ms`.

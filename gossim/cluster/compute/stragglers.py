@@ -113,7 +113,7 @@ class Persistent(Straggler):
 
 
 class Temporary(Straggler):
-    """From `from_s` until `until_s` (null: the end of the run), work takes `factor` times as long.
+    """During a given time interval, work takes `factor` times as long.
 
     If a gradient is computed partly within this interval, only that part is slowed down, so nothing changes before
     `from_s`.
@@ -156,9 +156,9 @@ class Temporary(Straggler):
 
 
 class RandomSlowdown(Straggler):
-    """Each gradient independently takes f = `factor` times as long with probability q = `probability`.
+    """Each gradient is slow with a given probability, independently of all others.
 
-    On average, gradients take 1 + q(f − 1) times as long.
+    With the probability q and the slowdown f = `factor`, gradients take 1 + q(f − 1) times as long on average.
     Source: Luo et al. 2019 (Hop), arXiv:1902.01064.
 
     Attributes:
@@ -247,10 +247,11 @@ class Bursty(Straggler):
 
 
 class Heterogeneous(Straggler):
-    """Each worker has a constant slowdown factor, sampled once from the dimensionless distribution `factor`.
+    """Each worker has a constant slowdown, which is drawn once from a distribution.
 
     Attributes:
-        factor: The distribution from which each worker draws the factor on its compute times, once per seed.
+        factor: The distribution of the slowdown. Each worker draws one value per seed, which multiplies all its compute
+            times.
     """
 
     name: Literal["heterogeneous"] = "heterogeneous"
@@ -294,15 +295,16 @@ SecondsByWorker = _by_worker(Quantity)
 
 
 class PerWorker(Straggler):
-    """Each worker has its own distribution of times: a gradient of time t takes `factor` · t + `extra_s` instead.
+    """Each worker has its own slowdown and its own extra delay.
 
-    If a list in either key has fewer entries than there are workers, the list is repeated.
+    A gradient that would take the time t takes `factor` · t + `extra_s` instead. Both keys accept a list with a value
+    for each worker. A list that is too short is repeated.
 
     Attributes:
-        factor: The factor on the time of each gradient: a number, a list with one per worker, or
-            `{power: p, scale: c}`, which gives worker m the factor c · (m + 1)^p.
-        extra_s: The seconds that are added to each gradient: a number, a list with one per worker, or
-            `{power: p, scale: c}`, which adds c · (m + 1)^p seconds for worker m.
+        factor: The slowdown, as a number or a list. With `{power: p, scale: c}`, worker m has the slowdown c · (m +
+            1)^p.
+        extra_s: The extra delay per gradient in seconds, as a number or a list. With `{power: p, scale: c}`, worker m
+            has the delay c · (m + 1)^p.
     """
 
     name: Literal["per_worker"] = "per_worker"

@@ -19,7 +19,7 @@ class WorkTime(Frozen):
 
 
 class PerSample(WorkTime):
-    """A gradient takes `fixed_s` + `per_sample_s` · samples seconds.
+    """The compute time of a gradient is a fixed time, plus a time for each sample in the batch.
 
     Attributes:
         fixed_s: The part of a gradient's time that does not depend on the number of samples, in seconds.
@@ -37,7 +37,7 @@ class PerSample(WorkTime):
 
 
 class ByOperations(WorkTime):
-    """The compute time is a gradient's number of floating-point operations divided by `flops_per_s` · `efficiency`.
+    """The compute time is the number of floating-point operations, divided by the speed that a worker achieves.
 
     Attributes:
         flops_per_s: The peak speed of a worker, in floating-point operations per second.

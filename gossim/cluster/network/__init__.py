@@ -1,1 +1,1 @@
-"""The section `network`: latency, bandwidth, places and message loss."""
+"""A scenario's section `network`: latency, bandwidth, continents and message loss."""

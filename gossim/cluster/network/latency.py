@@ -22,18 +22,19 @@ from .places import PlaceLatency
 
 
 class LatencyMatrix(FromFile):
-    """Latencies from a CSV file, in which row s, column r is the one-way latency from worker s to worker r.
+    """A matrix of one-way latencies in a CSV file, with a row for each sender and a column for each receiver.
 
-    The diagonal is ignored. An arm with fewer workers uses the first rows and columns. The file may also be the output
-    of ping.
+    The diagonal is ignored. If the matrix is larger than the number of workers, the first rows and columns are used.
+    Instead of a matrix, the file may hold the output of ping for your links.
 
     Attributes:
-        matrix: The path of the CSV file with the matrix of latencies, or of the output of ping.
-        unit: The unit of the latencies, such as `ms`. By default, it is the one that the file states, or else seconds.
-        factor: The factor by which all latencies are multiplied, such as 0.5 for round-trip times. Null leaves them
-            unchanged.
-        mirror: Whether the upper or lower triangle of the matrix, if blank or all zeros, is copied from the other
-            triangle. By default, only a blank triangle is filled in.
+        matrix: The path of the file, which holds either a matrix or the output of ping.
+        unit: The unit of the latencies, such as `ms`. If neither this key nor the file gives a unit, seconds are
+            assumed.
+        factor: The factor by which all latencies are multiplied. Use 0.5 if the file holds round-trip times. Null
+            leaves them unchanged.
+        mirror: Whether to complete a triangular matrix by symmetry. By default, this happens if one triangle is blank.
+            If true, it also happens if one triangle is all zeros.
     """
 
     matrix: FileName
@@ -81,8 +82,7 @@ def missing_rows(matrix: Matrix, workers: int) -> str | None:
 class Regions(Frozen):
     """Workers grouped into regions, with the latency `within_s` inside a region and `between_s` between regions.
 
-    Every worker must be in exactly one region. If an arm has fewer workers than are listed, the extra workers are
-    ignored.
+    Every worker must be in exactly one region. Indices beyond an arm's number of workers are ignored.
 
     Attributes:
         within_s: The one-way latency between two workers of the same region, in seconds.

@@ -33,7 +33,7 @@ class MessageLoss(Frozen):
 
 
 class Independent(MessageLoss):
-    """Each message is lost with `probability`, independently of all others.
+    """Each message is lost with the same probability, independently of all others.
 
     Attributes:
         probability: The probability that a message is lost.
@@ -53,8 +53,8 @@ class Independent(MessageLoss):
 class GilbertElliott(MessageLoss):
     """Bursty loss: each link alternates between a good and a bad state, starting from the stationary distribution.
 
-    With g = `good_to_bad` and b = `bad_to_good`, the long-run loss rate is π_B · loss_bad + (1 − π_B) · loss_good,
-    where π_B = g/(g + b).
+    Let g = `good_to_bad` and b = `bad_to_good`. In the long run, a link is in the bad state for the fraction g/(g + b)
+    of its messages. The overall loss rate is the corresponding weighted mean of `loss_bad` and `loss_good`.
     Source: Gilbert 1960 (doi:10.1002/j.1538-7305.1960.tb03959.x); Elliott 1963.
 
     Attributes:
@@ -94,10 +94,10 @@ LOSSES: dict[str, type[MessageLoss]] = {"independent": Independent, "gilbert_ell
 
 
 class NetworkPartition(Frozen):
-    """From `from_s` until `until_s`, workers in different `groups` cannot reach each other.
+    """For a given time interval, workers in different groups cannot reach each other.
 
-    A message between groups is lost if it is sent, or would arrive, during that time. A worker that is not in any group
-    can reach all others. If an arm has fewer workers than are listed, the extra workers are ignored.
+    A message between groups is lost if either its departure or its arrival falls within this interval. A worker that is
+    not in any group can reach all others. Indices beyond an arm's number of workers are ignored.
 
     Attributes:
         from_s: The simulated time at which the partition starts, in seconds.

@@ -26,9 +26,9 @@ class OverTime(FromFile):
 
     Attributes:
         replay: The path of the CSV file with the measurements.
-        column: The column with the measurements. The column name or `unit` must state the unit.
+        column: The column with the measurements. If its name has no unit, set the key `unit`.
         unit: The unit of the measurements, such as `ms` or `Mbit/s`, if the column name does not state it.
-        time_unit: The unit of the time column, if its name does not state one (`time` instead of `time_s`).
+        time_unit: The unit of the time column. You need this key if the column is named `time` instead of `time_s`.
         worker: The column with the worker index, counted from 0. If null, every row applies to all workers.
         repeat_every_s: The period with which the measurements repeat, in seconds. If null, the last row applies until
             the run ends.

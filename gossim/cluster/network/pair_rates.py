@@ -45,19 +45,20 @@ Uplink = Annotated[
 
 
 class BandwidthMatrix(FromFile):
-    """Bandwidths from a CSV file, in which row s, column r is the rate from worker s to worker r.
+    """A matrix of bandwidths in a CSV file, with a row for each sender and a column for each receiver.
 
-    The diagonal is ignored. If the latency is also a matrix, the two matrices are matched by their labels, and workers
-    are numbered in the order of the latency matrix. An arm with fewer workers uses the first rows and columns. The file
-    may also be the output of iperf3.
+    The diagonal is ignored. If the latencies also come from a matrix, gossim matches the two matrices by the machine
+    names in their headers. The latency matrix determines the order of the workers. If the matrix is larger than the
+    number of workers, the first rows and columns are used. Instead of a matrix, the file may hold the output of iperf3
+    for your links.
 
     Attributes:
-        matrix: The path of the CSV file with the matrix of bandwidths, or of the output of iperf3.
-        unit: The unit of the bandwidths, such as `Mbit/s`. By default, it is the one that the file states, or else
-            bytes per second.
+        matrix: The path of the file, which holds either a matrix or the output of iperf3.
+        unit: The unit of the bandwidths, such as `Mbit/s`. If neither this key nor the file gives a unit, bytes per
+            second are assumed.
         factor: The factor by which all bandwidths in the file are multiplied. Null leaves them unchanged.
-        mirror: Whether the upper or lower triangle of the matrix, if blank or all zeros, is copied from the other
-            triangle. By default, it is filled in both cases.
+        mirror: Whether to complete a triangular matrix by symmetry. By default, this happens if one triangle is blank
+            or all zeros.
         up: The limit on a worker's total upload rate, in bytes per second: a number, a list with one per worker, a
             distribution, or null for no limit. `fastest` is the highest rate in the worker's row.
         down: The limit on a worker's total download rate, in bytes per second: a number, a list with one per worker, a
@@ -125,19 +126,21 @@ def _read_aligned(file: str, choices: MatrixChoices, machines: tuple[str, ...], 
 
 
 class RegionBandwidth(Frozen):
-    """Workers grouped into regions, with the per-pair bandwidth `within` inside a region and `between` across regions.
+    """Workers grouped into regions. Each pair of workers has one bandwidth inside a region, and another across regions.
 
     Every worker must be in exactly one region.
 
     Attributes:
         within: The bandwidth between two workers of the same region, in bytes per second.
         between: The bandwidth between two workers of different regions, in bytes per second.
-        uplink: The limit on the total rate at which a region sends to other regions, and likewise receives from them,
-            in bytes per second: a number, a list with one per region, or null for no limit.
+        uplink: The total bandwidth from a region to all other regions, in bytes per second. The same limit applies
+            separately to incoming traffic. Give one number, a list with a number for each region, or null for no limit.
         up: The limit on a worker's total upload rate, in bytes per second: a number, a list with one per worker, a
-            distribution, or null for no limit. `fastest` is the worker's highest rate to any peer.
+            distribution, or null for no limit. With `fastest`, the limit equals the bandwidth of the worker's fastest
+            outgoing link.
         down: The limit on a worker's total download rate, in bytes per second: a number, a list with one per worker, a
-            distribution, or null for no limit. `fastest` is the worker's highest rate from any peer.
+            distribution, or null for no limit. With `fastest`, the limit equals the bandwidth of the worker's fastest
+            incoming link.
     """
 
     regions: Annotated[tuple[Indices, ...], AS_TUPLE]

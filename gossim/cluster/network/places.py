@@ -28,7 +28,8 @@ ROUND_TRIP_MS = (
 class Places(Frozen):
     """The number of workers on each continent: `us`, `europe`, `asia` and `australia`.
 
-    Workers are numbered in the order of these fields. A server is in the same place as worker 0.
+    The workers in `us` get the lowest indices, followed by those in `europe`, `asia` and `australia`. A server is in
+    the same place as worker 0.
 
     Attributes:
         us: The number of workers in the United States (Iowa).

@@ -27,26 +27,29 @@ class NetworkSettings(Frozen):
     """The network between the workers.
 
     Attributes:
-        latency_s: The one-way latency: a number of seconds, a distribution that is sampled once per directed link, a
-            matrix from a file, regions, or measurements over time.
+        latency_s: The one-way latency, in seconds. Give a number, or a distribution from which each directed link draws
+            its latency once. You can also give latencies by region, a matrix in a file, or measurements over time.
         jitter_s: The distribution of an additional delay per message, in seconds.
-        bandwidth_bytes_per_s: The rate at which each worker can send and receive, in bytes per second: a number,
-            separate `up` and `down` rates, per-pair rates, measurements over time, `trace`, or null for unlimited
-            bandwidth.
+        bandwidth_bytes_per_s: The rate at which each worker can send and receive, in bytes per second. Null means
+            unlimited bandwidth. You can also give separate `up` and `down` rates, a rate for each pair of workers, or
+            measurements over time. The value `trace` takes the rates from the scenario's section `trace`.
         efficiency: The fraction of the bandwidth that is available for payload.
         tcp_window_bytes: The TCP window, in bytes. Each connection can send at most this many bytes per round-trip
             time.
-        sharing: How concurrent transfers share a link: with `none` they do not slow each other, with `fifo` a worker
-            sends one at a time, and with `fair` they divide the bandwidth. A limited bandwidth requires this key.
-        message_overhead_s: An additional delay in seconds for each message with parameters, and for each round of a
-            collective.
-        after_idle_s: An additional delay in seconds if the connection has been idle for `resend_timeout_s`, as in TCP
-            slow start.
+        sharing: How concurrent transfers share a link. With `fair`, they divide the bandwidth among them. With `fifo`,
+            a worker sends its messages one after the other. With `none`, each transfer gets the full bandwidth. You
+            must set this key if the bandwidth is limited.
+        message_overhead_s: An additional delay for each message that carries a vector, in seconds. It also applies to
+            each round of messages in an all-reduce.
+        after_idle_s: An additional delay for a message on an idle connection, in seconds. It models TCP's slow start.
+            As in TCP, a connection counts as idle after a pause of `resend_timeout_s`.
         message_bytes: The size of one parameter vector in bytes; by default, the size of the model's parameters.
-        loss: The probability that a message is lost, or a loss model.
+        loss: The probability that a message is lost. For losses that come in bursts, use `{name: gilbert_elliott,
+            ...}`.
         partitions: Time intervals during which groups of workers cannot reach each other.
         resend: Whether lost messages are retransmitted until they arrive.
-        resend_timeout_s: The time between the expected arrival of a lost message and its retransmission, in seconds.
+        resend_timeout_s: The delay before a lost message is sent again, in seconds. It starts when the message should
+            have arrived.
         noise: The standard deviation of the normal noise that is added to each coordinate of each received vector.
         places: The number of workers on each continent. Latency and bandwidth then default to published measurements
             between these continents.

@@ -1,4 +1,4 @@
-"""Communication topologies: which workers may send to each other, and with which weights neighbours are averaged.
+"""Communication graphs and their mixing matrices.
 
 Each topology has a settings class, which is the `topology` section of a scenario and is registered in `TOPOLOGIES`. Its
 `build` method returns a `Topology`, which provides the neighbours, the graph and the mixing matrix of every round, and

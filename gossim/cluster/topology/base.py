@@ -138,10 +138,9 @@ class GraphSettings(TopologySettings):
     """A topology based on a single graph.
 
     Attributes:
-        mixing: The weight W_ij of each link: one number for all links, or a rule based on the degrees d.
-            `metropolis_hastings` is 1/(1 + max(d_i, d_j)), `lazy` is half of that, `uniform` is 1/(d_i + 1), `push_sum`
-            is 1/(d_j + 1), `local_degree` is 1/max(d_i, d_j), `max_degree` is 1 over the largest degree, and
-            `best_constant` is the single weight that averages fastest.
+        mixing: How the links are weighted. Give one weight for all links, or the name of a rule that computes the
+            weights from the graph. The rules are `metropolis_hastings`, `lazy`, `uniform`, `push_sum`, `local_degree`,
+            `max_degree` and `best_constant`. The manual's page on topologies gives their formulas.
     """
 
     regular: ClassVar[bool] = False

@@ -29,15 +29,16 @@ if TYPE_CHECKING:
 class EdgeList(MaybeDirected, FromFile):
     """Any graph: a `file` with one link `i,j` per line, a GraphML or GML file, or inline `edges`.
 
-    A link that is listed twice counts once, and a link from a worker to itself is ignored. An arm with fewer workers
-    uses the subgraph of its workers, which must be connected.
+    A link that is listed twice counts once, and a link from a worker to itself is ignored. If the graph has more nodes
+    than there are workers, gossim uses only the first nodes. These must still form a connected graph.
 
-    With `weighted: true`, the link `i,j,w` sets W_ji = w. Unless the graph is directed, it also sets W_ij = w. The
-    entry `i,i,w` sets W_ii; by default, W_ii is chosen so that row i sums to 1.
+    With `weighted: true`, the line `i,j,w` means that worker j gives the weight w to the parameters of worker i, so
+    W_ji = w. In an undirected graph, the same weight applies in both directions. The entry `i,i,w` sets W_ii; by
+    default, W_ii is chosen so that row i sums to 1.
 
     Attributes:
-        directed: Whether the link `i,j` lets i send to j but not the reverse; `mixing` must then be `uniform` or
-            `push_sum`. A directed GraphML or GML file changes the default to true.
+        directed: If true, the link `i,j` lets i send to j, but not j to i. A directed graph needs `mixing: uniform` or
+            `mixing: push_sum`. A directed GraphML or GML file changes the default to true.
         file: The path of a file with one link `i,j` per line, or of a GraphML or GML file. Give either this key or
             `edges`.
         edges: The links as an inline list, such as `[[0, 1], [1, 2]]`, in place of `file`.

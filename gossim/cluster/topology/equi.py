@@ -62,14 +62,16 @@ class OfShifts(TopologySettings):
 
 
 class EquiStatic(OfShifts):
-    """The mean of the matrices A(u) of some `shifts` u, in which worker i averages with worker i + u modulo M.
+    """A fixed graph that is built from a few shifts. The shift u links each worker i to worker i + u, modulo M.
+
+    In the matrix of one shift, a worker gives the weight (M − 1)/M to its partner. W is the mean of these matrices.
 
     Source: Song et al. 2022, arXiv:2210.07881, D-EquiStatic and U-EquiStatic.
 
     Attributes:
         directed: Whether the links are one-way. If false, the matrix is (W + Wᵀ)/2.
-        shifts: The shifts u: a list, or the number of shifts to draw for each seed. Shifts are drawn from 1 to M − 1,
-            with replacement.
+        shifts: A list of shifts, or the number of random shifts. Random shifts are drawn from 1 to M − 1 with
+            replacement, once per seed.
     """
 
     example: ClassVar[dict[str, Any]] = {"shifts": 9}
@@ -93,15 +95,18 @@ class EquiStatic(OfShifts):
 
 
 class EquiDyn(OfShifts):
-    """One random shift u in each round, and one message per worker: W = (1 − η) I + η A(u), with η = `weight`.
+    """Each round draws a random shift u, and each worker i averages with worker i + u, modulo M.
 
-    With `directed: false`, workers average in pairs (i, i + u), which are formed in worker order, starting at a random
-    worker. Some workers have no partner.
+    The mixing matrix is W = (1 − η) I + η A(u), with η = `weight`. In A(u), a worker gives the weight (M − 1)/M to its
+    partner.
+
+    With `directed: false`, the workers average in pairs. gossim goes through the workers in order, starting at a random
+    one. It pairs worker i with worker i + u if both are still free. Some workers remain without a partner.
     Source: Song et al. 2022, arXiv:2210.07881, OD-EquiDyn and OU-EquiDyn.
 
     Attributes:
-        shifts: The shifts from which each round draws u: a list, or the number of shifts to draw for each seed. By
-            default, u is any of 1 to M − 1.
+        shifts: The allowed shifts. Give a list, or a number of shifts that are drawn at random once per seed. By
+            default, all shifts from 1 to M − 1 are allowed.
         directed: Whether each worker i receives from worker i + u. If false, the workers average in pairs.
         weight: The weight η of the shift's matrix A(u) in W = (1 − η) I + η A(u).
     """

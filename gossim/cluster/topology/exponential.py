@@ -39,8 +39,8 @@ class StaticExponential(GraphSettings):
     The graph is directed, and |λ₂| = (⌈lg M⌉ − 1)/(⌈lg M⌉ + 1) for even M.
 
     Attributes:
-        mixing: The rule for the weights: `uniform` divides the weight equally among a worker and its senders, and
-            `push_sum` divides it among a worker and its receivers. Both give the same matrix on this graph.
+        mixing: The rule for the weights, either `uniform` or `push_sum`. On this graph, both rules give equal weights
+            to a worker and its neighbours.
     """
 
     regular: ClassVar[bool] = True

@@ -62,15 +62,16 @@ AnyGraph = Annotated[GraphSettings, ChosenBy("name", GRAPHS)]
 
 
 class Matchings(TopologySettings):
-    """Each round activates random matchings (sets of links with no common worker) of the graph `base`.
+    """Each round uses a random subset of the links of a fixed graph, which the key `base` specifies.
 
-    The links of `base` are partitioned into matchings. The number of matchings is at most twice the maximum degree.
-    Each round activates each matching independently with probability q = `activation_probability`. An active link has
-    the same weight as in the mixing matrix of `base`, and each worker gives the remaining weight to itself. The mixing
-    matrix of round t is thus W(t) = I − Σ_j B_j(t) L_j. Here, B_j(t) is 1 if matching j is active, and 0 otherwise. L_j
-    is the weighted Laplacian of matching j, so I − Σ_j L_j is the mixing matrix of `base`.
-    Source: Wang et al. 2019 (MATCHA), arXiv:1905.09435. MATCHA instead optimises one weight for all links and a
-    probability for each matching.
+    The links are first divided into matchings. A matching is a set of links that have no worker in common. The number
+    of matchings is at most twice the maximum degree. Each round activates each matching independently with probability
+    q = `activation_probability`. An active link has the same weight as in the mixing matrix of `base`, and each worker
+    gives the remaining weight to itself. The mixing matrix of round t is thus W(t) = I − Σ_j B_j(t) L_j. Here, B_j(t)
+    is 1 if matching j is active, and 0 otherwise. L_j is the weighted Laplacian of matching j, so I − Σ_j L_j is the
+    mixing matrix of `base`.
+    Source: Wang et al. 2019 (MATCHA), arXiv:1905.09435. Unlike gossim, MATCHA optimizes the weight of the links and the
+    probability of each matching.
 
     Attributes:
         base: The fixed undirected topology whose links are divided into matchings, such as `torus`.

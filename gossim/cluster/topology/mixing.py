@@ -1,4 +1,4 @@
-"""Mixing matrices: the sparse `(workers, workers)` weight matrices W of x_i ← Σ_j W_ij x_j.
+"""Rules that compute a mixing matrix W from a graph. Worker i averages by x_i ← Σ_j W_ij x_j.
 
 W_ij is the weight that worker i gives to the parameters of worker j, which sends them along the edge j → i.
 """
@@ -33,7 +33,7 @@ def metropolis_hastings(graph: nx.Graph) -> Entries:
 
 
 def uniform(graph: nx.Graph) -> Entries:
-    """Return W_ij = 1/(d_i + 1) for i itself and the d_i workers that send to i. Each row sums to 1.
+    """Let each worker give equal weights to itself and to all workers that send to it. Each row sums to 1.
 
     It is doubly stochastic if every worker sends to d workers and receives from d.
     """
@@ -50,7 +50,7 @@ def lazy(graph: nx.Graph) -> Entries:
 
 
 def push_sum(graph: nx.Graph) -> Entries:
-    """Return W_ij = 1/(d_j + 1) for j itself and the d_j workers to which j sends.
+    """Let each worker divide its value equally among itself and all workers to which it sends.
 
     Each column sums to 1, so mixing preserves the sum over workers. Each worker also holds a scalar weight that is
     mixed in the same way, and divides its parameters by that weight.
@@ -61,7 +61,8 @@ def push_sum(graph: nx.Graph) -> Entries:
 
 
 def local_degree(graph: nx.Graph) -> Entries:
-    """Return W_ij = 1/max(d_i, d_j) for neighbours, which some sources call the Metropolis weights.
+    """Return W_ij = 1/max(d_i, d_j) for neighbours with degrees d_i and d_j. Some sources call these Metropolis
+    weights.
 
     On a regular graph, the diagonal is 0. If such a graph is bipartite, as a ring of even size is, workers oscillate.
     Source: the example `graph_laplacian` of CVX.
@@ -80,7 +81,9 @@ def max_degree(graph: nx.Graph) -> Entries:
 
 
 def best_constant(graph: nx.Graph) -> Entries:
-    """Return W_ij = 2/(λ₂(L) + λ_M(L)) for all links, where L is the graph's Laplacian.
+    """Give all links the same weight, chosen so that averaging converges fastest.
+
+    The weight is 2/(a + b), where a is the second smallest eigenvalue of the graph's Laplacian, and b is the largest.
 
     No other single weight averages faster. The diagonal may be negative. The computation is dense, and takes O(M³).
     Source: the example `graph_laplacian` of CVX.

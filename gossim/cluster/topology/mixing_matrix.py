@@ -24,10 +24,10 @@ FileNames = scalar_or_per_worker(FileName)
 
 
 class MixingMatrix(TopologySettings, FromFile):
-    """Any weights W for x ← Wx, from a `file` or inline as `matrix`. Row i holds the weights that worker i applies.
+    """Your own mixing matrix W, from a `file` or inline as `matrix`. Row i holds the weights that worker i applies.
 
-    Worker j sends to worker i if W_ij is not 0. Weights may be negative. Several matrices, or files, are used in turn,
-    one in each round.
+    Worker j sends to worker i if W_ij is not 0. Weights may be negative. If you give several matrices or files, each
+    round uses the next one.
 
     Attributes:
         file: The path of a file with the matrix W, or a list of files that are used in turn. Give either this key or

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class KRegular(GraphSettings):
-    """A random graph in which every worker has `degree` links. All such graphs are about equally likely.
+    """A random graph in which every worker has `degree` links. It is drawn almost uniformly from all such graphs.
 
     If degree² is much smaller than M, |λ₂| is close to (1 + 2√(degree − 1))/(degree + 1), independently of M. With
     degree 2, the graph usually consists of several disconnected rings.
@@ -66,9 +66,9 @@ def regular_graph(nodes: int, degree: int, random: Any) -> nx.Graph:
 class KOut(MaybeDirected):
     """Each worker links to `degree` others, which it draws at random.
 
-    A worker is also linked to those that drew it. With `directed: true`, a worker can start an exchange only with the
-    workers that it drew, and those workers can reply, as in the overlay network of a peer-to-peer system. `adpsgd`
-    accepts both forms.
+    By default, links work in both directions, so a worker is also linked to those that drew it. With `directed: true`,
+    a worker can contact only the workers that it drew, as in a peer-to-peer system. Those workers can still reply.
+    `adpsgd` therefore accepts this graph even if it is directed.
 
     Attributes:
         directed: Whether a worker can start an exchange only with the workers that it drew. If true, `mixing` is
@@ -127,7 +127,7 @@ class ErdosRenyi(GraphSettings):
 class SmallWorld(GraphSettings):
     """A ring in which each worker is linked to its `neighbours` nearest workers, with some links rewired at random.
 
-    The graph is resampled from the same random stream until it is connected, at most 100 times.
+    If the graph is not connected, gossim draws it again, up to 100 times.
     Source: Watts and Strogatz 1998.
 
     Attributes:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class Complete(GraphSettings):
-    """Every worker can send to every other, as in GoSGD: M(M − 1)/2 links, spectral gap 1."""
+    """Every worker can send to every other, as in GoSGD. The graph has M(M − 1)/2 links, and λ₂ = 0."""
 
     regular: ClassVar[bool] = True
     name: Literal["complete"] = "complete"
@@ -45,7 +45,7 @@ class ImplicitComplete(Static):
 
 
 class Ring(GraphSettings):
-    """Worker i is linked to i − 1 and i + 1, modulo M: degree 2, |λ₂| = 1/3 + 2/3 cos(2π/M)."""
+    """Worker i is linked to i − 1 and i + 1, modulo M. The ring has |λ₂| = (1 + 2 cos(2π/M))/3."""
 
     regular: ClassVar[bool] = True
     name: Literal["ring"] = "ring"
@@ -65,7 +65,7 @@ class Ring(GraphSettings):
 
 
 class Chain(GraphSettings):
-    """Worker i is linked to i − 1 and i + 1, if they exist: a ring without one link, |λ₂| = 1/3 + 2/3 cos(π/M)."""
+    """The workers form a line, and each is linked to the next. The chain has |λ₂| = (1 + 2 cos(π/M))/3."""
 
     name: Literal["chain"] = "chain"
 
@@ -116,9 +116,9 @@ class Grid(GraphSettings):
 
 
 class Torus(Grid):
-    """A grid whose last row is linked to its first, and whose last column is linked to its first: degree 4.
+    """A grid that wraps around in both directions, so that every worker has four neighbours.
 
-    |λ₂| = (3 + 2 cos(2π/c))/5, where c is the longer side and both sides are at least 3.
+    Let c be the length of the longer side. If both sides have at least 3 workers, then |λ₂| = (3 + 2 cos(2π/c))/5.
     """
 
     regular: ClassVar[bool] = True
@@ -144,7 +144,9 @@ class Star(GraphSettings):
 
 
 class Hypercube(GraphSettings):
-    """Workers whose indices differ in one bit are linked: degree lg M, |λ₂| = (lg M − 1)/(lg M + 1)."""
+    """Workers are linked if their indices differ in one bit. With d = log₂ M neighbours each, |λ₂| = (d − 1)/(d +
+    1).
+    """
 
     regular: ClassVar[bool] = True
     name: Literal["hypercube"] = "hypercube"

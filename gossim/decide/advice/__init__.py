@@ -1,4 +1,4 @@
-"""`gossim advise`: compare ways to train on a user's cluster, and say which to use or to try.
+"""`gossim advise`: compare ways to train on a user's cluster, and recommend one.
 
 `inputs` converts the user's measurements to a scenario, and the `advisor` answers it. `selection` chooses the
 `candidates` that fit the cluster, `timing` measures their step times, and `training` tunes and trains them, all in one

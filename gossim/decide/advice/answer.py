@@ -30,15 +30,16 @@ class Answer:
     """The advice for a cluster. `print` shows it as the command does with `--details`.
 
     Attributes:
-        outcome: What decides: times to a model if the user's own model was trained, and otherwise step times.
-        what_if: The same for the changed cluster, if `what_if` was given.
-        with_16_bits: The same with 16-bit messages for all methods, if those would save time.
+        outcome: The results on which the advice is based. These are training times if your own model was trained, and
+            step times otherwise.
+        what_if: The corresponding results for the changed cluster, if `what_if` was given.
+        with_16_bits: The corresponding results with 16-bit messages, if such messages would save time.
         stand_in: The training of a stand-in model, if there was one.
-        stand_in_what_if: The same on the changed cluster.
+        stand_in_what_if: The training of the stand-in model on the changed cluster.
         understood: The record of how the input was read.
         assumed: All assumptions and warnings, as sentences. `caveats` has those that apply to the answer.
         temporary_directory: The directory of the results without `out`. It is deleted with the answer.
-        premise: A guess on which the answer rests, and with which it therefore begins.
+        premise: An important assumption that gossim had to make. The advice states it first.
     """
 
     outcome: Outcome
@@ -63,7 +64,7 @@ class Answer:
 
     @property
     def choice(self) -> str | None:
-        """The arm to use or, without training the user's model, to try first. None if none reaches the target."""
+        """The recommended arm, or None if no arm reaches the target. Without training, this is the arm to try first."""
         return self.outcome.choice
 
     @property
@@ -114,10 +115,11 @@ class Answer:
         return self.temporary_directory
 
     def frame(self) -> pd.DataFrame:
-        """Return the numbers that decide, as medians over seeds, with one row per arm.
+        """Return the numbers behind the advice, as medians over seeds, with one row per arm.
 
-        `time_s`, `cost` and `energy_kwh` are for one step of the whole cluster or, if the user's own model was trained,
-        to a model at the target. `break_even` is the time of the best synchronous method over that of the arm.
+        If your own model was trained, `time_s`, `cost` and `energy_kwh` are the totals until the target. Otherwise,
+        they refer to one step of the whole cluster. `break_even` is the time of the best synchronous method, divided by
+        the arm's time.
         """
         outcome = self.outcome
         others = {"time_16_bit_s": self.with_16_bits, "time_what_if_s": self.what_if, "time_stand_in_s": self.stand_in}
@@ -143,7 +145,7 @@ class Answer:
         return [*self.lead(), *self._further_findings()]
 
     def lead(self) -> list[str]:
-        """Return the answer: where the time goes, the cheapest remedy if there is one, and three sentences."""
+        """Return the opening of the advice: where the time goes, any simple remedy, and the recommendation."""
         return self._with_premise(*opening(self.outcome, self.with_16_bits), *self._findings()[:LEAD])
 
     def _with_premise(self, first: str, *others: str) -> list[str]:
@@ -161,7 +163,7 @@ class Answer:
         return [*effect, *self._findings()[LEAD:]]
 
     def remarks(self) -> dict[str, list[str]]:
-        """Return the lists that follow the table, by title. None is empty."""
+        """Return the lists of remarks that follow the table, by title. Empty lists are left out."""
         lists = {
             "Further findings": self._further_findings(),
             "In PyTorch": pytorch_calls(self.outcome, self.with_16_bits is not None),
@@ -171,7 +173,7 @@ class Answer:
         return {title: lines for title, lines in lists.items() if lines}
 
     def tables(self) -> list[ShownTable]:
-        """Return the table of the training, if there was any, and last that of the step times, if those decide."""
+        """Return the tables of training times and of step times, as far as they apply."""
         if self.outcome.is_trained:
             return [training_table(self.outcome, self.what_if, self.with_16_bits)]
         tables = []
@@ -185,7 +187,7 @@ class Answer:
         return "\n\n".join(["\n".join(self.lead()), self._after_tables()]) + "\n"
 
     def brief(self, width: int) -> str:
-        """Return one screen: what to do and its PyTorch call, the methods that this names, the inputs and caveats."""
+        """Return the short form of the advice, which the command prints by default."""
         outcome = self.outcome
         time_shares, *remedy = opening(outcome, self.with_16_bits)
         recommendation, *others = self._findings()[:LEAD]
@@ -208,7 +210,7 @@ class Answer:
         return as_lists(self.remarks() | {"Method": self.method})
 
     def write(self, out: Path) -> None:
-        """Write the advice as an HTML report, and then as text, which marks it as complete."""
+        """Write the advice as an HTML report and as text. The text file is written last, and marks completion."""
         from .page import Page, write_page  # imports plotly
 
         page = Page(

@@ -38,12 +38,14 @@ def advise(
         *files: Logs of step times, profiler traces, the output of ping, iperf3, nccl-tests or `gossim.measure`, and at
             most one scenario, in any form that `gossim.run` accepts.
         what_if: Changes to evaluate too, by dotted key. If a key ends in `*`, its value is a factor.
-        seeds: The number of seeds of the final runs, at least 3. By default 10, or fewer where they add little.
+        seeds: The number of seeds of the final runs, at least 3. The default is 10, or fewer if the results barely
+            vary.
         minutes: The time budget. If training would take longer, only times are simulated.
         out: The output directory; by default a temporary one, which lasts as long as the answer.
         jobs: The number of processes, as in `gossim.run`.
         force: Whether to overwrite different advice in `out`.
-        quiet: Whether to print nothing. Otherwise, what was understood and the progress go to standard error.
+        quiet: Whether to print nothing. Otherwise, the interpreted input and the progress are printed on standard
+            error.
         dry_run: Whether to stop after reading the input.
         **options: The other options of the command, with underscores: `step_time`, `workers`, `latency`, `bandwidth`,
             `network`, `places`, `model`, `data`, `batch_size`, `model_size`, `message_bits`, `optimizer`, `price`,
@@ -52,7 +54,8 @@ def advise(
             line, and numbers are in seconds, bytes, and bytes per second.
 
     Returns:
-        The answer. With `dry_run`, only what was understood, which has `text()`, `html()` and `warnings`.
+        The advice. With `dry_run`, the result only describes how the input was interpreted, through `text()`, `html()`
+        and `warnings`.
 
     Raises:
         InputError: If the input is invalid, incomplete or ambiguous.

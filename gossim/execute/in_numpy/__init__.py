@@ -1,4 +1,4 @@
-"""A numeric plane for plain averaging and quadratics that imports only NumPy, so that it also runs in a browser.
+"""Compute averaging problems and quadratics with NumPy alone, so that they also run in a browser.
 
 Its results are those of the reference executor, up to the rounding of sums and of normal numbers.
 """

@@ -1,1 +1,1 @@
-"""What the figures share: styles of arms, axes, bands, lines, panels and layout."""
+"""Helpers that all figures use for colours, axes, bands, lines, panels and layout."""

@@ -73,9 +73,9 @@ def arm_colours(results: RunData | SweepData) -> dict[str, Colour]:
     """Return the colour that each arm has in gossim's figures.
 
     No two arms of a run share a colour. Common algorithms, such as `allreduce` and `gosgd_push`, have the same colour
-    in every run. If several arms use one of them, the arm with the algorithm's name gets it, or else the first. In a
-    comparison of two runs, arms with the same name share a hue, which is darker in the second run. The variants
-    of an arm that `vary` makes also share a hue, and go from light to dark.
+    in every run. If several arms use the same algorithm, the arm that is named after the algorithm gets its colour. If
+    no arm has that name, the first arm gets the colour. In a comparison of two runs, arms with the same name share a
+    hue, and the second run is darker. With `vary`, the variants of an arm also share a hue, and go from light to dark.
 
     Args:
         results: The results of a run or a sweep.

@@ -1,4 +1,4 @@
-"""Start-up checks that gossim trains a model exactly as a plain PyTorch training loop does.
+"""Before a run, check that gossim computes the same gradients as a plain PyTorch training loop.
 
 They run before anything is written, and reject models, losses and metrics whose results would be wrong.
 """

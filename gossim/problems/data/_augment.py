@@ -17,10 +17,11 @@ class Augment(Frozen):
     Attributes:
         shift: The maximum number of pixels by which the image is rolled along each axis, as by `torch.roll`.
         padding: The number of black pixels that are added on each side before the crop.
-        crop: The side length in pixels of a square at a random position, as in torchvision's
-            `RandomCrop(crop, padding)`. The default is the side length of the image. Evaluation uses the center crop.
+        crop: Crops a square of this side length in pixels, at a random position, as in torchvision's `RandomCrop(crop,
+            padding)`. The default is the side length of the image. Evaluation uses the center crop.
         flip: Whether the image is flipped horizontally with probability 1/2.
-        evaluation: Whether the images that probes evaluate are transformed too, each with one fixed draw.
+        evaluation: Whether the images are also transformed for evaluation. Each image then gets the same transform in
+            every evaluation.
     """
 
     shift: Index = 0

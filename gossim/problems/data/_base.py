@@ -38,8 +38,8 @@ class DataSpec(Frozen):
             top-level call, such as `gossim.run`.
         accepts_validation_split: Whether `validation: own` is supported.
         partition: How the training samples are divided among the workers.
-        validation: The fraction or the number of training samples to hold out for validation; null holds out none. For
-            `csv`, `npz` and a factory, `own` uses the validation split that comes with the data.
+        validation: The fraction or the number of training samples to hold out for validation. By default, there is no
+            validation split. If your own file or function provides a validation split, select it with the value `own`.
     """
 
     cacheable: ClassVar[bool] = True

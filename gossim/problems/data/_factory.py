@@ -63,25 +63,25 @@ class Reading(NamedTuple):
 class DataFactory(ReadSpec):
     """A custom data set: a function `package.module:factory` that returns `(train, test)`.
 
-    The other keys of the section are passed as keyword arguments, except `partition` and `task`, which mean the same as
-    for `npz`. Each split is a map-style `Dataset`, a `DataLoader`, a pair (inputs, labels), or a dictionary of
-    columns. A sample is a pair (input, label), or a dictionary with the key `labels` or `label`. If `test` is None, 20%
-    of the samples are held out, as for `npz`. The global random generators of PyTorch, NumPy and Python are seeded
-    identically in every process before the function is called.
+    gossim handles the keys `partition`, `task` and `validation` itself. Any further keys that you add are passed to the
+    function as keyword arguments. Each split is a map-style `Dataset`, a `DataLoader`, a pair (inputs, labels), or a
+    dictionary of columns. A sample is a pair (input, label), or a dictionary with the key `labels` or `label`. If
+    `test` is None, 20% of the samples are held out, as for `npz`. The global random generators of PyTorch, NumPy and
+    Python are seeded identically in every process before the function is called.
 
-    A small, deterministic `Dataset` is read into arrays once in each call of `gossim.run`. Any other `Dataset` is read
-    on demand, and its random transforms are seeded by (seed, worker, step).
+    If a `Dataset` is small and has no random transforms, gossim reads it into memory before training. Any other
+    `Dataset` is read on demand, and its random transforms are seeded by (seed, worker, step).
 
-    With `validation: own`, the function returns `(train, validation, test)`. If the function has a parameter named
-    `validation`, gossim passes the key `validation` to the function instead of holding out a validation split itself.
-    The value `own` is never passed.
+    With `validation: own`, the function returns `(train, validation, test)`. Your function can also hold out the
+    validation samples itself. If it has an argument named `validation`, gossim passes the fraction or number from the
+    scenario to that argument.
 
     Attributes:
         task: What the targets are: classes (`classification`), real values (`regression`), or one label per position
             (`tokens`). By default, it is inferred from the targets.
         validation: The fraction or the number of training samples to hold out, or `own` if the function returns a
-            validation split. If the function has a parameter named `validation`, any value except `own` is passed to
-            the function instead.
+            validation split. If your function has an argument named `validation`, gossim passes the fraction or number
+            to the function, and holds out nothing itself.
     """
 
     model_config = ConfigDict(extra="allow")

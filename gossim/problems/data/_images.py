@@ -36,7 +36,7 @@ class ImageSpec(DataSpec):
 
     Attributes:
         standardize: Whether each channel is standardized with its mean and standard deviation in the training set.
-            `{mean: [...], std: [...]}` gives other statistics, with one number per channel.
+            To use your own statistics instead, write `{mean: [...], std: [...]}` with one number per channel.
         augment: The random transforms of the training images, such as `{padding: 4, flip: true}`.
     """
 

@@ -12,8 +12,8 @@ from ._table import TableSpec
 class AutoMPG(TableSpec):
     """Auto MPG, from mlxtend: 392 cars with seven features each; the target is miles per gallon.
 
-    The test split is 20% of the samples, from scikit-learn's `train_test_split` with `random_state=0`, which leaves 313
-    for training.
+    gossim holds out 20% of the samples for testing, and trains on the other 313. It splits them with scikit-learn's
+    `train_test_split(random_state=0)`.
     """
 
     columns: ClassVar[tuple[str, ...]] = (

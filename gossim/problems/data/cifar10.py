@@ -24,17 +24,17 @@ class CIFAR10(ImageSpec):
     The images are read from the binary files in `directory`, or downloaded once to the user's cache. By default, each
     channel is standardized with its mean and standard deviation in the training set.
 
-    Without `augment`, training uses random crops of `crop` × `crop` pixels (28 × 28 by default) and flips them
-    horizontally with probability 1/2. Evaluation uses the center crop. `augment` replaces these transforms: the images
-    are then 32 × 32 unless a crop is set. `augment: {padding: 4, flip: true}` is the usual recipe, and `augment: {}`
-    turns augmentation off.
+    By default, training uses random crops of 28 × 28 pixels, and flips them horizontally with probability 1/2.
+    Evaluation uses the center crop. The key `augment` replaces these default transforms, and keeps the size of 32 × 32
+    pixels unless you ask for a crop. `augment: {padding: 4, flip: true}` is the usual recipe, and `augment: {}` turns
+    augmentation off.
     Source: Krizhevsky 2009, "Learning multiple layers of features".
 
     Attributes:
-        directory: The directory with the files of the data set's binary version. By default, they are downloaded once
-            to the user's cache.
-        crop: The side length of the cropped images, in pixels. Without `augment`, the default is 28. With `augment`,
-            the default comes from `augment.crop`.
+        directory: The directory with the files of the data set's binary version. By default, gossim downloads the files
+            once, and keeps them in your cache directory.
+        crop: The side length of the cropped images, in pixels. The default is 28. If you set `augment`, give the size
+            there instead.
     """
 
     TITLE: ClassVar[str] = "CIFAR-10"

@@ -10,8 +10,9 @@ from .cifar10 import CIFAR10
 class CIFAR100(CIFAR10):
     """60,000 color images of 32 × 32 pixels in 100 classes: 50,000 for training, 10,000 for testing.
 
-    The images are read from `train.bin` and `test.bin` of the binary version in `directory`, or downloaded once to the
-    user's cache. The targets are the fine labels. Preprocessing is the same as for `cifar10`.
+    gossim downloads the images once, and keeps them in your cache directory. If you set `directory`, it instead reads
+    the files `train.bin` and `test.bin` from there. The targets are the fine labels. Preprocessing is the same as for
+    `cifar10`.
     Source: Krizhevsky 2009, "Learning multiple layers of features".
     """
 

@@ -34,8 +34,9 @@ class CSV(ReadSpec):
 
     The columns other than `target` are the inputs, and must be numeric.
 
-    The test split is 20% of the rows, from scikit-learn's `train_test_split` with `random_state=0`. With
-    `validation: own`, the column `split` assigns each row to `train`, `validation` or, optionally, `test`.
+    gossim holds out 20% of the rows for testing, using scikit-learn's `train_test_split(random_state=0)`. To define the
+    splits yourself, set `validation: own`, and add a column named `split` to the file. Its values are `train`,
+    `validation` and, optionally, `test`.
 
     Attributes:
         file: The path of the CSV file.

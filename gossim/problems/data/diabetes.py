@@ -12,8 +12,8 @@ from ._table import TableSpec
 class Diabetes(TableSpec):
     """Diabetes, from scikit-learn: 442 patients with ten features each; the target is disease progression.
 
-    Progression is measured after one year. The test split is 20% of the samples, from scikit-learn's `train_test_split`
-    with `random_state=0`, which leaves 353 for training.
+    Progression is measured after one year. gossim holds out 20% of the samples for testing, and trains on the
+    other 353. It splits them with scikit-learn's `train_test_split(random_state=0)`.
     """
 
     columns: ClassVar[tuple[str, ...]] = ("age", "sex", "bmi", "bp", "s1", "s2", "s3", "s4", "s5", "s6")

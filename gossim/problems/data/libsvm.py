@@ -23,10 +23,11 @@ CHECKED_SAMPLES = 64
 
 
 class LibSVM(ReadSpec):
-    """A file with one sample per line, as in `-1 3:0.5 7:1`, which may be compressed as .gz or .bz2.
+    """A file in the LIBSVM format, which has one sample per line, as in `-1 3:0.5 7:1`.
 
-    All of `file` is training data. If there are exactly two distinct labels, they are treated as classes, unless `task`
-    is `regression`. Features are numbered from 1, or from 0 if `file` or `test_file` uses the index 0.
+    The file may be compressed as .gz or .bz2. gossim trains on the whole file, and does not hold out test samples. By
+    default, labels with exactly two different values are treated as classes. Features are normally numbered from 1. If
+    the index 0 occurs in your files, they are numbered from 0.
 
     Attributes:
         file: The path of the file with the training samples.

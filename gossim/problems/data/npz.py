@@ -34,17 +34,20 @@ class NPZ(ReadSpec):
 
     Keras's names, such as `x_train`, are also accepted. Samples are along the first axis; images are
     `(n, channels, height, width)`. If there is no test split, 20% of the samples are held out by scikit-learn's
-    `train_test_split` with `random_state=0`. `validation: own` reads `validation_x` and `validation_y`, or variants
-    such as `x_val`. Other arrays, except a partition column, are ignored with a warning.
+    `train_test_split` with `random_state=0`. With `validation: own`, gossim also reads the arrays `validation_x` and
+    `validation_y`. Similar names such as `x_val` work too. gossim warns about any array in the file that it does not
+    use.
 
-    For `classification`, the targets are class numbers or names. For `regression`, they are real values, `(n,)` or
-    `(n, outputs)`. For `tokens`, they hold one label per position, `(n, length)`; integer inputs are then tokens of the
-    same vocabulary.
+    The form of the targets depends on the key `task`. For `classification`, they are class numbers or names. For
+    `regression`, they are real values of shape `(n,)` or `(n, outputs)`. For `tokens`, they have the shape `(n,
+    length)`, with one token per position. Integer inputs then use the same vocabulary as the targets.
 
-    If the file is uncompressed and has a test split, `train_x` and `test_x` are memory-mapped, and samples are read on
-    demand. Large arrays of target tokens are also read on demand. Everything else is loaded before the run. There are
-    two exceptions to memory-mapping. Floating-point inputs are loaded before the run if the run uses a GPU. Inputs are
-    also loaded if samples are held out for `validation`, unless the targets are a large array of tokens.
+    gossim normally loads the whole file before the run. To train on a file that does not fit into memory, save it
+    uncompressed and include a test split. gossim then reads the inputs from disk on demand, and does the same for large
+    arrays of target tokens.
+
+    Two cases prevent reading on demand. On a GPU, floating-point inputs are always loaded. Holding out samples for
+    `validation` also loads the inputs, except for large data sets of tokens.
 
     Attributes:
         file: The path of the `.npz` file.

@@ -18,8 +18,8 @@ class PythonSource(BytesSpec):
     """About 700,000 bytes of source code from Python's standard library; the text depends on the Python version.
 
     The text concatenates argparse, ast, configparser, difflib, fractions, functools, heapq, random, shutil, statistics,
-    tempfile, textwrap and threading, from the Python installation that runs gossim. The manifest records the SHA-256 of
-    each file. The last 20%, mostly tempfile, textwrap and threading, is the test split.
+    tempfile, textwrap and threading, from the Python installation that runs gossim. The run's `manifest.json` records
+    the SHA-256 of each file. The last 20%, mostly tempfile, textwrap and threading, is the test split.
     """
 
     MODULES: ClassVar[tuple[str, ...]] = (

@@ -20,7 +20,7 @@ class Text(BytesSpec):
     """A text file for next-byte prediction, cut into sequences of `context` bytes.
 
     Each byte is a token from 0 to 255. The last 20% of the bytes are the test split. Each split is cut into
-    non-overlapping sequences, so every byte except the first is a target once. A remainder that is too short for a
+    non-overlapping sequences. At each position, the target is the next byte. A remainder that is too short for a
     sequence is dropped. A file of more than 4 MiB is memory-mapped.
 
     Attributes:

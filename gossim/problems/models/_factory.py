@@ -20,9 +20,9 @@ if TYPE_CHECKING:
 class Factory(ModelSpec):
     """A custom model: a function `package.module:factory` that returns a `torch.nn.Module`.
 
-    The other keys of the section are passed as keyword arguments. If the function has a parameter named `input_shape`,
-    that parameter receives the shape of one sample, such as (channels, height, width). Likewise, a parameter named
-    `classes` receives the number of outputs.
+    Any further keys that you add to the model are passed as keyword arguments. If the function has a parameter named
+    `input_shape`, that parameter receives the shape of one sample, such as (channels, height, width). Likewise, a
+    parameter named `classes` receives the number of outputs.
     """
 
     known: ClassVar[bool] = False

@@ -16,12 +16,13 @@ class Average(Formula):
     """Distributed averaging: each worker starts with its own value, and all should arrive at the mean of these values.
 
     There is no loss, no data and no optimizer. A step takes `compute.time_s` and changes nothing, so only communication
-    moves the values. With `dpsgd`, each round is x ← Wx.
+    moves the values. With the algorithm `dpsgd`, each round multiplies the workers' values by the mixing matrix.
 
     Attributes:
-        values: One number or one list of numbers per worker, or `{file: ...}`, `{linspace: [first, last]}` or a
-            distribution such as `{distribution: norm}`.
-        dim: The length of each worker's vector. The default is the length of the given vectors, or else 1.
+        values: The initial values, as a list with a number or a vector for each worker. Alternatively, read them with
+            `{file: ...}`, space them evenly with `{linspace: [first, last]}`, or draw them from a SciPy distribution
+            such as `{distribution: norm}`.
+        dim: The length of each worker's vector. If `values` contains vectors, their length is the default.
     """
 
     measures: ClassVar[tuple[str, ...]] = ()

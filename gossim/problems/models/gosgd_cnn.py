@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class GoSGDCNN(ModelSpec):
-    """The CNN used in the GoSGD and EASGD (arXiv:1412.6651) experiments: 286,154 parameters on 3 × 28 × 28 images.
+    """The CNN from the papers on GoSGD and EASGD (arXiv:1412.6651). For 3 × 28 × 28 images, it has 286,154 parameters.
 
     Conv(→64, 5×5)-ReLU-MaxPool2-Conv(→128, 5×5)-ReLU-MaxPool2-Conv(→64, 3×3)-ReLU-Dropout-Linear(256→10).
 

@@ -18,8 +18,8 @@ if TYPE_CHECKING:
 class GPT(ModelSpec):
     """A decoder-only transformer that predicts the next token, like GPT-2 (Radford et al. 2019).
 
-    The model has `layers` blocks. Each block has causal attention with `heads` heads, and a GELU MLP of size 4 ·
-    `width`. A LayerNorm precedes both the attention and the MLP (pre-norm). Position embeddings are learned.
+    The model has `layers` blocks. Each block has causal multi-head attention, and a GELU MLP whose hidden size is four
+    times `width`. A LayerNorm precedes both the attention and the MLP (pre-norm). Position embeddings are learned.
 
     With a vocabulary of V tokens and a context length of T, the model has 12·layers·width² + (13·layers + 2)·width +
     (V + T)·width parameters, plus V·width if the weights are not tied.

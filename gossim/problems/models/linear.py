@@ -8,6 +8,6 @@ from .logistic import Logistic
 
 
 class Linear(Logistic):
-    """Linear regression: one linear layer on the flattened sample. For classification, it equals `logistic`."""
+    """Linear regression: one linear layer on the flattened sample. With class labels, this model equals `logistic`."""
 
     name: Literal["linear"] = "linear"  # type: ignore[assignment]

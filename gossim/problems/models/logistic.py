@@ -17,7 +17,8 @@ class Logistic(ModelSpec):
     """Logistic regression: one linear layer on the flattened sample, with one output per class.
 
     Attributes:
-        binary: Whether two classes share one output, which is the log-odds of the larger label.
+        binary: For two classes, whether to use a single output instead of two. That output is the log-odds of the class
+            with the higher label.
         bias: Whether each output has a bias.
     """
 

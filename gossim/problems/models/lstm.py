@@ -18,9 +18,9 @@ if TYPE_CHECKING:
 class LSTM(ModelSpec):
     """PyTorch's `nn.LSTM` with `layers` layers and hidden size `width`, followed by a linear layer.
 
-    Tokens are embedded in `width` dimensions, and the model predicts the next token at each position. For images and
-    for samples of shape `(length, features)`, the output is computed from the final hidden state. An image is treated
-    as a sequence of rows.
+    Tokens are embedded in `width` dimensions, and the model predicts the next token at each position. The model also
+    accepts images, and samples of shape `(length, features)`. It then makes one prediction per sample, from the final
+    hidden state. An image is treated as a sequence of rows.
 
     Attributes:
         layers: The number of stacked LSTM layers.

@@ -18,7 +18,7 @@ class MLP(ModelSpec):
 
     Attributes:
         hidden: The number of units in each hidden layer, such as `[64, 32]`.
-        dropout: The probability of the dropout layer that follows each ReLU; 0 omits these layers.
+        dropout: The dropout probability after each ReLU. With 0, the model has no dropout layers.
     """
 
     name: Literal["mlp"] = "mlp"

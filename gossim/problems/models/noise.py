@@ -8,7 +8,7 @@ from ._formula import Formula
 
 
 class Noise(Formula):
-    """Pure noise without a loss: every gradient is a standard normal vector of size `dim`.
+    """Pure noise: there is no loss function, and every gradient is a standard normal vector of size `dim`.
 
     The batch size has no effect. The parameters start at 0. With learning rate η and gradient z, each step is x ← x −
     ηz, as in the consensus experiment of arXiv:1804.01852.

@@ -20,20 +20,26 @@ OFFERED = ("worker", "workers", "seed", "training")
 
 
 class Objective(Formula):
-    """A custom loss without data: a function `package.module:function` of a tensor x of shape `(dim,)`.
+    """Your own objective function, which depends only on the parameters x and needs no data.
 
-    The function returns a scalar tensor, which autograd differentiates. The other keys of the section are passed as
-    keyword arguments. The function also receives each of the following if it has a parameter of that name: `worker`
-    (the worker's index), `workers` (the number of workers), `seed` (the run's seed) and `training` (true for a
-    gradient, false at a probe). The function may draw noise from the global generators of torch and NumPy, which are
-    seeded for each worker and step. Probes record the mean of the workers' losses, and every probe draws the same
-    random numbers. The batch size has no effect.
+    The function receives x as a tensor of shape `(dim,)`, and returns a scalar tensor, which autograd differentiates.
+    Any further keys that you add to the model are passed as keyword arguments. The function can also declare any of
+    these arguments, which gossim then supplies:
+
+    - `worker` is the worker's index, and `workers` is the number of workers.
+    - `seed` is the run's seed.
+    - `training` is true when gossim computes a gradient, and false when it evaluates the loss.
+
+    The function may draw noise from the global generators of torch and NumPy, which are seeded for each worker and
+    step. Every evaluation uses the same random numbers, and records the mean of the workers' losses. The batch size has
+    no effect.
 
     Attributes:
         loss: The function, as `package.module:function`, that maps the parameters x to a scalar loss.
         start: The initial parameters x⁰: one point, or one point per worker. Points can be given inline, read from a
             file or drawn from a distribution. The default is 0.
-        gradient_norm: Whether probes also record the norm of the gradient of the mean loss, as `test_gradient_norm`.
+        gradient_norm: Whether each evaluation also records the norm of the full gradient. The results store it in the
+            column `test_gradient_norm`.
     """
 
     known: ClassVar[bool] = False

@@ -22,23 +22,24 @@ ROUNDING = 1e-6
 class Quadratic(Formula):
     """The quadratic loss ½ (x − x⋆)ᵀ A (x − x⋆), with its minimum of 0 at x⋆ = `optimum`.
 
-    The stochastic gradient is A(x − x⋆) + `gradient_noise` · z/√batch_size, where z is standard normal. If each worker
-    m has its own A_m or x⋆_m, it minimizes its own loss. Probes then record the mean of the workers' losses, shifted so
-    that its minimum is 0.
+    The stochastic gradient is A(x − x⋆) + `gradient_noise` · z/√batch_size, where z is standard normal. Each worker can
+    have its own matrix A and its own optimum. The reported loss is then the mean of the workers' losses, minus the
+    minimum of that mean.
 
     Attributes:
-        dim: The number of parameters. The default is the dimension of the spectrum, the Hessian or the per-worker
-            points, or else 10.
-        condition_number: The ratio of the largest to the smallest eigenvalue of A. Without `spectrum` and `hessian`, A
-            is diagonal, with entries spaced geometrically from 1 to this number.
+        dim: The number of parameters. If you give vectors or matrices in the other keys, their size is the default.
+        condition_number: The ratio of the largest to the smallest eigenvalue of A. If you set neither `spectrum` nor
+            `hessian`, A is diagonal, with entries spaced geometrically from 1 to this number.
         gradient_noise: The standard deviation of the noise in each coordinate of a gradient, for a batch size of 1.
-        spectrum: The diagonal of A: a list, a list with one per worker, or `{file: ...}`.
-        hessian: A full matrix A, or a list with one per worker, or `{file: ...}`.
+        spectrum: The diagonal of A. Give one list for all workers, a separate list for each worker, or `{file: ...}`.
+        hessian: The full matrix A. Give one matrix for all workers, a list with a matrix for each worker, or `{file:
+            ...}`.
         optimum: The minimizer x⋆: one point, or one point per worker. Points can be given inline, read from a file or
             drawn from a distribution. The default is (1, …, 1).
         start: The initial parameters x⁰: one point, or one point per worker. Points can be given inline, read from a
             file or drawn from a distribution. The default is 0.
-        gradient_norm: Whether probes also record the norm of the gradient of the mean loss, as `test_gradient_norm`.
+        gradient_norm: Whether each evaluation also records the norm of the full gradient. The results store it in the
+            column `test_gradient_norm`.
     """
 
     start_key: ClassVar[str] = "start"

@@ -23,19 +23,22 @@ GROUPS = 8
 class ResNet(ModelSpec):
     """The CIFAR-style ResNet of He et al. (arXiv:1512.03385, section 4.2), with `depth` = 6n + 2, such as 8 or 20.
 
-    It consists of a 3 × 3 convolution, three stages of n two-convolution blocks with `width`, 2 · `width` and
-    4 · `width` channels, global average pooling, and a linear layer.
+    The model starts with a 3 × 3 convolution, and ends with global average pooling and a linear layer. In between are
+    three stages, each with n residual blocks of two convolutions. The first stage has `width` channels, and each later
+    stage doubles this number.
 
-    ResNet-20 with width 16 has 269,722 parameters for 3-channel images and ten classes, or 272,474 with projections.
+    ResNet-20 with width 16 has 269,722 parameters for 3-channel images and ten classes, or 272,474 with `shortcut:
+    projection`.
 
     Attributes:
         depth: The number of layers, 6n + 2 for n blocks per stage: 8, 14, 20, and so on.
         width: The number of channels in the first stage. Each further stage doubles it.
         norm: The normalization layers: `group` for GroupNorm, or `batch` for BatchNorm.
         groups: The number of groups of GroupNorm. By default, it is the largest of 8, 4, 2 and 1 that divides `width`.
-        shortcut: The shortcut where the channels double: `padding` with zeros, or a `projection`, which is a 1 × 1
-            convolution and a normalization layer.
-        init: The initial weights of the convolutions: PyTorch's default with `torch`, or N(0, 2/fan_out) with `he`.
+        shortcut: How a skip connection doubles the number of channels. `padding` appends zeros. `projection` uses a 1 ×
+            1 convolution and a normalization layer.
+        init: How the convolutions are initialized. The value `torch` keeps PyTorch's default. The value `he` draws the
+            weights from N(0, 2/fan_out).
     """
 
     name: Literal["resnet"] = "resnet"

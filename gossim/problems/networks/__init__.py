@@ -1,1 +1,3 @@
-"""The `torch.nn.Module` classes of the built-in models. They are outside `models`, which must not import torch."""
+"""The `torch.nn.Module` classes of the built-in models. The package `models` must not import torch, so it cannot hold
+them.
+"""

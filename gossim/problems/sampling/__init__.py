@@ -1,1 +1,1 @@
-"""The samples of a data set on a device, and the minibatches of each worker."""
+"""Keep a data set on the CPU or GPU, and draw each worker's minibatches from it."""

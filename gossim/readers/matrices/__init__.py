@@ -1,1 +1,1 @@
-"""Matrices, graphs and values per worker, and the labels that assign them to workers."""
+"""Read matrices, graphs and initial values, and match their labels to the workers."""

@@ -1,1 +1,1 @@
-"""Step times from training logs. `read` is the entry point, and `units` decides the unit of the times."""
+"""Read step times from training logs. The module `read` is the entry point."""

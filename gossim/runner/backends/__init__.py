@@ -1,4 +1,4 @@
-"""Backends that run tasks: this process, local processes, a Ray cluster, torchrun ranks, or real worker processes.
+"""Ways to execute runs: in the current process, in a process pool, on Ray, under torchrun, or as a real run.
 
 Every backend implements the interface in `base`, so the scheduler does not depend on which one is used.
 """

@@ -1,4 +1,4 @@
-"""Lockstep: if all workers do the same thing at the same time, their code runs once, on their stacked vectors.
+"""A fast path for workers that all do the same thing at the same time. It runs their code only once.
 
 One ordinary worker stands for all of them in an ordinary world, so each row of its program stands for a matrix. If it
 does anything in which workers could differ, `OutOfStep` is raised, and the task restarts with all its workers. The

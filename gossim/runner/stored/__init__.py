@@ -1,1 +1,1 @@
-"""Stored work: whether a folder holds a run, which of its tasks may be reused, and how it is resumed."""
+"""Find stored results, decide whether they can be reused, and resume unfinished runs."""

@@ -1,1 +1,1 @@
-"""Hyperparameter search: grids and how they are widened, search stages, and the pruning of trials that cannot win."""
+"""Hyperparameter search, including the extension of grids and the early stopping of hopeless trials."""

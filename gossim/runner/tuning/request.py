@@ -38,9 +38,8 @@ class Tuned:
 
     Attributes:
         results: The results of the chosen arms, on the scenario's seeds.
-        trials: One row for each arm, combination of values and trial seed, with `arm`, the values by key, `seed`,
-            `status`, the columns of `per_seed`, and whether it was `chosen`. The columns of `per_seed` are empty
-            where the status is `pruned`.
+        trials: One row for each trial. The columns are `arm`, the tuned keys, `seed`, `status`, `chosen`, and the
+            results from `per_seed`. The columns of `per_seed` are empty where the status is `pruned`.
         chosen: The chosen values by arm, for the arms that have at least one of the tuned keys.
         warnings: Warnings about the choice, one sentence each.
         criterion: A description of the criterion by which the values were chosen.

@@ -37,12 +37,12 @@ class TunedPoint(NamedTuple):
 
 @dataclass(frozen=True, repr=False)
 class TunedSweep:
-    """The `points` of a `sweep` in which every arm was tuned separately at every point.
+    """The results of a sweep in which every arm was tuned separately for each combination of the swept values.
 
-    In the methods, `y` is the metric, a column of `probes` such as `test_accuracy`, and `x` is `time`, `steps`,
-    `samples` or `bytes`. Without `y`, the figure shows the metric of the scenario's target, and the table how much `x`
-    each arm needs to reach it. With `y`, or without a target, the table has final values. `view` has the `y`, the
-    `x` and the `columns` of the files that `gossim.tune` has written.
+    The methods take two arguments that select what is shown. `y` is a metric, such as `test_accuracy`. `x` is the
+    resource: `time`, `steps`, `samples` or `bytes`. By default, the figure shows the metric of the scenario's target,
+    and the table shows the resources needed to reach the target. If you pass `y`, or if there is no target, the table
+    shows final values instead. The attribute `view` records the options with which `gossim.tune` wrote its files.
     """
 
     sweep: Sweep
@@ -51,12 +51,12 @@ class TunedSweep:
 
     @property
     def warnings(self) -> list[str]:
-        """The warnings about the choices. One that applies to only some points names them."""
+        """The warnings about the chosen values. If a warning applies to only some points, it names these points."""
         found = [(text, point.values) for point in self.points if point.tuned for text in point.tuned.warnings]
         return group_messages(found, len(self.points))
 
     def table(self, y: str | None = None, x: str = "time") -> pd.DataFrame:
-        """Return a row for each arm and a column for each point: medians to the target, or means of final values."""
+        """Return the results with a row for each arm and a column for each point."""
         return self.result_table(View(y, x)).frame()
 
     def hyperparameters(self) -> pd.DataFrame:

@@ -1,1 +1,1 @@
-"""Digests of the inputs to a result other than its scenario: files, data, code, and the values that code reads."""
+"""Hash the files, data, code and variables on which a result depends, so that gossim can detect changes."""

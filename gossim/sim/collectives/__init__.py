@@ -1,4 +1,4 @@
-"""All-reduce operations in simulated time: with a barrier, in buckets, barrier-free, partial, or in random groups.
+"""Simulate all-reduce operations, including buckets, missing workers and random groups.
 
 Each variant decides which workers take part in a round, and emits the operations that average their rows. `base`
 defines the interface for workers, and `registry` selects the variant. `timing` determines how long a collective takes,

@@ -65,7 +65,7 @@ class Contribution(NamedTuple):
 
 
 class Averaging(ABC):
-    """An all-reduce: every member contributes a row, and receives a row with the mean.
+    """The low-level form of `Group`. Every member contributes a vector in a row, and receives the mean.
 
     A worker calls `enter` when it starts its work for a round, and `arrive` with the result.
 
@@ -73,8 +73,8 @@ class Averaging(ABC):
         decode: A function that is applied once to each mean, before the members receive it.
         stages: The sizes in bytes of the collectives that each round runs one after the other. If it is empty, a round
             is one collective with the size of a row.
-        is_lasting: Whether it has all workers, so that the members of one round also come to the next.
-        unregister: Removes it from the all-reduces of the simulation; see `disband`.
+        is_lasting: Whether the all-reduce includes all workers. If so, every round has the same members.
+        unregister: A function that removes this all-reduce from the simulation (see `disband`).
     """
 
     decode: Decode | None = None

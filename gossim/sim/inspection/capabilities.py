@@ -19,11 +19,12 @@ AlgorithmClass = TypeVar("AlgorithmClass", bound=type)
 
 
 class Capability(Flag):
-    """A guarantee that an algorithm class gives with `declare`. Combine several with `|`.
+    """A property that an algorithm promises to have. A class makes this promise with `declare`. Combine several with
+    `|`.
 
-    An algorithm runs correctly without any. Declarations of `PLANNED_STEPS`, `NO_YIELD_CHECKS` and `STATELESS` are
-    accepted and ignored. gossim relies on the others, so a false one can give wrong results.
-    A subclass inherits a capability only where this is stated.
+    An algorithm runs correctly without declaring any capability. gossim ignores declarations of `PLANNED_STEPS`,
+    `NO_YIELD_CHECKS` and `STATELESS`. It relies on all other declarations, so a false promise can give wrong results. A
+    subclass inherits a capability only if the description below says so.
     """
 
     PLANNED_STEPS = auto()
@@ -63,16 +64,16 @@ class Capability(Flag):
     """
 
     STANDARD_COLLECTIVE = auto()
-    """The field `collective` is the collective of an all-reduce. A real run warns if it cannot follow it.
+    """The field `collective` selects the implementation of an all-reduce. A real run warns if it uses another.
 
     Subclasses inherit this and the next three capabilities unless they redefine the field.
     """
 
     STANDARD_BUCKETS = auto()
-    """The field `buckets` means the same as in `allreduce`. gossim warns if it cannot follow it."""
+    """The field `buckets` means the same as in `allreduce`. gossim warns if the setting cannot be applied."""
 
     STANDARD_GROUP_SIZE = auto()
-    """The field `group_size` is the number of workers in a group. gossim reports it if there are fewer workers."""
+    """The field `group_size` is the number of workers in a group. gossim checks it against the number of workers."""
 
     STANDARD_CLIENTS = auto()
     """The field `clients_per_round` means the same as in `local_sgd`. gossim adds a server that samples the clients."""
@@ -151,7 +152,7 @@ def _inferred(cls: type) -> Capability:
 
 
 def capabilities_of(algorithm: object) -> Capability:
-    """Return the capabilities that an algorithm or its class declares or inherits, or that its code implies."""
+    """Return an algorithm's capabilities, whether they are declared, inherited or detected in its code."""
     cls: Any = algorithm if isinstance(algorithm, type) else type(algorithm)
     inferred = _inferred(cls)
     if not is_self_contained(algorithm):

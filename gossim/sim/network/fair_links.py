@@ -40,7 +40,7 @@ class _Route(NamedTuple):
 
 
 class Fair(Unshared):
-    """Max-min fair sharing among connections.
+    """Concurrent transfers divide the bandwidth of each link fairly, in the sense of max-min fairness.
 
     Each (sender, receiver) pair has one connection, which carries its transfers in order. All connections send
     concurrently, and no rate can be raised without lowering an equal or smaller one. Whenever a transfer starts or

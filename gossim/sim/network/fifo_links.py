@@ -21,7 +21,7 @@ MIN_FREE_FRACTION = 1e-9
 
 
 class Fifo(Unshared):
-    """First come, first served: a worker sends one transfer at a time, and receives bytes in order of arrival.
+    """First come, first served: transfers queue up at the sender, and again at the receiver.
 
     - Transfers that start at the same instant are served in random order, except those with the same sender and
       receiver. Otherwise, the workers with the lowest indices would always go first.

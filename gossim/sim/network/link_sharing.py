@@ -53,7 +53,7 @@ class Transfer:
 
 
 class Unshared:
-    """No sharing: each transfer gets the full bandwidth of every link on its route.
+    """Concurrent transfers do not slow each other down. Each gets the full bandwidth.
 
     A transfer takes latency + size / bottleneck bandwidth.
 

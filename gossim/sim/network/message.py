@@ -27,7 +27,7 @@ class Opener(Protocol):
 
 @dataclass(eq=False, slots=True)
 class Message:
-    """A message from one node to another, with copies of vectors or rows.
+    """A message between workers, or between a worker and the server. It holds copies of the vectors that were sent.
 
     Attributes:
         sender: The index of the sending node.
@@ -36,9 +36,9 @@ class Message:
         alpha: The weight α that the message carries, or None if the algorithm has no weights.
         sent: The time at which it was sent, in ticks (picoseconds).
         round: The sender's round, or None if the algorithm does not need it.
-        version: The version of the server's parameters that the message contains, or at which the message's gradient
-            was computed.
-        note: Plain values that the algorithm attaches. They do not count towards the size of the message.
+        version: A version of the server's parameters. From the server, it is the version that the message contains.
+            From a worker, it is the version at which the gradient was computed.
+        note: Any Python value that the sender attached. It does not count towards the size of the message.
     """
 
     sender: int
@@ -61,7 +61,9 @@ class Message:
 
     @property
     def vectors(self) -> tuple[Any, ...]:
-        """The vectors and scalars that the message carries. Reading them removes the need to release the message."""
+        """The vectors and scalars that the message carries. If you use this attribute, you do not have to release the
+        message's rows.
+        """
         assert self.opener is not None
         return self.opener.open(self)
 

@@ -192,7 +192,7 @@ class Computing(Recovering):
         the gradient is clipped, unless a group has set `clips_mean`.
 
         Args:
-            at: The row whose current value is the point of evaluation. Defaults to the worker's parameters.
+            at: A row with the parameters at which to evaluate the gradient. Defaults to the worker's parameters.
 
         Returns:
             The row of the gradient.
@@ -241,7 +241,7 @@ class Computing(Recovering):
 
     @traits(Trait.LOCAL_WORK)
     def compute(self) -> simpy.Event:
-        """Wait for the compute time of one gradient. Use `yield`.
+        """Spend the simulated time that one gradient takes. Use `yield`.
 
         Raises:
             RunError: If the time is less than a picosecond.
@@ -255,17 +255,19 @@ class Computing(Recovering):
         return Completion(self.context.clock, ends, self.index)
 
     def compute_unless_newer(self, computing: Any = None) -> Generator[simpy.Event, Any, bool]:
-        """Wait for the compute time of one gradient, or until newer server parameters arrive. Use `yield from`.
+        """Spend the compute time of one gradient, but stop early if the server sends newer parameters. Use `yield
+        from`.
 
-        When server parameters arrive, the worker calls `adopt`. That call loads them if they are newer than the
-        worker's parameters, and discards them otherwise. Parameters that arrive exactly when the gradient finishes
-        still interrupt the gradient.
+        If newer parameters arrive, the worker loads them with `adopt`, and abandons the gradient. This also happens if
+        they arrive at the very instant at which the gradient would finish. Older parameters are discarded, and do not
+        interrupt the gradient.
 
         Args:
-            computing: What `compute_gradient(wait=False)` returned. By default, this method calls `compute`.
+            computing: The result of `compute_gradient(wait=False)`. If you omit it, the computation starts now.
 
         Returns:
-            Whether the gradient was finished. If an unfinished gradient is a row, release it with `give_back`.
+            Whether the gradient was finished. If you got the gradient as a row and it was abandoned, release it with
+            `give_back`.
         """
         computed = self.compute() if computing is None else computing.event
         while True:
@@ -276,9 +278,9 @@ class Computing(Recovering):
                 return False
 
     def news(self) -> simpy.Event:
-        """Return an event that occurs once there is a message in the mailbox, as in `yield computed | w.news()`.
+        """Return an event that fires as soon as the mailbox holds a message. Use `yield`.
 
-        Unless a computation is under way, the worker is recorded as waiting from now on.
+        The time until then counts as waiting in the results, unless the worker is computing.
         """
         if not self.awaits_news:
             self.activity.progress()
@@ -288,9 +290,9 @@ class Computing(Recovering):
 
     @traits(Trait.LOCAL_WORK)
     def wait(self, seconds: float) -> simpy.Event:
-        """Return an event that occurs after `seconds`. Use `yield`, as in `yield computed | w.wait(0.1)`.
+        """Return an event that fires after `seconds`. Use `yield`, as in `yield w.news() | w.wait(0.1)`.
 
-        The worker is recorded as waiting from now on or, if it is computing, from the end of that computation.
+        This time counts as waiting in the results, except for any part during which the worker computes.
         """
         clock = self.context.clock
         pause = super().wait(seconds)
@@ -369,13 +371,13 @@ class Computing(Recovering):
 
     @traits(Trait.INSTANT)
     def step(self, gradient: int | Vector, own: bool = True, scale: float = 1.0) -> None:
-        """Take one step of the scenario's optimizer, with a vector or a row as the gradient.
+        """Take one step of the scenario's optimizer.
 
         Args:
-            gradient: A vector, or a row, which is released.
-            own: If `gradient` is a row, whether that row is or includes this worker's own gradient. Only then is the
-                step counted. A step with a vector is never counted, because `compute_gradient` or `count_step` does the
-                counting.
+            gradient: The gradient, as a vector or as a row. A row is released by this call.
+            own: Matters only if `gradient` is a row. Pass false if the row does not contain this worker's own gradient,
+                so that the call does not count as a step. With a vector, the step is counted elsewhere, by
+                `compute_gradient` or `count_step`.
             scale: A factor on the learning rate of this step.
         """
         if not isinstance(gradient, ROW_TYPES):
@@ -411,13 +413,13 @@ class Computing(Recovering):
             self._unscheduled_steps = 0
 
     def count_step(self) -> None:
-        """Count a step for this worker. Call this when you apply one of its gradients without `step`."""
+        """Add one to this worker's step count. Call this when you apply a gradient that has not been counted yet."""
         self._follow_run()
         self.taken += 1
         self.context.steps.stepped(self.index)
 
     def give_back(self, row: int) -> None:
-        """Release a gradient row. If nothing else refers to the row, it is reused for this worker's next gradient."""
+        """Release the row of a gradient. Unlike `drop`, this lets the worker reuse the row for its next gradient."""
         rows = self.context.program.rows
         self.drafts.pop(row, None)
         if self._spare_row is None and rows.give_back(row):

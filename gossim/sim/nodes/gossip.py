@@ -73,28 +73,32 @@ class Gossiping(WithGradients):
         keeps_rest: bool = False,
         wait: bool = True,
     ) -> Any:
-        """Exchange a value with the neighbours, and return Σ_j W_ij v_j. Use `yield from`.
+        """Exchange a value with the neighbours, and return the weighted average. Use `yield from`.
 
-        The worker waits for the message of each neighbour in this round, and then increments `round`. If a message is
-        lost, or its sender is down or has finished, the sender's weight is added to the weight of the worker's own
-        value.
+        Worker i receives the value v_j of each neighbour j, and computes Σ_j W_ij v_j, which includes its own value. It
+        then increments `round`. A neighbour's value can be missing because the message was lost, or because the
+        neighbour has failed or finished. The worker then uses its own value in its place.
 
         Args:
             value: A vector, a scalar or a number.
             *more: Further values, which travel in the same message. The result is then a tuple.
-            timeout_s: The worker notices a lost message or a failed neighbour at a multiple of this time. With None, it
-                notices without delay.
+            timeout_s: The interval at which the waiting worker checks for lost messages and failed neighbours. With
+                None, it notices them immediately.
             size_bytes: The total size of a message. Defaults to the sum of the sizes of the values.
-            skip_after_s: Replaces `timeout_s` in an algorithm that gossips once per round. Unless the network can lose
-                messages, the worker then also skips a neighbour that is down or in a later round, even if that
-                neighbour's message is still in transit. The message is discarded.
-            compression: Sends Q(v), and returns v_i + Σ_j W_ij (Q(v_j) − Q(v_i)), which still preserves the mean.
-            aggregate: A robust rule that replaces the weighted sum of the worker's own vector and those received.
-            weights: The weight W_ij of each sender j, in place of the topology.
+            skip_after_s: A stricter alternative to `timeout_s`, for algorithms that gossip once per round. After this
+                time, the worker skips a neighbour that is down or already in a later round. A message that is still on
+                its way from that neighbour is discarded. On a network that can lose messages, this argument behaves
+                like `timeout_s`.
+            compression: The compression Q of the messages. The result is then v_i + Σ_j W_ij (Q(v_j) − Q(v_i)). This
+                form preserves the mean over all workers.
+            aggregate: A rule such as the median, which combines the vectors in place of the weighted average.
+            weights: A mapping from each sender j to its weight W_ij. By default, the weights come from the topology.
             peers: The workers to which the value is sent. Defaults to the senders in `weights`.
-            part: The coordinates to average, a `Fragment` or a `random_part`. The result is 0 in all other coordinates.
+            part: The coordinates to average. Pass a `Fragment` for a contiguous range, or the result of `random_part`.
+                The result is 0 in all other coordinates.
             keeps_rest: Whether the coordinates outside `part` keep the worker's own values, instead of being 0.
-            wait: If false, the value is sent now, and a later `yield from` on the result waits for the neighbours.
+            wait: If false, the call sends the value and returns a handle at once. To get the average later, use `yield
+                from` on this handle.
         """
         if timeout_s is not None and skip_after_s is not None:
             raise AlgorithmError("`w.gossip` takes either `timeout_s` or `skip_after_s`")

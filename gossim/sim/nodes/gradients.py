@@ -84,25 +84,27 @@ class WithGradients(WithLocalSteps):
         wait: bool = True,
         group: Group | None = None,
     ) -> Any:
-        """Wait for the compute time of a gradient, and return the gradient. Use `yield from`.
+        """Compute a gradient, which takes simulated time, and return it. Use `yield from`.
 
-        Unless `batch` is `"same"`, the gradient counts as one step when it is finished, whether or not `step` follows.
-        The gradient is accumulated and clipped if the scenario's optimizer says so. If the round of the worker's
-        `invitation` has closed, the call returns a zero vector at once.
+        By default, a finished gradient counts as one step, even if you never apply it. A repeated gradient
+        (`batch="same"`) does not count. gossim accumulates and clips the gradient if the scenario's optimizer says so.
+        If a server has invited the worker to a round, and that round has closed, the call returns a zero vector at
+        once.
 
         Args:
             at: The point of evaluation. Defaults to the parameters at the time of the call.
-            batch: `"next"` for the worker's next minibatch, `"same"` for the samples and random draws of its last
-                gradient, `"all"` for all of its samples, or a sequence of indices below `samples`. With `"all"` or
-                indices, the samples are not augmented, the sequence of minibatches does not advance, and the time is
-                proportional to the number of samples. For a problem without data, `"all"` is the gradient without
-                noise.
+            batch: The samples to use. `"next"` takes the worker's next minibatch. `"same"` repeats the samples and
+                random draws of the previous gradient. `"all"` takes all of the worker's samples. You can also pass a
+                sequence of indices into the worker's samples. With `"all"` or indices, the compute time is proportional
+                to the number of samples. These samples are not augmented, and the next minibatch stays the same. If the
+                problem is a synthetic function, `"all"` gives the gradient without noise.
             counts: If false, no step is counted. Call `count_step` when the gradient is applied.
             wait: If false, the computation starts now, and the result is a `PendingGradient`. The step is counted when
                 you collect the gradient with `yield from`.
-            group: The group that averages the gradient. The worker enters its next round now, and the group's buckets
-                overlap with the backward pass. If the round closes without the worker, the call returns at once, with a
-                vector that `all_mean` discards. The step counts when `all_mean` has used the gradient.
+            group: The group that will average this gradient. The worker joins the group's next round now, so that the
+                all-reduce can overlap with the backward pass. If the round closes before the gradient is ready, the
+                call returns early. `all_mean` then ignores the returned vector. The gradient counts as a step only once
+                `all_mean` has used it.
         """
         if wait:
             return self._compute_gradient(at, batch, counts, group)
@@ -191,12 +193,13 @@ class WithGradients(WithLocalSteps):
     def loss(self, at: Vector | None = None, batch: BatchChoice = "all") -> Scalar:
         """Return the mean loss on the worker's data, evaluated in the same way as in a probe.
 
-        This takes a third of the compute time of a gradient on the same number of samples. The worker's next read,
-        gradient or message waits until the evaluation has finished. To wait explicitly, write `yield from w.loss(v)`.
+        Evaluating the loss takes simulated time: a third as much as computing a gradient on the same samples. The call
+        itself returns at once. The worker spends this time when it next reads a value, computes a gradient or sends a
+        message. To wait explicitly, write `yield from w.loss(v)`.
 
         Args:
             at: The point of evaluation. Defaults to the current parameters.
-            batch: As in `compute_gradient`. `"next"` does not use up the minibatch.
+            batch: As in `compute_gradient`. With `"next"`, the following gradient still gets the same minibatch.
         """
         self._require_idle()
         self._require_simulation("`w.loss`")

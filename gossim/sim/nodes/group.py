@@ -113,7 +113,9 @@ class _Computing(NamedTuple):
 
 
 class Group:
-    """One worker's part in an all-reduce. Get it with `yield from w.group(...)`, and pass it to `w.all_mean`."""
+    """A worker's handle to a group that all-reduces together. Get it with `yield from w.group(...)`, and pass it to
+    `w.all_mean`.
+    """
 
     def __init__(self, worker: Any, options: GroupOptions, averaging: Any):
         _require_same_options(averaging, options)
@@ -138,11 +140,11 @@ class Group:
             worker.end_called_work()
 
     def enter(self) -> int:
-        """Enter the round that is open now, and return its number, which all members share.
+        """Enter the round that is open now, and return its number. The numbering is the same for all members.
 
         From now on, the round expects a vector from this worker. If the round closes before the worker calls
-        `all_mean`, the worker is late, and gets the mean of the others. Worker methods with a `group` argument enter a
-        round themselves, unless the worker is already in one.
+        `all_mean`, the worker is late, and gets the mean of the others. You rarely need this call, because passing
+        `group` to a worker method enters the round automatically.
         """
         return self._enter(self._averaging.enter)
 
@@ -171,15 +173,15 @@ class Group:
 
     @property
     def is_closed(self) -> bool:
-        """Whether the round that the worker has entered has closed, so that its vector would be late."""
+        """Whether the worker's current round has closed. If so, the worker is too late to contribute."""
         return self._round is not None and bool(self._round.closed.triggered)
 
     def contribute(self, gradient: Vector) -> Generator[simpy.Event, Any, None]:
-        """Add a gradient to the next round of a group with a `trigger`. Use `yield from`.
+        """Add a gradient to the next round. The group must have a `trigger`. Use `yield from`.
 
-        If no round has ended since the worker's previous contribution, the worker waits until one ends. At the end of
-        each round, every worker takes a step with the sum of the contributions divided by M. Each contribution counts
-        as a step.
+        The worker continues at once if a round has ended since its previous contribution. Otherwise, it waits for the
+        end of the round. At the end of each round, every worker takes a step with the sum of the contributions divided
+        by M. In the results, each contribution counts as one step of its worker.
         """
         if not self.options.trigger:
             raise AlgorithmError("`group.contribute` needs a group with a `trigger`: use `w.all_mean(v, group=group)`")
@@ -188,7 +190,7 @@ class Group:
         yield self._averaging.bring(self._worker, row)
 
     def disband(self) -> None:
-        """Free the all-reduce after a round. Use this if the same members will rarely meet again."""
+        """Delete the group after a round, to save memory. Use this if the same members will rarely meet again."""
         self._averaging.disband()
 
     def overlap_with_gradient(self) -> None:

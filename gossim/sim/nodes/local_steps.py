@@ -30,14 +30,16 @@ class WithLocalSteps(RowMethods):
     def local_steps(
         self, count: int | None = None, *, proximal_mu: float = 0.0, group: Group | None = None
     ) -> Generator[simpy.Event, Any, None]:
-        """Take local steps: compute a gradient, wait for its compute time, and apply it. Use `yield from`.
+        """Take local steps, each of which computes a gradient and applies it. Use `yield from`.
 
         Args:
             count: The number of steps. With None, the worker never stops.
-            proximal_mu: Adds (μ/2) ‖x − x⁰‖² to the loss during these steps, where x⁰ is x at their start.
-            group: The group that averages the result. The worker enters its next round now, and the group's buckets
-                overlap with the last step. If the round closes without this worker, the worker finishes its current
-                step and skips the remaining steps. The same holds for the round of an `invitation`.
+            proximal_mu: The weight μ of a proximal term (μ/2) ‖x − y‖², where y is the worker's x at the start of this
+                call.
+            group: The group that will average the result. The worker joins the group's next round now, so that the
+                all-reduce can overlap with the last step. If the round closes early, the worker finishes its current
+                step and skips the remaining steps. The worker also skips steps in this way if a server's round closes
+                (see `invitation`).
         """
         if isinstance(count, float):
             count = self._whole_steps(count)
@@ -97,17 +99,18 @@ class WithLocalSteps(RowMethods):
 
     @traits(Trait.LOCAL_WORK)
     def local_steps_until(self, probability: float, every: int = 1) -> Generator[simpy.Event, Any, bool]:
-        """Take local steps until a random draw succeeds or a message arrives. Use `yield from`.
+        """Take local steps until a message arrives, or until the worker decides at random to stop. Use `yield from`.
 
         The worker takes at least one step, and draws one number from `rng` after each step. If it is the only worker,
         it draws no numbers and never stops.
 
         Args:
             probability: The probability of stopping after each step.
-            every: If `every` is above 1, the worker takes exactly this many steps, and then draws one number.
+            every: With a value above 1, the call takes exactly that number of steps. It then draws one number, and
+                returns.
 
         Returns:
-            Whether the draw succeeded.
+            True if the random draw said to stop, and False otherwise.
         """
         if every != 1:
             yield from WithLocalSteps.local_steps(self, every)

@@ -117,7 +117,7 @@ class Mailbox(Valued):
         return messages
 
     def news(self) -> simpy.Event:
-        """Return an event that occurs once there is a message in the mailbox, as in `yield computed | w.news()`."""
+        """Return an event that fires as soon as the mailbox holds a message. Use `yield`."""
         if self._news is None or self._news.triggered:
             self._news = self.context.clock.event()
         if self.mailbox and not self._news.triggered:

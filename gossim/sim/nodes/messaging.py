@@ -43,13 +43,13 @@ class Messaging(Mailbox):
         """Return the weight W_ij of each in-neighbour j: this worker's row of the mixing matrix, without the diagonal.
 
         Args:
-            before: Use the matrix from this many rounds before the current round.
+            before: Selects the matrix of an earlier round. For example, 1 means the previous round.
         """
         return self.context.graph(with_weights=True).weights(self.index, self._round - before)
 
     @traits(Trait.CHECKED)
     def push(self, peer: int, row: Vector | int | None = None, size_bytes: int | None = None) -> None:
-        """Keep half of α, and send x with the other half to a peer.
+        """Send the parameters x to a peer, together with half of the mixing weight α.
 
         The sender does not wait, and does not learn whether the message arrives.
 
@@ -70,10 +70,10 @@ class Messaging(Mailbox):
         row: Vector | int | None = None,
         size_bytes: int | None = None,
     ) -> None:
-        """Split α into equal parts: keep one, and send one with x to each of `peers`.
+        """Send the parameters x to several peers, and divide α equally among these peers and this worker.
 
-        If the scenario gives the weights W, peer i instead gets the share W_ij, where j is this worker. This worker
-        keeps the rest.
+        If the scenario specifies a matrix W, α is not divided equally. Worker j then sends the fraction W_ij of its α
+        to peer i. This worker keeps the rest.
 
         Args:
             peers: The indices of the receiving workers.
@@ -131,7 +131,11 @@ class Messaging(Mailbox):
         self._post(message, size_bytes, receiver, receiver.take_in)
 
     def merge(self, message: Message) -> None:
-        """Merge a message by weight: x ← (αx + α'x')/(α + α'), α ← α + α'. Its rows are released."""
+        """Average the parameters in a message into x, using the mixing weights.
+
+        For a message with the parameters x' and the weight α', this sets x ← (αx + α'x')/(α + α') and α ← α + α'. The
+        message's rows are released.
+        """
         total = self.alpha + message.alpha
         # Weights may be exact fractions, but the program's coefficients are floats. If both weights have underflowed
         # to 0, they count equally.
@@ -141,7 +145,9 @@ class Messaging(Mailbox):
         self.use_up(message)
 
     def halved(self) -> Any:
-        """Halve α and return the other half. Returns None if the algorithm has no mixing weights."""
+        """Halve the worker's α, and return the amount that was removed. Returns None if the algorithm has no
+        weights.
+        """
         if self.alpha is not None:
             self.alpha = self.alpha / 2
         return self.alpha
@@ -153,7 +159,9 @@ class Messaging(Mailbox):
             self.rounds.hear(message.sender, number)
 
     def accept(self, answer: Message | None) -> Any:
-        """Load server parameters into x in order of arrival: first from the mailbox, then from `answer`.
+        """Set x to the parameters that the server sent last.
+
+        The call processes all messages in the mailbox in order of arrival, followed by the server's reply `answer`.
 
         Returns:
             The `note` of the last message, or None if there was no message.
@@ -167,9 +175,9 @@ class Messaging(Mailbox):
         return note
 
     def adopt(self, answer: Message | None = None) -> bool:
-        """Load the server parameters with the highest version into x, if they are newer than the worker's.
+        """Set x to the newest parameters that the server has sent, unless the worker already has that version.
 
-        The call looks for that version in `answer` and in all messages of the mailbox. It then empties the mailbox.
+        The call searches `answer` and all messages in the mailbox for the highest version. It then empties the mailbox.
 
         Args:
             answer: The server's reply, if there is one.

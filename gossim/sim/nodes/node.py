@@ -102,10 +102,10 @@ class Node:
         return {}
 
     def state(self, kind: Callable[[Self], State]) -> State:
-        """Return the algorithm's state of this kind on this node. The first call creates it as `kind(node)`.
+        """Return this node's instance of the class `kind`. The first call creates it as `kind(node)`.
 
-        Request handlers can access this state, whereas they cannot access the local variables of `worker`. The state is
-        lost when the node fails.
+        Use this for state that a request handler needs, because a handler cannot see the local variables of your
+        generator. The state is lost when the node fails.
         """
         if kind not in self._states:
             self._states[kind] = kind(self)
@@ -147,8 +147,8 @@ class Node:
     def apply(self, out: int, function: tuple[Any, ...], rows: Sequence[int]) -> None:
         """Set a row to a non-linear function of rows: `out` ← f(rows).
 
-        `function` is a named tuple. Its fields hold the settings of f. Its type selects f, and must be a key of
-        `gossim.execute.functions.FUNCTIONS`.
+        `function` describes f as a named tuple, whose fields are the settings of f. The tuple's class must be
+        registered in `gossim.execute.functions.FUNCTIONS`, which maps it to the implementation.
         """
         self.context.program.apply(out, function, rows)
         self._after_writing(out)
@@ -170,15 +170,15 @@ class Node:
         version: int | None = None,
         note: Any = None,
     ) -> Message:
-        """Return a message with copies of the current values of rows. Send it with `post`.
+        """Create a message that holds copies of the given rows. Send it with `post`.
 
         Args:
             receiver: The index of the receiving node.
-            *rows: The rows to copy, or vectors and scalars.
+            *rows: The rows, vectors or scalars that the message carries.
             alpha: The mixing weight that the message carries.
             round: The round to which the message belongs, if the receiver waits for rounds.
-            version: The version of the server's parameters that the message contains or depends on, if the receiver
-                needs it.
+            version: A version of the server's parameters, for the receiver's information. It is either the version that
+                the message contains, or the version at which its gradient was computed.
             note: Metadata: any Python value. It does not add to the size of the message.
         """
         context = self.context
@@ -261,7 +261,7 @@ class Node:
         self.context.network.merged(message)
 
     def discard(self, message: Message) -> None:
-        """Discard a message. Its content is counted as lost."""
+        """Discard a message. Any mixing weight in it is recorded as lost."""
         self.in_hand.pop(message, None)
         self.context.updates.discard(message.sender)
         if message.values is not None:

@@ -25,7 +25,7 @@ class Rounds(Messaging):
 
     @traits(Trait.CHECKED)
     def tell(self, *rows: int, size_bytes: int | None = None) -> None:
-        """Send copies of rows to all neighbours, as messages of the current round.
+        """Send copies of rows to all neighbours. The messages are tagged with the current round.
 
         Args:
             *rows: The rows to send.
@@ -38,17 +38,17 @@ class Rounds(Messaging):
     def gather(
         self, senders: Iterable[int], timeout_s: float | None = None, overlap: int = 0, missing: int = 0
     ) -> Generator[simpy.Event, Any, list[Message]]:
-        """Wait for the messages of a round, then return what is in the mailbox. Use `yield from`.
+        """Wait for the messages of the current round, and take them from the mailbox. Use `yield from`.
 
-        Messages of later rounds stay in the mailbox.
+        The result also includes any messages of earlier rounds. Messages of later rounds stay in the mailbox.
 
         Args:
             senders: The workers whose messages are awaited.
-            timeout_s: At every multiple of this time, the worker stops waiting for senders that are down or already in
-                a later round. If the network can lose messages, the worker also stops waiting for lost messages, but
-                never for a message that is still in transit. With 0, the worker notices without delay, and waits for
-                messages in transit on any network. With None, the worker waits indefinitely.
-            overlap: Wait for the messages from this many rounds before the current round.
+            timeout_s: The interval at which the waiting worker checks for missing messages. At each check, it gives up
+                on senders that are down or already in a later round, and on messages that were lost. On a lossy
+                network, it keeps waiting for any message that is still in transit. With 0, the worker notices missing
+                messages immediately, and always waits for those in transit. With None, it never gives up.
+            overlap: Makes the worker wait for an earlier round instead. For example, 1 means the previous round.
             missing: The number of slowest senders that are not waited for.
 
         Returns:
@@ -98,9 +98,9 @@ class Rounds(Messaging):
 
     @traits(Trait.WAITS_FOR_ROUND)
     def gathered(self, wait: bool, timeout_s: float | None = None) -> Generator[simpy.Event, Any, list[Message] | None]:
-        """Return what is in the mailbox, like `gather`, if all expected messages have arrived. Use `yield from`.
+        """Collect the messages that were registered with `expect`. Use `yield from`.
 
-        A message that arrives at the current instant counts, regardless of the order of events.
+        A message that arrives at exactly the current simulated time is treated as having arrived.
 
         Args:
             wait: Whether to wait if some messages have not arrived.
@@ -124,7 +124,8 @@ class Rounds(Messaging):
     def mix(
         self, timeout_s: float | None = None, weights: dict[int, float] | None = None, missing: int = 0
     ) -> Generator[simpy.Event, Any, list[tuple[float, Message]]]:
-        """Wait for the current round's messages from all in-neighbours, and pair them with weights. Use `yield from`.
+        """Wait for this round's message from each in-neighbour, and return each message with its weight. Use `yield
+        from`.
 
         Messages that arrive too late for their round are discarded. If a sender recovers from a failure and repeats the
         round, its second message is discarded too.
@@ -161,7 +162,9 @@ class Rounds(Messaging):
         return any(other.sender == message.sender and other.sent <= crashed_at for other in earlier)
 
     def follow(self) -> None:
-        """Start tracking the latest round of each sender. Call this before `let_catch_up`."""
+        """Start recording which round each other worker has reached, according to its messages. Call this before
+        `let_catch_up`.
+        """
         self.rounds.latest = {}
 
     def let_catch_up(
@@ -174,9 +177,9 @@ class Rounds(Messaging):
         Args:
             senders: The workers that may be behind.
             gap: The maximum lag, in rounds.
-            timeout_s: At every multiple of this time, the worker stops waiting for senders that are down. If the
-                network can lose messages, the worker also stops waiting for senders that have caught up, even without a
-                message from them. With None, the worker waits indefinitely.
+            timeout_s: The interval at which the waiting worker checks for failed senders, and gives up on them. On a
+                lossy network, a sender may have caught up although its message was lost. The check detects this case
+                too. With None, the worker never gives up.
         """
         rounds = self.rounds
         latest = self.rounds.latest

@@ -67,24 +67,24 @@ class Asking(Rounds):
     ) -> simpy.Event:
         """Send a request to a node. Use `yield` to wait for the reply.
 
-        When the request arrives, the algorithm's method `question` is called with the receiving node, the message (None
-        if there are no rows), and a function `reply`. This handler calls `reply` with what to send back,
-        immediately or later. The handler runs when the request arrives, even if the node is computing, and may be a
-        generator. If the message carries rows, the handler must release them. A request without rows takes only the
-        latency of the link.
+        The argument `question` names a method of your algorithm, the request handler. gossim calls the handler as soon
+        as the request arrives, even if the receiving node is computing. The handler gets three arguments: the receiving
+        node, the message, and a function `reply`. The message is None if the request carries no data. The handler
+        answers by calling `reply`, either immediately or later. It may be a generator. If the message carries rows, the
+        handler must release them. A request without data takes only the latency of the link.
 
         Args:
             peer: The index of a worker or of the server.
             question: The name of the handler, a method `(self, node, message, reply)` of the algorithm.
             rows: The vectors, scalars or rows to send.
             timeout_s: The maximum time to wait for the reply. With None, there is no limit.
-            reliable: Whether lost messages are retransmitted. If `peer` is down, or fails while it replies, a reliable
-                request returns None immediately, and an unreliable one gets no reply.
-            by_lot: Whether requests that reach `peer` simultaneously are served in random order. Otherwise they are
-                served in the order of sending, which is fair only if the order has no effect on which worker's
-                contribution is used.
+            reliable: Whether lost messages are retransmitted. A reliable request also detects that `peer` has failed,
+                and then returns None immediately. An unreliable request to a failed peer simply gets no reply.
+            by_lot: Whether requests that reach `peer` simultaneously are served in random order. Otherwise, they are
+                served in the order in which they were sent, which can favour workers with low indices.
             version: The version of a server's parameters from which the rows were computed.
-            meanwhile: Whether the worker continues to compute, so that it is not yet recorded as waiting.
+            meanwhile: Pass true if the worker computes while the request is under way. The results then do not count
+                that time as waiting.
             size_bytes: The total transmitted size of the rows. Defaults to one full parameter vector per row.
             note: Metadata to send with the rows. It does not add to the size of the message.
 
@@ -146,7 +146,9 @@ class Asking(Rounds):
         return (yield asked)
 
     def pull(self, peer: int, timeout_s: float | None = None) -> simpy.Event:
-        """Request a peer's x and half of its α. The algorithm's `give_half` handles the request. Use `yield`.
+        """Request a peer's x and half of its α. Use `yield`.
+
+        The peer answers through the method `give_half`, which every algorithm inherits.
 
         Args:
             peer: The index of a worker.

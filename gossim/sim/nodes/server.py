@@ -33,9 +33,9 @@ def has_server_process(algorithm: object) -> bool:
 class Server(Mailbox):
     """A parameter server. Its computations take no simulated time, and it never fails.
 
-    Its index follows that of the last worker. It has the same vectors, rows and messages as a `Worker`, such as `x`,
-    `read`, `log` and `receive`. The algorithm's request handlers run on it, and so does its generator
-    `serve(self, server)`, if it has one.
+    With M workers, the server has the index M. It shares many members with `Worker`, such as `x`, `read`, `log` and
+    `receive`. The algorithm's request handlers run on it, and so does its generator `serve(self, server)`, if it has
+    one.
 
     Attributes:
         version: The number of updates applied to its parameters.
@@ -84,16 +84,17 @@ class Server(Mailbox):
         return not self.handlers and (serving is None or not serving.is_alive or serving.target is self._news)
 
     def step(self, gradient: Vector, scale: float = 1.0, senders: Sequence[int] | None = None) -> None:
-        """Take one step of the scenario's optimizer, with a vector as the gradient, and increment `version`.
+        """Apply a gradient with the scenario's optimizer, and increment the version of the server's parameters.
 
         The learning-rate schedule advances by one step per M gradients.
 
         Args:
             gradient: The gradient.
             scale: A factor on the learning rate of this step.
-            senders: The sender of each gradient that this step uses for the first time. Each gradient counts as a step
-                of its sender, which must have computed it with `counts=False`. By default, each message that the server
-                has received counts as one gradient for the schedule, up to M in one step.
+            senders: The workers whose gradients went into this update. Each listed worker is credited with one step, so
+                do not list a gradient that an earlier update has already used. The workers must compute these gradients
+                with `counts=False`. If you omit `senders`, the schedule advances by the number of messages that the
+                server has received since its last step, up to M.
         """
         lease = as_vector(gradient, "`server.step`", self.context.leases).lease()
         if senders is not None:
@@ -134,19 +135,20 @@ class Server(Mailbox):
     ) -> Generator[simpy.Event, Any, list[tuple[float, Message]]]:
         """Run one round: send vectors to random clients, wait for their updates, and increment `version`.
 
-        Use `yield from`. Clients are drawn among the workers that are up. Each worker waits in `Worker.invitation`
-        until it is drawn. Workers that are not drawn neither compute nor send. Lost messages are retransmitted. The
-        consensus distance is taken over the clients.
+        Use `yield from`. Clients are drawn among the workers that are up. The workers must be waiting in
+        `w.invitation`. Workers that are not drawn neither compute nor send. They are also left out of the consensus
+        distance. Lost messages are retransmitted.
 
         Args:
             count: The number of clients, or None for all workers.
             *vectors: What each client receives.
             clients: The workers to invite instead of random ones; `count` must then be None. Workers that are down are
                 left out.
-            by_samples: Whether to draw with replacement, in proportion to the clients' samples. A client that is drawn
-                twice trains once, and counts twice. Otherwise, clients are drawn uniformly without replacement.
-            timeout_s: The round closes at most this long after its first update. At every multiple of this time, the
-                server also gives up on clients that have failed.
+            by_samples: By default, clients are drawn uniformly without replacement. If true, they are drawn with
+                replacement, in proportion to the size of their data. A client that is drawn twice then trains once, and
+                its result counts twice.
+            timeout_s: How long the server waits for the remaining clients after the first client has replied. The
+                server also checks for failed clients at this interval, and stops waiting for them.
             reduction_s_per_byte: The time that summing the updates takes per byte.
 
         Returns:
@@ -168,12 +170,13 @@ class Server(Mailbox):
     def keep_inviting(
         self, count: int, handler: Callable[..., object], timeout_s: float | None = None
     ) -> Generator[simpy.Event, Any, None]:
-        """Keep `count` clients training: after each update, send x to a random idle worker. Use `yield from`.
+        """Keep a fixed number of workers busy. After each update, send x to a random idle worker. Use `yield from`.
 
         Args:
             count: The number of clients that train at a time.
-            handler: A request handler, which is called with each update. Its replies are not sent.
-            timeout_s: At every multiple of this time, the server replaces the clients that have failed.
+            handler: The method that processes each update. It has the signature of a request handler (see `w.ask`), but
+                its calls of `reply` have no effect.
+            timeout_s: The interval at which the server checks for failed clients, and replaces them.
         """
         clients = self._clients("keep_inviting", count, False, timeout_s)
         count = min(count, self.workers)  # a preview has not rejected a larger count yet
@@ -392,7 +395,7 @@ class Server(Mailbox):
             self.context.clock.at_deadline(timeout_s, lambda: self._on_timeout(staleness))
 
     def catch_up(self, worker: int) -> None:
-        """Record the version of a recovering worker, and raise its gradient count to that of the slowest other one."""
+        """Record the version of a recovering worker, and treat it as being level with the slowest other worker."""
         self.known[worker] = self.peers.workers[worker].version
         self._missing.discard(worker)
         self._waiting.pop(worker, None)

@@ -66,10 +66,10 @@ class Valued(Node):
 
     @property
     def output(self) -> Vector | None:
-        """The model that probes score in place of the mean, or None.
+        """The model to evaluate, or None to evaluate the mean of all workers.
 
-        A run has one output, which is the vector most recently assigned by any node. The output is kept even if that
-        node crashes.
+        A run has only one output. If several nodes assign to it, the most recent assignment counts, even if that node
+        later crashes.
         """
         if self._own and "output" in self._own:
             return cast(Vector, self._own["output"])
@@ -107,7 +107,7 @@ class Valued(Node):
 
     @cached_property
     def settings(self) -> Settings:
-        """The sections of the scenario, as `Algorithm.unfit` receives them."""
+        """The settings of this arm, such as its optimizer, network and faults."""
         return self.context.settings
 
     @cached_property
@@ -117,19 +117,19 @@ class Valued(Node):
 
     @cached_property
     def shapes(self) -> Shapes:
-        """The shape of each of the model's trainable tensors, by name, in the order in which a vector holds them."""
+        """The shapes of the model's trainable tensors, by name. A vector holds the tensors in this order."""
         if self.context.settings.problem is None:
             raise AlgorithmError("the scenario has no `problem`, so there is no model whose size is known")
         return dict(self.context.recipe.shapes())
 
     @cached_property
     def dim(self) -> int:
-        """The number of elements of a vector."""
+        """The number of trainable parameters, which is the length of every vector."""
         return sum(map(math.prod, self.shapes.values()))
 
     @property
     def learning_rate(self) -> float:
-        """The learning rate of the next step, with its schedule. It is NaN in a timing-only run."""
+        """The learning rate of the next step, including the schedule's factor. It is NaN in a timing-only run."""
         if self._own and "learning_rate" in self._own:
             return cast(float, self._own["learning_rate"])
         if self.optimizer is None:
@@ -144,7 +144,7 @@ class Valued(Node):
 
     @property
     def optimizer_state(self) -> OptimizerState:
-        """The vectors in the state of the optimizer, by PyTorch's names. Assign to an entry to set it."""
+        """The optimizer's state vectors, with the same keys as in PyTorch. Assign to an entry to set it."""
         if self._own and "optimizer_state" in self._own:
             return cast(OptimizerState, self._own["optimizer_state"])
         return OptimizerState(self.context, self.optimizer)
@@ -173,16 +173,18 @@ class Valued(Node):
             self.optimizer.clips = True
 
     def optimizer_on(self, row: Vector | int, settings: OptimizerSettings, every: int = 1) -> Any:
-        """Return an additional optimizer that starts at a vector, such as the outer optimizer of DiLoCo.
+        """Create an additional optimizer, such as the outer optimizer of DiLoCo.
 
-        The result is a `VectorOptimizer`. The optimizer's state is lost when the worker fails. The worker's checkpoints
-        include this state.
+        The result is a `VectorOptimizer`. If the worker fails, the optimizer's state is lost, unless the run restarts
+        from a checkpoint.
 
         Args:
-            row: The vector at which the optimizer starts. If you pass a row instead, the result is an optimizer of that
-                row, or None in a timing-only run.
-            settings: The hyperparameters, such as a field of the type `SharedOptimizer`.
-            every: The number of local steps per step of this optimizer, which matters for a schedule in epochs.
+            row: The initial value of the optimized vector. This argument also accepts a row, which the optimizer then
+                updates in place. For a row in a timing-only run, the result is None.
+            settings: The optimizer's hyperparameters. Typically, this is a field of your algorithm with the type
+                `SharedOptimizer`.
+            every: How many local steps lie between two steps of this optimizer. gossim needs this number to convert a
+                schedule in epochs.
         """
         if isinstance(row, Vector):
             own = self.draft(row)
@@ -197,14 +199,16 @@ class Valued(Node):
 
     @traits(Trait.CHECKED)
     def compress(self, vector: Vector, compression: Compression | None = None, part: Part | None = None) -> Vector:
-        """Return Q(v) for a compression, such as a field of the type `AnyCompression`.
+        """Return the compressed vector Q(v).
 
         If you send the result unchanged, the message has the compressed size. For error feedback, use `compressor`.
 
         Args:
             vector: The vector v.
-            compression: The compression Q. By default, Q(v) = v.
-            part: The coordinates to keep, a `Fragment` or a `random_part`. All others become 0, and are not sent.
+            compression: The compression Q. Typically, this is a field of your algorithm with the type `AnyCompression`.
+                By default, Q(v) = v.
+            part: The coordinates to keep. Pass a `Fragment` for a contiguous range, or the result of `random_part`. All
+                others become 0, and are not sent.
         """
         vector = as_vector(vector, "`w.compress`", self.context.leases)
         if part is None and (compression is None or getattr(compression, "is_identity", False)):
@@ -221,16 +225,19 @@ class Valued(Node):
     ) -> VectorCompressor:
         """Return a function that compresses one sequence of vectors, and keeps its state between them.
 
-        With β = `error_feedback` and e = 0 initially, `compress(v)` computes e ← βe + v, returns Q(e), and sets
-        e ← e − Q(e). The compression `low_rank` starts from the factors of the previous call. In a run with only one
-        worker, nothing is compressed. `part` is as in `compress`. With `can_take_back`, the function stores a second
-        vector, so that `compress.take_back()` can undo the last change of e.
+        The function keeps an accumulated error e, which starts at 0. With β = `error_feedback`, a call with the vector
+        v first sets e ← βe + v. It then returns Q(e), and sets e ← e − Q(e). With the compression `low_rank`, the
+        function also keeps its low-rank factors for the next call. In a run with only one worker, nothing is
+        compressed. The argument `part` works as in `w.compress`.
+
+        If you set `can_take_back`, the function has a method `take_back()`, which undoes the last change of e. Use it
+        when a compressed vector was not used. This option needs memory for one more vector.
         """
         return VectorCompressor(self, compression, error_feedback, part, can_take_back)
 
     @traits(Trait.OPTIONAL_EVENT)
     def end_of_instant(self) -> simpy.Event:
-        """Return an event that occurs once everything else that is due at this instant has happened. Use `yield`."""
+        """Return an event that fires after all other events at the current simulated time. Use `yield`."""
         return self.context.clock.deadline()
 
     def wait(self, seconds: float) -> simpy.Event:
@@ -243,8 +250,8 @@ class Valued(Node):
     def read(self, value: Any, *more: Any) -> Generator[simpy.Event, Any, Any]:
         """Return the value of a scalar as a float, or that of a vector as a NumPy array. Use `yield from`.
 
-        No simulated time passes, but everything else that is due at this instant happens first. With several
-        arguments, the result is a tuple. A list of values, of any length, gives a list.
+        The call takes no simulated time. However, all other events at the current simulated time are processed before
+        it returns. If you pass several arguments, the result is a tuple. If you pass a list, the result is a list.
         """
         if isinstance(value, list) and not more:
             results = (yield from Valued.read(self, *value)) if value else ()
@@ -270,7 +277,8 @@ class Valued(Node):
     def log(self, name: str, value: Scalar | float) -> None:
         """Record a number or a scalar in `results.logs`, with the time and the node's index.
 
-        This changes nothing else in the run. A scalar is NaN in a timing-only run and in a real run.
+        This changes nothing else in the run. Timing-only runs and real runs cannot evaluate a scalar, and record NaN
+        for it.
         """
         if not (isinstance(name, str) and name.isprintable() and 0 < len(name) <= NAME_CHARACTERS.maximum):
             raise AlgorithmError(
@@ -288,13 +296,14 @@ class Valued(Node):
             logs.add(self.now_s, self.index, name, as_number(bool(value) if isinstance(value, np.bool_) else value))
 
     def warn(self, text: str) -> None:
-        """Report a warning at the end of the run. The same text is reported once."""
+        """Report a warning at the end of the run. Repeated warnings are shown only once."""
         self.context.mistakes[text] = None
 
     def print(self, *items: Any) -> None:
-        """Print the time, the node and `items`, as soon as the values of any vectors and scalars in `items` are known.
+        """Print `items`, together with the simulated time and the node.
 
-        Unlike `read`, this does not suspend the node, so it changes nothing in the run.
+        Vectors and scalars are computed lazily, so the line appears once their values are known. Unlike `read`, this
+        call does not suspend the node, so it changes nothing in the run.
         """
         if self.context.is_preview:
             return

@@ -54,10 +54,10 @@ class Worker(Gossiping):
         gradients: The number of gradients that the worker has started to compute.
         rng: The worker's random number generator. It has the methods of a `numpy.random.Generator`.
         version: The version of the server parameters that the worker last loaded.
-        companion: The row of the auxiliary vector x̃, after `accompany`.
+        companion: The row of the auxiliary vector x̃, which `accompany` creates.
         optimizer: The worker's optimizer, or None in a timing-only run.
         context: The state shared by all nodes, with the run's `seed`, `settings`, `topology` and `message_bytes`.
-        request: The worker's pending request, with `is_open` and `received`.
+        request: The request for whose reply the worker is waiting. It has the attributes `is_open` and `received`.
     """
 
     def __init__(self, context: Context, index: int, alpha: Any, peers: Peers, allreduces: AllReduces):
@@ -71,9 +71,9 @@ class Worker(Gossiping):
 
     @property
     def counts_for(self) -> float:
-        """The worker's sample weight: M n_m/n with `problem.weighting: samples`, otherwise 1.
+        """The weight of this worker's data in the objective, which is normally 1.
 
-        The worker has n_m of the n training samples.
+        With `problem.weighting: samples`, it is the worker's number of samples divided by the mean over all workers.
         """
         counts_for = self.context.counts_for
         return 1.0 if counts_for is None else counts_for[self.index]
@@ -122,20 +122,24 @@ class Worker(Gossiping):
     ) -> Any:
         """Return the mean of a vector or a scalar over all workers, by an all-reduce. Use `yield from`.
 
-        The all-reduce waits for every worker that is up, and leaves out those that have failed or finished. A
-        recovering worker joins when the others reach the same call. Lost messages are retransmitted.
+        The all-reduce waits for every worker that is up, and leaves out those that have failed or finished. A worker
+        that has recovered from a failure waits until the others reach the same line of code. Lost messages are
+        retransmitted.
 
         Args:
-            value: A vector, a scalar or a number. The mean of a number is a scalar.
+            value: A vector, a scalar or a number. If you pass a number, the result is a scalar.
             *more: Further values, which travel in the same all-reduce. The result is then a tuple.
             timeout_s: The time that the workers take to notice a failure. With None, they notice it at once.
-            collective: The collective algorithm. Defaults to a ring, which all-gathers compressed vectors.
-            group: The result of `group`, whose options replace the three arguments above. `value` must be a vector.
-                The following arguments need a group.
-            part: The coordinates to average, a `Fragment` or a `random_part`. The mean is 0 in all other coordinates.
-            keeps_rest: Whether to add to the result what the worker has not sent: the coordinates outside `part`, and
-                the compression error. Averaging parameters then preserves their mean.
-            wait: If false, the vector is contributed now, and a later `yield from` on the result waits for the mean.
+            collective: The collective algorithm. Defaults to a ring.
+            group: A group from `w.group`. With a group, pass a single vector as `value`, and omit `timeout_s` and
+                `collective`. The arguments below need a group.
+            part: The coordinates to average. Pass a `Fragment` for a contiguous range, or the result of `random_part`.
+                The mean is 0 in all other coordinates.
+            keeps_rest: If true, the worker keeps whatever it did not send, and adds it to the result. This covers the
+                coordinates outside `part`, and any compression error. Use this option when you average parameters, so
+                that their mean is preserved.
+            wait: If false, the call contributes the vector and returns a handle at once. To get the mean later, use
+                `yield from` on this handle.
         """
         self.context.observed.averaged = True
         if group is None:
@@ -172,36 +176,42 @@ class Worker(Gossiping):
     ) -> Generator[simpy.Event, Any, Group]:
         """Join an all-reduce, and return the `Group` to pass to `all_mean`. Use `yield from`.
 
-        Calls with the same members share one all-reduce, and must give the same options. `brings_back` and `clips_mean`
-        apply to all workers as soon as any call in the run sets them.
+        Calls with the same members share one all-reduce, and must give the same options. The last two options,
+        `brings_back` and `clips_mean`, are global: once any worker sets one, it applies to all workers.
 
         Args:
             collective: The collective algorithm, which determines the duration. Defaults to a ring.
             members: The indices of the members. Defaults to all workers.
-            timeout_s: A round closes at most this long after its first vector has arrived. Members that are down are
-                then no longer awaited. With None, a round waits for all members, even if they are down.
+            timeout_s: The maximum time from a round's first contribution until the round closes. With a timeout, the
+                group also stops waiting for members that are down. With None, a round waits for all members, even if
+                they are down.
             backup: The number of slowest members that a round does not wait for.
-            stop: Whether a late member abandons its gradient when the round closes, as it does by default. If false,
-                the late member receives every mean, but its next `compute_gradient` for a group starts only when the
-                dropped gradient has finished.
-            buckets: Overlaps the all-reduce with the backward pass of the `compute_gradient` or `local_steps` that gets
-                this group: a number of buckets (an integer), their size in bytes (a float), or `"ddp"`.
+            stop: What a late member does when the round closes. By default, it abandons its gradient. If false, it must
+                finish the dropped gradient before it can start the next one. Meanwhile, it still receives the mean of
+                every round.
+            buckets: Splits the vector into buckets, so that the all-reduce overlaps with the backward pass. Pass an
+                integer for the number of buckets, a float for their size in bytes, or `"ddp"` for PyTorch's sizes. You
+                must also pass the group to `compute_gradient` or `local_steps`.
             backward_share: The share of a gradient's compute time that the backward pass takes.
             reduction_s_per_byte: The time that the summation takes per byte.
-            compression: Each member sends Q(v). A ring then all-gathers the vectors, or sums the factors of `low_rank`.
-            error_feedback: As in `compressor`. The error feedback memory of a late member stays unchanged.
-            aggregate: A robust rule that replaces the mean.
-            weighted: Whether to weight the vectors by α. The mean then replaces x, and the members average their α.
-            trigger: Starts a round without waiting for all workers: at the first contribution (`"solo"`), or at the
-                contribution of a random worker (`"majority"`). Use `Group.contribute` instead of `all_mean`.
-            size: Joins a random group of this size for one round. Workers without a group are divided into groups on
-                demand.
+            compression: The compression of each member's vector. The all-reduce then becomes an all-gather, except with
+                `low_rank`.
+            error_feedback: As in `compressor`. If a member is late, its accumulated error stays unchanged.
+            aggregate: A rule such as the median, which combines the vectors in place of the mean.
+            weighted: Whether each vector is weighted by its worker's α. The result then replaces each member's x. Each
+                member's α becomes the mean α of the group.
+            trigger: Lets one worker start each round, without waiting for the others. With `"solo"`, that worker is the
+                first to contribute. With `"majority"`, it is chosen at random, so about half of the workers are ready
+                by then. Use `Group.contribute` instead of `all_mean`.
+            size: The worker joins a random group of this size, for one round. If it has no group yet, gossim divides
+                all unassigned workers into new groups.
             lead: With `size`, workers that are more than this many rounds behind the caller are not assigned to a
                 group.
-            brings_back: Whether a worker that has failed waits here for the others' parameters and optimizer state,
-                whatever the fault's `parameters` say. The worker then calls `step` with the mean of that round, as the
-                other workers do.
-            clips_mean: Whether `optimizer.clip_norm` applies to what is passed to `step`, instead of to each gradient.
+            brings_back: Whether a recovered worker receives the other workers' model and optimizer state. This
+                overrides the setting `parameters` of the fault. The recovered worker waits in this call until the
+                current round ends. gossim then applies that round's mean gradient for it.
+            clips_mean: Whether `optimizer.clip_norm` clips the mean gradient in `step`, instead of each worker's own
+                gradient.
         """
         options = GroupOptions(
             collective or _ring(RingCollective, self.context.network.settings.has_jitter_or_loss),
@@ -262,17 +272,19 @@ class Worker(Gossiping):
 
     @traits(Trait.RESULT | Trait.WAITS_FOR_GROUP)
     def invitation(self, steps: int) -> Generator[simpy.Event, Any, Invited]:
-        """Sit out until the server invites this worker, and return the invitation. Use `yield from`.
+        """Wait until the server selects this worker for a round, and return the invitation. Use `yield from`.
 
-        The invitation has the server's `vectors`, and a method `reply(*vectors)` that sends the worker's update. See
-        `Server.invite`. If the round times out before the reply, the invitation `is_closed`. The worker then finishes
-        the step that is under way, and skips its other steps of that round. For each skipped step,
-        `w.compute_gradient` returns a zero vector. If a step with a zero gradient would still change x, iterate over
-        the invitation's `steps(count)`, which ends when the round closes.
+        The invitation's attribute `vectors` holds what the server passed to `Server.invite`. To send the worker's
+        update, call the invitation's method `reply(*vectors)`.
+
+        If the round times out first, the attribute `is_closed` becomes true. The worker then finishes the step that is
+        under way, and skips its other steps of that round. For each skipped step, `w.compute_gradient` returns a zero
+        vector. A zero gradient can still change x, for example through momentum or a correction term. To avoid that,
+        write your loop as `for _ in invitation.steps(count)`, which ends when the round closes.
 
         Args:
-            steps: The number of local steps in a round. The learning-rate schedule continues as if the worker had taken
-                this many steps in every earlier round.
+            steps: The number of local steps in a round. The learning-rate schedule advances by this number for every
+                round, including rounds for which the worker was not selected.
         """
         if not self.peers.servers:
             raise AlgorithmError("`w.invitation` needs a server: set `servers = 1` in the algorithm's class")
@@ -322,18 +334,20 @@ class Worker(Gossiping):
         members: Sequence[int] | None = None,
         overlap: Overlap | None = None,
     ) -> Averaging:
-        """Return the all-reduce of a group of workers. All members get the same `Averaging` object.
+        """Return an `Averaging` object, through which several workers all-reduce rows. All members get the same object.
 
-        In each round, call `enter` on this object, and then yield the event that `arrive` returns.
+        This is the low-level form of `group`. In each round, first call the object's method `enter`. To contribute a
+        row, call its method `arrive`, and yield the resulting event.
 
         Args:
             collective: The collective algorithm, which determines the duration.
             backup: The number of slowest members that are not waited for.
             reduction_s_per_byte: The time that the summation takes per byte.
-            timeout_s: A round closes at most this long after its first arrival. With None, it waits for all members.
+            timeout_s: The maximum time from a round's first contribution until the round closes. With None, a round
+                waits for all members.
             members: The indices of the participating workers. Defaults to all workers.
-            overlap: How the all-reduce overlaps with the preceding gradient. If given, call `computes` on the result
-                when that gradient starts.
+            overlap: The buckets in which the all-reduce overlaps with a backward pass. If you use this option, call the
+                returned object's method `computes` whenever a gradient starts.
         """
         return self.allreduces.among(
             tuple(range(self.workers)) if members is None else tuple(members),
@@ -347,12 +361,13 @@ class Worker(Gossiping):
     def partial_allreduce(self, collective: Collective, majority: bool, size_bytes: int | None = None) -> PartialMean:
         """Return an all-reduce that does not wait for all workers. All workers get the same object.
 
-        Contribute a gradient with `yield group.bring(w, gradient)`. At the end of each round, every worker takes a step
-        with the sum of the contributed gradients divided by M.
+        If the returned object is `group`, contribute a gradient with `yield group.bring(w, gradient)`. At the end of
+        each round, every worker takes a step with the sum of the contributed gradients divided by M.
 
         Args:
             collective: The collective algorithm, which determines the duration.
-            majority: Whether a random worker starts each round; otherwise the first to arrive does.
+            majority: If true, a round starts when a randomly chosen worker contributes. If false, it starts at the
+                first contribution.
             size_bytes: The transmitted size of a row. Defaults to that of a full parameter vector.
         """
         return self.allreduces.partial(collective, majority, size_bytes)
@@ -367,7 +382,8 @@ class Worker(Gossiping):
             lead: Workers more than this many rounds behind the caller are not assigned to a group. With None, there is
                 no limit.
             collective: The collective algorithm, which determines the duration of the group's average.
-            timeout_s: A round closes at most this long after its first arrival. With None, it waits for all members.
+            timeout_s: The maximum time from a round's first contribution until the round closes. With None, a round
+                waits for all members.
 
         Returns:
             An event whose value is the all-reduce of the group. The worker stays in the group until it calls
@@ -381,7 +397,7 @@ class Worker(Gossiping):
         self.allreduces.groups.leave(self)
 
     def checkpoint(self, *vectors: Vector) -> Iterable[Any]:
-        """Mark the point between two rounds at which the scenario's `restart` saves and loads. Use `yield from`.
+        """Allow gossim to save or load a checkpoint here, if the scenario has `restart`. Use `yield from`.
 
         A checkpoint holds x, and the state of all optimizers and compressors. It also holds the given `vectors`. The
         call returns these vectors as a tuple. After a restart, it returns their saved values instead.

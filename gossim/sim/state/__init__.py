@@ -1,4 +1,4 @@
-"""The state that all nodes of one simulation share: the context, step counters, costs and probe statistics.
+"""The state that all nodes of one simulation share, such as settings, step counters and costs.
 
 `protocols` defines the interfaces through which collectives and nodes refer to each other and to the algorithm.
 """

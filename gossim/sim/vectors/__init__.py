@@ -1,4 +1,4 @@
-"""Vectors and scalars: immutable values that let an algorithm's code follow the equations of a paper.
+"""Vectors and scalars: immutable values with arithmetic operators, so that an algorithm reads like its equations.
 
 They hold no numbers. Arithmetic appends operations on rows to the program, which the numeric plane executes later.
 

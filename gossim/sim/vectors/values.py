@@ -136,8 +136,9 @@ class Value:
         from the global random generators, which are seeded. It must not keep state between calls.
 
         Args:
-            function: Takes a tensor `(dim,)` for each vector, a tensor `()` for each scalar, and numbers as they are.
-                It returns a tensor of the shape of its first argument.
+            function: The function to apply. It receives each vector as a tensor of shape `(dim,)`, each scalar as a
+                zero-dimensional tensor, and Python numbers unchanged. It must return a tensor with the shape of its
+                first argument.
             *others: Further arguments.
         """
         lease = _map(function, (self, *others), reduces=isinstance(self, Scalar))
@@ -208,12 +209,12 @@ class Value:
 
 
 class Vector(Value):
-    """An immutable vector with the size of the parameters.
+    """An immutable vector with one element for each parameter of the model.
 
     `+`, `-`, `*`, `/` and `**` are elementwise, with vectors, scalars and Python numbers.
 
     Attributes:
-        size_bytes: Its size on the network if it is compressed, otherwise None.
+        size_bytes: The vector's size on the network if it is compressed, and otherwise None.
     """
 
     __slots__ = ("__weakref__", "is_inlined", "size_bytes", "terms")
@@ -348,7 +349,7 @@ class Vector(Value):
 
 
 class Scalar(Value):
-    """A number that depends on vectors, such as a norm.
+    """A lazily computed number, such as the norm of a vector.
 
     It supports the same arithmetic as a vector, and can be a coefficient of one. To compare it, read it with
     `yield from w.read(scalar)`.

@@ -1,1 +1,1 @@
-"""Read the options and files of `gossim advise`, and record how they were understood."""
+"""Read the options and files of `gossim advise`, and record how gossim interpreted them."""
