@@ -455,7 +455,7 @@ SHARES = (
         "slow",
         "bool",
         "",
-        ("whether the worker's steps took at least 1.5 times as long as those of the fastest worker"),
+        ("whether the worker was significantly slower than the fastest worker, by a factor of at least 1.5"),
     ),
 )
 

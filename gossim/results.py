@@ -71,8 +71,9 @@ class Results(RunData):
     def values(self, arm: str | None = None, seed: int | None = None) -> np.ndarray:
         """Return every worker's parameters x at every probe.
 
-        For a small model, the parameters are recorded by default. Otherwise, set `probe.values: true`. The result
-        includes workers that are down or faulty. You can recognize them by an empty `distance` in the table `workers`.
+        The parameters are recorded by default if they take at most a few megabytes in total. Otherwise, set
+        `probe.values: true`. The result includes workers that are down or faulty. You can recognize them by an empty
+        `distance` in the table `workers`.
 
         Args:
             arm: The name of the arm. It may be omitted if there is only one.
@@ -185,11 +186,11 @@ class Results(RunData):
 
         Returns:
             One row per arm, with the best median first. The column `measure` names what was compared, and `median` is
-            its median. `seeds` counts the finished seeds, and `reached` counts those that reached the target. For
-            times, `estimate` is the arm's median divided by the reference's median. For losses, it is the difference of
-            the medians. Its confidence interval runs from `low` to `high`. The `outcome` is `better`, `worse`,
-            `unresolved` (not significant) or `reference`. If the run has too few seeds for a test, `seeds_needed` gives
-            the minimum. `diagnosis` summarizes any problems of the arm.
+            its median. `seeds` counts the finished seeds, and `reached` counts those that have a finite value of the
+            measure. For times, `estimate` is the arm's median divided by the reference's median. For losses, it is the
+            difference of the medians. Its confidence interval runs from `low` to `high`. The `outcome` is `better`,
+            `worse`, `unresolved` (not significant) or `reference`. If the run has too few seeds for a test,
+            `seeds_needed` gives the minimum. `diagnosis` summarizes any problems of the arm.
 
         Raises:
             InputError: If there is no such arm.
@@ -211,9 +212,10 @@ class Results(RunData):
 
         Returns:
             One row per other arm. `speedup` is the ratio of the median times, and equals `throughput_ratio` divided
-            by `samples_ratio`. If one arm missed the target in most seeds, the speedup is only a bound, in `at_least`
-            or `at_most`. `unit` is `samples`, or `steps` if samples cannot be counted. All numbers are NaN if one arm
-            learned nothing or collapsed.
+            by `samples_ratio`. If one arm missed the target in at least half of the seeds, the row has only
+            `throughput_ratio` and a bound on the speedup. That bound is in `at_least` or `at_most`. `unit` is
+            `samples`, or `steps` if samples cannot be counted. All numbers are NaN if one arm learned nothing or
+            collapsed.
 
         Raises:
             InputError: If there is no such arm.

@@ -234,8 +234,8 @@ class Sign(Compression):
 class Quantize(Compression):
     """Quantize each coordinate to `bits` bits with unbiased stochastic rounding.
 
-    The vector is cut into chunks, each of which has its own scale. Let m be the largest magnitude in a chunk, and let s
-    = 2^(bits − 1) − 1. Each coordinate is rounded to a multiple of m/s. Each chunk is sent with its m.
+    The vector is cut into chunks, each of which has its own scale. Let m be the largest magnitude in a chunk, and let
+    s = 2^(bits − 1) − 1. Each coordinate is rounded to a multiple of m/s. Each chunk is sent with its m.
 
     Attributes:
         bits: The number of bits per coordinate, including the sign.

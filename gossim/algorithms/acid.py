@@ -30,7 +30,8 @@ class ACiD(Algorithm):
 
     Each worker holds parameters x and an auxiliary vector x̃, which are initially equal. The two vectors move towards
     each other continuously, at a rate η (which here is not the learning rate). gossim applies this movement whenever
-    the worker has an event. Let s be the time since the previous event, measured in mean gradient times:
+    the worker has an event. Let s be the time since the previous event, divided by this worker's mean time per
+    gradient:
 
         (x, x̃) ← exp(s [[−η, η], [η, −η]]) (x, x̃)
 
@@ -57,8 +58,8 @@ class ACiD(Algorithm):
 
     Attributes:
         exchanges_per_gradient: The mean number of exchanges that a worker initiates per gradient.
-        eta: The rate η at which x and x̃ move towards each other. Its unit of time is the mean duration of a gradient.
-            0 disables the acceleration. By default, it is 1/(2√(χ₁χ₂)), which follows from the graph.
+        eta: The rate η at which x and x̃ move towards each other. The unit of time is the worker's mean time per
+            gradient. 0 disables the acceleration. By default, it is 1/(2√(χ₁χ₂)), which follows from the graph.
     """
 
     family = "gossip"

@@ -26,9 +26,9 @@ class ADPSGD(Algorithm):
     worker i. This rule ensures that two workers average only once if they send each other requests at the same time.
 
     If the reply takes longer than `timeout_s`, the worker continues training, and applies the reply later. The worker
-    sends no further request until the reply has arrived, or until the request or the reply is lost. With `local_steps:
-    H`, a worker sends a request in every H-th step, but replies at any time. If the workers start from different
-    parameters, they do not average during their first step.
+    sends no further request until the reply has arrived, or until the request or the reply is lost. With
+    `local_steps: H`, a worker sends a request in every H-th step, but replies at any time. If the workers start from
+    different parameters, a worker sends no request during its first step.
 
     Invariant: averaging preserves the mean of all x_m, including messages in flight. If a reply is lost, only the
     neighbour is updated.

@@ -40,8 +40,8 @@ class DeMo(Algorithm):
     largest divisor of the matrix's height that does not exceed `chunk`. Its width is chosen in the same way.
 
     The update consists of signs, so use a small learning rate, as you would for Adam. `timeout_s` and `stop` work as in
-    `allreduce`. A late worker leaves its momentum e unchanged, and a worker that recovers from a failure starts with e
-    = 0.
+    `allreduce`. A late worker leaves its momentum e unchanged, and a worker that recovers from a failure starts with
+    e = 0.
 
     Invariant: all x_m are equal. With `chunk: 1`, `sign: false` and a constant learning rate, DeMo sends every
     coordinate, and equals `allreduce`. The exception is a gradient entry that is exactly zero, which counts as not

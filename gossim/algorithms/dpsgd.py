@@ -44,9 +44,9 @@ class DPSGD(Algorithm):
     x_m changes.
 
     `aggregate` replaces Σ_j W_ij x_j by a rule that resists faulty workers. `median` and `trimmed_mean` are taken in
-    each coordinate over the worker and its neighbours, and ignore W. `clipping` computes x_i + Σ_j W_ij clip(x_j −
-    x_i), where clip limits the norm of a vector. With adapt then combine, this is ClippedGossip (He, Karimireddy, Jaggi
-    2022, arXiv:2202.01545).
+    each coordinate over the worker and its neighbours, and ignore W. `clipping` computes x_i + Σ_j W_ij
+    clip(x_j − x_i), where clip limits the norm of a vector. With adapt then combine, this is ClippedGossip (He,
+    Karimireddy, Jaggi 2022, arXiv:2202.01545).
 
     Invariant: averaging preserves the mean of all x_m, because W is doubly stochastic. Clipping also preserves the mean
     if W is symmetric, but `median` and `trimmed_mean` do not. With one worker, this is plain SGD.

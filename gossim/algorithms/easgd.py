@@ -25,9 +25,9 @@ class EASGD(Algorithm):
     `order: move_first`, a worker takes τ steps x_m ← x_m − η ∇L^m(x_m), applies the elastic update, and only then
     evaluates the next gradient.
 
-    The worker sends x_m and waits. The server replies with the old x̃, and then updates its own copy. With `order:
-    published`, this exchange also happens before the first step, when all parameters are equal. Losses are evaluated at
-    the server's x̃.
+    The worker sends x_m and waits. The server replies with the old x̃, and then updates its own copy. With
+    `order: published`, this exchange also happens before the first step, when all parameters are equal. Losses are
+    evaluated at the server's x̃.
 
     Invariant: communication preserves x̃ + Σ x_m, including messages in flight, because the elastic force is symmetric.
     If a reply is lost or arrives after `timeout_s`, only the server is updated.

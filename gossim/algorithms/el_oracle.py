@@ -20,9 +20,9 @@ class ELOracle(Algorithm):
         send x_i to the s neighbours
         x_i ← (x_i + Σ_j x_j)/(s + 1)
 
-    Here s = `degree`. The scenario's `topology` is ignored. The algorithm equals `dpsgd` with `order:
-    adapt_then_combine` on the topology `redrawn_regular`. Agreeing on the graph takes no time. With `local_steps: H`,
-    workers send and average after every H-th step.
+    Here s = `degree`. The scenario's `topology` is ignored. The algorithm equals `dpsgd` with
+    `order: adapt_then_combine` on the topology `redrawn_regular`. Agreeing on the graph takes no time. With
+    `local_steps: H`, workers send and average after every H-th step.
 
     Invariant: averaging preserves the mean of all x_m, unlike in `epidemic`. With one worker, this is plain SGD.
     Cost per step: s parameter vectors sent, and s received.

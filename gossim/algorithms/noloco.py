@@ -23,11 +23,11 @@ class NoLoCo(Algorithm):
         δ_i ← α δ_i + β mean(Δ) + γ (mean(φ) − φ_i)
         φ_i ← φ_i + δ_i;  θ_i ← φ_i
 
-    Pairs are redrawn in every round; if M is odd, one worker has no partner. With `timeout_s`, a failed partner is
-    skipped. `topology` is ignored.
+    Pairs are redrawn in every round; if M is odd, one worker has no partner. The key `group_size` allows larger groups
+    than pairs. With `timeout_s`, a failed partner is skipped. `topology` is ignored.
 
-    Invariant: `group_size` allows larger groups than pairs. With one group of all workers and γ = 0, NoLoCo equals
-    `diloco` with outer learning rate β and momentum α.
+    Invariant: with one group of all workers and γ = 0, NoLoCo equals `diloco` with outer learning rate β and momentum
+    α.
     Cost: two parameter vectors to each partner every H steps. A worker waits only for its partners.
     Evidence: official code read. gensyn-ai/noloco (a1b4a42) has the same outer step. The defaults H = 50, α = 0.5 and
     β = γ = 0.7 are those of its configuration `c4_noloco_mean_100m_8`.

@@ -24,7 +24,7 @@ class Shatter(Algorithm):
 
         algorithm: {name: shatter, virtual_nodes: 2, degree: 2}
 
-    Use it to study the cost of a privacy scheme that sends fragments instead of whole models. Gossim does not measure
+    Use it to study the cost of a privacy scheme that sends fragments instead of whole models. gossim does not measure
     privacy.
 
     Each fragment is sent by a separate identity of the worker, called a virtual node. The key `virtual_nodes` sets
@@ -32,7 +32,7 @@ class Shatter(Algorithm):
 
         x_i ← x_i − η ∇L^i(x_i)
         each virtual node sends its fragment to its neighbours
-        worker i averages each fragment with the other workers' versions of it that its virtual nodes received
+        worker i averages each fragment with all versions of that fragment that its virtual nodes received
 
     `topology` is ignored. With `local_steps: H`, workers send and average after every H-th step.
 

@@ -25,8 +25,8 @@ class SSP(Algorithm):
     Use it to interpolate between synchronous and asynchronous SGD by varying `staleness`. It needs a server, and
     tolerates no lost message.
 
-    The update is that of `downpour`, but the server can hold back its reply. Let s = `staleness`. When a worker sends
-    its n-th gradient, it gets no reply until every worker has sent at least n − s gradients.
+    The update is that of `downpour`, but the server can hold back its reply. Let k = `staleness`. When a worker sends
+    its n-th gradient, it gets no reply until every worker has sent at least n − k gradients.
 
     - `staleness: 0` is synchronous. With a `gradient_scale` of 1/M and plain SGD, it takes the same steps as
       `allreduce`.

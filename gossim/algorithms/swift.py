@@ -31,9 +31,9 @@ class SWIFT(Algorithm):
         x_i ← W_ii x_i + Σ_j W_ij x̂_j − η g
 
     The sum runs over the neighbours, and x̂_j is the newest copy that has arrived from neighbour j. Until the first
-    copy arrives, worker i uses its own starting parameters in its place. The stale copy x̂_j of a slow or failed
-    neighbour keeps its weight W_ij in the average, which slows the other workers' progress. With `local_steps: H`,
-    workers send and average in every H-th step.
+    copy arrives, worker i substitutes its own parameters, as they were at the start or after its last recovery. The
+    stale copy x̂_j of a slow or failed neighbour keeps its weight W_ij in the average, which slows the other workers'
+    progress. With `local_steps: H`, workers send and average in every H-th step.
 
     By default, a worker sends x_i after computing the gradient, as in the official code. With `order: send_first`, it
     sends x_i before computing the gradient, so its neighbours receive x_i one step earlier. The two orders give

@@ -109,7 +109,8 @@ def staleness(exchanges: pd.DataFrame, by: Sequence[str] = ("arm", "seed", "rece
 
     Args:
         exchanges: The `exchanges` table of a run.
-        by: The columns to group by. If the table has no receivers, all rows of a sender form one group.
+        by: The columns to group by. In a large cluster, the column `receiver` is empty, so all receivers form one
+            group.
 
     Returns:
         One row per group, indexed by `by`, with the number of `merged` messages and their mean staleness in steps

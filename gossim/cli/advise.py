@@ -111,7 +111,11 @@ def advise_command(
     what_if: Annotated[list[str], _option("KEY=VALUE", "Also evaluate this change; *= multiplies.")] = [],  # noqa: B006
     seeds: Annotated[
         int | None,
-        _option("N", "Number of seeds for the final runs  [default: 10, or fewer if results barely vary]", min=3),
+        _option(
+            "N",
+            ("Number of seeds for the final runs  [default: 10; fewer if the cluster is large or not random]"),
+            min=3,
+        ),
     ] = None,
     minutes: Annotated[
         float, _option("N", "Time budget. If training would take longer, report timing only.", min=0)

@@ -91,8 +91,8 @@ class Overlapping(WithCollective):
 
     `buckets` is the number of buckets (an integer) or their size in bytes (a float). The value `ddp` imitates
     DistributedDataParallel, which fills buckets with whole tensors, starting from the last layer. The first bucket
-    closes at 1 MiB, and the others at 25 MiB. If gossim does not know the tensors' shapes, the buckets have exactly
-    these sizes.
+    closes at 1 MiB, and the others at 25 MiB. Without a model, or if you set `network.message_bytes`, the buckets have
+    exactly these sizes.
 
     A bucket's all-reduce starts when all workers have computed that bucket, and the previous all-reduce has finished.
     The collective `gloo` runs two all-reduces at a time. The backward pass is the last `backward_share` of the compute

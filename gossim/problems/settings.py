@@ -93,8 +93,9 @@ class ProblemSettings(Frozen):
         sampling: How a worker draws minibatches from its local data. `with_replacement` samples uniformly. `shuffled`
             uses each sample once per epoch, in random order. If your data are a `DataLoader`, the default is
             `shuffled`.
-        reshuffle_every: The number of minibatches in a worker's epoch, for `sampling: shuffled`. Set it to
-            `len(loader)` to end each epoch as a `DataLoader` does. The last minibatch of an epoch may then be smaller.
+        reshuffle_every: With `sampling: shuffled`, a worker shuffles its data again after this many minibatches. To end
+            each epoch as a `DataLoader` does, give the number of minibatches in one worker's data. The last minibatch
+            of an epoch may then be smaller.
         weighting: How the workers' losses are weighted in the global objective. With `equal`, every worker has the same
             weight. With `samples`, the weights are proportional to the sizes of the workers' data sets, so every sample
             counts equally. With `batches`, they are proportional to the workers' batch sizes.

@@ -149,9 +149,10 @@ PAIRWISE = Published(
         "exchange, and is contacted once on average. The factor is then 1/(2√e). Both formulas assume infinitely "
         "many workers. For the 1,000 workers of `random_times`, a separate NumPy simulation gives 0.366 (the mean of "
         "150 runs).",
-        "The arm `peersim` differs from `cycles` in that each worker knows only 20 peers. The tutorial simulates "
-        "50,000 workers, and gossim simulates 2,000. We computed PeerSim's factor from the tutorial's variances "
-        "after cycle 1 (249.41) and after cycle 10 (0.0078070).",
+        "The arm `peersim` uses the algorithm of `cycles`, but each worker knows only 20 peers. Its initial values "
+        "are evenly spaced from 1 to 100. The tutorial simulates 50,000 workers, and gossim simulates 2,000. We "
+        "computed PeerSim's factor from the tutorial's variances after cycle 1 (249.41) and after cycle 10 "
+        "(0.0078070).",
         "In `cycles` and `peersim`, the workers start their exchanges one after the other, in a new order in each "
         "cycle. No built-in algorithm does this, so these two arms use a custom algorithm.",
     ),
@@ -250,8 +251,8 @@ FASTEST_WEIGHTS = Published(
         }.items()
     ),
     (
-        "The source computes the factor from the second largest eigenvalue of the mixing matrix. gossim measures the "
-        "factor in a simulated run.",
+        "The source computes the factor from the eigenvalue of the mixing matrix with the second largest magnitude. "
+        "gossim measures the factor in a simulated run.",
         "gossim does not optimize weights. The weights of the arms `fastest` and `fastest_nonnegative` were computed "
         "with SciPy, by minimizing the source's objective.",
         "There are two definitions of Metropolis–Hastings weights. The source uses the one that gossim calls "

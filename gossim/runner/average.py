@@ -50,7 +50,7 @@ def average(
     A round is one simulated second, in which every worker takes one step. Messages arrive without delay, and the values
     are recorded after each round. With `dpsgd`, round t therefore ends with Wᵗx⁰. In an asynchronous algorithm such as
     `gosgd_push`, nobody waits. A message that arrives after its receiver's step is merged in the next round. A custom
-    algorithm may take no steps at all, and only call `w.gossip` or `w.all_mean`. Each such call then takes one round.
+    algorithm may take no steps at all, and only call `w.gossip` or `w.all_mean`. Each message then takes one round.
 
     If messages can be lost or workers can fail, some algorithms need a timeout. This function then sets a timeout of
     one round, and warns. A worker that waits for a missing message loses that round, so it averages fewer than `rounds`
@@ -66,8 +66,9 @@ def average(
             the mixing matrix W in x ← Wx. Undirected graphs get Metropolis–Hastings weights. A list of mixing matrices
             is used in turn, one in each round.
         rounds: The number of rounds.
-        algorithm: A name, an `algorithm` section, or a subclass or an instance of `Algorithm`. If you give only a name,
-            the algorithm communicates in every round: its probability of sending, or its period, is set to 1.
+        algorithm: A name, an `algorithm` section, or a subclass or an instance of `Algorithm`. Some algorithms require
+            a `push_probability`, `pull_probability` or `period`. If you give only a name, that key is set to 1, so the
+            algorithm communicates in every round.
         **sections: Further keys of the scenario, such as `seed=1` or `network={"loss": 0.2}`. With other compute times
             or latencies, `rounds` is the duration in seconds.
 

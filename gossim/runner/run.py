@@ -94,7 +94,7 @@ def run(
         cluster: Where to run instead of on local processes: `auto`, the address of a Ray cluster, or a custom
             `Cluster`.
         figures: Whether to write figures to `out`.
-        quiet: Whether to suppress all warnings and progress messages.
+        quiet: Whether to suppress progress messages, and the warnings about the scenario and its results.
         real: Whether to run each worker as a separate process, in real time, instead of simulating it. A script needs
             the same guard as for `jobs`.
         verify: Whether to replay a real run and check that the parameters match.

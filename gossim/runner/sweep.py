@@ -71,8 +71,8 @@ def sweep(
         over: The values to try for each dotted key. Replaces the scenario's `sweep:`.
         out: The sweep directory to write. If None, nothing is kept.
         jobs: The number of processes. With None, gossim starts one process per core, or one per GPU if the sweep uses
-            GPUs. A short sweep gets a single process. With several processes, a script must call gossim under `if
-            __name__ == "__main__":`.
+            GPUs. A short sweep on GPUs gets a single process. With several processes, a script must call gossim under
+            `if __name__ == "__main__":`.
         force: Whether to run all points again.
         progress: An object with the methods of `gossim.runner.progress.SweepProgress`, called during the sweep.
         limits: Whether to reject points that need more memory than this machine has, or more than about 10¹⁰ events.

@@ -79,7 +79,7 @@ class Scenario(Compared):
 
     @property
     def shown_title(self) -> str:
-        """The title for figures and tables, followed by a list of the overridden settings."""
+        """The title for figures and tables, followed by the overrides that change what is simulated."""
         return self._edits.title(self.title)
 
     @property

@@ -58,8 +58,8 @@ class Shared(Settings):
         repeats: The number of seeds: `seed`, `seed + 1`, and so on. All arms use the same seeds.
         target: The loss or accuracy to reach, such as `{test_accuracy: 0.9}`. Arms are compared by the time that they
             take to reach this value. Without a target, they are compared by their final loss.
-        unused: What happens if a rule for stragglers or faults affects no worker, for example because its index is too
-            large. `refuse` raises an error, and `warn` prints a warning.
+        unused: What happens if a setting or a file refers to a worker that does not exist, or if a rule selects no
+            worker. `refuse` raises an error, and `warn` prints a warning.
     """
 
     extra_keys = ("arms", "sweep")

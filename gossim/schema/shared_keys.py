@@ -17,8 +17,9 @@ SHARED_KEYS = {
         "`by_samples` draws them with replacement, in proportion to the size of their data."
     ),
     "compression": (
-        "How the workers compress the vectors that they send. `gossim list compressions` shows the choices. If the "
-        "algorithm sends parameters, rather than gradients or updates, only `none` and `quantize` are allowed."
+        "How the workers compress the vectors that they send. `gossim list compressions` shows the choices. Some "
+        "algorithms would have to compress their parameters, instead of gradients or updates. These algorithms "
+        "accept only `none` and `quantize`."
     ),
     "error_feedback": (
         "A worker multiplies its compression error by this factor, and adds the result to the next vector that it "

@@ -91,9 +91,9 @@ class ProbeSettings(Frozen):
 
     Attributes:
         every_s: The interval between probes, in simulated seconds. The default interval gives about 50 probes, or more
-            if waiting prolongs the run. With `until.target`, the default is the duration of one step. A large problem
-            (over 10,000 samples or a million parameters) instead gets 10 to 128 probes. All runs that are compared with
-            each other get the same default.
+            if waiting prolongs the run. With `until.target`, the default is the duration of one step. A large problem,
+            such as a CNN on 50,000 images, instead gets 10 to 128 probes. All runs that are compared with each other
+            get the same default.
         thin_after: The number of probes after which probes become sparser. From then on, the interval doubles each time
             that the simulated time doubles. This thinning is on by default for large problems and with `until.target`,
             unless you set `every_s`.
@@ -116,7 +116,7 @@ class ProbeSettings(Frozen):
             be fixed and symmetric.
         running_average: Whether to also score a running average of the mean model: true, or `{half_life_s: ...}`.
         values: Whether each probe stores the parameters of every worker. `Results.values` returns them. By default,
-            they are stored only if they take at most a few megabytes.
+            they are stored if the model has at most 10 parameters, or if they take at most 4 MB in total.
         measures: Your own functions of the workers' parameters, each of which adds a column to the results. Write
             `{column: package.module:function}`, or give a list of functions.
     """

@@ -24,8 +24,8 @@ from .places import PlaceLatency
 class LatencyMatrix(FromFile):
     """A matrix of one-way latencies in a CSV file, with a row for each sender and a column for each receiver.
 
-    The diagonal is ignored. If the matrix is larger than the number of workers, the first rows and columns are used.
-    Instead of a matrix, the file may hold the output of ping for your links.
+    The diagonal is ignored. If one arm has fewer workers than the others, it uses the first rows and columns. Instead
+    of a matrix, the file may hold the output of ping for your links.
 
     Attributes:
         matrix: The path of the file, which holds either a matrix or the output of ping.
@@ -82,7 +82,8 @@ def missing_rows(matrix: Matrix, workers: int) -> str | None:
 class Regions(Frozen):
     """Workers grouped into regions, with the latency `within_s` inside a region and `between_s` between regions.
 
-    Every worker must be in exactly one region. Indices beyond an arm's number of workers are ignored.
+    Every worker must be in exactly one region. If one arm has fewer workers than the others, it ignores the extra
+    indices.
 
     Attributes:
         within_s: The one-way latency between two workers of the same region, in seconds.

@@ -48,9 +48,9 @@ class BandwidthMatrix(FromFile):
     """A matrix of bandwidths in a CSV file, with a row for each sender and a column for each receiver.
 
     The diagonal is ignored. If the latencies also come from a matrix, gossim matches the two matrices by the machine
-    names in their headers. The latency matrix determines the order of the workers. If the matrix is larger than the
-    number of workers, the first rows and columns are used. Instead of a matrix, the file may hold the output of iperf3
-    for your links.
+    names in their headers. The latency matrix determines the order of the workers. If one arm has fewer workers than
+    the others, it uses the first rows and columns. Instead of a matrix, the file may hold the output of iperf3 for your
+    links.
 
     Attributes:
         matrix: The path of the file, which holds either a matrix or the output of iperf3.

@@ -29,8 +29,8 @@ if TYPE_CHECKING:
 class EdgeList(MaybeDirected, FromFile):
     """Any graph: a `file` with one link `i,j` per line, a GraphML or GML file, or inline `edges`.
 
-    A link that is listed twice counts once, and a link from a worker to itself is ignored. If the graph has more nodes
-    than there are workers, gossim uses only the first nodes. These must still form a connected graph.
+    A link that is listed twice counts once, and a link from a worker to itself is ignored. If one arm has fewer workers
+    than the others, it uses only the first nodes. These must still form a connected graph.
 
     With `weighted: true`, the line `i,j,w` means that worker j gives the weight w to the parameters of worker i, so
     W_ji = w. In an undirected graph, the same weight applies in both directions. The entry `i,i,w` sets W_ii; by

@@ -38,8 +38,8 @@ def advise(
         *files: Logs of step times, profiler traces, the output of ping, iperf3, nccl-tests or `gossim.measure`, and at
             most one scenario, in any form that `gossim.run` accepts.
         what_if: Changes to evaluate too, by dotted key. If a key ends in `*`, its value is a factor.
-        seeds: The number of seeds of the final runs, at least 3. The default is 10, or fewer if the results barely
-            vary.
+        seeds: The number of seeds of the final runs, at least 3. The default is 10. Runs without training may use fewer
+            if the cluster is large or has no randomness.
         minutes: The time budget. If training would take longer, only times are simulated.
         out: The output directory; by default a temporary one, which lasts as long as the answer.
         jobs: The number of processes, as in `gossim.run`.

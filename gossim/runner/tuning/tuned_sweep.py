@@ -56,7 +56,10 @@ class TunedSweep:
         return group_messages(found, len(self.points))
 
     def table(self, y: str | None = None, x: str = "time") -> pd.DataFrame:
-        """Return the results with a row for each arm and a column for each point."""
+        """Return the results with a row for each arm and a column for each point.
+
+        The cells hold medians of the resources needed to reach the target, or means of final values.
+        """
         return self.result_table(View(y, x)).frame()
 
     def hyperparameters(self) -> pd.DataFrame:

@@ -194,8 +194,8 @@ class WithGradients(WithLocalSteps):
         """Return the mean loss on the worker's data, evaluated in the same way as in a probe.
 
         Evaluating the loss takes simulated time: a third as much as computing a gradient on the same samples. The call
-        itself returns at once. The worker spends this time when it next reads a value, computes a gradient or sends a
-        message. To wait explicitly, write `yield from w.loss(v)`.
+        returns at once, and the evaluation runs in the background. The worker's next gradient, message or call of
+        `read` waits until the evaluation has finished. To wait explicitly, write `yield from w.loss(v)`.
 
         Args:
             at: The point of evaluation. Defaults to the current parameters.

@@ -159,9 +159,10 @@ class Messaging(Mailbox):
             self.rounds.hear(message.sender, number)
 
     def accept(self, answer: Message | None) -> Any:
-        """Set x to the parameters that the server sent last.
+        """Load the server's parameters into x, without checking their version.
 
-        The call processes all messages in the mailbox in order of arrival, followed by the server's reply `answer`.
+        The call processes all messages in the mailbox in order of arrival, followed by the server's reply `answer`. The
+        last of these messages determines x.
 
         Returns:
             The `note` of the last message, or None if there was no message.

@@ -93,8 +93,8 @@ class Server(Mailbox):
             scale: A factor on the learning rate of this step.
             senders: The workers whose gradients went into this update. Each listed worker is credited with one step, so
                 do not list a gradient that an earlier update has already used. The workers must compute these gradients
-                with `counts=False`. If you omit `senders`, the schedule advances by the number of messages that the
-                server has received since its last step, up to M.
+                with `counts=False`. If you omit `senders`, the schedule treats each message that the server has
+                received as one gradient. It counts at most M messages per call.
         """
         lease = as_vector(gradient, "`server.step`", self.context.leases).lease()
         if senders is not None:

@@ -66,7 +66,7 @@ class Valued(Node):
 
     @property
     def output(self) -> Vector | None:
-        """The model to evaluate, or None to evaluate the mean of all workers.
+        """The model to evaluate. With None, probes evaluate the workers' mean, or the server's model if there is one.
 
         A run has only one output. If several nodes assign to it, the most recent assignment counts, even if that node
         later crashes.

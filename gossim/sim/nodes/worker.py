@@ -130,7 +130,8 @@ class Worker(Gossiping):
             value: A vector, a scalar or a number. If you pass a number, the result is a scalar.
             *more: Further values, which travel in the same all-reduce. The result is then a tuple.
             timeout_s: The time that the workers take to notice a failure. With None, they notice it at once.
-            collective: The collective algorithm. Defaults to a ring.
+            collective: The collective algorithm. The default is a ring, which performs an all-gather if the vector is
+                compressed.
             group: A group from `w.group`. With a group, pass a single vector as `value`, and omit `timeout_s` and
                 `collective`. The arguments below need a group.
             part: The coordinates to average. Pass a `Fragment` for a contiguous range, or the result of `random_part`.
@@ -194,8 +195,8 @@ class Worker(Gossiping):
                 must also pass the group to `compute_gradient` or `local_steps`.
             backward_share: The share of a gradient's compute time that the backward pass takes.
             reduction_s_per_byte: The time that the summation takes per byte.
-            compression: The compression of each member's vector. The all-reduce then becomes an all-gather, except with
-                `low_rank`.
+            compression: The compression of each member's vector. The collective must then be a ring, which all-gathers
+                the vectors. The compression `low_rank` is an exception, because its factors can be summed.
             error_feedback: As in `compressor`. If a member is late, its accumulated error stays unchanged.
             aggregate: A rule such as the median, which combines the vectors in place of the mean.
             weighted: Whether each vector is weighted by its worker's α. The result then replaces each member's x. Each
@@ -210,8 +211,8 @@ class Worker(Gossiping):
             brings_back: Whether a recovered worker receives the other workers' model and optimizer state. This
                 overrides the setting `parameters` of the fault. The recovered worker waits in this call until the
                 current round ends. gossim then applies that round's mean gradient for it.
-            clips_mean: Whether `optimizer.clip_norm` clips the mean gradient in `step`, instead of each worker's own
-                gradient.
+            clips_mean: Whether `optimizer.clip_norm` clips the vector that you pass to `step`, such as the mean
+                gradient. Otherwise, each gradient is clipped as soon as it is computed.
         """
         options = GroupOptions(
             collective or _ring(RingCollective, self.context.network.settings.has_jitter_or_loss),
