@@ -113,7 +113,7 @@ WORKERS = (
         needs_parameters=True,
     ),
     Column("busy_s", "float64", "s", "time spent computing gradients so far"),
-    Column("waiting_s", "float64", "s", "all other time so far, including downtime: busy_s + waiting_s = time_s"),
+    Column("waiting_s", "float64", "s", "time so far in which the worker was not computing, including downtime"),
 )
 
 TIMELINE = (
@@ -175,7 +175,7 @@ EXCHANGES = (
         "staleness_steps",
         "float64",
         "steps",
-        "mean age of a message when it was used, counted in the gradient steps of all workers together; empty if no "
+        "mean number of steps that the whole cluster took between sending a message and using it; empty if no "
         "message was used",
     ),
     Column(
@@ -262,7 +262,7 @@ MODES = (
         "eigenvalue",
         "float64",
         "",
-        ("eigenvalue of the mixing matrix; each round of averaging multiplies this component by it"),
+        ("eigenvalue of the mixing matrix for this eigenspace"),
     ),
     Column("multiplicity", "int64", "", "dimension of this eigenspace"),
     Column("variance", "float64", "parameters squared", "the part of consensus_variance that lies in this eigenspace"),
@@ -304,7 +304,10 @@ LOGS = (
         "value",
         "float64",
         "",
-        ("the logged value; empty if it depends on vectors, and the run used `--no-gradients` or `--real`"),
+        (
+            "the logged value. Runs with `--no-gradients` or `--real` leave it empty for quantities that need the "
+            "parameters, such as a norm"
+        ),
     ),
 )
 
@@ -420,7 +423,15 @@ GRADIENT_WEIGHTS = (
     Column(
         "used_s", "float64", "s", "simulated time at which the gradient first changed parameters; empty if it never did"
     ),
-    Column("eta_a", "float64", "", "the multiple of this gradient that was subtracted to obtain the final model"),
+    Column(
+        "eta_a",
+        "float64",
+        "",
+        (
+            "coefficient of this gradient: the final model is the initial model minus the sum of eta_a times each "
+            "gradient"
+        ),
+    ),
     Column(
         "a",
         "float64",
@@ -446,7 +457,8 @@ SHARES = (
         "share",
         "float64",
         "",
-        "this worker's fraction of the sum of `eta_a` over all gradients, computed as if the optimizer were plain SGD",
+        "sum of `eta_a` over this worker's gradients, normalized so that all shares add up to 1. It is computed for "
+        "plain SGD, regardless of the run's optimizer",
     ),
     Column(
         "fair_share", "float64", "", "weight of the worker's loss in the objective: 1/M, or as set by problem.weighting"

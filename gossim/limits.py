@@ -71,7 +71,7 @@ VALUES_BYTES = Limit(
 PAIRWISE_WORKERS = Limit(256, "workers", "`probe.pairwise`")
 SPECTRUM_WORKERS = Limit(1024, "workers", "`probe.modes`, `mixing: best_constant` and `gossim list --workers`")
 DRAWN_SHIFTS = Limit(10_000_000, "shifts", "`equi_static` and `equi_dyn`")
-LOCAL_PROCESSES = Limit(64, "processes", "`--real` on one machine that has fewer cores")
+LOCAL_PROCESSES = Limit(64, "processes", "`--real` with more local processes than cores")
 """Each has two threads, and three connections per peer."""
 
 OVERLAPPING_OUTAGES = Limit(10_000, "overlapping outages", "one down time of a worker")
@@ -90,7 +90,7 @@ LAB_REQUEST_BYTES = Limit(2**16, "bytes", "a request to the lab")
 DENSE_BYTES = Limit(4 * 10**9, "bytes", "a LIBSVM file or a sparse matrix as a dense array")
 SAMPLES_BYTES = Limit(2**34, "bytes", "a table of samples", "load it in a custom data set")
 SPLIT_SAMPLES = Limit(2**24, "samples", "a `Dataset` without a test split")
-EVALUATED_SAMPLES = Limit(2**24, "samples", "a split of a `Dataset` without `problem.evaluate`")
+EVALUATED_SAMPLES = Limit(2**24, "samples", "a `Dataset` that is evaluated in full")
 SAFETENSORS_HEADER = Limit(100_000_000, "bytes", "the header of a safetensors file")
 """The safetensors library has the same limit."""
 

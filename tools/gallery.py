@@ -123,15 +123,20 @@ class Entry:
         assert target is not None
         probes = results.probes
         start = probes.query("time_s == 0")[target.measure].mean()
-        baseline = self.baseline or f"the untrained model has {MEASURES[target.measure][1].format(start)}"
+        template = f"a {target.measure.replace('_', ' ')} of {MEASURES[target.measure][1]}"
+        baseline = self.baseline or f"The untrained model has {template.format(start)}."
+        goal = f"The target is {template.format(target.goal)}"
+        if target.hold_probes > 1:
+            goal += f" in {target.hold_probes} consecutive evaluations"
+
         arrivals = per_seed(results)[["arm", "seed", "time_to_target_s"]]
         at_target = arrivals.rename(columns={"time_to_target_s": "time_s"}).merge(probes)
         accuracies = at_target["test_accuracy"].dropna()
         if accuracies.empty or target.measure == "test_accuracy":
-            return f"Target: {target.words}; {baseline}."
+            return f"{goal}. {baseline}"
         if accuracies.median() < TRAINED_ACCURACY:
             sys.exit(f"{self.name}: the accuracy at the target is only {accuracies.median():.0%}")
-        return f"Target: {target.words}, where the accuracy is {accuracies.median():.0%}; {baseline}."
+        return f"{goal}. At that loss, the accuracy is {accuracies.median():.0%}. {baseline}"
 
     def picture(self, results: gossim.Results) -> str | None:
         """Write the entry's figure, if it has one, and return the Markdown that shows it."""

@@ -39,9 +39,9 @@ class AllReduce(Algorithm):
 
     A round lasts as long as its slowest gradient plus the collective. The following keys change the timing:
 
-    - `backup: k` closes a round when M − k gradients have arrived, and all workers apply their mean. The k late
-      gradients are discarded, and their workers apply the same mean. Ties between simultaneous arrivals are broken at
-      random.
+    - `backup: k` closes a round when M − k gradients have arrived. All workers then apply the mean of these gradients.
+      The k late gradients are discarded, and their workers apply the same mean. Ties between simultaneous arrivals are
+      broken at random.
     - `timeout_s` closes a round at most that long after its first gradient. A gradient that arrives exactly at the
       deadline is included. Without `timeout_s`, a round waits for failed workers, and the run stops if one has failed
       permanently.

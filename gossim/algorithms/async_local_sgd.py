@@ -56,8 +56,8 @@ class AsyncLocalSGD(Algorithm):
         delay: The number N of updates that the server receives between two changes of its momentum.
         server_rate: The learning rate η of the server.
         server_momentum: The momentum factor β of the server.
-        spread: The fraction c of the momentum that the server applies early, on each update between two changes of the
-            momentum. With 0, the server applies the momentum only on every N-th update.
+        spread: The constant c, which spreads the momentum step over the updates. With 0, the server takes the whole
+            momentum step on every N-th update. With 1/N, it takes an equal part on each update.
         local_steps_by_speed: Whether each worker's number of local steps is proportional to its speed, so that only the
             fastest takes H.
         grace_s: The time in seconds for which the server delays its replies after the first unanswered update, so that

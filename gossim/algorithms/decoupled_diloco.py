@@ -37,11 +37,11 @@ class DecoupledDiLoCo(Algorithm):
     Rounds are numbered globally, and round t merges fragment t mod P. A round begins when the server receives the first
     report for it. The server then announces the round to all workers.
 
-    Worker: in each round, take H/P steps and send a report to the server. If the announcement arrives before these
-    steps are done, report after the current step. The report contains the fragment's update Δ_m = θ̂ − θ_m, where θ̂ is
-    the worker's last copy of the server's parameters θ. It also contains the number n of steps since the worker
-    received that copy. If n = 0, send no report. After each step, apply the fragments of θ that have arrived: θ̂ ← θ
-    and θ_m ← (1 − α) θ + α θ_m, where α = `mix`.
+    Worker: in each round, take H/P steps and send a report to the server. A slower worker may receive the announcement
+    before it has finished these steps. It then cuts the round short, and reports after its current step. The report
+    contains the fragment's update Δ_m = θ̂ − θ_m, where θ̂ is the worker's last copy of the server's parameters θ. It
+    also contains the number n of steps since the worker received that copy. If n = 0, send no report. After each step,
+    apply the fragments of θ that have arrived: θ̂ ← θ and θ_m ← (1 − α) θ + α θ_m, where α = `mix`.
     Server: in each round, wait until `quorum` workers have reported, then wait for another `grace_s` or until all
     workers have reported. Give each worker's latest update the weight w = n b², where b is the worker's batch size.
     (The paper writes this as tokens²/steps.) Let unit(v) = v/‖v‖. With η = `outer_rate` and μ = `outer_momentum`,

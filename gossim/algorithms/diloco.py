@@ -43,9 +43,9 @@ class DiLoCo(Algorithm):
     rate 0.7 and Nesterov momentum 0.9. With an outer learning rate of 1 and no momentum, this is local SGD.
 
     All workers share θ and the outer optimizer's state; the inner optimizers' states are not sent. gossim averages θ_m
-    instead of θ − θ_m. The two forms are equivalent, except after a failure. A recovered worker may have an outdated θ,
-    and averaging θ_m pulls that worker back towards the others. With `problem.weighting: samples`, the mean is weighted
-    by the workers' sample counts.
+    instead of θ − θ_m. The two forms are equivalent, except after a failure. A recovered worker may have an outdated θ.
+    Averaging the parameters gradually corrects this error, whereas averaging the differences would preserve it. With
+    `problem.weighting: samples`, the mean is weighted by the workers' sample counts.
 
     With `compression`, each worker sends Q(θ − θ_m) to all others. To get SparseLoCo (arXiv:2508.15706), use the
     compression `top_k` with `error_feedback: 0.95`. gossim omits SparseLoCo's additional quantization.

@@ -26,8 +26,8 @@ class EagerSGD(Algorithm):
     workers then apply x ← x − η G, where G is this sum divided by M. The key `trigger` decides when a round starts:
 
     - `trigger: solo`: the first worker to finish its gradient starts the round.
-    - `trigger: majority`: a worker chosen at random for each round starts that round when it has finished its gradient.
-      On average, half of the workers have finished by then.
+    - `trigger: majority`: gossim picks a random worker for each round. The round starts when this worker has finished
+      its gradient. On average, half of the workers have finished by then.
 
     A worker that has finished its gradient waits until the round ends. A worker that is still computing also applies
     the step, and its stale gradient is included in the next round.

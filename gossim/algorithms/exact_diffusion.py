@@ -28,8 +28,8 @@ class ExactDiffusion(Algorithm):
     Source: Yuan, Ying, Zhao, Sayed 2019, arXiv:1702.05122, algorithm 1.
 
     Attributes:
-        local_steps: The number H of steps in each round. You can also give it in epochs, as in `2 epochs`. After each
-            step, 1/H of the correction x − ψ is added.
+        local_steps: The number H of steps in each round. You can also give it in epochs, as in `2 epochs`. The
+            correction from the equations is then spread evenly over the H steps.
         timeout_s: A timeout in seconds, which has no practical use here, because a timeout only detects failures and
             lost messages. Exact diffusion tolerates neither, even with a timeout.
     """

@@ -23,8 +23,8 @@ class EXTRA(Algorithm):
         x⁺⁺ = (I + W) x⁺ − ½(I + W) x − η (g⁺ − g)
 
     Here −ηg stands for the optimizer's step. W must be symmetric. The parameters are sent while the gradient is
-    computed. With H local steps, x is sent before the first step. The update differs from that of D-PSGD by a
-    correction term, and the worker adds 1/H of this term after each step.
+    computed. With H local steps, x is sent before the first step. EXTRA's correction, which is its difference from
+    D-PSGD, is then spread evenly over the H steps.
 
     Invariant: the mean x̄ changes only by the mean optimizer step. On a noise-free quadratic, the method converges to
     the exact optimum, unlike D-PSGD. With one worker, this is plain SGD.

@@ -31,11 +31,12 @@ class FedBuff(Algorithm):
 
     s(τ) = 1/√(1 + τ), or 1 with `staleness_weight: none`.
 
-    `clients_per_round` limits how many workers train at the same time. After each update, the server then sends its x
-    to a random idle worker, instead of replying to the worker that sent the update.
+    `clients_per_round` limits how many workers train at the same time. With this limit, a worker that has sent its
+    result becomes idle, and the server sends its x to a random idle worker.
 
-    Losses are evaluated at the server's x. With K = H = η_g = 1, plain SGD and no staleness weight, this is `downpour`.
-    A run with a single worker has no server, and is plain SGD.
+    Losses are evaluated at the server's x. FedBuff reduces to `downpour` if K, H and η_g are all 1, and there is no
+    staleness weight. This holds for plain SGD as the optimizer. A run with a single worker has no server, and is plain
+    SGD.
 
     Cost: one parameter vector in each direction every H steps, all through the server's link.
     Evidence: official code read. facebookresearch/FLSim (7311f2d), to which the paper's first author contributes, has

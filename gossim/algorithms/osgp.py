@@ -13,8 +13,7 @@ class OSGP(Algorithm):
         topology: one_peer_exponential
 
     Use it in place of `sgp` to hide the time of communication behind computation. On a dense graph, use a smaller
-    learning rate than for `sgp`. Most of the mixing weight is then in flight, and a worker with little weight takes
-    large steps.
+    learning rate than for `sgp`, because the overlap increases the effective learning rate (see below).
 
     As in `sgp`, each worker's parameters are a ratio, x_i = u_i/w_i. Messages carry parts of u_i and w_i together, so
     delays do not bias this ratio. The denominator is w_i = M α_i, and shrinks while weight is in flight. The effective

@@ -43,9 +43,9 @@ class RelaySGD(Algorithm):
     breadth-first search from worker 0. The topology's weights are ignored. If a worker fails, the tree falls into
     parts, and each part averages separately. With `local_steps: H`, workers send and average after every H-th step.
 
-    Invariant: every x_j has the same weight in worker i's average. If worker j is d hops from worker i, the x_j in that
-    average is d − 1 rounds old. The delays reduce the effective step size, so η should be larger than for `allreduce`.
-    With one worker, this is plain SGD.
+    Invariant: after the first rounds, each worker's average gives equal weights to all M workers. If worker j is d hops
+    from worker i, the x_j in that average is d − 1 rounds old. The delays reduce the effective step size, so η should
+    be larger than for `allreduce`. With one worker, this is plain SGD.
     Cost per step: 2(M − 1) parameter vectors over all workers. The counts c_ij add nothing to the simulated message
     size.
     Evidence: official code run. On a star and a chain, the iterates of both start rules match the relay of

@@ -31,17 +31,18 @@ class Ringleader(Algorithm):
 
         x ← x − η s (1/M) Σ_m ḡ_m
 
-    The first step belongs to the last worker that contributed in the first phase. The server takes each remaining step
-    when the next gradient of the corresponding worker arrives, and adds that gradient to the table first. Once a worker
-    has received its new x, its further gradients belong to the next round.
+    The first step belongs to the last worker that contributed in the first phase. For each other worker, the server
+    waits for that worker's next gradient. It adds this gradient to the table, and then takes that worker's step. Once a
+    worker has received its new x, its further gradients belong to the next round.
 
-    The factor s is `gradient_scale`. A gradient takes part in several server steps, but counts as only one step of its
-    worker. The learning-rate schedule advances by one step for every M gradients that the server applies. Losses are
-    evaluated at the server's x.
+    The factor s is `gradient_scale`. The server uses each gradient several times, but the results count it only once.
+    The learning-rate schedule advances by one step for every M gradients that the server applies. Losses are evaluated
+    at the server's x.
 
     Invariant: if no reply times out, the staleness is at most 2M − 2 steps. With one worker, this is plain SGD.
-    Cost: one parameter vector to the server per gradient, and one to each worker per round. The server answers all
-    other gradients with a one-byte acknowledgement, for which the worker waits. The server stores M + 2 vectors.
+    Cost: one parameter vector to the server per gradient, and one to each worker per round. If a gradient does not
+    trigger a step, the server replies with a one-byte acknowledgement. The worker waits for this reply too. The server
+    stores M + 2 vectors.
     Evidence: official code read. The first author's `RingleaderASGD` in vectozavr/ringmaster-lmo (9013e25,
     `code/experiments/asynchronous/algorithm.py`) has the same two tables and the same order of steps. That repository
     belongs to a later paper.

@@ -28,10 +28,11 @@ class Scaffold(Algorithm):
         x ← x + η_g (1/|S|) Σ_{i ∈ S} (y_i − x)
         c ← (1/M) Σ_i c_i    (the last c_i received from each of the M workers, or 0)
 
-    With plain SGD at a constant learning rate, this update of c_i is equivalent to c_i ← c_i − c + (x − y)/(Kη). The
-    paper calls this form option II. An optimizer other than plain SGD takes g − c_i + c as its gradient. A client keeps
-    its optimizer state between rounds. With `problem.weighting: samples`, the means in the server's updates of x and c
-    are weighted by the workers' sample counts. Losses are evaluated at the server's x.
+    With plain SGD at a constant learning rate, the client's update of c_i is equivalent to
+    c_i ← c_i − c + (x − y)/(Kη). The paper calls this form option II. An optimizer other than plain SGD takes
+    g − c_i + c as its gradient. A client keeps its optimizer state between rounds. With `problem.weighting: samples`,
+    the means in the server's updates of x and c are weighted by the workers' sample counts. Losses are evaluated at the
+    server's x.
 
     Invariant: c is the mean of all c_i, so the corrections c − c_i sum to 0. A client that is still training when its
     round times out keeps its earlier c_i. The invariant breaks if a client fails, or if a client's update is still in

@@ -26,9 +26,9 @@ class SlowMo(Algorithm):
     A worker that recovers from a failure starts from its local x with u = 0. Later global averages gradually pull that
     worker towards the others.
 
-    Invariant: without failures, all workers start each period at the same x. With α = 1 and β = 0, the base `dpsgd`
-    gives `gossip_pga`, and the base `local_sgd` gives plain local SGD. With `base: local_sgd` and any α and β, this is
-    `diloco` with outer learning rate α and momentum β.
+    Invariant: without failures, all workers start each period at the same x. With α = 1 and β = 0, the outer step is a
+    plain average. SlowMo then equals `gossip_pga` or `local_sgd`, depending on its base. With `base: local_sgd` and any
+    α and β, this is `diloco` with outer learning rate α and momentum β.
     Cost: one collective every τ steps. With `base: dpsgd`, each step in between also sends one parameter vector to each
     neighbour.
     Evidence: independent implementation read. pytorch/torchdistx (9c1b9f5) has the same outer step.

@@ -25,7 +25,7 @@ TOLERANCE = 1e-6
 
 
 def weight_sums(results: RunData, weights: Mapping[str, GradientWeights]) -> Figure | None:
-    """Plot the total weight that the workers' gradients of each step have in the final model.
+    """Plot the sum of the gradient weights over the workers, for each step.
 
     The sum is 1 if the gradients or parameters of all workers are averaged synchronously.
     """

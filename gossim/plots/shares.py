@@ -30,7 +30,7 @@ PANEL_INCHES = 2.2
 
 
 def shares(results: RunData) -> Figure | None:
-    """Draw each worker's share of the total weight of all gradients, if the data are non-IID and a worker is slow."""
+    """Draw how much weight each worker's gradients get. It is drawn if the data are non-IID and a worker is slow."""
     tables = {arm: measured.table(arm, seed) for arm, (seed, measured) in stored_shares(results).items()}
     return draw_shares(results, tables)
 

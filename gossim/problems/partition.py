@@ -212,9 +212,9 @@ class Dirichlet(Partition):
 class EvenDirichlet(Partition):
     """Non-IID label skew with the same number of samples on each worker, as in the experiments of RelaySGD.
 
-    The partition is built in three steps. First, the workers form groups, and the samples are divided at random among
-    the groups, in proportion to their sizes. Second, each group divides its samples among its workers like the
-    partition `dirichlet` with `balance: true`. This step is repeated until every worker has at least half of the
+    The partition is built in three steps. First, the workers form groups, and each group gets a random part of the
+    samples. A group with more workers gets more samples. Second, each group divides its samples among its workers like
+    the partition `dirichlet` with `balance: true`. This step is repeated until every worker has at least half of the
     average number of samples. Third, the sizes are made equal. For this, each worker's samples are sorted by class, all
     workers' lists are joined, and the result is cut into equal parts.
     Source: epfml/relaysgd (e1e332b), tasks/cifar.py and tasks/utils/non_iid_dirichlet.py.

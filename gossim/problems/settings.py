@@ -93,9 +93,9 @@ class ProblemSettings(Frozen):
         sampling: How a worker draws minibatches from its local data. `with_replacement` samples uniformly. `shuffled`
             uses each sample once per epoch, in random order. If your data are a `DataLoader`, the default is
             `shuffled`.
-        reshuffle_every: With `sampling: shuffled`, a worker shuffles its data again after this many minibatches. To end
-            each epoch as a `DataLoader` does, give the number of minibatches in one worker's data. The last minibatch
-            of an epoch may then be smaller.
+        reshuffle_every: The length of a worker's epoch in minibatches, for `sampling: shuffled`. After this many
+            minibatches, the worker shuffles its data and starts over, like a `DataLoader`. The last minibatch of an
+            epoch may be smaller. By default, a minibatch can instead span two epochs.
         weighting: How the workers' losses are weighted in the global objective. With `equal`, every worker has the same
             weight. With `samples`, the weights are proportional to the sizes of the workers' data sets, so every sample
             counts equally. With `batches`, they are proportional to the workers' batch sizes.

@@ -52,11 +52,11 @@ RELAYSUM = Published(
     (
         "Each arm is named after its algorithm and its graph. The arms `gossip_ring_4` to `gossip_ring_32` have 4 to "
         "32 workers. In these arms and in `tracking_ring_equal`, all workers have the same optimum. Each worker's "
-        "loss is ‖Ax − b‖², whose gradient is 2Aᵀ(Ax − b). The authors' code lacks the factor of 2, but their stored "
-        "outputs match only if it is included. We therefore made two adjustments. First, gossim includes the factor "
-        "in the gradient. Second, gossim omits it when it scales the differences between the workers' data, as the "
-        "authors' code does. Without the second adjustment, `d2_ring` would take 29 steps, and `tracking_ring` would "
-        "take 293.",
+        "loss is ‖Ax − b‖², whose gradient is 2Aᵀ(Ax − b). The authors' published code lacks the factor of 2, but "
+        "their stored results seem to come from a version that had it. To match these results, we made two "
+        "adjustments. First, gossim trains with the factor. Second, gossim follows the published code in one place, "
+        "and omits the factor in the formula for the heterogeneity of the data. Without the second adjustment, "
+        "`d2_ring` would take 29 steps, and `tracking_ring` would take 293.",
         "Seed 0 draws exactly the authors' problem, and the training is deterministic. One seed is therefore enough.",
         "After about 100 steps, the authors no longer check the gap in every step. Their step counts can therefore "
         "be up to 1% too high.",
@@ -84,9 +84,9 @@ RINGMASTER = Published(
         _replicated("rennala", _GAPS[1000], "0.026"),
     ),
     (
-        "The replication disagrees with the paper. Its authors read far smaller gaps from the paper's figure: 1.1e-4 "
-        "and 4e-4 after 1,000 s. Neither the replication nor gossim gets near those gaps with the settings that the "
-        "paper states.",
+        "The replication disagrees with the paper. According to the replication, the paper shows far smaller gaps "
+        "for the two algorithms after 1,000 s: 1.1e-4 and 4e-4. Neither the replication nor gossim gets near those "
+        "gaps with the settings that the paper states.",
         "The paper uses 6,174 workers. gossim simulates only the fastest 16, because both algorithms would discard "
         "every gradient of the other workers as too stale.",
         "The replication reports when its median curve falls below a given gap. gossim evaluates each seed every 5 "
@@ -100,8 +100,8 @@ RINGMASTER_BASELINE = Published(
     _RINGMASTER_SOURCE,
     (_replicated("delay_adaptive", _GAPS[200], "3.2e2"), _replicated("delay_adaptive", _GAPS[1000], "47")),
     (
-        "The replication disagrees with the paper. Its authors read gaps of about 100 (at 200 s) and 2 (at 1,000 s) "
-        "from the paper's figure.",
+        "The replication disagrees with the paper. According to the replication, the paper shows a gap of about 100 "
+        "after 200 s, and about 2 after 1,000 s.",
     ),
 )
 
@@ -121,10 +121,10 @@ BEYOND_SPECTRAL_GAP = Published(
     (
         "The rate r says how fast the workers converge: their mean squared distance from the optimum shrinks by the "
         "factor 1 − r in each step.",
-        "The formula gives the rate of the expected distance after many steps. gossim estimates this expectation by "
-        "solving 100 independent copies of the problem in each seed, but it stops after 40 steps. On the ring, that "
-        "is too early. An exact calculation for the ring gives r = 0.1236 for steps 20 to 40, and r = 0.1257 for "
-        "steps 180 to 200.",
+        "The authors' function gives the rate in the limit of many steps, averaged over the noise. gossim averages "
+        "over 100 independent copies of the problem in each seed, but stops after 40 steps. On the ring, that is too "
+        "early. An exact calculation for the ring gives r = 0.1236 for steps 20 to 40, and r = 0.1257 for steps 180 "
+        "to 200.",
     ),
 )
 
@@ -202,16 +202,16 @@ EXPONENTIAL = Published(
     ),
     (
         "The distance factor says how much the consensus distance shrinks per round. The authors print it in the "
-        "legend of their plot. The plotted error is a measure of the consensus distance, which we read from a "
-        "logarithmic axis. These readings are accurate to about 30%.",
+        "legend of their plot. The other measure, the plotted error, is the height of their curve. We read it from "
+        "a logarithmic axis. These readings are accurate to about 30%.",
         "The authors' code sums each squared error 300 times, once for each worker. Their plotted error is therefore "
         "√300 times as large as their axis label says. The source's iteration t is the state after t + 1 rounds. "
         "gossim's values are converted to match.",
         "The authors report the mean error over 10 random sets of initial values. gossim draws 10 other sets in each "
-        "seed, and reports the root mean square. On the static graph, the late error depends strongly on the initial "
-        "values, because only the slowest eigenvector survives. This explains the large difference at iteration 40. "
-        "With random initial values, the expected error is 1.8e-3, close to gossim's result. With the authors' "
-        "initial values, a NumPy calculation gives 1.1e-3, close to theirs.",
+        "seed, and reports the root mean square. This explains the large difference in the arm `static` at iteration "
+        "40. By then, only one component of the initial values remains, and its size is a matter of chance. With "
+        "random initial values, the expected error is 1.8e-3, close to gossim's result. With the authors' initial "
+        "values, a NumPy calculation gives 1.1e-3, close to theirs.",
     ),
 )
 
@@ -251,8 +251,8 @@ FASTEST_WEIGHTS = Published(
         }.items()
     ),
     (
-        "The source computes the factor from the eigenvalue of the mixing matrix with the second largest magnitude. "
-        "gossim measures the factor in a simulated run.",
+        "The distance factor says how much the consensus distance shrinks per round. The source computes this factor "
+        "from the eigenvalues of the mixing matrix. gossim measures the factor in a simulated run.",
         "gossim does not optimize weights. The weights of the arms `fastest` and `fastest_nonnegative` were computed "
         "with SciPy, by minimizing the source's objective.",
         "There are two definitions of Metropolis–Hastings weights. The source uses the one that gossim calls "
@@ -303,8 +303,9 @@ DYNAMIC_AVERAGING = Published(
         for arm, count in {"naive": "21", "naive_1": "13", "linear": "19"}.items()
     ),
     (
-        "The arms `naive` and `linear` use the two estimates of the variance, with the threshold 0.5. The arm "
-        "`naive_1` has the threshold 1. The authors train on all of MNIST, for which 375 steps are one epoch. gossim "
+        "The algorithm averages whenever an estimate of the workers' variance exceeds a threshold. The arms `naive` "
+        "and `linear` use different estimates, both with the threshold 0.5. The arm `naive_1` uses the naive "
+        "estimate with the threshold 1. The authors train on all of MNIST, for which 375 steps are one epoch. gossim "
         "trains on only 4,000 images, for which the same steps are 15 epochs. We therefore compare neither "
         "accuracies nor longer runs. The smaller data set may also explain why the arm `linear` differs, but we did "
         "not test this.",
@@ -325,9 +326,9 @@ FEDAVG = Published(
     "Another version (afef4e5) reports 89.23% ± 0.45%.",
     tuple(Value("fedavg", _BEST_ACCURACY, accuracy, "replication", within=0.45) for accuracy in ("89.0", "89.23")),
     (
-        "The value 89.23% is the best accuracy over all rounds. For the value 89.0%, the file gives neither a "
-        "definition nor an uncertainty, so we assume the same for both values. All accuracies in the table are "
-        "slightly optimistic, because the best round is selected on the test set.",
+        "The value 89.23% is the best accuracy over all rounds. The other version does not say how it obtained "
+        "89.0%. We assume that this is also a best accuracy, with the same uncertainty. All accuracies in the table "
+        "are slightly optimistic, because the best round is selected on the test set.",
         "A round consists of ten local epochs. This takes 940 steps with a DataLoader, but 938 steps in gossim, "
         "which has no short minibatch at the end of each epoch.",
         "In gossim's run, the accuracy after the last round was 89.4%.",

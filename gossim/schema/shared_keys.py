@@ -17,18 +17,18 @@ SHARED_KEYS = {
         "`by_samples` draws them with replacement, in proportion to the size of their data."
     ),
     "compression": (
-        "How the workers compress the vectors that they send. `gossim list compressions` shows the choices. Some "
-        "algorithms would have to compress their parameters, instead of gradients or updates. These algorithms "
-        "accept only `none` and `quantize`."
+        "How the workers compress the vectors that they send. `gossim list compressions` shows the choices. "
+        "Gradients and updates can be compressed by any method. Parameters can only be quantized."
     ),
     "error_feedback": (
         "A worker multiplies its compression error by this factor, and adds the result to the next vector that it "
         "sends. 0 disables error feedback."
     ),
     "timeout_s": (
-        "How long a worker waits for a reply or for the other workers of an all-reduce, in seconds. In gossip with "
-        "neighbours, the timeout only detects failures and lost messages, so a worker still waits for a slow "
-        "neighbour. If your scenario needs a timeout and has none, gossim reports an error."
+        "The timeout in seconds. It limits how long a worker waits for a reply or for an all-reduce. Algorithms that "
+        "average with all neighbours use it differently: they give up only on failed neighbours and lost messages, "
+        "and never on a neighbour that is merely slow. If your scenario needs a timeout and has none, gossim reports "
+        "an error."
     ),
     "collective": "The implementation of the all-reduce, which determines how long an all-reduce takes. "
     "`gossim list collectives` shows the choices.",

@@ -71,8 +71,8 @@ class Until(Frozen):
 class RunningAverageSettings(Frozen):
     """A running average of the mean model over the probes.
 
-    The model of each probe is weighted by the time since the previous probe. Its weight then decays exponentially with
-    its age. The weights are normalized to sum to 1.
+    At each probe, the current mean model is added to the average. Its initial weight is the time since the previous
+    probe. This weight then decays exponentially. The weights are normalized to sum to 1.
 
     Attributes:
         half_life_s: The age at which the weight of a probe's model has halved, in simulated seconds. With null, the
@@ -90,10 +90,10 @@ class ProbeSettings(Frozen):
     """When and what to measure. gossim probes a run at its start, at regular intervals, and at its end.
 
     Attributes:
-        every_s: The interval between probes, in simulated seconds. The default interval gives about 50 probes, or more
-            if waiting prolongs the run. With `until.target`, the default is the duration of one step. A large problem,
-            such as a CNN on 50,000 images, instead gets 10 to 128 probes. All runs that are compared with each other
-            get the same default.
+        every_s: The interval between probes, in simulated seconds. The default depends on the problem. A small problem
+            gets about 50 probes. A large problem, such as a CNN on 50,000 images, gets 10 to 128 probes. With
+            `until.target`, a small problem is probed after every step at first. All runs that are compared with each
+            other get the same default.
         thin_after: The number of probes after which probes become sparser. From then on, the interval doubles each time
             that the simulated time doubles. This thinning is on by default for large problems and with `until.target`,
             unless you set `every_s`.

@@ -1,4 +1,6 @@
-"""Second moments of gossip: at each event, a random matrix K multiplies the state y, and E[yyᵀ] ← E[K yyᵀ Kᵀ].
+"""How the variances and covariances of the workers' values evolve under random gossip.
+
+At each event, a random matrix K multiplies the state y, so E[yyᵀ] ← E[K yyᵀ Kᵀ].
 
 The state has 2M entries per dimension: the M values that the workers hold, and the M values in flight to them. Assume
 that all compute times have the same exponential distribution and that latency is zero. Then each gradient step is an

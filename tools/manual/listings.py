@@ -55,9 +55,9 @@ This page describes each call that an algorithm can make. For an overview, start
 """
 
 COLUMNS_INTRODUCTION = """\
-Below, x_m is the parameter vector of worker m, and mean(x) is the mean of these vectors. A distance between parameter
-vectors has the unit "parameters". A *node* is a worker or a parameter server. With M workers, the server has the
-index M. A worker is *active* unless it is down, recovering, faulty, or left out of the current round by a server.
+Below, x_m is the parameter vector of worker m, and mean(x) is the mean of these vectors. Distances have the same unit
+as the parameters. A *node* is a worker or a parameter server. With M workers, the server has the index M. A worker is
+*active* unless it is down, recovering, faulty, or left out of the current round by a server.
 """
 
 LIMITS_INTRODUCTION = """\

@@ -17,8 +17,8 @@ from .table import table_of
 
 WIDTH = 80
 
-UNBREAKABLE = re.compile(r"(?<=\d) (?=s\b)|(?:(?<=[Ww]orker)|(?<=seed)) (?=\d)")
-"""The spaces at which a line must not break: in a time such as `4 s`, and in a name such as `worker 7`."""
+UNBREAKABLE = re.compile(r"\d s\b|\b(?:[Ww]orker|seed) \d|‖x_m − x̄‖")
+"""The phrases in which a line must not break: a time such as `4 s`, a name such as `worker 7`, and a formula."""
 
 
 def answer_text(results: RunData, width: int = WIDTH) -> str:
@@ -47,8 +47,8 @@ def answer_html(results: RunData) -> str:
 
 
 def wrapped(text: str, width: int) -> str:
-    lines = [UNBREAKABLE.sub("\0", line) for line in printable(text).splitlines()]
-    filled = [textwrap.fill(line, width, break_on_hyphens=False) for line in lines]
+    protected = UNBREAKABLE.sub(lambda phrase: phrase[0].replace(" ", "\0"), printable(text))
+    filled = [textwrap.fill(line, width, break_on_hyphens=False) for line in protected.splitlines()]
     return "\n".join(filled).replace("\0", " ")
 
 

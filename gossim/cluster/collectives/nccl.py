@@ -73,24 +73,26 @@ class Nccl(Collective):
 
     NCCL has three protocols: LL, LL128 and Simple. It estimates the duration of each with the formula below. gossim
     uses the same formula, and takes the fastest protocol. Let k be the number of nodes. The workers within a node are
-    connected by NVLink. The duration is f (base + 2(p−k)·inside + 2(k−1)·between) + 2((p−1)/p)nb / payload +
-    ((p−1)/p)ng, with these constants:
+    connected by NVLink. The duration is the sum of three parts, whose constants are in the table below:
+
+    - The latency is f · (base + 2(p−k) · inside + 2(k−1) · between).
+    - The transfer takes 2((p−1)/p)nb / payload.
+    - The summing takes ((p−1)/p)ng.
 
     | | LL | LL128 | Simple |
     |---|---|---|---|
     | base: the start-up time [µs] | 6.6 | 14 | 8.4 |
     | inside: one hop within a node [µs] | 0.6 | 1.9 | 3.4 |
-    | lower limit of that hop, if there are several nodes | o | o | 3 · o |
+    | minimum time of a hop within a node, if k > 1 | overhead | overhead | 3 · overhead |
     | between: one hop between nodes [µs] | 2.7 + a | 4.0 + a | 14 + 2a |
-    | that hop, if each node has one worker [µs] | 5.0 + a | 8.5 + a | 14 + 2a |
+    | one hop between nodes, if each has one worker [µs] | 5.0 + a | 8.5 + a | 14 + 2a |
     | payload: the usable fraction of the bandwidth | 0.5 | 0.92 | 1 |
 
-    Here, a is the latency between nodes plus `message_overhead_s`. The network overhead o is 1 µs on Intel CPUs, and 2
-    µs on AMD CPUs.
+    Here, a is the latency between nodes plus `message_overhead_s`. The overhead in the table is 1 µs on Intel CPUs, and
+    2 µs on AMD CPUs.
 
     The factor f is normally 1. It is larger if the Simple protocol sends a large vector across several nodes. Large
-    means at least 64 bytes for each combination of a worker and a channel. In that case, f is 1.9 on Volta GPUs, and
-    1.4 on later ones.
+    means at least 64 · p · `channels` bytes. In that case, f is 1.9 on Volta GPUs, and 1.4 on later ones.
 
     Two protocols also have a maximum transfer rate, which depends on the GPU, the CPU and the number of nodes. For LL,
     this maximum is between 19 and 282 GB/s. For LL128, it is between 20 and 40 GB/s per channel.
@@ -102,7 +104,7 @@ class Nccl(Collective):
         workers_per_node: The number of workers (GPUs) in each node. Workers with consecutive indices share a node.
         gpu: The generation of the GPUs, which sets the factor f and the maximum rates of the protocols. Use `volta` for
             all GPUs before Ampere.
-        cpu: The maker of the CPUs, which sets the network overhead o: 1 µs for `intel`, and 2 µs for `amd`. For ARM
+        cpu: The maker of the CPUs, which sets the overhead of a hop: 1 µs for `intel`, and 2 µs for `amd`. For ARM
             processors, use `intel`.
         channels: The number of NCCL's parallel channels. More channels raise the maximum rate of LL128. They also raise
             the vector size above which f exceeds 1.

@@ -92,7 +92,7 @@ class RingEvents(Collective):
 
 
 class Tree(MessageCollective):
-    """Sum up a binomial tree, and broadcast the result back down. Duration: ⌈log₂ p⌉ · (2a + 2nb + ng)."""
+    """Reduce the vectors along a binomial tree, and broadcast the result. Duration: ⌈log₂ p⌉ · (2a + 2nb + ng)."""
 
     name: Literal["tree"] = "tree"
 
@@ -123,7 +123,7 @@ def _non_power_of_two_cost(p: int, n: int, link: Link) -> CollectiveCost:
 class RecursiveDoubling(MessageCollective):
     """Recursive doubling. Duration: log₂(p) · (a + nb + ng).
 
-    If p is not a power of two, round it down to one in this formula, and add 2a + 2nb + ng.
+    If p is not a power of two, use the next lower power of two in this formula, and add 2a + 2nb + ng.
     """
 
     name: Literal["recursive_doubling"] = "recursive_doubling"
@@ -150,7 +150,7 @@ class Rabenseifner(MessageCollective):
 
     Duration: 2a · log₂(p) + 2((p−1)/p)nb + ((p−1)/p)ng.
 
-    If p is not a power of two, round it down to one in this formula, and add 2a + 2nb + ng.
+    If p is not a power of two, use the next lower power of two in this formula, and add 2a + 2nb + ng.
     """
 
     name: Literal["rabenseifner"] = "rabenseifner"

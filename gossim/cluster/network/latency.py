@@ -82,8 +82,8 @@ def missing_rows(matrix: Matrix, workers: int) -> str | None:
 class Regions(Frozen):
     """Workers grouped into regions, with the latency `within_s` inside a region and `between_s` between regions.
 
-    Every worker must be in exactly one region. If one arm has fewer workers than the others, it ignores the extra
-    indices.
+    Every worker must be in exactly one region. An arm with fewer workers than the others ignores any listed workers
+    that it does not have.
 
     Attributes:
         within_s: The one-way latency between two workers of the same region, in seconds.

@@ -126,7 +126,7 @@ def _read_aligned(file: str, choices: MatrixChoices, machines: tuple[str, ...], 
 
 
 class RegionBandwidth(Frozen):
-    """Workers grouped into regions. Each pair of workers has one bandwidth inside a region, and another across regions.
+    """Workers grouped into regions. The bandwidth of a link depends on whether its two workers are in the same region.
 
     Every worker must be in exactly one region.
 

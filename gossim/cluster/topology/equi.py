@@ -64,7 +64,8 @@ class OfShifts(TopologySettings):
 class EquiStatic(OfShifts):
     """A fixed graph that is built from a few shifts. The shift u links each worker i to worker i + u, modulo M.
 
-    In the matrix of one shift, a worker gives the weight (M − 1)/M to its partner. W is the mean of these matrices.
+    Each shift has its own mixing matrix, in which worker i keeps only 1/M of its own value, and takes the rest from
+    worker i + u. W is the mean of these matrices.
 
     Source: Song et al. 2022, arXiv:2210.07881, D-EquiStatic and U-EquiStatic.
 

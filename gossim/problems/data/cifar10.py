@@ -25,9 +25,9 @@ class CIFAR10(ImageSpec):
     channel is standardized with its mean and standard deviation in the training set.
 
     By default, training uses random crops of 28 × 28 pixels, and flips them horizontally with probability 1/2.
-    Evaluation uses the center crop. The key `augment` replaces these default transforms, and keeps the size of 32 × 32
-    pixels unless you ask for a crop. `augment: {padding: 4, flip: true}` is the usual recipe, and `augment: {}` turns
-    augmentation off.
+    Evaluation uses the center crop. The key `augment` replaces these default transforms. With `augment`, the images
+    keep their full size unless you ask for a crop. `augment: {padding: 4, flip: true}` is the usual recipe, and
+    `augment: {}` turns augmentation off.
     Source: Krizhevsky 2009, "Learning multiple layers of features".
 
     Attributes:

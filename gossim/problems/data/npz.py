@@ -40,14 +40,15 @@ class NPZ(ReadSpec):
 
     The form of the targets depends on the key `task`. For `classification`, they are class numbers or names. For
     `regression`, they are real values of shape `(n,)` or `(n, outputs)`. For `tokens`, they have the shape `(n,
-    length)`, with one token per position. Integer inputs then use the same vocabulary as the targets.
+    length)`, with one token per position. If the inputs are integers too, gossim treats them as tokens from the same
+    vocabulary.
 
     gossim normally loads the whole file before the run. To train on a file that does not fit into memory, save it
     uncompressed and include a test split. gossim then reads the inputs from disk on demand, and does the same for large
     arrays of target tokens.
 
-    Two cases prevent reading on demand. On a GPU, floating-point inputs are always loaded. Holding out samples for
-    `validation` also loads the inputs, except for large data sets of tokens.
+    Two cases prevent reading on demand. On a GPU, floating-point inputs are always loaded. The inputs are also loaded
+    into memory if you hold out samples for `validation`. This second case does not apply to large data sets of tokens.
 
     Attributes:
         file: The path of the `.npz` file.

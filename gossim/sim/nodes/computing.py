@@ -375,9 +375,8 @@ class Computing(Recovering):
 
         Args:
             gradient: The gradient, as a vector or as a row. A row is released by this call.
-            own: Matters only if `gradient` is a row. Pass false if the row does not contain this worker's own gradient,
-                so that the call does not count as a step. With a vector, the step is counted elsewhere, by
-                `compute_gradient` or `count_step`.
+            own: Whether this call counts as one of the worker's steps. It matters only if `gradient` is a row, because
+                a vector has its step counted when it is computed.
             scale: A factor on the learning rate of this step.
         """
         if not isinstance(gradient, ROW_TYPES):

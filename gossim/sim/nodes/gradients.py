@@ -101,10 +101,9 @@ class WithGradients(WithLocalSteps):
             counts: If false, no step is counted. Call `count_step` when the gradient is applied.
             wait: If false, the computation starts now, and the result is a `PendingGradient`. The step is counted when
                 you collect the gradient with `yield from`.
-            group: The group that will average this gradient. The worker joins the group's next round now, so that the
-                all-reduce can overlap with the backward pass. If the round closes before the gradient is ready, the
-                call returns early. `all_mean` then ignores the returned vector. The gradient counts as a step only once
-                `all_mean` has used it.
+            group: The group that will average this gradient. Passing it lets the all-reduce overlap with the backward
+                pass. It also ends the computation early if the group's round closes. In either case, pass the result to
+                `all_mean`. The step is counted there, unless the gradient was too late.
         """
         if wait:
             return self._compute_gradient(at, batch, counts, group)
@@ -199,7 +198,8 @@ class WithGradients(WithLocalSteps):
 
         Args:
             at: The point of evaluation. Defaults to the current parameters.
-            batch: As in `compute_gradient`. With `"next"`, the following gradient still gets the same minibatch.
+            batch: As in `compute_gradient`. With `"next"`, the loss is evaluated on the minibatch that the next
+                gradient will use.
         """
         self._require_idle()
         self._require_simulation("`w.loss`")

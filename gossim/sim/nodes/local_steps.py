@@ -106,8 +106,8 @@ class WithLocalSteps(RowMethods):
 
         Args:
             probability: The probability of stopping after each step.
-            every: With a value above 1, the call takes exactly that number of steps. It then draws one number, and
-                returns.
+            every: A value above 1 changes the behaviour. The worker then takes exactly `every` steps, even if a message
+                arrives, and makes one random draw at the end.
 
         Returns:
             True if the random draw said to stop, and False otherwise.

@@ -72,8 +72,8 @@ class Messaging(Mailbox):
     ) -> None:
         """Send the parameters x to several peers, and divide α equally among these peers and this worker.
 
-        If the scenario specifies a matrix W, α is not divided equally. Worker j then sends the fraction W_ij of its α
-        to peer i. This worker keeps the rest.
+        If the scenario specifies a matrix W, α is not divided equally. Each peer then gets the fraction of α that W
+        assigns to its link, and this worker keeps the rest.
 
         Args:
             peers: The indices of the receiving workers.

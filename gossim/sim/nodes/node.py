@@ -177,8 +177,8 @@ class Node:
             *rows: The rows, vectors or scalars that the message carries.
             alpha: The mixing weight that the message carries.
             round: The round to which the message belongs, if the receiver waits for rounds.
-            version: A version of the server's parameters, for the receiver's information. It is either the version that
-                the message contains, or the version at which its gradient was computed.
+            version: A version of the server's parameters. A server gives the version that it is sending. A worker gives
+                the version from which it computed its result.
             note: Metadata: any Python value. It does not add to the size of the message.
         """
         context = self.context

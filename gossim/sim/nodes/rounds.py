@@ -44,10 +44,10 @@ class Rounds(Messaging):
 
         Args:
             senders: The workers whose messages are awaited.
-            timeout_s: The interval at which the waiting worker checks for missing messages. At each check, it gives up
-                on senders that are down or already in a later round, and on messages that were lost. On a lossy
-                network, it keeps waiting for any message that is still in transit. With 0, the worker notices missing
-                messages immediately, and always waits for those in transit. With None, it never gives up.
+            timeout_s: The interval at which the waiting worker checks for missing messages. It stops waiting for a
+                sender that is down or in a later round, and for a message that was lost. With 0, it checks
+                continuously. With None, it never gives up. A skipped sender may still have a message in transit. The
+                worker waits for that message only if the timeout is 0 or the network is lossy.
             overlap: Makes the worker wait for an earlier round instead. For example, 1 means the previous round.
             missing: The number of slowest senders that are not waited for.
 

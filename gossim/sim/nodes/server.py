@@ -91,10 +91,10 @@ class Server(Mailbox):
         Args:
             gradient: The gradient.
             scale: A factor on the learning rate of this step.
-            senders: The workers whose gradients went into this update. Each listed worker is credited with one step, so
-                do not list a gradient that an earlier update has already used. The workers must compute these gradients
-                with `counts=False`. If you omit `senders`, the schedule treats each message that the server has
-                received as one gradient. It counts at most M messages per call.
+            senders: The workers whose gradients this update uses for the first time. Each of them is credited with one
+                step, so the workers must compute their gradients with `counts=False`. The list also advances the
+                schedule. Without it, the schedule advances according to the number of messages that the server has
+                received.
         """
         lease = as_vector(gradient, "`server.step`", self.context.leases).lease()
         if senders is not None:

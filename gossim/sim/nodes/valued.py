@@ -179,8 +179,8 @@ class Valued(Node):
         from a checkpoint.
 
         Args:
-            row: The initial value of the optimized vector. This argument also accepts a row, which the optimizer then
-                updates in place. For a row in a timing-only run, the result is None.
+            row: The vector at which the optimizer starts, usually `w.x`. In the low-level interface, pass a row
+                instead. The optimizer then updates that row in place, and a timing-only run returns no optimizer.
             settings: The optimizer's hyperparameters. Typically, this is a field of your algorithm with the type
                 `SharedOptimizer`.
             every: How many local steps lie between two steps of this optimizer. gossim needs this number to convert a

@@ -123,8 +123,7 @@ class Worker(Gossiping):
         """Return the mean of a vector or a scalar over all workers, by an all-reduce. Use `yield from`.
 
         The all-reduce waits for every worker that is up, and leaves out those that have failed or finished. A worker
-        that has recovered from a failure waits until the others reach the same line of code. Lost messages are
-        retransmitted.
+        that has recovered from a failure joins in when the others next make this call. Lost messages are retransmitted.
 
         Args:
             value: A vector, a scalar or a number. If you pass a number, the result is a scalar.
@@ -136,9 +135,8 @@ class Worker(Gossiping):
                 `collective`. The arguments below need a group.
             part: The coordinates to average. Pass a `Fragment` for a contiguous range, or the result of `random_part`.
                 The mean is 0 in all other coordinates.
-            keeps_rest: If true, the worker keeps whatever it did not send, and adds it to the result. This covers the
-                coordinates outside `part`, and any compression error. Use this option when you average parameters, so
-                that their mean is preserved.
+            keeps_rest: If true, the coordinates outside `part` keep the worker's own values, instead of becoming 0. The
+                worker's compression error is added back too. Use this option when you average parameters.
             wait: If false, the call contributes the vector and returns a handle at once. To get the mean later, use
                 `yield from` on this handle.
         """
@@ -187,16 +185,16 @@ class Worker(Gossiping):
                 group also stops waiting for members that are down. With None, a round waits for all members, even if
                 they are down.
             backup: The number of slowest members that a round does not wait for.
-            stop: What a late member does when the round closes. By default, it abandons its gradient. If false, it must
-                finish the dropped gradient before it can start the next one. Meanwhile, it still receives the mean of
+            stop: Whether a late member stops computing when the round closes. None means true. If false, the member
+                finishes its useless gradient before it starts the next one. Meanwhile, it still receives the mean of
                 every round.
             buckets: Splits the vector into buckets, so that the all-reduce overlaps with the backward pass. Pass an
                 integer for the number of buckets, a float for their size in bytes, or `"ddp"` for PyTorch's sizes. You
                 must also pass the group to `compute_gradient` or `local_steps`.
             backward_share: The share of a gradient's compute time that the backward pass takes.
             reduction_s_per_byte: The time that the summation takes per byte.
-            compression: The compression of each member's vector. The collective must then be a ring, which all-gathers
-                the vectors. The compression `low_rank` is an exception, because its factors can be summed.
+            compression: The compression of each member's vector. With `low_rank`, you can use any collective. All other
+                compressions need a ring, which then performs an all-gather.
             error_feedback: As in `compressor`. If a member is late, its accumulated error stays unchanged.
             aggregate: A rule such as the median, which combines the vectors in place of the mean.
             weighted: Whether each vector is weighted by its worker's α. The result then replaces each member's x. Each
@@ -204,13 +202,13 @@ class Worker(Gossiping):
             trigger: Lets one worker start each round, without waiting for the others. With `"solo"`, that worker is the
                 first to contribute. With `"majority"`, it is chosen at random, so about half of the workers are ready
                 by then. Use `Group.contribute` instead of `all_mean`.
-            size: The worker joins a random group of this size, for one round. If it has no group yet, gossim divides
-                all unassigned workers into new groups.
+            size: Pass this to join a random group of the given size, for one round. The first worker to ask makes
+                gossim divide all free workers into groups. Later workers join the group to which they were assigned.
             lead: With `size`, workers that are more than this many rounds behind the caller are not assigned to a
                 group.
-            brings_back: Whether a recovered worker receives the other workers' model and optimizer state. This
-                overrides the setting `parameters` of the fault. The recovered worker waits in this call until the
-                current round ends. gossim then applies that round's mean gradient for it.
+            brings_back: Whether a recovered worker receives the other workers' model and optimizer state. If so, the
+                key `parameters` in the scenario's `faults` is ignored. The recovered worker waits in this call until
+                the current round ends, and then has the same state as the others.
             clips_mean: Whether `optimizer.clip_norm` clips the vector that you pass to `step`, such as the mean
                 gradient. Otherwise, each gradient is clipped as soon as it is computed.
         """
@@ -347,8 +345,8 @@ class Worker(Gossiping):
             timeout_s: The maximum time from a round's first contribution until the round closes. With None, a round
                 waits for all members.
             members: The indices of the participating workers. Defaults to all workers.
-            overlap: The buckets in which the all-reduce overlaps with a backward pass. If you use this option, call the
-                returned object's method `computes` whenever a gradient starts.
+            overlap: The settings for overlapping the all-reduce with the backward pass. With this option, you must
+                announce the start of each gradient by calling `group.computes`.
         """
         return self.allreduces.among(
             tuple(range(self.workers)) if members is None else tuple(members),
@@ -362,8 +360,8 @@ class Worker(Gossiping):
     def partial_allreduce(self, collective: Collective, majority: bool, size_bytes: int | None = None) -> PartialMean:
         """Return an all-reduce that does not wait for all workers. All workers get the same object.
 
-        If the returned object is `group`, contribute a gradient with `yield group.bring(w, gradient)`. At the end of
-        each round, every worker takes a step with the sum of the contributed gradients divided by M.
+        To contribute a gradient, call the returned object's method `bring(w, gradient)`, and yield the result. At the
+        end of each round, every worker takes a step with the sum of the contributed gradients divided by M.
 
         Args:
             collective: The collective algorithm, which determines the duration.
