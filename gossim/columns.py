@@ -175,8 +175,8 @@ EXCHANGES = (
         "staleness_steps",
         "float64",
         "steps",
-        "mean number of steps that the whole cluster took between sending a message and using it; empty if no "
-        "message was used",
+        "mean age of a message when it was used, measured in steps of all workers together; empty if no message was "
+        "used",
     ),
     Column(
         "staleness_s",
@@ -457,8 +457,8 @@ SHARES = (
         "share",
         "float64",
         "",
-        "sum of `eta_a` over this worker's gradients, normalized so that all shares add up to 1. It is computed for "
-        "plain SGD, regardless of the run's optimizer",
+        "sum of `eta_a` over this worker's gradients, normalized so that all shares add up to 1. It is computed as "
+        "if the optimizer were plain SGD",
     ),
     Column(
         "fair_share", "float64", "", "weight of the worker's loss in the objective: 1/M, or as set by problem.weighting"

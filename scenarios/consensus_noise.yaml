@@ -3,7 +3,7 @@
 # lowers it. `every_10` and `every_100` send as many bytes as gossip with p = 0.175 and 0.0175, because a ring
 # all-reduce sends 1.75 vectors per worker. Their workers drift apart between averages, and are equal after each.
 # Steps take nearly equal times, so that no arm waits. The run ends in the middle of both periods.
-title: Consensus under pure noise, gossip against periodic synchronisation at equal bytes
+title: How well gossip and periodic averaging keep noisy workers together
 repeats: 5
 until: {time_s: 54.56}
 workers: 8

@@ -3,7 +3,7 @@
 # that is left, and pulls the others back to its old parameters. Fetching a peer's parameters avoids this. `allreduce`
 # waits once for each crashed worker, for one second, and readmits worker 2 at the end of a round. The `_no_crash` arms
 # have no faults. Each arm has a tuned learning rate.
-title: One worker crashes and comes back, another does not
+title: Two workers crash, and only one of them recovers
 repeats: 10
 until: {time_s: 60}
 target: {test_loss: 0.3, hold_probes: 3}

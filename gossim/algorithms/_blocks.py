@@ -74,7 +74,7 @@ class InverseCosineFunction(NamedTuple):
 
 
 class BlockCosine:
-    """The discrete cosine transform of each block of a model's tensors, as DeMo uses it.
+    """Splits a model's tensors into blocks, and applies the discrete cosine transform to each block.
 
     Pass this object to `w.group` as `aggregate`, and contribute the results of `largest`. The group then averages each
     coefficient over the workers that sent it, and applies the inverse transform.

@@ -41,11 +41,12 @@ class DecoupledDiLoCo(Algorithm):
     before it has finished these steps. It then cuts the round short, and reports after its current step. The report
     contains the fragment's update Δ_m = θ̂ − θ_m, where θ̂ is the worker's last copy of the server's parameters θ. It
     also contains the number n of steps since the worker received that copy. If n = 0, send no report. After each step,
-    apply the fragments of θ that have arrived: θ̂ ← θ and θ_m ← (1 − α) θ + α θ_m, where α = `mix`.
+    check whether the server has sent a new fragment of θ. If so, store it as the new copy θ̂, and mix it into the local
+    parameters: θ_m ← (1 − α) θ + α θ_m, where α = `mix`.
     Server: in each round, wait until `quorum` workers have reported, then wait for another `grace_s` or until all
     workers have reported. Give each worker's latest update the weight w = n b², where b is the worker's batch size.
-    (The paper writes this as tokens²/steps.) Let unit(v) = v/‖v‖. With η = `outer_rate` and μ = `outer_momentum`,
-    update the fragment as follows and send it to all workers:
+    This equals the paper's weight, tokens²/steps, with nb in place of the tokens. Let unit(v) = v/‖v‖. With
+    η = `outer_rate` and μ = `outer_momentum`, update the fragment as follows and send it to all workers:
 
         Δ = (Σ w ‖Δ_m‖/Σ w) · unit(Σ w unit(Δ_m))    (with average: mean, Δ = Σ w Δ_m/Σ w)
         v ← μv + Δ
@@ -81,8 +82,8 @@ class DecoupledDiLoCo(Algorithm):
             in `2 epochs`.
         quorum: The number of workers whose reports the server needs for an outer step.
         fragments: The number P of fragments into which the parameters are split. It must divide `period`.
-        mix: When a fragment of θ arrives, the worker mixes it with its local parameters, which get this weight α. With
-            0, the fragment replaces the local parameters.
+        mix: When a fragment of θ arrives, the worker mixes it with its local parameters. This key is the weight α of
+            the local parameters. With 0, the fragment replaces the local parameters.
         grace_s: The time in seconds for which the server waits for more reports once it has the quorum.
         average: How the server combines the updates: `norm_and_direction` averages their norms and their directions
             separately, and `mean` takes their weighted mean.

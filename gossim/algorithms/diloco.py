@@ -79,8 +79,8 @@ class DiLoCo(Algorithm):
         fragments: The number P of fragments of the parameters, one of which is averaged every H/P steps. It must divide
             `period`.
         overlap_steps: The number τ of steps that the workers take while a fragment is averaged. It must be below H/P.
-        mix: After an outer step, a worker mixes the new θ with its local parameters, which get this weight α. With 0, θ
-            replaces the local parameters.
+        mix: After an outer step, a worker mixes the new θ with its local parameters. This key is the weight α of the
+            local parameters. With 0, θ replaces the local parameters.
         extra_first_steps: The number of steps by which the first round is longer than the others.
         clients_per_round: The number of workers that a server selects in each round. By default, all workers take part,
             and there is no server.

@@ -29,9 +29,9 @@ class Downpour(Algorithm):
     Worker: send g = ∇L^m(x_m) to the server, and replace x_m with the reply x̃.
     Server: x̃ ← x̃ − η s g for every gradient that arrives.
 
-    Here s = `gradient_scale`, which is 1 in the paper. With s = 1/M, M gradients have the effect of their mean. Between
-    sending x̃ to a worker and receiving that worker's gradient, the server applies other gradients. Their number is the
-    staleness of that gradient.
+    Here s = `gradient_scale`, which is 1 in the paper. If s is 1/M, then applying M gradients is like taking one step
+    with their mean. Between sending x̃ to a worker and receiving that worker's gradient, the server applies other
+    gradients. Their number is the staleness of that gradient.
 
     The optimizer and its state are on the server. The learning-rate schedule advances by one step for every M gradients
     that the server applies. Losses are evaluated at the server's x̃.

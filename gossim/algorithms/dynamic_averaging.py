@@ -44,8 +44,8 @@ class DynamicAveraging(Algorithm):
     Computing H needs an all-reduce in every step. FDA therefore saves bytes, but every step still incurs the latency
     and waits for the slowest worker. Optimizer states are not averaged. With `compression`, x ← x + (1/M) Σ_j Q(Δ_j).
 
-    A worker that has recovered from a failure does not know x. Until the next average, it substitutes the parameters
-    with which it recovered.
+    A worker that has recovered from a failure does not know x. Until the next average, it uses its parameters at the
+    time of recovery in place of x.
 
     Invariant: without compression, averaging preserves the mean x̄ of all x_m. Without failures, the variance (1/M) Σ_m
     ‖x_m − x̄‖² is at most Θ after each step. With Θ = 0, this is local SGD with a period of 1.

@@ -38,8 +38,8 @@ class EventTriggered(Algorithm):
     `local_steps: H`, only every H-th step includes the sum over the neighbours and the threshold test.
 
     With `send_probability` instead of `threshold`, a worker broadcasts at random. This is a control experiment that
-    shows what the threshold test adds. With random broadcasts, nothing bounds the age of a copy, so a smaller
-    probability needs a smaller γ, or the workers diverge.
+    shows what the threshold test adds. With random broadcasts, the neighbours' copies can become arbitrarily stale. If
+    you lower the probability, also lower γ to keep the workers from diverging.
 
     Invariant: after each test, ‖x_i − x̂_i‖ ≤ θ/k^d, under any latency and message loss. Averaging preserves the mean
     of all x_m under two conditions: all workers finish their steps at the same times, and every message arrives within

@@ -25,8 +25,8 @@ class FedAsync(Algorithm):
     - `hinge`: s = 1 for τ ≤ b, and 1/(a (τ − b) + 1) otherwise.
     - `constant`: s = 1.
 
-    `clients_per_round` limits how many workers train at the same time. With this limit, a worker that has sent its
-    result becomes idle, and the server sends its x to a random idle worker.
+    `clients_per_round` limits how many workers train at the same time. With this limit, a worker becomes idle after it
+    has sent its result. The server then sends the global model x to a random idle worker.
 
     Losses are evaluated at the server's x. A run with a single worker has no server, and is plain SGD.
 

@@ -31,8 +31,8 @@ class FedBuff(Algorithm):
 
     s(τ) = 1/√(1 + τ), or 1 with `staleness_weight: none`.
 
-    `clients_per_round` limits how many workers train at the same time. With this limit, a worker that has sent its
-    result becomes idle, and the server sends its x to a random idle worker.
+    `clients_per_round` limits how many workers train at the same time. With this limit, a worker becomes idle after it
+    has sent its result. The server then sends the global model x to a random idle worker.
 
     Losses are evaluated at the server's x. FedBuff reduces to `downpour` if K, H and η_g are all 1, and there is no
     staleness weight. This holds for plain SGD as the optimizer. A run with a single worker has no server, and is plain

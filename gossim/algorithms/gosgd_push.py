@@ -14,8 +14,8 @@ class GoSGDPush(Algorithm):
     Use it when no worker should ever wait, as with stragglers. It does not use a server. A larger p keeps the workers
     closer together, but causes more traffic.
 
-    After each step, with probability p = `push_probability`, worker s halves α_s and sends (x_s, α_s) to a peer r,
-    which merges the message before its next gradient:
+    After each step, a worker pushes with probability p = `push_probability`. In a push, the sender s halves its weight
+    α_s, and sends (x_s, α_s) to a receiver r. The receiver merges the message before it computes its next gradient:
 
         x_r ← (α_r x_r + α_s x_s) / (α_r + α_s)
         α_r ← α_r + α_s

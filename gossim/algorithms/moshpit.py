@@ -31,7 +31,8 @@ class Moshpit(Algorithm):
     rounds of averaging, with no training between them, compute the exact mean. `timeout_s` excludes failed workers from
     an average.
 
-    - With `cells: in_order`, the workers fill the grid in order. This often needs fewer rounds than random cells.
+    - With `cells: in_order`, the workers fill the grid in order. They then often reach the mean in fewer rounds than
+      with random cells.
     - With `cells: random`, each worker gets a different random cell, as in the paper. The cells are drawn once per
       seed.
 

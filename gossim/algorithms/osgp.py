@@ -16,8 +16,9 @@ class OSGP(Algorithm):
     learning rate than for `sgp`, because the overlap increases the effective learning rate (see below).
 
     As in `sgp`, each worker's parameters are a ratio, x_i = u_i/w_i. Messages carry parts of u_i and w_i together, so
-    delays do not bias this ratio. The denominator is w_i = M α_i, and shrinks while weight is in flight. The effective
-    learning rate is η/w_i. `outstanding` sets how many exchanges a worker can have in flight:
+    delays do not bias this ratio. The denominator w_i is M times the mixing weight α_i. It shrinks when the worker
+    sends a message, and grows when a message arrives. The effective learning rate is η/w_i. `outstanding` sets how many
+    exchanges a worker can have in flight:
 
     - `one`, as published: the worker sends its messages for exchange k and keeps training. After each step, it checks
       whether its neighbours' messages of exchange k have arrived. If they are still missing after `overlap` steps, it
@@ -39,7 +40,7 @@ class OSGP(Algorithm):
 
     Attributes:
         overlap: The number of steps that a worker may take before it waits for the messages of an exchange. With
-            `local_steps: H`, each of these steps stands for H optimizer steps.
+            `local_steps: H`, this number is multiplied by H.
         outstanding: How many exchanges a worker can have in flight. With `one`, the worker starts the next exchange
             when the previous one is complete. With `many`, it starts an exchange after every step.
         local_steps: The number H of steps between two checks for messages. You can also give it in epochs, as in `2

@@ -17,9 +17,9 @@ class Prague(Algorithm):
     workers are randomly partitioned into groups of `group_size` (the last may be smaller). A group waits until all its
     members have finished their steps. They then average their parameters and the group is dissolved.
 
-    `lead: k` keeps stragglers from delaying the others. A worker is then left out of new groups if it lags more than k
-    averages behind the requesting worker. Requesting a group takes no time. Groups are disjoint, so they never wait for
-    each other.
+    `lead: k` keeps stragglers from delaying the others. gossim then counts how often each worker has averaged. A worker
+    is left out of a new group if its count is more than k below that of the requesting worker. Requesting a group takes
+    no time. Groups are disjoint, so they never wait for each other.
 
     Invariant: averaging preserves the mean of all x_m. If every group contains all workers, this is `local_sgd`.
     Cost: one collective within a group every `period` steps.

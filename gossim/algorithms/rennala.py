@@ -41,8 +41,8 @@ class Rennala(Algorithm):
       discarded.
 
     Discarded gradients do not count as steps. The learning-rate schedule advances by one step for every M gradients
-    that the server applies. Losses are evaluated at the server's x. With one worker, this is SGD on means of B
-    gradients, and the schedule advances by one step per update.
+    that the server applies. Losses are evaluated at the server's x. With a single worker, the algorithm is plain SGD
+    that averages B gradients for each update. In that case, the schedule advances by one step per update.
 
     Cost: one parameter vector in each direction per gradient; with `stop: true`, the server also sends x to all the
     other workers whenever a worker completes a batch of B gradients.

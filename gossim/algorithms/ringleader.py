@@ -31,13 +31,13 @@ class Ringleader(Algorithm):
 
         x ← x − η s (1/M) Σ_m ḡ_m
 
-    The first step belongs to the last worker that contributed in the first phase. For each other worker, the server
-    waits for that worker's next gradient. It adds this gradient to the table, and then takes that worker's step. Once a
+    The server starts with the worker whose gradient completed the first phase. For each other worker, the server waits
+    for that worker's next gradient. It adds this gradient to the table, and then takes that worker's step. Once a
     worker has received its new x, its further gradients belong to the next round.
 
-    The factor s is `gradient_scale`. The server uses each gradient several times, but the results count it only once.
-    The learning-rate schedule advances by one step for every M gradients that the server applies. Losses are evaluated
-    at the server's x.
+    The factor s is `gradient_scale`. The server uses each gradient several times, but gossim counts each gradient as
+    only one step. The learning-rate schedule advances by one step for every M gradients that the server applies. Losses
+    are evaluated at the server's x.
 
     Invariant: if no reply times out, the staleness is at most 2M − 2 steps. With one worker, this is plain SGD.
     Cost: one parameter vector to the server per gradient, and one to each worker per round. If a gradient does not

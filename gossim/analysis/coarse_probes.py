@@ -55,4 +55,7 @@ def coarse_time(scenario: Scenario, arm: Settings, time_s: float, step_s: float)
     keys = ", ".join(f"{key}={values[key]:.10g}" for key in PROBE_KEYS if values.get(key))
     where = "" if arm.probe.grid == scenario.probe.grid else " in every arm"
     every = scenario.format_time(interval_s)
-    return f"The probes (evaluations) are too coarse: times are rounded up by as much as {every}. Set {keys}{where}."
+    return (
+        f"The measured times are too coarse, because the evaluations near the target are {every} apart. "
+        f"For more precise times, set {keys}{where}."
+    )

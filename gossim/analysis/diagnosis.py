@@ -170,7 +170,7 @@ def log_diagnosis(results: RunData, prefix: str = "") -> None:
 def _finding(arm: str, by_seed: dict[int, Symptom], seeds: int) -> Finding:
     seed, (kind, label, text) = next(iter(by_seed.items()))
     if seeds > 1:
-        text += f" (seed {seed}; found in {len(by_seed)} of {seeds} seeds)"
+        text += f" (this happened in {len(by_seed)} of {seeds} seeds; the details are for seed {seed})"
     if len(by_seed) < seeds:
         label += f" in {len(by_seed)} of {seeds} seeds"
     return Finding(arm, kind, tuple(by_seed), label, text)
@@ -256,9 +256,11 @@ def _unfair_shares(results: RunData) -> Iterator[Finding]:
         share, fair = map(format_percent, shares.total(shares.neglected))
         is_one = len(shares.neglected) == 1
         workers = format_workers(shares.neglected, "slow")
-        subject = f"{workers} is slow and has its own data" if is_one else f"{workers} are slow and have their own data"
-        whose = "its" if is_one else "their"
-        text = f"{subject}, but {whose} gradients have {share} of the total weight instead of the fair {fair}"
+        verb, whose = ("is", "its") if is_one else ("are", "their")
+        text = (
+            f"{workers} {verb} slow, and {whose} data are underweighted. {whose.capitalize()} gradients have {share} "
+            f"of the combined weight of all gradients, although {fair} would be fair"
+        )
         if results.scenario.repeats > 1:
             text += f" (measured in seed {seed})"
         label = f"slow {'worker has' if is_one else 'workers have'} a share of {share}"
@@ -338,5 +340,5 @@ def _weight(totals: Mapping[Any, float]) -> Iterator[Symptom]:
         yield Symptom("wrong_weight", "Σα is not 1", text)
     elif lost > 0:
         remaining = f"1 − {lost:.2g}" if lost < 0.001 else f"{totals['alpha_sum']:.3g}"
-        text = f"mixing weight was lost with messages or failed workers, so Σα fell from 1 to {remaining}"
+        text = f"the total mixing weight Σα fell from 1 to {remaining}, because messages were lost or workers failed"
         yield Symptom("lost_weight", f"{format_share(lost)} of the weight lost", text)

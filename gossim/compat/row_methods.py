@@ -22,7 +22,7 @@ class RowMethods(Computing):
     _flow_rate = 0.0
 
     def accompany(self, rate: float) -> None:
-        """Create the auxiliary vector x̃ = x in the row `companion`.
+        """Create an auxiliary vector x̃ as a copy of x, in the row named `companion`.
 
         Args:
             rate: The rate η at which x and x̃ move towards each other (see `flow`).

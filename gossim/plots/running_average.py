@@ -15,7 +15,9 @@ PREFIX = "averaged_"
 
 
 def running_average(results: RunData) -> Figure | None:
-    """Plot the mean model beside its running average, scored by the target's metric or by the loss."""
+    """Plot the learning curves of the mean model and of its running average over time. They show the target's metric,
+    or the loss if there is no target.
+    """
     target = results.scenario.target
     wanted = [target.measure.removeprefix(PREFIX)] if target else []
     measure = next((name for name in [*wanted, "test_loss", "train_loss"] if PREFIX + name in results.probes), None)

@@ -159,8 +159,8 @@ class Dirichlet(Partition):
 
     Attributes:
         alpha: The concentration α of the Dirichlet distribution. A smaller value makes the data more heterogeneous.
-        balance: Whether to keep the workers' data sets similar in size. The classes are divided one after the other. If
-            true, a worker gets no further classes once it has at least the average number of samples.
+        balance: Whether to keep the workers' data sets similar in size. If true, gossim hands out one class at a time,
+            and skips the workers that already have at least the average number of samples.
         least: The minimum number of samples per worker. If a worker gets fewer, the proportions are redrawn, up to 200
             times.
     """

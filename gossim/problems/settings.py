@@ -95,7 +95,8 @@ class ProblemSettings(Frozen):
             `shuffled`.
         reshuffle_every: The length of a worker's epoch in minibatches, for `sampling: shuffled`. After this many
             minibatches, the worker shuffles its data and starts over, like a `DataLoader`. The last minibatch of an
-            epoch may be smaller. By default, a minibatch can instead span two epochs.
+            epoch may be smaller. If you omit this key, all minibatches have the full size, so one of them can span two
+            epochs.
         weighting: How the workers' losses are weighted in the global objective. With `equal`, every worker has the same
             weight. With `samples`, the weights are proportional to the sizes of the workers' data sets, so every sample
             counts equally. With `batches`, they are proportional to the workers' batch sizes.

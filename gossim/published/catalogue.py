@@ -54,9 +54,9 @@ RELAYSUM = Published(
         "32 workers. In these arms and in `tracking_ring_equal`, all workers have the same optimum. Each worker's "
         "loss is ‖Ax − b‖², whose gradient is 2Aᵀ(Ax − b). The authors' published code lacks the factor of 2, but "
         "their stored results seem to come from a version that had it. To match these results, we made two "
-        "adjustments. First, gossim trains with the factor. Second, gossim follows the published code in one place, "
-        "and omits the factor in the formula for the heterogeneity of the data. Without the second adjustment, "
-        "`d2_ring` would take 29 steps, and `tracking_ring` would take 293.",
+        "adjustments. First, gossim trains with the factor. Second, gossim omits the factor when it calculates how "
+        "heterogeneous the data are, as the published code does. Without the second adjustment, `d2_ring` would take "
+        "29 steps, and `tracking_ring` would take 293.",
         "Seed 0 draws exactly the authors' problem, and the training is deterministic. One seed is therefore enough.",
         "After about 100 steps, the authors no longer check the gap in every step. Their step counts can therefore "
         "be up to 1% too high.",
@@ -209,9 +209,9 @@ EXPONENTIAL = Published(
         "gossim's values are converted to match.",
         "The authors report the mean error over 10 random sets of initial values. gossim draws 10 other sets in each "
         "seed, and reports the root mean square. This explains the large difference in the arm `static` at iteration "
-        "40. By then, only one component of the initial values remains, and its size is a matter of chance. With "
-        "random initial values, the expected error is 1.8e-3, close to gossim's result. With the authors' initial "
-        "values, a NumPy calculation gives 1.1e-3, close to theirs.",
+        "40. By then, the error lies along a single eigenvector of the mixing matrix, so its size depends strongly "
+        "on the random initial values. With random initial values, the expected error is 1.8e-3, close to gossim's "
+        "result. With the authors' initial values, a NumPy calculation gives 1.1e-3, close to theirs.",
     ),
 )
 
@@ -306,9 +306,8 @@ DYNAMIC_AVERAGING = Published(
         "The algorithm averages whenever an estimate of the workers' variance exceeds a threshold. The arms `naive` "
         "and `linear` use different estimates, both with the threshold 0.5. The arm `naive_1` uses the naive "
         "estimate with the threshold 1. The authors train on all of MNIST, for which 375 steps are one epoch. gossim "
-        "trains on only 4,000 images, for which the same steps are 15 epochs. We therefore compare neither "
-        "accuracies nor longer runs. The smaller data set may also explain why the arm `linear` differs, but we did "
-        "not test this.",
+        "trains on only 4,000 images, so 375 steps are 15 epochs. We therefore compare neither accuracies nor longer "
+        "runs. The smaller data set may also explain why the arm `linear` differs, but we did not test this.",
         "The authors' files count rounds from 1, so we subtracted 1 to get the number of averages. If the workers "
         "average right after step 375, gossim counts that average, but the authors' files do not.",
     ),

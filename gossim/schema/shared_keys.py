@@ -25,10 +25,10 @@ SHARED_KEYS = {
         "sends. 0 disables error feedback."
     ),
     "timeout_s": (
-        "The timeout in seconds. It limits how long a worker waits for a reply or for an all-reduce. Algorithms that "
-        "average with all neighbours use it differently: they give up only on failed neighbours and lost messages, "
-        "and never on a neighbour that is merely slow. If your scenario needs a timeout and has none, gossim reports "
-        "an error."
+        "The timeout in seconds. It limits how long a worker waits for a reply or for an all-reduce. In algorithms "
+        "that average with all neighbours, such as `dpsgd`, the timeout ends a wait only if the neighbour has failed "
+        "or the message was lost. These algorithms always wait for a slow neighbour. If your scenario needs a "
+        "timeout and has none, gossim reports an error."
     ),
     "collective": "The implementation of the all-reduce, which determines how long an all-reduce takes. "
     "`gossim list collectives` shows the choices.",

@@ -69,10 +69,11 @@ class Until(Frozen):
 
 
 class RunningAverageSettings(Frozen):
-    """A running average of the mean model over the probes.
+    """A running average over time, which smooths the mean model.
 
-    At each probe, the current mean model is added to the average. Its initial weight is the time since the previous
-    probe. This weight then decays exponentially. The weights are normalized to sum to 1.
+    At each probe (evaluation), the current mean model is added to the average. The added model gets a weight that is
+    proportional to the time since the previous probe. This weight then decays exponentially. The weights are normalized
+    to sum to 1.
 
     Attributes:
         half_life_s: The age at which the weight of a probe's model has halved, in simulated seconds. With null, the
@@ -92,8 +93,8 @@ class ProbeSettings(Frozen):
     Attributes:
         every_s: The interval between probes, in simulated seconds. The default depends on the problem. A small problem
             gets about 50 probes. A large problem, such as a CNN on 50,000 images, gets 10 to 128 probes. With
-            `until.target`, a small problem is probed after every step at first. All runs that are compared with each
-            other get the same default.
+            `until.target`, the probes of a small problem start one step apart, and become sparser over time. All runs
+            that are compared with each other get the same default.
         thin_after: The number of probes after which probes become sparser. From then on, the interval doubles each time
             that the simulated time doubles. This thinning is on by default for large problems and with `until.target`,
             unless you set `every_s`.

@@ -47,7 +47,7 @@ FIRST_LINES = {
     "convex": r"gradient_tracking ends [^,]*, lower than dpsgd ",
     "consensus_noise": r"p_1 ends [^,]*, lower than every_10 \S+ In last place, p_0.0175",
     "crash_and_return": r"allreduce reaches [^,]*, \S+ faster than back_with_its_own\.",
-    "stuck_worker": r"trimmed_stuck ends [^,]*, lower than clipping_stuck \S+ In last place, mean_stuck",
+    "stuck_worker": r"trimmed_stuck ends [^,]*, lower than clipping_stuck \S+ Last among [^,]*, mean_stuck",
 }
 
 

@@ -96,7 +96,7 @@ def _opening(scores: Scores, pair: Pair) -> list[str]:
     if pair.verdict.outcome == "unresolved" != last.verdict.outcome:
         return [_verdict(scores, last), verdict]
     is_one_of_several = len(scores.baselines.contests) > 1 or scores.baselines.ablations
-    place = "In last place under the same conditions" if is_one_of_several else "In last place"
+    place = f"Last among the arms that are comparable with {rivals[0]}" if is_one_of_several else "In last place"
     return [verdict, f"{place}, {_result(scores, rivals[-1])}."]
 
 
@@ -159,13 +159,13 @@ def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
     is_loss = scores.comparison.sign(scores.final) > 0
     if is_loss and own > WORSE_OWN_MODELS * expected > 0:
         yield (
-            f"This result is for the mean model of {winner}. Its workers' own models end at {words(scores.final)} "
-            f"{number(own)}, and those of {loser} at {number(rival)}."
+            f"This result is for the mean model of {winner}. The individual workers' models end at an average "
+            f"{words(scores.final)} of {number(own)} in {winner}, and of {number(rival)} in {loser}."
         )
     elif is_loss and arms[loser].probe.own_models and rival > WORSE_OWN_MODELS * rival_mean > 0:
         yield (
             f"The mean model of {loser} ends at {words(scores.final)} {number(rival_mean)}, "
-            f"but its workers' own models at {number(rival)}."
+            f"whereas the individual workers' models end at {number(rival)} on average."
         )
 
     # Arms have different probes only if they state them, or if an earlier version began the run.
@@ -193,7 +193,7 @@ def _differences(scores: Scores, pair: Pair) -> Iterator[str]:
     if variants and variants[winner].arm == variants[loser].arm:  # their names show the difference
         return
     if differing_settings(arms[winner], arms[loser], with_rate=False) and not is_with_control:
-        yield f"{winner} and {loser} have different settings: {differing_settings(arms[winner], arms[loser])}."
+        yield f"{winner} and {loser} have different settings for {differing_settings(arms[winner], arms[loser])}."
 
 
 def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:

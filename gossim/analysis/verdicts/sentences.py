@@ -125,7 +125,9 @@ def _controls_sentence(comparison: RunComparison) -> str | None:
     fair = [arm for arm in found.winners if not unequal.get(arm) and arm != SYNC_NESTEROV]
     beat = f"{joined(fair)} {'beat' if len(fair) > 1 else 'beats'}"
     if set(fair) & set(own):
-        return f"Communication matters on this problem: {beat} {controls}."
+        if len(fair) == 1:
+            return f"Communication matters on this problem: {beat} {controls}."
+        return f"Communication matters on this problem: {len(fair)} arms beat {controls}. They are {joined(fair)}."
 
     synchronous = f" Among the controls, {beat} {controls}, so communication can help here." if fair else ""
     if unequal:

@@ -24,8 +24,8 @@ class Gloo(Collective):
 
     At most two messages are in flight at a time, because the sender waits until the receiver signals that it is ready.
     The receiver signals for message i when it has received message i − 2. If bandwidth is the bottleneck, each of the
-    two phases takes 2a + m·s·b. If these signals are the bottleneck, it takes ⌈m/2⌉(2a + s·b), plus s·b for an even m.
-    gossim uses the larger of the two times. Summing adds ((p−1)/p)ng to the total.
+    two phases takes 2a + m·s·b. If these signals are the bottleneck, each phase takes ⌈m/2⌉(2a + s·b). An even m adds
+    s·b to this second time. gossim uses the larger of the two times. Summing adds ((p−1)/p)ng to the total.
 
     With buckets, PyTorch runs several all-reduces at once, by default two (see `ProcessGroupGloo.cpp`). An all-reduce
     that starts while j others are running gets 1/(j+1) of the bandwidth.

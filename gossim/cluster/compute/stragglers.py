@@ -115,8 +115,7 @@ class Persistent(Straggler):
 class Temporary(Straggler):
     """During a given time interval, work takes `factor` times as long.
 
-    If a gradient is computed partly within this interval, only that part is slowed down, so nothing changes before
-    `from_s`.
+    If a gradient is computed partly within this interval, only that part of the computation is slowed down.
 
     Attributes:
         from_s: The simulated time at which the slowdown starts, in seconds.

@@ -32,9 +32,9 @@ class EdgeList(MaybeDirected, FromFile):
     A link that is listed twice counts once, and a link from a worker to itself is ignored. If one arm has fewer workers
     than the others, it uses only the first nodes. These must still form a connected graph.
 
-    With `weighted: true`, the line `i,j,w` means that worker j gives the weight w to the parameters of worker i, so
-    W_ji = w. In an undirected graph, the same weight applies in both directions. The entry `i,i,w` sets W_ii; by
-    default, W_ii is chosen so that row i sums to 1.
+    With `weighted: true`, the line `i,j,w` describes an edge from worker i to worker j. The receiver j multiplies the
+    parameters of i by the weight w, so W_ji = w. In an undirected graph, the same weight applies in both directions.
+    The entry `i,i,w` sets W_ii; by default, W_ii is chosen so that row i sums to 1.
 
     Attributes:
         directed: If true, the link `i,j` lets i send to j, but not j to i. A directed graph needs `mixing: uniform` or

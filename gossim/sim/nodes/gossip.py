@@ -85,10 +85,11 @@ class Gossiping(WithGradients):
             timeout_s: The interval at which the waiting worker checks for lost messages and failed neighbours. With
                 None, it notices them immediately.
             size_bytes: The total size of a message. Defaults to the sum of the sizes of the values.
-            skip_after_s: Use this in place of `timeout_s` if your algorithm gossips once per round. It differs in how
-                it treats a neighbour that is down or already in a later round. With `timeout_s`, the worker still waits
-                for a message that this neighbour has already sent. With `skip_after_s`, the worker discards that
-                message. On a network that can lose messages, the two arguments are equivalent.
+            skip_after_s: Use this in place of `timeout_s` if your algorithm gossips once per round. Both are times in
+                seconds, after which the worker skips neighbours that are down or in a later round. They differ only if
+                such a neighbour's message is still in transit. With `timeout_s`, the worker waits for this message,
+                whereas with `skip_after_s` it discards the message. On a network that can lose messages, the two
+                arguments are equivalent.
             compression: The compression Q of the messages. The result is then v_i + Σ_j W_ij (Q(v_j) − Q(v_i)). This
                 form preserves the mean over all workers.
             aggregate: A rule such as the median, which combines the vectors in place of the weighted average.

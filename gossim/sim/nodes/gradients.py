@@ -88,8 +88,8 @@ class WithGradients(WithLocalSteps):
 
         By default, a finished gradient counts as one step, even if you never apply it. A repeated gradient
         (`batch="same"`) does not count. gossim accumulates and clips the gradient if the scenario's optimizer says so.
-        If a server has invited the worker to a round, and that round has closed, the call returns a zero vector at
-        once.
+        In federated algorithms, a server invites workers to a round (see `invitation`). If the server has already ended
+        that round, the call returns a zero vector at once.
 
         Args:
             at: The point of evaluation. Defaults to the parameters at the time of the call.
@@ -102,8 +102,9 @@ class WithGradients(WithLocalSteps):
             wait: If false, the computation starts now, and the result is a `PendingGradient`. The step is counted when
                 you collect the gradient with `yield from`.
             group: The group that will average this gradient. Passing it lets the all-reduce overlap with the backward
-                pass. It also ends the computation early if the group's round closes. In either case, pass the result to
-                `all_mean`. The step is counted there, unless the gradient was too late.
+                pass. It also ends the computation early if the group's round closes. Always pass the result to
+                `all_mean`, even if the computation ended early. `all_mean` counts the step if the gradient was ready in
+                time.
         """
         if wait:
             return self._compute_gradient(at, batch, counts, group)

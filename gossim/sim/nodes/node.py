@@ -147,8 +147,8 @@ class Node:
     def apply(self, out: int, function: tuple[Any, ...], rows: Sequence[int]) -> None:
         """Set a row to a non-linear function of rows: `out` ← f(rows).
 
-        `function` describes f as a named tuple, whose fields are the settings of f. The tuple's class must be
-        registered in `gossim.execute.functions.FUNCTIONS`, which maps it to the implementation.
+        The argument `function` is a named tuple. Its class identifies f, and its fields are the settings of f. The
+        tuple's class must be registered in `gossim.execute.functions.FUNCTIONS`, which maps it to the implementation.
         """
         self.context.program.apply(out, function, rows)
         self._after_writing(out)

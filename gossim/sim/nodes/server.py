@@ -91,10 +91,10 @@ class Server(Mailbox):
         Args:
             gradient: The gradient.
             scale: A factor on the learning rate of this step.
-            senders: The workers whose gradients this update uses for the first time. Each of them is credited with one
-                step, so the workers must compute their gradients with `counts=False`. The list also advances the
-                schedule. Without it, the schedule advances according to the number of messages that the server has
-                received.
+            senders: The workers that contributed a new gradient to this update. gossim counts one step for each of
+                them. To avoid counting a step twice, the workers must compute their gradients with `counts=False`.
+                These steps also advance the learning-rate schedule. If you omit `senders`, the schedule advances
+                according to the number of messages that the server has received.
         """
         lease = as_vector(gradient, "`server.step`", self.context.leases).lease()
         if senders is not None:

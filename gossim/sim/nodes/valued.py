@@ -179,8 +179,9 @@ class Valued(Node):
         from a checkpoint.
 
         Args:
-            row: The vector at which the optimizer starts, usually `w.x`. In the low-level interface, pass a row
-                instead. The optimizer then updates that row in place, and a timing-only run returns no optimizer.
+            row: The vector at which the optimizer starts, usually `w.x`. In the low-level interface, you can pass a row
+                instead, which the optimizer updates in place. If you pass a row in a timing-only run, the method
+                returns None.
             settings: The optimizer's hyperparameters. Typically, this is a field of your algorithm with the type
                 `SharedOptimizer`.
             every: How many local steps lie between two steps of this optimizer. gossim needs this number to convert a

@@ -135,8 +135,9 @@ class Worker(Gossiping):
                 `collective`. The arguments below need a group.
             part: The coordinates to average. Pass a `Fragment` for a contiguous range, or the result of `random_part`.
                 The mean is 0 in all other coordinates.
-            keeps_rest: If true, the coordinates outside `part` keep the worker's own values, instead of becoming 0. The
-                worker's compression error is added back too. Use this option when you average parameters.
+            keeps_rest: If true, the coordinates outside `part` keep the worker's own values, instead of becoming 0.
+                With compression, the result also includes whatever compression removed from the worker's own vector.
+                Use this option when you average parameters.
             wait: If false, the call contributes the vector and returns a handle at once. To get the mean later, use
                 `yield from` on this handle.
         """
@@ -200,8 +201,8 @@ class Worker(Gossiping):
             weighted: Whether each vector is weighted by its worker's α. The result then replaces each member's x. Each
                 member's α becomes the mean α of the group.
             trigger: Lets one worker start each round, without waiting for the others. With `"solo"`, that worker is the
-                first to contribute. With `"majority"`, it is chosen at random, so about half of the workers are ready
-                by then. Use `Group.contribute` instead of `all_mean`.
+                first to contribute. With `"majority"`, it is chosen at random. On average, about half of the workers
+                are ready before a randomly chosen one. Use `Group.contribute` instead of `all_mean`.
             size: Pass this to join a random group of the given size, for one round. The first worker to ask makes
                 gossim divide all free workers into groups. Later workers join the group to which they were assigned.
             lead: With `size`, workers that are more than this many rounds behind the caller are not assigned to a

@@ -29,6 +29,6 @@ def test_each_arm_gets_the_sentence_that_its_sums_support():
     assert weight_note(results).endswith("stayed 1 at every probe of kept (largest error 2.2e-16).")
     found = results.diagnosis().set_index("arm")["text"]
     assert list(found.index) == ["leaky", "wrong", "nan"]
-    assert found["leaky"].endswith("fell from 1 to 1 − 9.5e-07")
+    assert "fell from 1 to 1 − 9.5e-07, because" in found["leaky"]
     assert found["wrong"].endswith("differed from 1 by up to 0.25")
     assert found["nan"] == "Σα was not a finite number at some probes"
