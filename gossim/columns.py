@@ -428,8 +428,8 @@ GRADIENT_WEIGHTS = (
         "float64",
         "",
         (
-            "coefficient of this gradient: the final model is the initial model minus the sum of eta_a times each "
-            "gradient"
+            "coefficient of this gradient. Without weight decay, the final model is the initial model minus the sum "
+            "of eta_a times each gradient"
         ),
     ),
     Column(

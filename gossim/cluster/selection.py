@@ -27,8 +27,9 @@ class Chosen(Frozen):
 
     Attributes:
         workers: The indices of the workers, such as `[6, 7]`; −1 is the last.
-        fraction: The fraction of the workers to select at random. Use it in place of `workers`. If you give neither
-            key, the rule applies to all workers. gossim reports an error if that makes no sense for the rule.
+        fraction: The fraction of the workers to select at random. Use it in place of `workers`. `persistent`,
+            `temporary`, `crash` and the `byzantine` rules need one of these two keys. The other rules apply to all
+            workers by default.
     """
 
     workers: Annotated[tuple[SignedIndex, ...], AS_TUPLE] | None = None

@@ -15,8 +15,8 @@ PREFIX = "averaged_"
 
 
 def running_average(results: RunData) -> Figure | None:
-    """Plot the learning curves of the mean model and of its running average over time. They show the target's metric,
-    or the loss if there is no target.
+    """Plot the learning curves of the mean model and of its running average over time. They show the target's metric if
+    possible, and otherwise the loss.
     """
     target = results.scenario.target
     wanted = [target.measure.removeprefix(PREFIX)] if target else []

@@ -93,10 +93,10 @@ class ProblemSettings(Frozen):
         sampling: How a worker draws minibatches from its local data. `with_replacement` samples uniformly. `shuffled`
             uses each sample once per epoch, in random order. If your data are a `DataLoader`, the default is
             `shuffled`.
-        reshuffle_every: The length of a worker's epoch in minibatches, for `sampling: shuffled`. After this many
-            minibatches, the worker shuffles its data and starts over, like a `DataLoader`. The last minibatch of an
-            epoch may be smaller. If you omit this key, all minibatches have the full size, so one of them can span two
-            epochs.
+        reshuffle_every: With `sampling: shuffled`, a worker shuffles its data and starts over after this many
+            minibatches. To match a `DataLoader`, give the number of minibatches in one worker's data. The last
+            minibatch of an epoch may then be smaller. If you omit this key, all minibatches have the full size, so one
+            of them can span two epochs.
         weighting: How the workers' losses are weighted in the global objective. With `equal`, every worker has the same
             weight. With `samples`, the weights are proportional to the sizes of the workers' data sets, so every sample
             counts equally. With `batches`, they are proportional to the workers' batch sizes.

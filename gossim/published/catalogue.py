@@ -52,11 +52,11 @@ RELAYSUM = Published(
     (
         "Each arm is named after its algorithm and its graph. The arms `gossip_ring_4` to `gossip_ring_32` have 4 to "
         "32 workers. In these arms and in `tracking_ring_equal`, all workers have the same optimum. Each worker's "
-        "loss is ‖Ax − b‖², whose gradient is 2Aᵀ(Ax − b). The authors' published code lacks the factor of 2, but "
-        "their stored results seem to come from a version that had it. To match these results, we made two "
-        "adjustments. First, gossim trains with the factor. Second, gossim omits the factor when it calculates how "
-        "heterogeneous the data are, as the published code does. Without the second adjustment, `d2_ring` would take "
-        "29 steps, and `tracking_ring` would take 293.",
+        "loss is ‖Ax − b‖², whose gradient is 2Aᵀ(Ax − b). The authors' published code lacks the factor of 2, but we "
+        "can match their stored results only with this factor. To match these results, we made two adjustments. "
+        "First, gossim trains with the factor. Second, gossim omits the factor when it calculates how heterogeneous "
+        "the data are, as the published code does. Without the second adjustment, `d2_ring` would take 29 steps, and "
+        "`tracking_ring` would take 293.",
         "Seed 0 draws exactly the authors' problem, and the training is deterministic. One seed is therefore enough.",
         "After about 100 steps, the authors no longer check the gap in every step. Their step counts can therefore "
         "be up to 1% too high.",
@@ -208,10 +208,11 @@ EXPONENTIAL = Published(
         "√300 times as large as their axis label says. The source's iteration t is the state after t + 1 rounds. "
         "gossim's values are converted to match.",
         "The authors report the mean error over 10 random sets of initial values. gossim draws 10 other sets in each "
-        "seed, and reports the root mean square. This explains the large difference in the arm `static` at iteration "
-        "40. By then, the error lies along a single eigenvector of the mixing matrix, so its size depends strongly "
-        "on the random initial values. With random initial values, the expected error is 1.8e-3, close to gossim's "
-        "result. With the authors' initial values, a NumPy calculation gives 1.1e-3, close to theirs.",
+        "seed, and reports the root mean square. The different initial values explain the large difference in the "
+        "arm `static` at iteration 40. By then, the error lies along a single eigenvector of the mixing matrix, so "
+        "its size depends strongly on the random initial values. With random initial values, the expected error is "
+        "1.8e-3, close to gossim's result. With the authors' initial values, a NumPy calculation gives 1.1e-3, close "
+        "to theirs.",
     ),
 )
 

@@ -18,17 +18,18 @@ SHARED_KEYS = {
     ),
     "compression": (
         "How the workers compress the vectors that they send. `gossim list compressions` shows the choices. "
-        "Gradients and updates can be compressed by any method. Parameters can only be quantized."
+        "Algorithms that compress only gradients or updates accept any method. Algorithms that compress parameters "
+        "accept only `none` and `quantize`."
     ),
     "error_feedback": (
         "A worker multiplies its compression error by this factor, and adds the result to the next vector that it "
         "sends. 0 disables error feedback."
     ),
     "timeout_s": (
-        "The timeout in seconds. It limits how long a worker waits for a reply or for an all-reduce. In algorithms "
-        "that average with all neighbours, such as `dpsgd`, the timeout ends a wait only if the neighbour has failed "
-        "or the message was lost. These algorithms always wait for a slow neighbour. If your scenario needs a "
-        "timeout and has none, gossim reports an error."
+        "The timeout in seconds. It limits how long a worker waits for a reply or for an all-reduce. In a round of "
+        "gossip, as in `dpsgd`, a worker keeps waiting for a slow neighbour even after the timeout. It gives up if "
+        "the neighbour has failed or the message was lost. In some algorithms, it also gives up if the neighbour is "
+        "already in a later round. If your scenario needs a timeout and has none, gossim reports an error."
     ),
     "collective": "The implementation of the all-reduce, which determines how long an all-reduce takes. "
     "`gossim list collectives` shows the choices.",

@@ -127,7 +127,7 @@ def _controls_sentence(comparison: RunComparison) -> str | None:
     if set(fair) & set(own):
         if len(fair) == 1:
             return f"Communication matters on this problem: {beat} {controls}."
-        return f"Communication matters on this problem: {len(fair)} arms beat {controls}. They are {joined(fair)}."
+        return f"Communication matters on this problem: several arms beat {controls}. They include {joined(fair)}."
 
     synchronous = f" Among the controls, {beat} {controls}, so communication can help here." if fair else ""
     if unequal:

@@ -105,7 +105,8 @@ class Nccl(Collective):
         workers_per_node: The number of workers (GPUs) in each node. Workers with consecutive indices share a node.
         gpu: The generation of the GPUs, which sets the factor f and the maximum rates of the protocols. Use `volta` for
             all GPUs before Ampere.
-        cpu: The maker of the CPUs, which sets the minimum time of a hop within a node. For ARM processors, use `intel`.
+        cpu: The maker of the CPUs. With several nodes, it sets the lower limit on *inside* and the maximum rate of LL.
+            For ARM processors, use `intel`.
         channels: The number of NCCL's parallel channels. More channels raise the maximum rate of LL128. They also raise
             the vector size above which f exceeds 1.
     """

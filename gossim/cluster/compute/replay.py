@@ -39,8 +39,8 @@ class Replay(FromFile):
 
     If one arm has fewer workers than the others, it ignores the extra ranks. By default, gossim detects the format of
     the log, and drops rows such as warm-up steps (see docs/reference/input_files.md). If the log has only one rank, all
-    workers replay that rank's times. To turn off all this automatic handling, set both of the keys `worker` and
-    `column`. Every row with a time is then one step.
+    workers replay that rank's times. If you set both of the keys `worker` and `column`, gossim reads the log as it is.
+    Every row with a time is then one step.
 
     Attributes:
         replay: The path of the table or text log with the recorded step times.

@@ -40,8 +40,7 @@ class NPZ(ReadSpec):
 
     The form of the targets depends on the key `task`. For `classification`, they are class numbers or names. For
     `regression`, they are real values of shape `(n,)` or `(n, outputs)`. For `tokens`, they have the shape `(n,
-    length)`, with one token per position. If the inputs are integers too, gossim treats them as tokens from the same
-    vocabulary.
+    length)`, with one token per position. With `tokens`, integer inputs use the same vocabulary as the targets.
 
     gossim normally loads the whole file before the run. To train on a file that does not fit into memory, save it
     uncompressed and include a test split. gossim then reads the inputs from disk on demand, and does the same for large

@@ -251,8 +251,9 @@ class Valued(Node):
     def read(self, value: Any, *more: Any) -> Generator[simpy.Event, Any, Any]:
         """Return the value of a scalar as a float, or that of a vector as a NumPy array. Use `yield from`.
 
-        The call takes no simulated time. However, all other events at the current simulated time are processed before
-        it returns. If you pass several arguments, the result is a tuple. If you pass a list, the result is a list.
+        The call takes no simulated time. However, messages and computations that finish at the current simulated time
+        are processed before it returns. If you pass several arguments, the result is a tuple. If you pass a list, the
+        result is a list.
         """
         if isinstance(value, list) and not more:
             results = (yield from Valued.read(self, *value)) if value else ()

@@ -209,7 +209,8 @@ class Worker(Gossiping):
                 group.
             brings_back: Whether a recovered worker receives the other workers' model and optimizer state. If so, the
                 key `parameters` in the scenario's `faults` is ignored. The recovered worker waits in this call until
-                the current round ends, and then has the same state as the others.
+                the current round ends. gossim then calls `w.step` for it, with that round's mean. If your algorithm
+                does the same, all workers then have the same state.
             clips_mean: Whether `optimizer.clip_norm` clips the vector that you pass to `step`, such as the mean
                 gradient. Otherwise, each gradient is clipped as soon as it is computed.
         """
@@ -346,8 +347,8 @@ class Worker(Gossiping):
             timeout_s: The maximum time from a round's first contribution until the round closes. With None, a round
                 waits for all members.
             members: The indices of the participating workers. Defaults to all workers.
-            overlap: The settings for overlapping the all-reduce with the backward pass. With this option, you must
-                announce the start of each gradient by calling `group.computes`.
+            overlap: The settings for overlapping the all-reduce with the backward pass. With this option, you must call
+                the returned object's method `computes(w)` at the start of each gradient.
         """
         return self.allreduces.among(
             tuple(range(self.workers)) if members is None else tuple(members),
