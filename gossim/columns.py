@@ -40,7 +40,7 @@ PROBES = (
         "bytes_carried",
         "Int64",
         "bytes",
-        "the part of bytes_sent that has arrived; an all-reduce is added when it finishes",
+        "the part of bytes_sent that has arrived; the bytes of an all-reduce count once it has finished",
     ),
     Column("messages_sent", "int64", "messages", "number of messages so far that carried a vector"),
     Column(

@@ -87,7 +87,7 @@ LAB_REQUEST_BYTES = Limit(2**16, "bytes", "a request to the lab")
 
 # Data and models
 
-DENSE_BYTES = Limit(4 * 10**9, "bytes", "a LIBSVM file or a sparse matrix as a dense array")
+DENSE_BYTES = Limit(4 * 10**9, "bytes", "the dense array that gossim creates from a LIBSVM file or a sparse matrix")
 SAMPLES_BYTES = Limit(2**34, "bytes", "a table of samples", "load it in a custom data set")
 SPLIT_SAMPLES = Limit(2**24, "samples", "a `Dataset` without a test split")
 EVALUATED_SAMPLES = Limit(2**24, "samples", "one split of a `Dataset`, unless `problem.evaluate` selects a subset")

@@ -3,7 +3,7 @@
 # the mean model. With IID data, the gap is small. The best learning rate depends on which model you will use: that of
 # `dpsgd_for_own` is tuned for the final validation loss of the local models, and the others for that of the mean model.
 # `allreduce` is better by both measures.
-title: The best learning rate differs between the mean model and the local models
+title: The workers' own models can be much worse than their mean
 repeats: 5
 until: {time_s: 60}
 target: {validation_loss: 0.6}

@@ -43,10 +43,10 @@ class ACiD(Algorithm):
       updates x ← x + ½d and x̃ ← x̃ + α̃d. A worker starts exchanges at random times (a Poisson process). The key
       `exchanges_per_gradient` sets their rate.
 
-    The constants are η = 1/(2√(χ₁χ₂)) and α̃ = ½√(χ₁/χ₂). χ₁ and χ₂ describe the graph, with each edge weighted by its
-    rate of exchanges. The constant χ₁ is 1 divided by the second smallest eigenvalue of the graph's Laplacian. The
-    constant χ₂ is half the largest effective resistance of an edge. With η = 0, the algorithm is `adpsgd` with
-    different exchange times.
+    The constants η and α̃ depend on the graph, in which each edge is weighted by its rate of exchanges. Let χ₁ be 1
+    divided by the second smallest eigenvalue of the graph's Laplacian. Let χ₂ be half the largest effective resistance
+    of an edge. Then η = 1/(2√(χ₁χ₂)) and α̃ = ½√(χ₁/χ₂). With η = 0, the algorithm is `adpsgd` with different exchange
+    times.
 
     An exchange consists of a request and a reply, exactly as in `adpsgd`. When gossim measures the run, it uses each
     worker's x as of that worker's last event.

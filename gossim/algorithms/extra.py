@@ -16,8 +16,8 @@ class EXTRA(Algorithm):
     Use it for gossip when the workers' data differ, and communication should overlap with computation. It needs a fixed
     undirected graph, and tolerates neither failures nor lost messages.
 
-    The first step is that of D-PSGD. Each later iterate x⁺⁺ follows from the two previous iterates x and x⁺, and from
-    their gradients g and g⁺:
+    The first step is that of D-PSGD. For later steps, let x, x⁺ and x⁺⁺ be three consecutive iterates, and let g and g⁺
+    be the gradients at the first two. Then:
 
         x¹ = W x⁰ − η g⁰
         x⁺⁺ = (I + W) x⁺ − ½(I + W) x − η (g⁺ − g)

@@ -22,9 +22,9 @@ class Hierarchical(Algorithm):
     With H local steps per round, the first H − 1 steps involve no averaging.
 
     Invariant: the mixing weights α sum to 1, and communication preserves Σ α_m x_m. Both sums include messages in
-    flight. With `compression`, Σ α_m x_m is preserved only in expectation. If the group's all-reduce has no barrier
-    (`collective.barrier: false`), the members receive their new α before their new x. The invariant then holds only
-    while no all-reduce is in progress.
+    flight. With `compression`, Σ α_m x_m is preserved only in expectation. With `collective.barrier: false`, the
+    invariant holds only while no all-reduce is in progress. The reason is that gossim then updates the members' α at
+    once, whereas their new x arrives later.
     Cost per step: one collective within the group, and on average p parameter vectors to other groups.
     Evidence: own design. This combination is gossim's own.
     Source: no known publication; it combines `local_sgd` and `gosgd_push`.

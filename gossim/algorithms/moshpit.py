@@ -48,8 +48,8 @@ class Moshpit(Algorithm):
     Attributes:
         group_size: The side g of the grid, which is the maximum number of workers in a group.
         period: The number τ of local steps between two averages. You can also give it in epochs, as in `2 epochs`.
-        cells: How the workers are placed on the grid: `in_order` gives worker m cell m, and `random` draws distinct
-            cells once per seed.
+        cells: How the workers are placed on the grid: `in_order` puts the m-th worker in the m-th cell, and `random`
+            draws distinct cells once per seed.
         sit_out_probability: The probability that a worker skips the average of a round. It still takes its steps, and
             nobody waits for it.
     """

@@ -17,9 +17,9 @@ class Prague(Algorithm):
     workers are randomly partitioned into groups of `group_size` (the last may be smaller). A group waits until all its
     members have finished their steps. They then average their parameters and the group is dissolved.
 
-    `lead: k` keeps stragglers from delaying the others. gossim then counts how often each worker has averaged. A worker
-    is left out of a new group if its count is more than k below that of the requesting worker. Requesting a group takes
-    no time. Groups are disjoint, so they never wait for each other.
+    `lead: k` keeps stragglers from delaying the others. When a worker requests a group, gossim leaves out the workers
+    that lag far behind. These are the workers that would need more than k further averaging operations to catch up with
+    the requester. Requesting a group takes no time. Groups are disjoint, so they never wait for each other.
 
     Invariant: averaging preserves the mean of all x_m. If every group contains all workers, this is `local_sgd`.
     Cost: one collective within a group every `period` steps.
@@ -31,8 +31,8 @@ class Prague(Algorithm):
         group_size: The number of workers in each random group. The last group may be smaller.
         period: The number of local steps before a worker requests a group. You can also give it in epochs, as in `2
             epochs`.
-        lead: When a worker requests a group, workers that lag behind it by more than this number of averages are left
-            out. Null sets no limit.
+        lead: How far a worker may lag behind the requester of a group, and still be included. The lag is measured in
+            averaging operations. Null sets no limit.
     """
 
     family = "groups"

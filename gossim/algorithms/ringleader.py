@@ -35,9 +35,9 @@ class Ringleader(Algorithm):
     for that worker's next gradient. It adds this gradient to the table, and then takes that worker's step. Once a
     worker has received its new x, its further gradients belong to the next round.
 
-    The factor s is `gradient_scale`. The server uses each gradient several times, but gossim counts each gradient as
-    only one step. The learning-rate schedule advances by one step for every M gradients that the server applies. Losses
-    are evaluated at the server's x.
+    The factor s is `gradient_scale`. Although the server uses each gradient several times, the gradient adds only 1 to
+    its worker's step count. The learning-rate schedule advances by one step for every M gradients that the server
+    applies. Losses are evaluated at the server's x.
 
     Invariant: if no reply times out, the staleness is at most 2M − 2 steps. With one worker, this is plain SGD.
     Cost: one parameter vector to the server per gradient, and one to each worker per round. If a gradient does not

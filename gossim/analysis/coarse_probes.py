@@ -57,5 +57,5 @@ def coarse_time(scenario: Scenario, arm: Settings, time_s: float, step_s: float)
     every = scenario.format_time(interval_s)
     return (
         f"The measured times are too coarse, because the evaluations near the target are {every} apart. "
-        f"For more precise times, set {keys}{where}."
+        f"To evaluate more often, use these settings{where}: {keys}."
     )

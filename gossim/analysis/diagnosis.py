@@ -257,12 +257,12 @@ def _unfair_shares(results: RunData) -> Iterator[Finding]:
         is_one = len(shares.neglected) == 1
         workers = format_workers(shares.neglected, "slow")
         verb, whose = ("is", "its") if is_one else ("are", "their")
+        in_seed = f" in seed {seed}" if results.scenario.repeats > 1 else ""
         text = (
-            f"{workers} {verb} slow, and {whose} data are underweighted. {whose.capitalize()} gradients have {share} "
-            f"of the combined weight of all gradients, although {fair} would be fair"
+            f"{workers} {verb} slow, and {whose} data are underweighted. Training adds up the workers' gradients with "
+            f"different weights. The gradients of {workers} get only {share} of the weight{in_seed}, "
+            f"although {fair} would be fair"
         )
-        if results.scenario.repeats > 1:
-            text += f" (measured in seed {seed})"
         label = f"slow {'worker has' if is_one else 'workers have'} a share of {share}"
         yield Finding(arm, "unfair_share", (seed,), label, text)
 

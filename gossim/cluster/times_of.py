@@ -25,7 +25,7 @@ class Kind(NamedTuple):
 
 
 class TimesOf(FromFile):
-    """The compute and message times that a run with `--real` measured for one arm.
+    """Reuses the compute and message times of one arm from a real run (`--real`).
 
     If the simulation has more seeds than the real run, it reuses the recordings in turn.
 

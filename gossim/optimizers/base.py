@@ -36,9 +36,9 @@ class OptimizerSettings(Frozen):
         learning_rate: The learning rate η: one number, or a list with one per worker.
         schedule: The schedule, which multiplies the learning rate by a factor f at each step.
         progress: How a worker's position in the learning-rate schedule is determined. With `own`, each worker counts
-            its own steps, so slow workers lag behind. With `run`, all workers follow their average number of steps.
-            This key has no effect if the workers synchronize in rounds. If you pass a PyTorch scheduler, the default is
-            `run`.
+            its own steps, so slow workers lag behind. With `run`, all workers share one position, which is the mean of
+            their step counts. This key has no effect if the workers synchronize in rounds. If you pass a PyTorch
+            scheduler, the default is `run`.
         weight_decay: The weight decay coefficient λ.
         clip_norm: The maximum norm of a gradient, over all parameters. A larger gradient is scaled down.
         accumulate: The number of minibatches whose gradients are averaged for one step. Each minibatch takes

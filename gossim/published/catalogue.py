@@ -210,9 +210,9 @@ EXPONENTIAL = Published(
         "The authors report the mean error over 10 random sets of initial values. gossim draws 10 other sets in each "
         "seed, and reports the root mean square. The different initial values explain the large difference in the "
         "arm `static` at iteration 40. By then, the error lies along a single eigenvector of the mixing matrix, so "
-        "its size depends strongly on the random initial values. With random initial values, the expected error is "
-        "1.8e-3, close to gossim's result. With the authors' initial values, a NumPy calculation gives 1.1e-3, close "
-        "to theirs.",
+        "its size depends strongly on the random initial values. Averaged over all possible draws, the error is "
+        "1.8e-3, close to gossim's result. For the authors' particular draws, a NumPy calculation gives 1.1e-3, "
+        "close to theirs.",
     ),
 )
 

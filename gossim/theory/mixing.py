@@ -49,7 +49,7 @@ def hypercube_second_eigenvalue(dimension: int) -> float:
 
 
 def exponential_second_eigenvalue(workers: int) -> float:
-    """Return |λ₂| = (τ − 1)/(τ + 1), τ = ⌈lg M⌉, of the static exponential graph for even M.
+    """Return |λ₂| = (τ − 1)/(τ + 1), τ = ⌈log₂ M⌉, of the static exponential graph for even M.
 
     Source: Ying et al. 2021, arXiv:2110.13363.
     """

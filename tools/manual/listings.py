@@ -27,7 +27,7 @@ HELP = "<!-- the help of each command -->"
 KEYS_INTRODUCTION = """\
 This page lists the keys of each section of a scenario. For examples, see [Scenarios](../scenario.md). A command such as
 `gossim list probe` prints the keys of one section, together with their allowed ranges. [Terms](../commands.md#terms)
-defines words such as *arm* and *probe*.
+defines words such as **arm** and **probe**.
 
 Algorithms, models and other components have their own keys, which are listed on these pages:
 
@@ -43,21 +43,21 @@ METHODS_INTRODUCTION = """\
 This page describes each call that an algorithm can make. For an overview, start with
 [the page on worker methods](../worker_methods.md). The descriptions use these terms:
 
-- A *node* is a worker or the parameter server. Messages wait in a node's *mailbox* until the node takes them.
-- A *vector* has one element per parameter of the model. A *scalar* is a single value that is computed from vectors,
-  such as a norm. Both are computed lazily, unlike an ordinary Python *number*.
-- A *row* is a handle to the storage of one vector, in [the low-level interface](../worker_methods.md#rows). To
-  *release* a row means to give up this storage.
-- An *event* is a SimPy event, for which a worker waits with `yield`.
-- A round of an all-reduce *closes* when it stops accepting contributions.
+- A **node** is a worker or the parameter server. Messages wait in a node's **mailbox** until the node takes them.
+- A **vector** has one element per parameter of the model. A **scalar** is a single value that is computed from vectors,
+  such as a norm. Both are computed lazily, unlike an ordinary Python **number**.
+- A **row** is a handle to the storage of one vector, in [the low-level interface](../worker_methods.md#rows). To
+  **release** a row means to give up this storage.
+- An **event** is a SimPy event, for which a worker waits with `yield`.
+- A round of an all-reduce **closes** when it stops accepting contributions.
 - W is the mixing matrix, α is a worker's mixing weight, and Q(v) is the compressed form of a vector v.
-- A *timing-only run* simulates the cluster without computing gradients. A *real run* uses real processes.
+- A **timing-only run** simulates the cluster without computing gradients. A **real run** uses real processes.
 """
 
 COLUMNS_INTRODUCTION = """\
 Below, x_m is the parameter vector of worker m, and mean(x) is the mean of these vectors. Distances have the same unit
-as the parameters. A *node* is a worker or a parameter server. With M workers, the server has the index M. A worker is
-*active* unless it is down, recovering, faulty, or left out of the current round by a server.
+as the parameters. A **node** is a worker or a parameter server. With M workers, the server has the index M. A worker is
+**active** unless it is down, recovering, faulty, or left out of the current round by a server.
 """
 
 LIMITS_INTRODUCTION = """\

@@ -96,23 +96,35 @@ def _opening(scores: Scores, pair: Pair) -> list[str]:
     if pair.verdict.outcome == "unresolved" != last.verdict.outcome:
         return [_verdict(scores, last), verdict]
     is_one_of_several = len(scores.baselines.contests) > 1 or scores.baselines.ablations
-    place = f"Last among the arms that are comparable with {rivals[0]}" if is_one_of_several else "In last place"
-    return [verdict, f"{place}, {_result(scores, rivals[-1])}."]
+    worst = "The worst arm"
+    if is_one_of_several:
+        worst += f" that runs under the same conditions as {rivals[0]}"
+    return [verdict, f"{worst} is {rivals[-1]}, which {_outcome(scores, rivals[-1])}."]
 
 
 def _ordered(pair: Pair) -> list[str]:
     return sorted(pair.names, key=pair.medians.__getitem__)
 
 
+def _introduced(scores: Scores, arm: str) -> str:
+    """Return an arm's name for its first mention. A name that the user chose, such as `mean`, could read as prose."""
+    is_known = arm in scores.controls or arm.startswith(scores.scenario.arms[arm].algorithm.name)
+    return arm if is_known else f"the arm {arm}"
+
+
 def _result(scores: Scores, arm: str) -> str:
+    return f"{arm} {_outcome(scores, arm)}"
+
+
+def _outcome(scores: Scores, arm: str) -> str:
     value = scores.median(arm, scores.measure)
     if scores.scenario.target and scores.is_timed:
-        return f"{arm} reaches {scores.scenario.target.goal_words} in {scores.scenario.format_time(value)}"
+        return f"reaches {scores.scenario.target.goal_words} in {scores.scenario.format_time(value)}"
     if scores.final == THROUGHPUT:
-        return f"{arm} takes {number(value)} {words(THROUGHPUT)}"
+        return f"takes {number(value)} {words(THROUGHPUT)}"
     if scores.scenario.target and number(value) == number(scores.scenario.target.goal):  # it would seem to be reached
-        return f"{arm} ends at {words(scores.final)} {value:.6g}"
-    return f"{arm} ends at {words(scores.final)} {number(value)}"
+        return f"ends at {words(scores.final)} {value:.6g}"
+    return f"ends at {words(scores.final)} {number(value)}"
 
 
 def _verdict(scores: Scores, pair: Pair) -> str:
@@ -121,27 +133,29 @@ def _verdict(scores: Scores, pair: Pair) -> str:
         outcome = "reaches the target" if scores.is_timed else "has a result"
         return f"Neither {winner} nor {loser} {outcome} in most seeds."
 
-    start = _result(scores, winner)
+    subject = _introduced(scores, winner).replace("the arm ", "The arm ", 1)
+    start = f"{subject} {_outcome(scores, winner)}"
+    rival = _introduced(scores, loser)
     value = scores.median(loser, scores.measure)
     other = scores.scenario.format_time(value) if scores.is_timed and math.isfinite(value) else number(value)
     is_significant = pair.verdict.outcome != "unresolved"
 
     if not is_significant and scores.comparison.ended_early(*pair.names, scores.measure):
         ends = " and ".join(scores.scenario.format_time(scores.median(arm, "time_s")) for arm in (winner, loser))
-        return f"{start}, but a comparison with {loser} needs longer runs: they end at {ends}."
+        return f"{start}, but a comparison with {rival} needs longer runs: they end at {ends}."
     if not math.isfinite(value):
         missing = scores.rows(loser)[scores.measure].isna()
         miss = "has not held it" if unconfirmed_seeds(scores.scenario, scores.rows(loser)) else "misses it"
         outcome = scores.error(loser) or (miss if scores.is_timed else "has no result")
-        return f"{start}; {loser} {outcome} in {missing.sum()} of {counted(len(missing), 'seed')}."
+        return f"{start}; {rival} {outcome} in {missing.sum()} of {counted(len(missing), 'seed')}."
 
     if is_significant and scores.is_timed:
-        return f"{start}, {pair.factor(winner, loser)}× faster than {loser}."
+        return f"{start}, {pair.factor(winner, loser)}× faster than {rival}."
     if is_significant:
         side = "lower" if scores.comparison.sign(scores.final) > 0 else "higher"
-        return f"{start}, {side} than {loser} ({other})."
+        return f"{start}, {side} than {rival} ({other})."
     caveat = "there are too few seeds for a test" if pair.verdict.seeds_needed else "the difference is not significant"
-    return f"{start}, against {other} for {loser}, but {caveat}."
+    return f"{start}, against {other} for {rival}, but {caveat}."
 
 
 def _coarse_probes(scores: Scores) -> Iterator[str]:
@@ -193,7 +207,8 @@ def _differences(scores: Scores, pair: Pair) -> Iterator[str]:
     if variants and variants[winner].arm == variants[loser].arm:  # their names show the difference
         return
     if differing_settings(arms[winner], arms[loser], with_rate=False) and not is_with_control:
-        yield f"{winner} and {loser} have different settings for {differing_settings(arms[winner], arms[loser])}."
+        settings = differing_settings(arms[winner], arms[loser])
+        yield f"The arms {winner} and {loser} have different values for {settings}."
 
 
 def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:

@@ -301,7 +301,7 @@ def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
         yield f"The target counts as reached only if {scenario.target.hold_probes} evaluations in a row meet it."
         yield f"These evaluations span {_held_for(scores, scenario.target)}."
     if scores.is_timed and (scores.runs[scores.measure] > (1 + VISIBLE_CHARGE) * scores.runs[TIME_TO_TARGET]).any():
-        yield "Times include one final average of the workers' models."
+        yield "Each time includes the time that it would take to average the workers' models once."
 
 
 def _held_for(scores: Scores, target: Target) -> str:

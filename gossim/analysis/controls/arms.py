@@ -60,7 +60,7 @@ CONTROLS = (*WITHOUT_COMMUNICATION, *BASELINES)
 MEANINGS = {
     NO_COMMUNICATION: "averages the models only once, at the end",
     ONE_WORKER: "trains alone",
-    SYNC_BEST: "is the fastest all-reduce that waits for all workers",
+    SYNC_BEST: "waits for all workers, but uses an optimized all-reduce",
     SYNC_BACKUP: "drops late gradients",
     SYNC_WITHOUT_SLOW: "leaves out the slow workers",
     SYNC_BALANCED: "gives faster workers larger batches",

@@ -23,9 +23,10 @@ class Gloo(Collective):
     each forward m = (p−1)k messages.
 
     At most two messages are in flight at a time, because the sender waits until the receiver signals that it is ready.
-    The receiver signals for message i when it has received message i − 2. If bandwidth is the bottleneck, each of the
-    two phases takes 2a + m·s·b. If these signals are the bottleneck, each phase takes ⌈m/2⌉(2a + s·b). An even m adds
-    s·b to this second time. gossim uses the larger of the two times. Summing adds ((p−1)/p)ng to the total.
+    The receiver is ready for message i once message i − 2 has arrived. If bandwidth is the bottleneck, each of the two
+    phases takes 2a + m·s·b. If these signals are the bottleneck, each phase takes ⌈m/2⌉(2a + s·b). If m is even, this
+    second formula has the additional term s·b. gossim uses whichever formula gives the longer time. Summing adds
+    ((p−1)/p)ng to the total.
 
     With buckets, PyTorch runs several all-reduces at once, by default two (see `ProcessGroupGloo.cpp`). An all-reduce
     that starts while j others are running gets 1/(j+1) of the bandwidth.
@@ -61,9 +62,9 @@ class Measured(Collective, FromFile):
     """Measured all-reduce times, from a CSV file with the columns `size_bytes` and `seconds`.
 
     `python -m gossim.measure` writes such a file. The file may hold several kinds of measurements, distinguished by the
-    columns `workers` and `operation`. gossim then uses only the all-reduces with the scenario's number of workers. For
-    other units, use column names such as `time_ms`, or name the columns `time` and `size` and set the keys `unit` and
-    `size_unit`.
+    columns `workers` and `operation`. gossim then uses only the all-reduces with the scenario's number of workers. A
+    column's name can state another unit, as in `time_ms`. If the columns are just called `time` and `size`, give their
+    units with the keys `unit` and `size_unit`.
 
     For each measured size, gossim uses the median of the measured times. Between these sizes, it interpolates linearly.
     For a vector below the measured range, gossim uses the time of the smallest size. A vector above the measured range

@@ -78,7 +78,7 @@ class RingEvents(Collective):
 
     On a uniform network, it takes as long as `ring`. If some links are slower, the rounds can overlap, because each
     worker waits only for its predecessor in the ring. This collective is almost the same as `ring` with `events: true`.
-    The only difference is that it adds all the time for summing at the end, instead of after each round.
+    The only difference is that the time for summing is charged once at the end, instead of after each round.
     """
 
     name: Literal["ring_events"] = "ring_events"

@@ -29,14 +29,14 @@ def circulant_graph(workers: int, hops: Sequence[int]) -> nx.DiGraph:
 
 
 def hops_of(workers: int) -> list[int]:
-    """Return the ⌈lg M⌉ powers of two below M: 1, 2, 4, …."""
+    """Return the ⌈log₂ M⌉ powers of two below M: 1, 2, 4, …."""
     return [2**k for k in range((workers - 1).bit_length())]
 
 
 class StaticExponential(GraphSettings):
-    """Worker i sends to i + 2^k modulo M for all k < ⌈lg M⌉.
+    """Worker i sends to i + 2^k modulo M for all k < ⌈log₂ M⌉.
 
-    The graph is directed, and |λ₂| = (⌈lg M⌉ − 1)/(⌈lg M⌉ + 1) for even M.
+    The graph is directed, and |λ₂| = (⌈log₂ M⌉ − 1)/(⌈log₂ M⌉ + 1) for even M.
 
     Attributes:
         mixing: The rule for the weights, either `uniform` or `push_sum`. On this graph, both rules give equal weights
@@ -59,9 +59,11 @@ class StaticExponential(GraphSettings):
 
 
 class OnePeerExponential(StaticExponential):
-    """In round t, worker i sends only to i + 2^(t mod ⌈lg M⌉) modulo M: one message per worker and round.
+    """In each round, every worker sends a single message, to a peer whose distance doubles from round to round.
 
-    The graph is directed. If M is a power of two, all workers have the exact mean after ⌈lg M⌉ rounds.
+    In round t, worker i sends to worker (i + 2^k) mod M. Here, k = t mod ⌈log₂ M⌉, so the distances repeat in a cycle.
+
+    The graph is directed. If M is a power of two, all workers have the exact mean after log₂ M rounds.
     """
 
     name: Literal["one_peer_exponential"] = "one_peer_exponential"  # type: ignore[assignment]
@@ -102,7 +104,7 @@ class CyclicHops(Topology):
         return max(1, len(self.hops))
 
     def spectral_gap(self) -> float:
-        """Return 1 − ‖W(τ−1)···W(0) − J‖₂ for a whole period of τ = ⌈lg M⌉ rounds. Dense, O(M³)."""
+        """Return 1 − ‖W(τ−1)···W(0) − J‖₂ for a whole period of τ = ⌈log₂ M⌉ rounds. Dense, O(M³)."""
         return 1 - worst_deviation([self.entries(round) for round in range(self.rounds_per_gap)])
 
     def _mixing_of(self, hops: tuple[int, ...]) -> Entries:

@@ -68,7 +68,7 @@ class KOut(MaybeDirected):
 
     By default, links work in both directions, so a worker is also linked to those that drew it. With `directed: true`,
     a worker can contact only the workers that it drew, as in a peer-to-peer system. Those workers can still reply.
-    `adpsgd` therefore accepts this graph even if it is directed.
+    `adpsgd` needs replies, so it rejects most directed graphs, but it accepts this one.
 
     Attributes:
         directed: Whether a worker can start an exchange only with the workers that it drew. If true, `mixing` is

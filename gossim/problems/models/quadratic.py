@@ -23,8 +23,8 @@ class Quadratic(Formula):
     """The quadratic loss ½ (x − x⋆)ᵀ A (x − x⋆), with its minimum of 0 at x⋆ = `optimum`.
 
     The stochastic gradient is A(x − x⋆) + `gradient_noise` · z/√batch_size, where z is standard normal. Each worker can
-    have its own matrix A and its own optimum. The reported loss is then the mean of the workers' losses, minus the
-    minimum of that mean.
+    have its own matrix A and its own optimum. The reported loss is then the mean of the workers' losses, shifted so
+    that it is 0 at the global optimum.
 
     Attributes:
         dim: The number of parameters. If you give vectors or matrices in the other keys, their size is the default.

@@ -375,9 +375,8 @@ class Computing(Recovering):
 
         Args:
             gradient: The gradient, as a vector or as a row. A row is released by this call.
-            own: Whether this call counts as one of the worker's steps. It matters only if `gradient` is a row. Pass
-                false if the row is not this worker's own gradient. If `gradient` is a vector, `compute_gradient` or
-                `count_step` counts the step instead.
+            own: This argument applies only if `gradient` is a row of the low-level interface. If true, the call
+                increases the worker's step count. Pass false if the row holds another worker's gradient.
             scale: A factor on the learning rate of this step.
         """
         if not isinstance(gradient, ROW_TYPES):

@@ -179,7 +179,7 @@ class Group:
     def contribute(self, gradient: Vector) -> Generator[simpy.Event, Any, None]:
         """Add a gradient to the next round. The group must have a `trigger`. Use `yield from`.
 
-        The worker continues at once if a round has ended since its previous contribution. Otherwise, it waits for the
+        If the worker has missed a round since it last contributed, it continues at once. Otherwise, it waits for the
         end of the round. At the end of each round, every worker takes a step with the sum of the contributions divided
         by M. In the results, each contribution counts as one step of its worker.
         """

@@ -38,8 +38,8 @@ class WithLocalSteps(RowMethods):
                 call.
             group: The group that will average the result. The worker joins the group's next round now, so that the
                 all-reduce can overlap with the last step. If the round closes early, the worker finishes its current
-                step and skips the remaining steps. Even without a group, steps are skipped in this way if a server ends
-                the round to which it invited the worker (see `invitation`).
+                step and skips the remaining steps. A server's round can cut the steps short in the same way, even
+                without a group (see `invitation`).
         """
         if isinstance(count, float):
             count = self._whole_steps(count)

@@ -44,10 +44,10 @@ class Rounds(Messaging):
 
         Args:
             senders: The workers whose messages are awaited.
-            timeout_s: How often the waiting worker checks whether to give up on a message, in seconds. It gives up if
-                the message was lost, or if the sender is down or in a later round. Normally, it does so even if that
-                sender's message is still in transit. However, it always waits for a message in transit if the timeout
-                is 0 or the network is lossy. With 0, the worker checks continuously. With None, it never gives up.
+            timeout_s: How often the waiting worker checks whether to give up on a message, in seconds. With 0, it
+                checks continuously, and with None, it never gives up. On a lossy network, or with a timeout of 0, the
+                worker never gives up on a message that is in transit. Apart from that, it gives up if the message was
+                lost, or if the sender is down or in a later round.
             overlap: Makes the worker wait for an earlier round instead. For example, 1 means the previous round.
             missing: The number of slowest senders that are not waited for.
 
@@ -178,8 +178,8 @@ class Rounds(Messaging):
             senders: The workers that may be behind.
             gap: The maximum lag, in rounds.
             timeout_s: The interval at which the waiting worker checks for failed senders, and gives up on them. The
-                worker also stops waiting for a sender that has caught up, but whose message was lost. With None, the
-                worker never gives up.
+                same check ends the wait if the message that the worker is waiting for was lost. With None, the worker
+                never gives up.
         """
         rounds = self.rounds
         latest = self.rounds.latest

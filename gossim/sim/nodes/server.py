@@ -91,10 +91,10 @@ class Server(Mailbox):
         Args:
             gradient: The gradient.
             scale: A factor on the learning rate of this step.
-            senders: The workers that contributed a new gradient to this update. gossim counts one step for each of
-                them. To avoid counting a step twice, the workers must compute their gradients with `counts=False`.
-                These steps also advance the learning-rate schedule. If you omit `senders`, the schedule counts each
-                message that the server has received as one gradient. It counts at most M messages per call.
+            senders: The workers that contributed a new gradient to this update. The call adds 1 to each sender's step
+                count, and advances the learning-rate schedule accordingly. The workers must compute these gradients
+                with `counts=False`, or their steps are counted twice. Without `senders`, the schedule advances
+                according to the number of received messages, up to M per call.
         """
         lease = as_vector(gradient, "`server.step`", self.context.leases).lease()
         if senders is not None:

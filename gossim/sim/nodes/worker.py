@@ -57,7 +57,8 @@ class Worker(Gossiping):
         companion: The row of the auxiliary vector x̃, which `accompany` creates.
         optimizer: The worker's optimizer, or None in a timing-only run.
         context: The state shared by all nodes, with the run's `seed`, `settings`, `topology` and `message_bytes`.
-        request: The request for whose reply the worker is waiting. It has the attributes `is_open` and `received`.
+        request: The request that this worker has sent, while it waits for the reply. It has the attributes `is_open`
+            and `received`.
     """
 
     def __init__(self, context: Context, index: int, alpha: Any, peers: Peers, allreduces: AllReduces):
@@ -136,8 +137,8 @@ class Worker(Gossiping):
             part: The coordinates to average. Pass a `Fragment` for a contiguous range, or the result of `random_part`.
                 The mean is 0 in all other coordinates.
             keeps_rest: If true, the coordinates outside `part` keep the worker's own values, instead of becoming 0.
-                With compression, the result also includes whatever compression removed from the worker's own vector.
-                Use this option when you average parameters.
+                If the vector is compressed, the worker also adds its own compression error to the result. Use this
+                option when you average parameters.
             wait: If false, the call contributes the vector and returns a handle at once. To get the mean later, use
                 `yield from` on this handle.
         """
@@ -201,16 +202,16 @@ class Worker(Gossiping):
             weighted: Whether each vector is weighted by its worker's α. The result then replaces each member's x. Each
                 member's α becomes the mean α of the group.
             trigger: Lets one worker start each round, without waiting for the others. With `"solo"`, that worker is the
-                first to contribute. With `"majority"`, it is chosen at random. On average, about half of the workers
-                are ready before a randomly chosen one. Use `Group.contribute` instead of `all_mean`.
+                first to contribute. With `"majority"`, it is chosen at random, so a round includes about half of the
+                workers on average. Use `Group.contribute` instead of `all_mean`.
             size: Pass this to join a random group of the given size, for one round. The first worker to ask makes
                 gossim divide all free workers into groups. Later workers join the group to which they were assigned.
             lead: With `size`, workers that are more than this many rounds behind the caller are not assigned to a
                 group.
             brings_back: Whether a recovered worker receives the other workers' model and optimizer state. If so, the
                 key `parameters` in the scenario's `faults` is ignored. The recovered worker waits in this call until
-                the current round ends. gossim then calls `w.step` for it, with that round's mean. If your algorithm
-                does the same, all workers then have the same state.
+                the current round ends. gossim then calls `w.step` for it, with that round's mean. The recovered worker
+                thus matches the others, provided that your algorithm also passes each mean to `w.step`.
             clips_mean: Whether `optimizer.clip_norm` clips the vector that you pass to `step`, such as the mean
                 gradient. Otherwise, each gradient is clipped as soon as it is computed.
         """
