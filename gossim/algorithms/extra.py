@@ -16,10 +16,9 @@ class EXTRA(Algorithm):
     Use it for gossip when the workers' data differ, and communication should overlap with computation. It needs a fixed
     undirected graph, and tolerates neither failures nor lost messages.
 
-    The first step is that of D-PSGD. For later steps, let x, x⁺ and x⁺⁺ be three consecutive iterates, and let g and g⁺
-    be the gradients at the first two. Then:
+    The first step is that of D-PSGD, x¹ = W x⁰ − η g⁰. For later steps, let x, x⁺ and x⁺⁺ be three consecutive
+    iterates, and let g and g⁺ be the gradients at the first two. Then:
 
-        x¹ = W x⁰ − η g⁰
         x⁺⁺ = (I + W) x⁺ − ½(I + W) x − η (g⁺ − g)
 
     Here −ηg stands for the optimizer's step. W must be symmetric. The parameters are sent while the gradient is

@@ -23,7 +23,7 @@ class SGP(Algorithm):
 
     Each worker j divides u_j and w_j equally among itself and its d_j out-neighbours. The nonzero entries of P are
     therefore P_ij = 1/(d_j + 1). In effect, x_i takes a gradient step of size η/w_i. Worker i then takes a weighted
-    average of x_i and the senders' parameters. Sender j has the weight P_ij w_j in this average. With
+    average of x_i and the senders' parameters. The weight of sender j in this average is proportional to P_ij w_j. With
     `problem.weighting: samples`, the step is scaled by M n_i/n, where worker i has n_i of the n samples. With H local
     steps per round, the first H − 1 steps involve no averaging. If the topology specifies its own weights, P is the
     topology's matrix, whose columns must sum to 1.

@@ -259,9 +259,8 @@ def _unfair_shares(results: RunData) -> Iterator[Finding]:
         verb, whose = ("is", "its") if is_one else ("are", "their")
         in_seed = f" in seed {seed}" if results.scenario.repeats > 1 else ""
         text = (
-            f"{workers} {verb} slow, and {whose} data are underweighted. Training adds up the workers' gradients with "
-            f"different weights. The gradients of {workers} get only {share} of the weight{in_seed}, "
-            f"although {fair} would be fair"
+            f"{workers} {verb} slow, and {whose} data count too little in training. {whose.capitalize()} gradients get "
+            f"{share} of the weight{in_seed}, whereas a fair share would be {fair}"
         )
         label = f"slow {'worker has' if is_one else 'workers have'} a share of {share}"
         yield Finding(arm, "unfair_share", (seed,), label, text)

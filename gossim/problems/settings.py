@@ -94,9 +94,10 @@ class ProblemSettings(Frozen):
             uses each sample once per epoch, in random order. If your data are a `DataLoader`, the default is
             `shuffled`.
         reshuffle_every: With `sampling: shuffled`, a worker shuffles its data and starts over after this many
-            minibatches. To imitate a `DataLoader`, give the `len()` of one worker's loader. As in PyTorch, the last
-            minibatch of an epoch may then be smaller. By default, gossim instead fills that minibatch with samples from
-            the next epoch.
+            minibatches. To imitate a `DataLoader`, give the `len()` of the shortest loader among the workers. As in
+            PyTorch, the last minibatch of an epoch may then be smaller. gossim rejects such a minibatch if it has only
+            one sample, or if the workers' batch sizes differ. Without this key, gossim fills the last minibatch with
+            samples from the next epoch.
         weighting: How the workers' losses are weighted in the global objective. With `equal`, every worker has the same
             weight. With `samples`, the weights are proportional to the sizes of the workers' data sets, so every sample
             counts equally. With `batches`, they are proportional to the workers' batch sizes.

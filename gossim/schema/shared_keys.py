@@ -26,10 +26,10 @@ SHARED_KEYS = {
         "sends. 0 disables error feedback."
     ),
     "timeout_s": (
-        "The timeout in seconds. It limits how long a worker waits for a reply or for an all-reduce. Algorithms that "
-        "gossip in rounds, such as `dpsgd`, use the timeout only to detect failed neighbours and lost messages. They "
-        "never give up on a neighbour that computes slowly. Some of them also skip a neighbour that is already in a "
-        "later round. If your scenario needs a timeout and has none, gossim reports an error."
+        "The timeout in seconds. It limits how long a worker waits for a reply or for an all-reduce. Rounds of "
+        "gossip, as in `dpsgd`, work differently. There, the timeout ends a wait if the neighbour has failed or the "
+        "message was lost, but not if the neighbour merely computes slowly. Some algorithms also skip a neighbour "
+        "that is already in a later round. If your scenario needs a timeout and has none, gossim reports an error."
     ),
     "collective": "The implementation of the all-reduce, which determines how long an all-reduce takes. "
     "`gossim list collectives` shows the choices.",

@@ -40,14 +40,14 @@ def test_a_scenario_shows_what_the_gallery_says(name: str, tmp_path: Path) -> No
 
 FIRST_LINES = {
     "straggler": r"gosgd_pull reaches [^,]*, \S+ faster than allreduce\.",
-    "slow_worker_data": r"The arm balanced reaches [^,]*, \S+ faster .* Diagnosis of gosgd_pull: worker 4 is slow",
-    "averaging": r"The arm rounds ends [^,]*, lower than the arm push_sum .* the arm lossy .* the arm stuck",
-    "when_synchronous_wins": r"allreduce reaches [^,]*, \S+ faster than the arm push_often\.",
+    "slow_worker_data": r'The arm "balanced" reaches [^,]*, \S+ faster .* Diagnosis of gosgd_pull: worker 4 is slow',
+    "averaging": r'The arm "rounds" ends [^,]*, lower than the arm "push_sum" .* the arm "lossy" .* the arm "stuck"',
+    "when_synchronous_wins": r'allreduce reaches [^,]*, \S+ faster than the arm "push_often"\.',
     "own_models": r"allreduce reaches [^,]*, \S+ faster than dpsgd\. The mean model of dpsgd ends",
     "convex": r"gradient_tracking ends [^,]*, lower than dpsgd ",
-    "consensus_noise": r"The arm p_1 ends [^,]*, lower than the arm every_10 \S+ The worst arm is p_0.0175",
-    "crash_and_return": r"allreduce reaches [^,]*, \S+ faster than the arm back_with_its_own\.",
-    "stuck_worker": r"The arm trimmed_stuck ends [^,]*, lower than the arm clipping_stuck \S+ The worst .* mean_stuck",
+    "consensus_noise": r'The arm "p_1" ends [^,]*, lower than the arm "every_10" \S+ The worst .* is "p_0.0175"',
+    "crash_and_return": r'allreduce reaches [^,]*, \S+ faster than the arm "back_with_its_own"\.',
+    "stuck_worker": r'The arm "trimmed_stuck" ends [^,]*, lower than the arm "clipping_stuck" .* is "mean_stuck"',
 }
 
 

@@ -38,7 +38,7 @@ def test_without_data_the_factors_count_steps():
     row = results.speedups().loc["together"]  # 4 steps in 4 s, and 16 steps in 20 s
     assert row.dropna().to_dict() == {"speedup": 5, "throughput_ratio": 1.25, "samples_ratio": 0.25, "unit": "steps"}
     (verdict,) = results.sentences()
-    assert "It takes 1.2× as many steps per second, and needs 0.25× as many steps to reach the target." in verdict
+    assert "1.2× as many steps per second, and needs fewer steps to reach the target (0.25× as many)." in verdict
     assert verdict.endswith("They differ in workers (1 vs 4).")
 
 

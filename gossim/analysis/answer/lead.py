@@ -84,8 +84,8 @@ def _rivals(scores: Scores, pair: Pair) -> list[str]:
 def _opening(scores: Scores, pair: Pair) -> list[str]:
     """Return the main verdict. If the baseline is only the runner-up, add the worst arm, which shows the range."""
     verdict = _verdict(scores, pair)
-    rivals = _rivals(scores, pair)
-    rivals = [arm for arm in rivals if scores.median(arm, "bytes_sent")] or rivals  # beating silence says little
+    contest = _rivals(scores, pair)
+    rivals = [arm for arm in contest if scores.median(arm, "bytes_sent")] or contest  # beating silence says little
     if len(rivals) <= 2 or scores.synchronous.intersection(rivals):
         return [verdict]
     last = scores.against_baseline(rivals[-1])
@@ -95,21 +95,23 @@ def _opening(scores: Scores, pair: Pair) -> list[str]:
         return [verdict]
     if pair.verdict.outcome == "unresolved" != last.verdict.outcome:
         return [_verdict(scores, last), verdict]
-    is_one_of_several = len(scores.baselines.contests) > 1 or scores.baselines.ablations
-    worst = "The worst arm"
-    if is_one_of_several:
-        worst += f" that runs under the same conditions as {rivals[0]}"
-    return [verdict, f"{worst} is {rivals[-1]}, which {_outcome(scores, rivals[-1])}."]
+
+    arms = f"the {len(rivals)} arms"
+    if len(rivals) < len(contest):
+        arms = f"the {len(rivals)} communicating arms"
+    if len(scores.baselines.contests) > 1 or scores.baselines.ablations:
+        arms += " in this comparison"
+    return [verdict, f"The worst of {arms} is {scores.quoted(rivals[-1])}, which {_outcome(scores, rivals[-1])}."]
 
 
 def _ordered(pair: Pair) -> list[str]:
     return sorted(pair.names, key=pair.medians.__getitem__)
 
 
-def _introduced(scores: Scores, arm: str) -> str:
-    """Return an arm's name for its first mention. A name that the user chose, such as `mean`, could read as prose."""
-    is_known = arm in scores.controls or arm.startswith(scores.scenario.arms[arm].algorithm.name)
-    return arm if is_known else f"the arm {arm}"
+def _introduced(scores: Scores, arm: str, article: str = "the") -> str:
+    """Return an arm's name for its first mention, where the reader may not know that it is a name."""
+    quoted = scores.quoted(arm)
+    return arm if quoted == arm else f"{article} arm {quoted}"
 
 
 def _result(scores: Scores, arm: str) -> str:
@@ -133,8 +135,7 @@ def _verdict(scores: Scores, pair: Pair) -> str:
         outcome = "reaches the target" if scores.is_timed else "has a result"
         return f"Neither {winner} nor {loser} {outcome} in most seeds."
 
-    subject = _introduced(scores, winner).replace("the arm ", "The arm ", 1)
-    start = f"{subject} {_outcome(scores, winner)}"
+    start = f"{_introduced(scores, winner, 'The')} {_outcome(scores, winner)}"
     rival = _introduced(scores, loser)
     value = scores.median(loser, scores.measure)
     other = scores.scenario.format_time(value) if scores.is_timed and math.isfinite(value) else number(value)
@@ -208,7 +209,7 @@ def _differences(scores: Scores, pair: Pair) -> Iterator[str]:
         return
     if differing_settings(arms[winner], arms[loser], with_rate=False) and not is_with_control:
         settings = differing_settings(arms[winner], arms[loser])
-        yield f"The arms {winner} and {loser} have different values for {settings}."
+        yield f'The arms "{winner}" and "{loser}" differ in {settings}.'
 
 
 def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:

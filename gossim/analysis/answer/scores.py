@@ -101,6 +101,11 @@ class Scores:
             return None
         return Pair(self.comparison, arm, other, self.measure)
 
+    def quoted(self, arm: str) -> str:
+        """Return an arm's name, in quotes if the user chose it. A name such as `mean` could otherwise read as prose."""
+        is_known = arm in self.controls or arm.startswith(self.scenario.arms[arm].algorithm.name)
+        return arm if is_known else f'"{arm}"'
+
     def rows(self, arm: str) -> pd.DataFrame:
         return self._rows[arm]
 

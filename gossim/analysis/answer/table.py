@@ -225,8 +225,9 @@ def _about_baselines(scores: Scores, columns: Columns) -> Iterator[str]:
         *rarer, usual = sorted(compared, key=lambda baseline: len(compared[baseline]))
         for baseline in rarer:
             verb = "is" if len(compared[baseline]) == 1 else "are"
-            yield f"{joined(compared[baseline])} {verb} compared with {baseline}."
-        yield f"The other arms are compared with {usual}."
+            names = [scores.quoted(arm) for arm in compared[baseline]]
+            yield f"{joined(names)} {verb} compared with {scores.quoted(baseline)}."
+        yield f"The other arms are compared with {scores.quoted(usual)}."
     explained = scores.baselines.simple_ablations()
     if others := [arm for arm in scores.baselines.ablations if arm not in explained]:
         yield f"No other arm runs on the same cluster and task as {listed(others)}."
@@ -263,8 +264,8 @@ def _about_shares(scores: Scores, columns: Columns) -> Iterator[str]:
     *others, usual = sorted(arms_by_fair, key=lambda fair: len(arms_by_fair[fair]))
     exceptions = "".join(f", or {fair} in {listed(arms_by_fair[fair])}" for fair in others)
     seed = next(iter(scores.shares.values()))[0]
-    yield "Each gradient enters the final model with some weight."
-    yield f'"Share of slow" is the percentage of this weight that the slow workers get (in seed {seed}).'
+    yield "Training changes the mean model by a weighted sum of all gradients."
+    yield f'"Share of slow" is the slow workers\' part of the weights in this sum (in seed {seed}).'
     yield f"Their fair share is {usual}{exceptions}."
     if "–" in columns[SHARE]:
         yield "A dash marks an arm that has no slow steps, sends nothing, or cannot be replayed."
@@ -301,7 +302,7 @@ def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
         yield f"The target counts as reached only if {scenario.target.hold_probes} evaluations in a row meet it."
         yield f"These evaluations span {_held_for(scores, scenario.target)}."
     if scores.is_timed and (scores.runs[scores.measure] > (1 + VISIBLE_CHARGE) * scores.runs[TIME_TO_TARGET]).any():
-        yield "Each time includes the time that it would take to average the workers' models once."
+        yield "If an arm's workers must average their models after training, its time includes this step."
 
 
 def _held_for(scores: Scores, target: Target) -> str:

@@ -87,12 +87,12 @@ class Pair:
         scenario = self.comparison.scenario
         verb = "processes" if found.unit == "samples" else "takes"
         period = "per second" if scenario.time_unit == "s" else "per round of steps"
-        throughput = f"{verb} {_as_many(found.throughput_ratio)} {found.unit} {period}"
+        throughput = f"{verb} " + _as_many(found.throughput_ratio, f"{found.unit} {period}")
         if any(map(self._visible_charge_s, self.names)):
             throughput += ", counting the time of the final average"
 
         if not math.isnan(found.samples_ratio):
-            needs = f"needs {_as_many(found.samples_ratio)} {found.unit} to reach the target"
+            needs = "needs " + _as_many(found.samples_ratio, f"{found.unit} to reach the target")
             if _format_factor(found.throughput_ratio) != "1.00":
                 is_trade_off = (found.throughput_ratio - 1) * (found.samples_ratio - 1) > 0
                 sentences = [f"{subject} {throughput}, {'but' if is_trade_off else 'and'} {needs}."]
@@ -304,10 +304,10 @@ def _format_factor(factor: float) -> str:
     return f"{factor:.2f}" if 0.9 < factor < 1.1 else format_ratio(factor)
 
 
-def _as_many(factor: float) -> str:
-    """Format a ratio of two counts, and stress that a factor well below 1 means fewer."""
-    text = f"{_format_factor(factor)}× as many"
-    return f"only {text}" if factor <= 0.9 else text
+def _as_many(factor: float, things: str) -> str:
+    """Format a ratio of two counts, and say in words that a factor well below 1 means fewer."""
+    ratio = f"{_format_factor(factor)}× as many"
+    return f"fewer {things} ({ratio})" if factor <= 0.9 else f"{ratio} {things}"
 
 
 def format_ratio(ratio: float) -> str:

@@ -126,8 +126,13 @@ def _controls_sentence(comparison: RunComparison) -> str | None:
     beat = f"{joined(fair)} {'beat' if len(fair) > 1 else 'beats'}"
     if set(fair) & set(own):
         if len(fair) == 1:
-            return f"Communication matters on this problem: {beat} {controls}."
-        return f"Communication matters on this problem: several arms beat {controls}. They include {joined(fair)}."
+            return f"Communication helps on this problem: {beat} {controls}."
+        baselines = "baselines" if len(found.controls) > 1 else "baseline"
+        names = joined(list(found.controls))
+        return (
+            f"Communication helps on this problem. Several arms beat the {baselines} without communication ({names}). "
+            f"These arms include {joined(fair)}."
+        )
 
     synchronous = f" Among the controls, {beat} {controls}, so communication can help here." if fair else ""
     if unequal:

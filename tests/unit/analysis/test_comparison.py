@@ -274,7 +274,7 @@ CANNOT = "problem cannot tell the algorithms apart: no arm of the scenario is sh
 @pytest.mark.parametrize(
     ("gossip", "synchronous", "sentence"),
     [
-        ([10.0] * 5, 30.0, "Communication matters on this problem: gossip beats both no_communication and one_worker."),
+        ([10.0] * 5, 30.0, "Communication helps on this problem: gossip beats both no_communication and one_worker."),
         ([25.0] * 5, 30.0, f"This {CANNOT} one_worker."),
         ([25.0] * 5, 5.0, "No arm of the scenario is shown to beat both no_communication and one_worker. Among"),
         ([10.0, 10, 15, 25, 25], 30.0, f"With 5 seeds, this {CANNOT} one_worker. gossip has the better median, and"),
@@ -295,7 +295,7 @@ def test_a_lead_of_the_control_with_momentum_is_not_credited_to_communication() 
 def test_an_arm_does_not_beat_one_that_ended_before_it_had_the_model(first) -> None:
     times = {"gossip": [30.0, 31, 32, 33, 34], "no_communication": [None] * 5, "one_worker": [None] * 5}
     times = {first: times[first]} | times
-    assert made_up(times).sentences()[-1].startswith("Communication matters")
+    assert made_up(times).sentences()[-1].startswith("Communication helps")
     results = made_up(times, ends_s={"no_communication": 20.0})
     assert results.standings("no_communication").loc["gossip", "outcome"] == "unresolved"
     assert results.standings("gossip")["outcome"].to_dict()["no_communication"] == "unresolved"
@@ -318,7 +318,7 @@ def test_communication_gets_no_credit_for_another_optimizer() -> None:
         made_up(times, sections={"gossip": {"optimizer": {key: 0.9}}}).sentences()[-1]
         for key in ("learning_rate", "momentum")
     )
-    assert tuned.startswith("Communication matters")
+    assert tuned.startswith("Communication helps")
     assert momentum.endswith("but also differs in `optimizer`, so communication may not be the cause.")
 
 
