@@ -2,7 +2,7 @@
 # own samples, so with a constant learning rate, D-PSGD stops short of the optimum. Gradient tracking and EXTRA correct
 # this bias, and converge linearly.
 # All arms have the same rate, so the figure compares where they end, and not which is fastest after tuning.
-title: D-PSGD stops short, while exact methods converge linearly
+title: Gradient tracking and EXTRA reach the optimum, but D-PSGD does not
 repeats: 4
 workers: 16
 topology: ring

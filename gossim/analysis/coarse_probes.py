@@ -56,6 +56,6 @@ def coarse_time(scenario: Scenario, arm: Settings, time_s: float, step_s: float)
     where = "" if arm.probe.grid == scenario.probe.grid else " in every arm"
     every = scenario.format_time(interval_s)
     return (
-        f"The measured times are too coarse, because the evaluations near the target are {every} apart. "
-        f"To evaluate more often, use these settings{where}: {keys}."
+        f"The times to the target are too coarse: they are measured only to within {every}. "
+        f"To evaluate the model more often, use these settings{where}: {keys}."
     )

@@ -257,11 +257,13 @@ def _unfair_shares(results: RunData) -> Iterator[Finding]:
         is_one = len(shares.neglected) == 1
         workers = format_workers(shares.neglected, "slow")
         verb, whose = ("is", "its") if is_one else ("are", "their")
-        in_seed = f" in seed {seed}" if results.scenario.repeats > 1 else ""
         text = (
-            f"{workers} {verb} slow, and {whose} data count too little in training. {whose.capitalize()} gradients get "
-            f"{share} of the weight{in_seed}, whereas a fair share would be {fair}"
+            f"{workers} {verb} slow, and {whose} data count too little. The model's total update is a weighted sum of "
+            f"all gradients. The gradients of {workers} have {share} of the weight in this sum, "
+            f"instead of the fair {fair}"
         )
+        if results.scenario.repeats > 1:
+            text += f". This was measured in seed {seed}"
         label = f"slow {'worker has' if is_one else 'workers have'} a share of {share}"
         yield Finding(arm, "unfair_share", (seed,), label, text)
 

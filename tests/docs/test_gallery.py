@@ -40,14 +40,14 @@ def test_a_scenario_shows_what_the_gallery_says(name: str, tmp_path: Path) -> No
 
 FIRST_LINES = {
     "straggler": r"gosgd_pull reaches [^,]*, \S+ faster than allreduce\.",
-    "slow_worker_data": r'The arm "balanced" reaches [^,]*, \S+ faster .* Diagnosis of gosgd_pull: worker 4 is slow',
-    "averaging": r'The arm "rounds" ends [^,]*, lower than the arm "push_sum" .* the arm "lossy" .* the arm "stuck"',
-    "when_synchronous_wins": r'allreduce reaches [^,]*, \S+ faster than the arm "push_often"\.',
+    "slow_worker_data": r'"balanced" reaches [^,]*, \S+ faster than .* Diagnosis of gosgd_pull: worker 4 is slow',
+    "averaging": r'"rounds" ends [^,]*, lower than "push_sum" .* lower than "lossy" .* lower than "stuck"',
+    "when_synchronous_wins": r'allreduce reaches [^,]*, \S+ faster than "push_often"\.',
     "own_models": r"allreduce reaches [^,]*, \S+ faster than dpsgd\. The mean model of dpsgd ends",
     "convex": r"gradient_tracking ends [^,]*, lower than dpsgd ",
-    "consensus_noise": r'The arm "p_1" ends [^,]*, lower than the arm "every_10" \S+ The worst .* is "p_0.0175"',
-    "crash_and_return": r'allreduce reaches [^,]*, \S+ faster than the arm "back_with_its_own"\.',
-    "stuck_worker": r'The arm "trimmed_stuck" ends [^,]*, lower than the arm "clipping_stuck" .* is "mean_stuck"',
+    "consensus_noise": r'"p_1" ends [^,]*, lower than "every_10" \S+ The arm "p_0.0175" does worse',
+    "crash_and_return": r'allreduce reaches [^,]*, \S+ faster than "back_with_its_own"\.',
+    "stuck_worker": r'"trimmed_stuck" ends [^,]*, lower than "clipping_stuck" \S+ The arm "mean_stuck" does worse',
 }
 
 
@@ -56,6 +56,6 @@ FIRST_LINES = {
 def test_a_lesson_opens_with_its_subject(name: str) -> None:
     results = gossim.run(name, quiet=True)
     screen = " ".join(str(results).split())
-    assert re.match(FIRST_LINES[name], screen), screen
+    assert re.match(f"The arm {FIRST_LINES[name]}", screen), screen
     assert "too coarse" not in screen
     assert not results.scenario.warnings

@@ -1,5 +1,6 @@
 """The answer of a run comes first, fits the terminal, and keeps whatever undermines it."""
 
+import html
 import re
 import shlex
 from functools import cache
@@ -48,7 +49,7 @@ def lead(results):
 def test_the_first_sentence_has_the_ratio_of_the_medians_and_controls_keep_it():
     plain = run()
     medians_s = plain.standings()["median"]
-    factor = re.match(r"pull reaches test loss 1.7 in .*, (.*)× faster than allreduce\.", lead(plain))[1]
+    factor = re.match(r'The arm "pull" reaches test loss 1.7 in .*, (.*)× faster than allreduce\.', lead(plain))[1]
     assert float(factor) == pytest.approx(medians_s["allreduce"] / medians_s["pull"], abs=0.05)
     assert "refer to the mean x̄ of the workers' models" in str(plain)
     assert "Σα stayed 1" in " ".join(str(plain).split())
@@ -57,7 +58,8 @@ def test_the_first_sentence_has_the_ratio_of_the_medians_and_controls_keep_it():
 
 def test_the_final_losses_decide_if_the_target_is_missed():
     results = run(target={"test_loss": 0.001})
-    assert re.match(r"No arm reaches test loss 0.001\. pull ends at test loss .*, lower than allreduce", lead(results))
+    expected = r'No arm reaches test loss 0.001\. The arm "pull" ends at test loss .*, lower than allreduce'
+    assert re.match(expected, lead(results))
     assert "lower" in " ".join(results.sentences())
 
 
@@ -144,19 +146,19 @@ def test_tune_needs_no_grid_and_set_supplies_a_required_key(tmp_path):
     incomplete = {key: value for key, value in SCENARIO.items() if key != "workers"}
     (tmp_path / "file.yaml").write_text(yaml.safe_dump(incomplete | {"arms": {"pull": PULL}}))
     done = gossim_command("tune", "file.yaml", "--set", "workers=2", "--out", "out", cwd=tmp_path)
-    assert done.stdout.startswith("pull reaches"), done.stderr
+    assert done.stdout.startswith('The arm "pull" reaches'), done.stderr
     assert gossim.Results.open(tmp_path / "out").scenario.arms["pull"].optimizer.learning_rate > 0.5
 
 
 def test_an_arm_that_ended_too_early_has_not_lost():
     results = run(arms=SCENARIO["arms"] | {"pull": PULL | {"until": {"time_s": 0.3}}})
-    assert "a comparison with pull needs longer runs" in lead(results)
+    assert 'a comparison with "pull" needs longer runs' in lead(results)
     assert "n.s." not in str(results)
 
 
 def test_each_varied_value_has_its_verdict():
     results = gossim.run(SCENARIO | {"repeats": 5}, vary={"compute.stragglers.0.factor": [1, 5]}, jobs=1)
-    found = re.search(r"pull \(factor=5\) reaches [^,]*, (\S+) faster than allreduce \(factor=5\)", lead(results))
+    found = re.search(r'"pull \(factor=5\)" reaches [^,]*, (\S+) faster than allreduce \(factor=5\)', lead(results))
     assert f"{found[1]} faster" in row(results, "pull (factor=5)")
     assert all("baseline" in row(results, f"allreduce (factor={factor})") for factor in (1, 5))
 
@@ -183,7 +185,7 @@ def test_a_narrowly_missed_target_does_not_look_reached():
 
 def test_a_missed_target_on_the_own_models_compares_the_own_models():
     results = run(target={"own_test_loss": 0.001}, probe={"every_s": 5, "own_models": True})
-    assert "pull ends at own test loss" in lead(results)
+    assert '"pull" ends at own test loss' in lead(results)
 
 
 def test_an_arm_does_not_lose_by_a_measure_that_it_lacks():
@@ -200,7 +202,7 @@ def test_the_best_arm_meets_the_baseline_in_any_order_and_a_cell_describes_its_r
     arms = {"local": {"name": "local_sgd", "period": 4}, **SCENARIO["arms"]}
     forward, backward = (str(run(arms=dict(order(arms.items())), repeats=5)) for order in (list, reversed))
     assert lead(forward) == lead(backward)
-    assert re.match(r"pull reaches .* faster than allreduce", lead(forward))
+    assert re.match(r'The arm "pull" reaches .* faster than allreduce', lead(forward))
     assert all(row(forward, arm) == row(backward, arm) for arm in arms)
     assert "× faster" in row(forward, "pull")
     assert "baseline" in row(forward, "allreduce")
@@ -228,7 +230,7 @@ def test_after_a_crash_the_report_has_the_same_answer_and_no_error_is_repeated_p
     assert "likewise in 2 more seeds" in done.stderr
     page = (tmp_path / "runs/s/report.html").read_text(encoding="utf-8")
     assert "allreduce failed in 3 of 3 seeds" in done.stdout.splitlines()[0]
-    assert done.stdout.splitlines()[0] in page
+    assert done.stdout.splitlines()[0] in html.unescape(page)
     assert "faster than allreduce" not in page
 
 
@@ -262,14 +264,16 @@ def test_the_best_arm_is_named_although_one_of_its_seeds_collapsed():
     results = run(target=None)
     probes = results.probes
     probes.loc[probes.eval("arm == 'pull' and seed == 0 and time_s > 3"), ["train_loss", "test_accuracy"]] = 2.3, 0.1
-    expected = r"allreduce ends at test loss \S+ Another arm has the best median: pull .* collapsed in 1 of 3 seeds"
+    expected = (
+        r"The arm allreduce ends at test loss \S+ Another arm has the best median: pull .* collapsed in 1 of 3 seeds"
+    )
     assert re.match(expected, lead(results))
 
 
 def test_the_differences_of_two_arms_include_the_learning_rate():
     rare = {"algorithm": {"name": "gosgd_pull", "pull_probability": 0.1}, "optimizer": {"learning_rate": 0.1}}
     text = lead(run(arms={"pull": PULL, "rare": rare}, repeats=1))
-    assert "pull and rare differ in" in text
+    assert '"pull" and "rare" differ in' in text
     assert "pull_probability (0.5 vs 0.1)" in text
     assert "learning_rate (0.5 vs 0.1)" in text
 
@@ -316,7 +320,7 @@ def test_a_stored_run_knows_that_its_model_only_predicts_the_mean(tmp_path):
 def test_written_arms_meet_the_baseline_of_their_own_cluster():
     easy = {f"{name}_easy": arm | {"compute": {"stragglers": []}} for name, arm in SCENARIO["arms"].items()}
     text = str(run(arms=easy | SCENARIO["arms"], repeats=4))
-    assert re.match(r"pull reaches [^,]*, \S+ faster than allreduce\.", text)
+    assert re.match(r'The arm "pull" reaches [^,]*, \S+ faster than allreduce\.', text)
     assert "× faster" in row(text, "pull")
     assert "vs its baseline" in text
     assert "The baseline is allreduce_easy for pull_easy, and allreduce for the other arms." in " ".join(text.split())

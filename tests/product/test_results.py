@@ -320,7 +320,7 @@ def test_the_summary_is_mean_and_standard_error(run: tuple[Results, Path]) -> No
 def test_python_shows_a_run_as_its_answer(run: tuple[Results, Path]) -> None:
     results, _ = run
     answer, table, _ = repr(results).split("\n\n")
-    assert answer.startswith("push reaches test loss 2.1 in ")
+    assert answer.startswith('The arm "push" reaches test loss 2.1 in ')
     title, upper, lower, *arms = table.splitlines()
     assert title == "A small run"
     assert ("consensus" in upper, "distance" in lower) == (True, True)

@@ -39,7 +39,7 @@ def test_without_data_the_factors_count_steps():
     assert row.dropna().to_dict() == {"speedup": 5, "throughput_ratio": 1.25, "samples_ratio": 0.25, "unit": "steps"}
     (verdict,) = results.sentences()
     assert "1.2× as many steps per second, and needs fewer steps to reach the target (0.25× as many)." in verdict
-    assert verdict.endswith("They differ in workers (1 vs 4).")
+    assert verdict.endswith("They differ in the setting workers (1 vs 4).")
 
 
 def test_a_bound_has_only_the_first_factor():
@@ -71,7 +71,8 @@ def test_samples_count_accumulation_and_the_batch_of_each_worker():
 def test_the_largest_share_of_the_time_comes_first():
     distant = ALLREDUCE | {"network": {"latency_s": 0.5}}  # a ring of four has six hops, which take 3 s
     (verdict,) = run({"near": ALLREDUCE, "distant": distant}).sentences()
-    assert "distant spends 75% of the time sending and 25% computing. They differ in latency_s (0 vs 0.5)." in verdict
+    assert "distant spends 75% of the time sending and 25% computing. They differ in the setting latency_s" in verdict
+    assert "latency_s (0 vs 0.5)." in verdict
 
 
 def test_slow_workers_are_compared_with_the_lower_quartile():

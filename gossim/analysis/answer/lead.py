@@ -84,8 +84,8 @@ def _rivals(scores: Scores, pair: Pair) -> list[str]:
 def _opening(scores: Scores, pair: Pair) -> list[str]:
     """Return the main verdict. If the baseline is only the runner-up, add the worst arm, which shows the range."""
     verdict = _verdict(scores, pair)
-    contest = _rivals(scores, pair)
-    rivals = [arm for arm in contest if scores.median(arm, "bytes_sent")] or contest  # beating silence says little
+    rivals = _rivals(scores, pair)
+    rivals = [arm for arm in rivals if scores.median(arm, "bytes_sent")] or rivals  # beating silence says little
     if len(rivals) <= 2 or scores.synchronous.intersection(rivals):
         return [verdict]
     last = scores.against_baseline(rivals[-1])
@@ -95,23 +95,12 @@ def _opening(scores: Scores, pair: Pair) -> list[str]:
         return [verdict]
     if pair.verdict.outcome == "unresolved" != last.verdict.outcome:
         return [_verdict(scores, last), verdict]
-
-    arms = f"the {len(rivals)} arms"
-    if len(rivals) < len(contest):
-        arms = f"the {len(rivals)} communicating arms"
-    if len(scores.baselines.contests) > 1 or scores.baselines.ablations:
-        arms += " in this comparison"
-    return [verdict, f"The worst of {arms} is {scores.quoted(rivals[-1])}, which {_outcome(scores, rivals[-1])}."]
+    worst = rivals[-1]
+    return [verdict, f"The arm {scores.quoted(worst)} does worse than both, and {_outcome(scores, worst)}."]
 
 
 def _ordered(pair: Pair) -> list[str]:
     return sorted(pair.names, key=pair.medians.__getitem__)
-
-
-def _introduced(scores: Scores, arm: str, article: str = "the") -> str:
-    """Return an arm's name for its first mention, where the reader may not know that it is a name."""
-    quoted = scores.quoted(arm)
-    return arm if quoted == arm else f"{article} arm {quoted}"
 
 
 def _result(scores: Scores, arm: str) -> str:
@@ -135,8 +124,8 @@ def _verdict(scores: Scores, pair: Pair) -> str:
         outcome = "reaches the target" if scores.is_timed else "has a result"
         return f"Neither {winner} nor {loser} {outcome} in most seeds."
 
-    start = f"{_introduced(scores, winner, 'The')} {_outcome(scores, winner)}"
-    rival = _introduced(scores, loser)
+    start = f"The arm {scores.quoted(winner)} {_outcome(scores, winner)}"
+    rival = scores.quoted(loser)
     value = scores.median(loser, scores.measure)
     other = scores.scenario.format_time(value) if scores.is_timed and math.isfinite(value) else number(value)
     is_significant = pair.verdict.outcome != "unresolved"
@@ -285,7 +274,8 @@ def _reasons(scores: Scores, pair: Pair) -> Iterator[str]:
     winner, loser = _ordered(pair)
     comparison = scores.comparison
     if scores.is_timed and pair.slower:
-        yield from Pair(comparison, winner, loser, scores.measure).factors(f"Compared with {loser}, {winner}")
+        subject = f"Compared with {scores.quoted(loser)}, {scores.quoted(winner)}"
+        yield from Pair(comparison, winner, loser, scores.measure).factors(subject)
     is_idler = scores.median(loser, "idle_share") > scores.median(winner, "idle_share") + NOTABLE_SHARE
     if is_idler and (reason := where_time_went(comparison, loser)):
         yield reason

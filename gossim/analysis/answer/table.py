@@ -264,8 +264,8 @@ def _about_shares(scores: Scores, columns: Columns) -> Iterator[str]:
     *others, usual = sorted(arms_by_fair, key=lambda fair: len(arms_by_fair[fair]))
     exceptions = "".join(f", or {fair} in {listed(arms_by_fair[fair])}" for fair in others)
     seed = next(iter(scores.shares.values()))[0]
-    yield "Training changes the mean model by a weighted sum of all gradients."
-    yield f'"Share of slow" is the slow workers\' part of the weights in this sum (in seed {seed}).'
+    yield "The mean model's total update is a weighted sum of all gradients."
+    yield f'"Share of slow" says how much of the total weight in this sum goes to slow workers (in seed {seed}).'
     yield f"Their fair share is {usual}{exceptions}."
     if "–" in columns[SHARE]:
         yield "A dash marks an arm that has no slow steps, sends nothing, or cannot be replayed."
@@ -300,9 +300,10 @@ def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
         yield f'"{missed}" means that {count} of {total} seeds did not reach the target.'
     if scenario.target and scores.is_timed and scenario.target.hold_probes > 1:
         yield f"The target counts as reached only if {scenario.target.hold_probes} evaluations in a row meet it."
-        yield f"These evaluations span {_held_for(scores, scenario.target)}."
+        yield f"An arm must therefore stay at the target for {_held_for(scores, scenario.target)}."
     if scores.is_timed and (scores.runs[scores.measure] > (1 + VISIBLE_CHARGE) * scores.runs[TIME_TO_TARGET]).any():
-        yield "If an arm's workers must average their models after training, its time includes this step."
+        yield "Unless the workers' parameters are equal, obtaining the mean model takes one extra all-reduce."
+        yield "The times include the duration of this all-reduce."
 
 
 def _held_for(scores: Scores, target: Target) -> str:
@@ -310,7 +311,10 @@ def _held_for(scores: Scores, target: Target) -> str:
     reached = scores.runs.groupby("arm")[TIME_TO_TARGET].median().dropna()
     arms = scores.scenario.arms
     spans_s = [arms[arm].probe.grid.span_s(time_s, target.hold_probes) for arm, time_s in reached.items()]
-    return " to ".join(dict.fromkeys(map(scores.scenario.format_time, (min(spans_s), max(spans_s)))))
+    shortest, longest = map(scores.scenario.format_time, (min(spans_s), max(spans_s)))
+    if shortest == longest:
+        return shortest
+    return f"at least {shortest}, and for up to {longest} where the evaluations are further apart"
 
 
 def _about_models(scores: Scores, columns: Columns) -> str:
@@ -323,10 +327,12 @@ def _about_models(scores: Scores, columns: Columns) -> str:
         sentences.append(f"In {listed(scores.with_output)}, the server's model or the algorithm's output replaces x̄.")
     if OWN in columns:
         counts = {arm: scores.own(arm, "workers") for arm in scores.arms}
-        sampled = [count for arm, count in counts.items() if count < scores.scenario.arms[arm].workers]
+        totals = {arm: scores.scenario.arms[arm].workers for arm in scores.arms}
+        sampled = [(counts[arm], totals[arm]) for arm in scores.arms if counts[arm] < totals[arm]]
         sentences.append('"Own models" is the average score of the workers\' individual models x_m.')
         if sampled:
-            sentences.append(f"Only {int(min(sampled))} of these models were evaluated.")
+            count, total = min(sampled)
+            sentences.append(f"Only {int(count)} of the {total:,} models were evaluated.")
     return " ".join(sentences)
 
 

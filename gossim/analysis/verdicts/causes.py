@@ -133,8 +133,10 @@ def differing_settings(first: Arm, second: Arm, with_rate: bool = True) -> str |
     # Settings without values come last, so that a reader does not attach the values of another setting to them.
     found = sorted(_differences("", *sections), key=lambda text: not text.endswith(")"))
     if len(found) > MAX_SETTINGS:
-        found[MAX_SETTINGS - 1 :] = [f"{len(found) - MAX_SETTINGS + 1} more settings"]
-    return joined(found) if found else None
+        found[MAX_SETTINGS - 1 :] = [f"{len(found) - MAX_SETTINGS + 1} others"]
+    if not found:
+        return None
+    return f"the {'setting' if len(found) == 1 else 'settings'} {joined(found)}"
 
 
 def _differences(key: str, first: Any, second: Any) -> Iterator[str]:
@@ -152,7 +154,7 @@ def _differences(key: str, first: Any, second: Any) -> Iterator[str]:
             )
             yield from _differences(inner if is_clear else f"{key}.{inner}", first.get(inner), second.get(inner))
     elif isinstance(first, dict | list) or isinstance(second, dict | list):
-        yield f'the setting "{key}"'
+        yield key
     else:
         yield f"{key} ({_format_value(first)} vs {_format_value(second)})"
 

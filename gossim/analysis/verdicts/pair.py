@@ -305,9 +305,11 @@ def _format_factor(factor: float) -> str:
 
 
 def _as_many(factor: float, things: str) -> str:
-    """Format a ratio of two counts, and say in words that a factor well below 1 means fewer."""
-    ratio = f"{_format_factor(factor)}× as many"
-    return f"fewer {things} ({ratio})" if factor <= 0.9 else f"{ratio} {things}"
+    """Format a ratio of two counts, and say in words that a factor below 1 means fewer."""
+    shown = _format_factor(factor)
+    if factor < 1 and shown != "1.00":
+        return f"fewer {things} ({shown}× as many)"
+    return f"{shown}× as many {things}"
 
 
 def format_ratio(ratio: float) -> str:
