@@ -264,7 +264,7 @@ def _about_shares(scores: Scores, columns: Columns) -> Iterator[str]:
     *others, usual = sorted(arms_by_fair, key=lambda fair: len(arms_by_fair[fair]))
     exceptions = "".join(f", or {fair} in {listed(arms_by_fair[fair])}" for fair in others)
     seed = next(iter(scores.shares.values()))[0]
-    yield "The mean model's total update is a weighted sum of all gradients."
+    yield "With plain SGD, the mean model's total update is a weighted sum of all gradients."
     yield f'"Share of slow" says how much of the total weight in this sum goes to slow workers (in seed {seed}).'
     yield f"Their fair share is {usual}{exceptions}."
     if "–" in columns[SHARE]:
@@ -300,21 +300,21 @@ def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
         yield f'"{missed}" means that {count} of {total} seeds did not reach the target.'
     if scenario.target and scores.is_timed and scenario.target.hold_probes > 1:
         yield f"The target counts as reached only if {scenario.target.hold_probes} evaluations in a row meet it."
-        yield f"An arm must therefore stay at the target for {_held_for(scores, scenario.target)}."
+        yield f"The first and the last of these evaluations are typically {_held_for(scores, scenario.target)}."
     if scores.is_timed and (scores.runs[scores.measure] > (1 + VISIBLE_CHARGE) * scores.runs[TIME_TO_TARGET]).any():
         yield "Unless the workers' parameters are equal, obtaining the mean model takes one extra all-reduce."
         yield "The times include the duration of this all-reduce."
 
 
 def _held_for(scores: Scores, target: Target) -> str:
-    """Format the time for which the arms had to hold the target, which depends on the interval between probes."""
+    """Say how far apart the probes that confirm the target are, at each arm's median time to the target."""
     reached = scores.runs.groupby("arm")[TIME_TO_TARGET].median().dropna()
     arms = scores.scenario.arms
     spans_s = [arms[arm].probe.grid.span_s(time_s, target.hold_probes) for arm, time_s in reached.items()]
     shortest, longest = map(scores.scenario.format_time, (min(spans_s), max(spans_s)))
     if shortest == longest:
-        return shortest
-    return f"at least {shortest}, and for up to {longest} where the evaluations are further apart"
+        return f"{shortest} apart"
+    return f"{shortest} to {longest} apart, depending on the arm"
 
 
 def _about_models(scores: Scores, columns: Columns) -> str:
@@ -327,12 +327,13 @@ def _about_models(scores: Scores, columns: Columns) -> str:
         sentences.append(f"In {listed(scores.with_output)}, the server's model or the algorithm's output replaces x̄.")
     if OWN in columns:
         counts = {arm: scores.own(arm, "workers") for arm in scores.arms}
-        totals = {arm: scores.scenario.arms[arm].workers for arm in scores.arms}
-        sampled = [(counts[arm], totals[arm]) for arm in scores.arms if counts[arm] < totals[arm]]
+        sizes = {(counts[arm], scores.scenario.arms[arm].workers) for arm in scores.arms}
+        sampled = [(count, total) for count, total in sizes if count < total]
         sentences.append('"Own models" is the average score of the workers\' individual models x_m.')
         if sampled:
             count, total = min(sampled)
-            sentences.append(f"Only {int(count)} of the {total:,} models were evaluated.")
+            where = "Only" if len(sizes) == 1 else "In some arms, only"
+            sentences.append(f"{where} {int(count)} of the {total:,} models were evaluated.")
     return " ".join(sentences)
 
 

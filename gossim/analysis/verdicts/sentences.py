@@ -127,12 +127,7 @@ def _controls_sentence(comparison: RunComparison) -> str | None:
     if set(fair) & set(own):
         if len(fair) == 1:
             return f"Communication helps on this problem: {beat} {controls}."
-        baselines = "baselines" if len(found.controls) > 1 else "baseline"
-        names = joined(list(found.controls))
-        return (
-            f"Communication helps on this problem. Several arms beat the {baselines} without communication ({names}). "
-            f"These arms include {joined(fair)}."
-        )
+        return f"Communication helps on this problem: several arms beat {controls}. Among them are {joined(fair)}."
 
     synchronous = f" Among the controls, {beat} {controls}, so communication can help here." if fair else ""
     if unequal:

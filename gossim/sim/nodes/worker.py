@@ -202,9 +202,9 @@ class Worker(Gossiping):
             weighted: Whether each vector is weighted by its worker's α. The result then replaces each member's x. Each
                 member's α becomes the mean α of the group.
             trigger: Lets one worker start each round, without waiting for the others. With `"solo"`, that worker is the
-                first to contribute. With `"majority"`, it is chosen at random, and about half of the workers are then
-                ready when a round starts. Late gradients go into the next round. Use `Group.contribute` instead of
-                `all_mean`.
+                first to contribute. With `"majority"`, it is chosen at random. On average, about half of the workers
+                are then ready when a round starts. Late gradients go into the next round. Use `Group.contribute`
+                instead of `all_mean`.
             size: Pass this to join a random group of the given size, for one round. The first worker to ask makes
                 gossim divide all free workers into groups. Later workers join the group to which they were assigned.
             lead: With `size`, workers that are more than this many rounds behind the caller are not assigned to a
