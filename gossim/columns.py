@@ -206,7 +206,7 @@ ACTIVITIES = (
         "float64",
         "",
         "fraction of the worker's download capacity that was used; empty if the bandwidth is unlimited, or if the "
-        "table `exchanges` has no receivers",
+        "column `receiver` of `exchanges` is not recorded",
     ),
 )
 

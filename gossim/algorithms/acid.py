@@ -39,9 +39,9 @@ class ACiD(Algorithm):
 
     - Gradient step: x and x̃ take the same step. The gradient is evaluated at the value that x had when the gradient
       computation started.
-    - Exchange with a random neighbour: let d be the neighbour's x minus the worker's own x. Each of the two workers
-      updates x ← x + ½d and x̃ ← x̃ + α̃d. A worker starts exchanges at random times (a Poisson process). The key
-      `exchanges_per_gradient` sets their rate.
+    - Exchange with a random neighbour: let d be the neighbour's x minus the worker's own x. The worker updates
+      x ← x + ½d and x̃ ← x̃ + α̃d. The neighbour does the same with −d. A worker starts exchanges at random times (a
+      Poisson process). The key `exchanges_per_gradient` sets their rate.
 
     The constants η and α̃ depend on the graph, in which each edge is weighted by its rate of exchanges. Let χ₁ be 1
     divided by the second smallest eigenvalue of the graph's Laplacian. Let χ₂ be half the largest effective resistance

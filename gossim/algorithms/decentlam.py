@@ -7,7 +7,7 @@ from gossim.schema import Fraction01, Period, Timeout
 
 
 class DecentLaM(Algorithm):
-    """DecentLaM: D-PSGD whose momentum includes the averaging as well as the gradient, so that momentum adds no bias.
+    """DecentLaM: D-PSGD with a form of momentum that adds no bias on non-IID data.
 
         algorithm: {name: decentlam, beta: 0.9}
 

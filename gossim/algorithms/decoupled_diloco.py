@@ -40,9 +40,9 @@ class DecoupledDiLoCo(Algorithm):
     Worker: in each round, take H/P steps and send a report to the server. A slower worker may receive the announcement
     before it has finished these steps. It then cuts the round short, and reports after its current step. The report
     contains the fragment's update Δ_m = θ̂ − θ_m, where θ̂ is the worker's last copy of the server's parameters θ. It
-    also contains the number n of steps since the worker received that copy. If n = 0, send no report. After each step,
-    check whether the server has sent a new fragment of θ. If so, update the copy: θ̂ ← θ. Also mix the fragment into
-    the local parameters: θ_m ← (1 − α) θ + α θ_m, where α = `mix`.
+    also contains the number n of steps since the worker received that copy. A worker with n = 0 sends no report. After
+    each step, check whether the server has sent a new fragment of θ. If so, update the copy: θ̂ ← θ. Also mix the
+    fragment into the local parameters: θ_m ← (1 − α) θ + α θ_m, where α = `mix`.
     Server: in each round, wait until `quorum` workers have reported, then wait for another `grace_s` or until all
     workers have reported. Give each worker's latest update the weight w = n b², where b is the worker's batch size.
     The paper defines the same weight in terms of tokens instead of samples. Let unit(v) = v/‖v‖. With η = `outer_rate`

@@ -44,8 +44,8 @@ class DeMo(Algorithm):
     e = 0.
 
     Invariant: all x_m are equal. With `chunk: 1`, `sign: false` and a constant learning rate, DeMo sends every
-    coordinate, and equals `allreduce`. The exception is a gradient entry that is exactly zero, which counts as not
-    sent.
+    coordinate, and equals `allreduce`. The two differ only if a gradient entry is exactly zero, because DeMo leaves
+    such entries out of its mean.
     Cost per step: each worker sends k values per block, with their indices, to all other workers. If the scenario has
     no `problem`, the cost assumes blocks of `chunk` × `chunk` elements.
     Evidence: official code run. The iterates match the optimizer of bloc97/DeMo (0e48145) for a 10 × 64 matrix and a

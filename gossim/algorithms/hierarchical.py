@@ -23,8 +23,8 @@ class Hierarchical(Algorithm):
 
     Invariant: the mixing weights α sum to 1, and communication preserves Σ α_m x_m. Both sums include messages in
     flight. With `compression`, Σ α_m x_m is preserved only in expectation. With `collective.barrier: false`, the
-    invariant holds only while no all-reduce is in progress. The reason is that gossim then updates the members' α at
-    once, whereas their new x arrives later.
+    invariant holds only while no all-reduce is in progress. During such an all-reduce, the members already have their
+    new α, but still have their old x.
     Cost per step: one collective within the group, and on average p parameter vectors to other groups.
     Evidence: own design. This combination is gossim's own.
     Source: no known publication; it combines `local_sgd` and `gosgd_push`.

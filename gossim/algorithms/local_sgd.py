@@ -39,7 +39,7 @@ class LocalSGD(Algorithm):
     With `problem.weighting: samples`, the mean is weighted as in FedAvg: x_m ← Σ_j (n_j/n) x_j, where worker j has n_j
     of the n samples. Optimizer states are not averaged.
 
-    A period such as `10 epochs` is that many passes over each worker's samples, so τ may differ between workers.
+    A period of `10 epochs` means ten passes over each worker's samples, so τ may differ between workers.
 
     With μ = `proximal_mu`, each worker adds (μ/2) ‖x_m − x‖² to its loss, where x is the previous mean. This is FedProx
     (arXiv:1812.06127).

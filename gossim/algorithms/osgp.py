@@ -15,10 +15,10 @@ class OSGP(Algorithm):
     Use it in place of `sgp` to hide the time of communication behind computation. On a dense graph, use a smaller
     learning rate than for `sgp`, because the overlap increases the effective learning rate (see below).
 
-    As in `sgp`, each worker's parameters are a ratio, x_i = u_i/w_i. Messages carry parts of u_i and w_i together, so
-    delays do not bias this ratio. The denominator w_i is M times the mixing weight α_i. It shrinks when the worker
-    sends a message, and grows when a message arrives. The effective learning rate is η/w_i. `outstanding` sets how many
-    exchanges a worker can have in flight:
+    As in `sgp`, each worker's parameters are a ratio, x_i = u_i/w_i. Each message carries the same fraction of u_i and
+    of w_i, so a delayed message does not bias this ratio. The denominator w_i is M times the mixing weight α_i. It
+    shrinks when the worker sends a message, and grows when a message arrives. The effective learning rate is η/w_i.
+    `outstanding` sets how many exchanges a worker can have in flight:
 
     - `one`, as published: the worker sends its messages for exchange k and keeps training. After each step, it checks
       whether its neighbours' messages of exchange k have arrived. If they are still missing after `overlap` steps, it

@@ -18,8 +18,8 @@ class Prague(Algorithm):
     members have finished their steps. They then average their parameters and the group is dissolved.
 
     `lead: k` keeps stragglers from delaying the others. When a worker requests a group, gossim leaves out the workers
-    that lag far behind. These are the workers that would need more than k further averaging operations to catch up with
-    the requester. Requesting a group takes no time. Groups are disjoint, so they never wait for each other.
+    that lag far behind. These are the workers that are more than k rounds of averaging behind the requester. Requesting
+    a group takes no time. Groups are disjoint, so they never wait for each other.
 
     Invariant: averaging preserves the mean of all x_m. If every group contains all workers, this is `local_sgd`.
     Cost: one collective within a group every `period` steps.

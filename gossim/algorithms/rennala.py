@@ -42,10 +42,11 @@ class Rennala(Algorithm):
 
     Discarded gradients do not count as steps. The learning-rate schedule advances by one step for every M gradients
     that the server applies. Losses are evaluated at the server's x. With a single worker, the algorithm is plain SGD
-    that averages B gradients for each update. In that case, the schedule advances by one step per update.
+    that averages B gradients for each update. As an exception, a single worker's schedule advances by one step per
+    update.
 
-    Cost: one parameter vector in each direction per gradient; with `stop: true`, the server also sends x to all the
-    other workers whenever a worker completes a batch of B gradients.
+    Cost: one parameter vector in each direction per gradient. With `stop: true`, the server also sends x to the
+    remaining M − 1 workers after each update.
     Evidence: official code read. The authors' `rennala_master` in k3nfalt/optimal-decentralized-optimization (253d2d4,
     `code/distributed_optimization_library/asynchronous/algorithm.py`) collects and discards gradients in the same way.
     That code corresponds to gossim's defaults, `stop: false` and `restart_rule: new`. That repository belongs to a

@@ -56,6 +56,6 @@ def coarse_time(scenario: Scenario, arm: Settings, time_s: float, step_s: float)
     where = "" if arm.probe.grid == scenario.probe.grid else " in every arm"
     every = scenario.format_time(interval_s)
     return (
-        f"The times to the target are too coarse: they are measured only to within {every}. "
+        f"The best time may be up to {every} too long, because the evaluations are too coarse. "
         f"To evaluate the model more often, use these settings{where}: {keys}."
     )

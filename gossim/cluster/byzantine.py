@@ -35,9 +35,8 @@ class Stuck(Byzantine):
     """The workers always send the same vector.
 
     Attributes:
-        value: The vector that is sent: a list, or one number for every coordinate. By default, the worker sends its
-            initial parameters. If the algorithm exchanges gradients or updates, the worker repeats its first message
-            instead.
+        value: The vector that is sent: a list, or one number for every coordinate. The default is the worker's initial
+            parameters, or its first message if the algorithm exchanges gradients or updates.
     """
 
     name: Literal["stuck"] = "stuck"

@@ -38,7 +38,9 @@ ABSENT = "0.75"
 
 
 def worker_distances(results: RunData) -> Figure | None:
-    """Draw each worker's distance from the mean model over time. Arms with identical workers are left out."""
+    """Draw each worker's distance from the mean model over time. Arms whose workers all have the same parameters are
+    left out.
+    """
     maps = {name: cells for name in results.scenario.arms if (cells := _by_worker_and_time(results, name)) is not None}
     if not maps:
         return None

@@ -366,8 +366,8 @@ class ByColumn(Partition):
 class GivenIndices(Partition):
     """An explicit partition: worker m has the training samples at the zero-based indices `of_workers[m]`.
 
-    A sample may belong to several workers, or to none. In a run with only one worker, that worker has every listed
-    sample once.
+    A sample may belong to several workers, or to none. If an arm has a single worker, for example as a baseline, that
+    worker gets the samples of all lists, without duplicates.
 
     Attributes:
         of_workers: One list per worker with the zero-based indices of its training samples, such as `[[0, 1], [2, 3]]`.

@@ -95,7 +95,7 @@ class ProblemSettings(Frozen):
             `shuffled`.
         reshuffle_every: With `sampling: shuffled`, a worker shuffles its data and starts over after this many
             minibatches. To imitate a `DataLoader`, give the `len()` of the shortest loader among the workers. As in
-            PyTorch, the last minibatch of an epoch may then be smaller. gossim rejects such a minibatch if it has only
+            PyTorch, the last minibatch of an epoch may then be smaller. A smaller minibatch is an error if it has only
             one sample, or if the workers' batch sizes differ. Without this key, gossim fills the last minibatch with
             samples from the next epoch.
         weighting: How the workers' losses are weighted in the global objective. With `equal`, every worker has the same

@@ -205,8 +205,8 @@ EXPONENTIAL = Published(
         "legend of their plot. The other measure, the plotted error, is the height of their curve. We read it from "
         "a logarithmic axis. These readings are accurate to about 30%.",
         "The authors' code sums each squared error 300 times, once for each worker. Their plotted error is therefore "
-        "√300 times as large as their axis label says. The source's iteration t is the state after t + 1 rounds. "
-        "gossim's values are converted to match.",
+        "√300 times as large as their axis label says. The authors also count from 0, so their iteration t comes "
+        "after t + 1 rounds. We convert gossim's values to match both conventions.",
         "The authors report the mean error over 10 random sets of initial values. gossim draws 10 other sets in each "
         "seed, and reports the root mean square. The different initial values explain the large difference in the "
         "arm `static` at iteration 40. By then, the error lies along a single eigenvector of the mixing matrix, so "
@@ -361,8 +361,8 @@ FEDAVG_SAMPLING = Published(
         "The source ran each arm only once, so its values are noisy. All four values of an arm come from the same "
         "run, so they tend to deviate in the same direction.",
         "In about 3% of the rounds, a client is drawn twice. The source then trains that client twice, whereas "
-        "gossim trains it once and counts its model twice. Both draw clients in proportion to the size of their "
-        "data, except that the source draws uniformly in the first round.",
+        "gossim trains it once and counts its model twice. gossim always draws clients in proportion to their "
+        "numbers of samples. The source does so too, except in the first round, where it draws uniformly.",
         "The source draws each minibatch without replacement, and gossim draws with replacement. gossim also divides "
         "the data among the clients differently in each seed.",
     ),

@@ -93,8 +93,8 @@ class ProbeSettings(Frozen):
     Attributes:
         every_s: The interval between probes, in simulated seconds. The default depends on the problem. A small problem
             gets about 50 probes, or more if the run takes longer than estimated. A large problem, such as a CNN on
-            50,000 images, gets 10 to 128 probes. With `until.target`, the probes of a small problem start one step
-            apart, and become sparser over time. All runs that are compared with each other get the same default.
+            50,000 images, gets 10 to 128 probes. With `until.target`, a small problem is first probed after every step,
+            and then less and less often. All runs that are compared with each other get the same default.
         thin_after: The number of probes after which probes become sparser. From then on, the interval doubles each time
             that the simulated time doubles. This thinning is on by default for large problems and with `until.target`,
             unless you set `every_s`.

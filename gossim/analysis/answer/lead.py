@@ -96,7 +96,10 @@ def _opening(scores: Scores, pair: Pair) -> list[str]:
     if pair.verdict.outcome == "unresolved" != last.verdict.outcome:
         return [_verdict(scores, last), verdict]
     worst = rivals[-1]
-    return [verdict, f"The arm {scores.quoted(worst)} has a worse median than both: it {_outcome(scores, worst)}."]
+    return [
+        verdict,
+        f"The arm {scores.quoted(worst)} comes after these two in the ranking: it {_outcome(scores, worst)}.",
+    ]
 
 
 def _ordered(pair: Pair) -> list[str]:

@@ -302,8 +302,7 @@ def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
         yield f"The target counts as reached only if {scenario.target.hold_probes} evaluations in a row meet it."
         yield f"The first and the last of these evaluations are typically {_held_for(scores, scenario.target)}."
     if scores.is_timed and (scores.runs[scores.measure] > (1 + VISIBLE_CHARGE) * scores.runs[TIME_TO_TARGET]).any():
-        yield "Unless the workers' parameters are equal, obtaining the mean model takes one extra all-reduce."
-        yield "The times include the duration of this all-reduce."
+        yield "The times include one final all-reduce, if an arm needs it to form the mean model."
 
 
 def _held_for(scores: Scores, target: Target) -> str:

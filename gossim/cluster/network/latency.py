@@ -33,8 +33,8 @@ class LatencyMatrix(FromFile):
             assumed.
         factor: The factor by which all latencies are multiplied. Use 0.5 if the file holds round-trip times. Null
             leaves them unchanged.
-        mirror: Whether to complete a triangular matrix by symmetry. By default, this happens if one triangle is blank.
-            If true, it also happens if one triangle is all zeros.
+        mirror: Controls when gossim completes a triangular matrix by symmetry. By default, gossim fills in a triangle
+            that is blank. With `true`, it also fills in a triangle that is all zeros.
     """
 
     matrix: FileName

@@ -32,10 +32,10 @@ class BaseK(TopologySettings):
     """A sequence of sparse graphs that gives all workers the exact mean in a few rounds, for any M.
 
     This is the Base-(k + 1) graph, where k = `degree`. The sequence repeats after at most 2 log_{k+1}(M) + 2 rounds.
-    If possible, gossim splits M into factors that are at most k + 1, and uses one round per factor. For example,
-    12 = 2 · 2 · 3 workers need three rounds with k = 2. With `degree: 1`, this topology reaches the exact mean for
-    every M, whereas `one_peer_exponential` reaches it only if M is a power of two. The construction defines symmetric,
-    doubly stochastic weights, so there is no `mixing` parameter.
+    If possible, gossim splits M into factors that are at most k + 1, and uses one round per factor. For example, with
+    k = 2, twelve workers need three rounds, because 12 = 2 · 2 · 3. With `degree: 1`, this topology reaches the exact
+    mean for every M, whereas `one_peer_exponential` reaches it only if M is a power of two. The construction defines
+    symmetric, doubly stochastic weights, so there is no `mixing` parameter.
 
     Attributes:
         degree: The maximum number k of links that a worker has in one round.

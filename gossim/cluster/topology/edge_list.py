@@ -29,8 +29,9 @@ if TYPE_CHECKING:
 class EdgeList(MaybeDirected, FromFile):
     """Any graph: a `file` with one link `i,j` per line, a GraphML or GML file, or inline `edges`.
 
-    A link that is listed twice counts once, and a link from a worker to itself is ignored. If one arm has fewer workers
-    than the others, it uses only the first nodes. These must still form a connected graph.
+    A link that is listed twice counts once, and a link from a worker to itself is ignored. If one arm of the scenario
+    has fewer workers than the others, it uses only the nodes with the lowest numbers. These must still form a connected
+    graph.
 
     With `weighted: true`, the line `i,j,w` describes an edge from worker i to worker j. The receiver j multiplies the
     parameters of i by the weight w, so W_ji = w. In an undirected graph, the same weight applies in both directions.

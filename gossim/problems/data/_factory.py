@@ -73,8 +73,8 @@ class DataFactory(ReadSpec):
     `Dataset` is read on demand, and its random transforms are seeded by (seed, worker, step).
 
     With `validation: own`, the function returns `(train, validation, test)`. Your function can also hold out the
-    validation samples itself. If it has an argument named `validation`, gossim passes the fraction or number from the
-    scenario to that argument.
+    validation samples itself. To do so, give the function an argument named `validation`. This argument receives the
+    value of the scenario's key `validation`, a fraction or a number of samples.
 
     Attributes:
         task: What the targets are: classes (`classification`), real values (`regression`), or one label per position

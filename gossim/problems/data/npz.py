@@ -46,8 +46,8 @@ class NPZ(ReadSpec):
     uncompressed and include a test split. gossim then reads the inputs from disk on demand, and does the same for large
     arrays of target tokens.
 
-    Two cases prevent reading on demand. On a GPU, floating-point inputs are always loaded. gossim also loads the inputs
-    if you hold out samples for `validation`. However, large data sets of tokens stay on disk even with `validation`.
+    Two cases prevent reading on demand. On a GPU, floating-point inputs are always loaded. With `validation`, all
+    inputs are loaded, except for large data sets of tokens.
 
     Attributes:
         file: The path of the `.npz` file.

@@ -31,8 +31,8 @@ class Objective(Formula):
     - `training` is true when gossim computes a gradient, and false when it evaluates the loss.
 
     The function may draw noise from the global generators of torch and NumPy, which are seeded for each worker and
-    step. Every evaluation uses the same random numbers, and records the mean of the workers' losses. The batch size has
-    no effect.
+    step. Evaluations record the mean of the workers' losses. They always use the same random numbers, so that they are
+    comparable over time. The batch size has no effect.
 
     Attributes:
         loss: The function, as `package.module:function`, that maps the parameters x to a scalar loss.

@@ -101,10 +101,9 @@ class WithGradients(WithLocalSteps):
             counts: If false, no step is counted. Call `count_step` when the gradient is applied.
             wait: If false, the computation starts now, and the result is a `PendingGradient`. The step is counted when
                 you collect the gradient with `yield from`.
-            group: The group that will average this gradient. Passing it lets the all-reduce overlap with the backward
-                pass. It also ends the computation early if the group's round closes. Always pass the result to
-                `all_mean`, even if the computation ended early. `all_mean` counts the step if the gradient was ready in
-                time.
+            group: The group that will average this gradient. With this argument, the all-reduce can overlap with the
+                backward pass. The computation also ends early if the group's round closes. You must pass the returned
+                vector to `all_mean` in any case. `all_mean` counts the step if the gradient was ready in time.
         """
         if wait:
             return self._compute_gradient(at, batch, counts, group)
@@ -194,8 +193,9 @@ class WithGradients(WithLocalSteps):
         """Return the mean loss on the worker's data, evaluated in the same way as in a probe.
 
         Evaluating the loss takes simulated time: a third as much as computing a gradient on the same samples. The call
-        returns at once, and the evaluation runs in the background. The worker's next gradient, message or call of
-        `read` waits until the evaluation has finished. To wait explicitly, write `yield from w.loss(v)`.
+        returns at once, and the evaluation runs in the background. However, the worker waits for the evaluation before
+        it next computes a gradient, sends a message or calls `w.read`. To wait explicitly, write
+        `yield from w.loss(v)`.
 
         Args:
             at: The point of evaluation. Defaults to the current parameters.

@@ -179,9 +179,9 @@ class Group:
     def contribute(self, gradient: Vector) -> Generator[simpy.Event, Any, None]:
         """Add a gradient to the next round. The group must have a `trigger`. Use `yield from`.
 
-        If the worker has missed a round since it last contributed, it continues at once. Otherwise, it waits for the
-        end of the round. At the end of each round, every worker takes a step with the sum of the contributions divided
-        by M. In the results, each contribution counts as one step of its worker.
+        Normally, the worker then waits for the end of the round. However, if the others have finished a round while it
+        was computing, it is late, and continues at once. At the end of each round, every worker takes a step with the
+        sum of the contributions divided by M. In the results, each contribution counts as one step of its worker.
         """
         if not self.options.trigger:
             raise AlgorithmError("`group.contribute` needs a group with a `trigger`: use `w.all_mean(v, group=group)`")

@@ -106,8 +106,8 @@ class WithLocalSteps(RowMethods):
 
         Args:
             probability: The probability of stopping after each step.
-            every: A value above 1 changes the behaviour. The worker then takes exactly `every` steps, even if a message
-                arrives, and makes one random draw at the end.
+            every: The number of steps between two random draws. With a value above 1, the worker takes exactly this
+                many steps and then draws once. An arriving message does not end the call early.
 
         Returns:
             True if the random draw said to stop, and False otherwise.

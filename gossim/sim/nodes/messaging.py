@@ -161,8 +161,8 @@ class Messaging(Mailbox):
     def accept(self, answer: Message | None) -> Any:
         """Load the server's parameters into x, without checking their version.
 
-        The call processes all messages in the mailbox in order of arrival, followed by the server's reply `answer`. The
-        last of these messages determines x.
+        The call first processes the messages in the mailbox, in order of arrival. It then processes the argument
+        `answer`, which is the server's reply. The last of these messages determines x.
 
         Returns:
             The `note` of the last message, or None if there was no message.

@@ -44,10 +44,10 @@ class Rounds(Messaging):
 
         Args:
             senders: The workers whose messages are awaited.
-            timeout_s: How often the waiting worker checks whether to give up on a message, in seconds. With 0, it
-                checks continuously, and with None, it never gives up. On a lossy network, or with a timeout of 0, the
-                worker never gives up on a message that is in transit. Apart from that, it gives up if the message was
-                lost, or if the sender is down or in a later round.
+            timeout_s: After each interval of this many seconds, the worker checks the missing messages. It gives up on
+                a message if the message was lost, or if its sender is down or in a later round. With None, the worker
+                never checks. With 0, it checks continuously, but still waits for any message in transit. On a lossy
+                network, it also waits for messages in transit.
             overlap: Makes the worker wait for an earlier round instead. For example, 1 means the previous round.
             missing: The number of slowest senders that are not waited for.
 
@@ -177,9 +177,8 @@ class Rounds(Messaging):
         Args:
             senders: The workers that may be behind.
             gap: The maximum lag, in rounds.
-            timeout_s: The interval at which the waiting worker checks for failed senders, and gives up on them. The
-                same check ends the wait if the message that the worker is waiting for was lost. With None, the worker
-                never gives up.
+            timeout_s: After each interval of this many seconds, the worker checks the senders. It stops waiting for a
+                sender if that sender has failed, or if its message was lost. With None, the worker never gives up.
         """
         rounds = self.rounds
         latest = self.rounds.latest

@@ -147,8 +147,8 @@ class Server(Mailbox):
             by_samples: By default, clients are drawn uniformly without replacement. If true, they are drawn with
                 replacement, in proportion to the size of their data. A client that is drawn twice then trains once, and
                 its result counts twice.
-            timeout_s: How long the server waits for the remaining clients after the first client has replied. The
-                server also checks for failed clients at this interval, and stops waiting for them.
+            timeout_s: How long the server waits for the remaining clients after the first client has replied. Each time
+                that this much time has passed, the server also stops waiting for any clients that have failed.
             reduction_s_per_byte: The time that summing the updates takes per byte.
 
         Returns:

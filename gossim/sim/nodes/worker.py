@@ -137,8 +137,8 @@ class Worker(Gossiping):
             part: The coordinates to average. Pass a `Fragment` for a contiguous range, or the result of `random_part`.
                 The mean is 0 in all other coordinates.
             keeps_rest: If true, the coordinates outside `part` keep the worker's own values, instead of becoming 0.
-                If the vector is compressed, the worker also adds its own compression error to the result. Use this
-                option when you average parameters.
+                Likewise, if the vector is compressed, the worker keeps the part that compression removed, and adds it
+                to the result. Use this option when you average parameters.
             wait: If false, the call contributes the vector and returns a handle at once. To get the mean later, use
                 `yield from` on this handle.
         """
@@ -201,12 +201,13 @@ class Worker(Gossiping):
             aggregate: A rule such as the median, which combines the vectors in place of the mean.
             weighted: Whether each vector is weighted by its worker's α. The result then replaces each member's x. Each
                 member's α becomes the mean α of the group.
-            trigger: Lets one worker start each round, without waiting for the others. With `"solo"`, that worker is the
-                first to contribute. With `"majority"`, it is chosen at random. On average, about half of the workers
-                are then ready when a round starts. Late gradients go into the next round. Use `Group.contribute`
-                instead of `all_mean`.
-            size: Pass this to join a random group of the given size, for one round. The first worker to ask makes
-                gossim divide all free workers into groups. Later workers join the group to which they were assigned.
+            trigger: Lets a single worker trigger each all-reduce, even if the others are not ready. With `"solo"`, the
+                first worker to contribute triggers it. With `"majority"`, a random worker does, so on average about
+                half of the workers are ready. Late gradients go into the next round. Use `Group.contribute` instead of
+                `all_mean`.
+            size: Pass this to join a random group of the given size, for one round. On the first such call, gossim
+                divides all workers that are not yet in a group into groups. Later workers join the group to which they
+                were assigned.
             lead: With `size`, workers that are more than this many rounds behind the caller are not assigned to a
                 group.
             brings_back: Whether a recovered worker receives the other workers' model and optimizer state. If so, the
@@ -282,8 +283,8 @@ class Worker(Gossiping):
 
         If the round times out first, the attribute `is_closed` becomes true. The worker then finishes the step that is
         under way, and skips its other steps of that round. For each skipped step, `w.compute_gradient` returns a zero
-        vector. A zero gradient can still change x, for example through momentum or a correction term. To avoid that,
-        write your loop as `for _ in invitation.steps(count)`, which ends when the round closes.
+        vector. A zero gradient can still change x, for example through momentum or a correction term. To avoid such
+        changes, write your loop as `for _ in invitation.steps(count)`, which ends when the round closes.
 
         Args:
             steps: The number of local steps in a round. The learning-rate schedule advances by this number for every
@@ -382,8 +383,8 @@ class Worker(Gossiping):
 
         Args:
             size: The number of workers in a group.
-            lead: Workers more than this many rounds behind the caller are not assigned to a group. With None, there is
-                no limit.
+            lead: The largest number of rounds by which the caller may be ahead of another worker. Workers that are
+                further behind are not assigned to a group. With None, there is no limit.
             collective: The collective algorithm, which determines the duration of the group's average.
             timeout_s: The maximum time from a round's first contribution until the round closes. With None, a round
                 waits for all members.
