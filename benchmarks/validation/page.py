@@ -36,8 +36,9 @@ def headline(rows: Sequence[Row]) -> str:
     totals = [row for row in real if row.within == TOTAL]
     waits = [row for row in real if row.within == WAITING]
     return (
-        f"**In these runs of real processes, gossim predicts totals such as steps, messages and run times within "
-        f"{max(_errors(totals)):.1%}.** Of these {len(totals)} totals, {_met(totals)} are within {TOTAL:.0%}.\n"
+        f"**gossim predicts totals, such as step counts and run times, to within {max(_errors(totals)):.1%}.**\n"
+        f"We compared {len(totals)} totals from runs on real processes, and {_met(totals)} of them are within "
+        f"{TOTAL:.0%}.\n"
         f"Waiting times and staleness are less accurate: {_met(waits)} of {len(waits)} are within {WAITING:.0%}."
     )
 

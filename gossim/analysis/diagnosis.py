@@ -258,8 +258,8 @@ def _unfair_shares(results: RunData) -> Iterator[Finding]:
         workers = format_workers(shares.neglected, "slow")
         verb, whose = ("is", "its") if is_one else ("are", "their")
         text = (
-            f"{workers} {verb} slow, and training neglects {whose} data. With plain SGD, the model's total update is "
-            f"a weighted sum of all gradients. The gradients of {workers} have {share} of the weight in this sum, "
+            f"{workers} {verb} slow, and training neglects {whose} data. An SGD optimizer changes the model by a "
+            f"weighted sum of all gradients. The gradients of {workers} have {share} of the weight in this sum, "
             f"instead of the fair {fair}"
         )
         if results.scenario.repeats > 1:

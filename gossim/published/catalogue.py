@@ -361,8 +361,9 @@ FEDAVG_SAMPLING = Published(
         "The source ran each arm only once, so its values are noisy. All four values of an arm come from the same "
         "run, so they tend to deviate in the same direction.",
         "In about 3% of the rounds, a client is drawn twice. The source then trains that client twice, whereas "
-        "gossim trains it once and counts its model twice. gossim always draws clients in proportion to their "
-        "numbers of samples. The source does so too, except in the first round, where it draws uniformly.",
+        "gossim trains it once and counts its model twice. In this experiment, gossim always draws clients in "
+        "proportion to their numbers of samples. The source does so too, except in the first round, where it draws "
+        "uniformly.",
         "The source draws each minibatch without replacement, and gossim draws with replacement. gossim also divides "
         "the data among the clients differently in each seed.",
     ),

@@ -98,7 +98,7 @@ def _opening(scores: Scores, pair: Pair) -> list[str]:
     worst = rivals[-1]
     return [
         verdict,
-        f"The arm {scores.quoted(worst)} comes after these two in the ranking: it {_outcome(scores, worst)}.",
+        f"The arm {scores.quoted(worst)} {_outcome(scores, worst)}, which is even worse.",
     ]
 
 

@@ -154,7 +154,7 @@ def _differences(key: str, first: Any, second: Any) -> Iterator[str]:
             )
             yield from _differences(inner if is_clear else f"{key}.{inner}", first.get(inner), second.get(inner))
     elif isinstance(first, dict | list) or isinstance(second, dict | list):
-        yield key
+        yield f'"{key}"'
     else:
         yield f"{key} ({_format_value(first)} vs {_format_value(second)})"
 

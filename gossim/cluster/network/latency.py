@@ -34,7 +34,8 @@ class LatencyMatrix(FromFile):
         factor: The factor by which all latencies are multiplied. Use 0.5 if the file holds round-trip times. Null
             leaves them unchanged.
         mirror: Controls when gossim completes a triangular matrix by symmetry. By default, gossim fills in a triangle
-            that is blank. With `true`, it also fills in a triangle that is all zeros.
+            that is blank. With `true`, it also fills in a triangle that is all zeros. With `false`, it fills in
+            nothing.
     """
 
     matrix: FileName

@@ -46,8 +46,8 @@ class NPZ(ReadSpec):
     uncompressed and include a test split. gossim then reads the inputs from disk on demand, and does the same for large
     arrays of target tokens.
 
-    Two cases prevent reading on demand. On a GPU, floating-point inputs are always loaded. With `validation`, all
-    inputs are loaded, except for large data sets of tokens.
+    Two cases prevent reading on demand. On a GPU, floating-point inputs are always loaded. If you hold out samples for
+    `validation`, the training inputs are loaded, except for large data sets of tokens.
 
     Attributes:
         file: The path of the `.npz` file.

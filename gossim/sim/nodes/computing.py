@@ -189,7 +189,8 @@ class Computing(Recovering):
         This call takes no simulated time. To wait for the gradient's compute time, use `compute`.
 
         With `optimizer.accumulate`, the gradient is the mean over that many minibatches. With `optimizer.clip_norm`,
-        the gradient is clipped. If the worker's group has set `clips_mean`, the group's mean is clipped instead.
+        the gradient is clipped. If the algorithm has created a group with `clips_mean`, gossim instead clips the vector
+        that you pass to `w.step`.
 
         Args:
             at: A row with the parameters at which to evaluate the gradient. Defaults to the worker's parameters.

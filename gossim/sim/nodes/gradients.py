@@ -193,8 +193,8 @@ class WithGradients(WithLocalSteps):
         """Return the mean loss on the worker's data, evaluated in the same way as in a probe.
 
         Evaluating the loss takes simulated time: a third as much as computing a gradient on the same samples. The call
-        returns at once, and the evaluation runs in the background. However, the worker waits for the evaluation before
-        it next computes a gradient, sends a message or calls `w.read`. To wait explicitly, write
+        returns at once, and the evaluation runs in the background. Until the evaluation has finished, the next gradient
+        does not start, new messages do not leave, and `w.read` does not return. To wait explicitly, write
         `yield from w.loss(v)`.
 
         Args:

@@ -107,7 +107,7 @@ class WithLocalSteps(RowMethods):
         Args:
             probability: The probability of stopping after each step.
             every: The number of steps between two random draws. With a value above 1, the worker takes exactly this
-                many steps and then draws once. An arriving message does not end the call early.
+                many steps, even if a message arrives. It then draws once and returns.
 
         Returns:
             True if the random draw said to stop, and False otherwise.

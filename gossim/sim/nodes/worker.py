@@ -205,9 +205,9 @@ class Worker(Gossiping):
                 first worker to contribute triggers it. With `"majority"`, a random worker does, so on average about
                 half of the workers are ready. Late gradients go into the next round. Use `Group.contribute` instead of
                 `all_mean`.
-            size: Pass this to join a random group of the given size, for one round. On the first such call, gossim
-                divides all workers that are not yet in a group into groups. Later workers join the group to which they
-                were assigned.
+            size: Pass this to join a random group of the given size, for one round. If the caller has no group yet,
+                gossim assigns groups to all workers that have none. The others join their assigned groups when they
+                make this call.
             lead: With `size`, workers that are more than this many rounds behind the caller are not assigned to a
                 group.
             brings_back: Whether a recovered worker receives the other workers' model and optimizer state. If so, the

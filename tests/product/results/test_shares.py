@@ -71,7 +71,7 @@ def test_the_finding_has_both_percentages_and_names_its_seed():
     results = run({"seed": 3, "repeats": 2})
     share = results.shares("a")["share"][3]
     assert unfair(results) == [
-        "worker 3 is slow, and training neglects its data. With plain SGD, the model's total update is a weighted sum "
+        "worker 3 is slow, and training neglects its data. An SGD optimizer changes the model by a weighted sum "
         f"of all gradients. The gradients of worker 3 have {share:.1%} of the weight in this sum, instead of the fair "
         "25.0%. This was measured in seed 3"
     ]

@@ -343,7 +343,7 @@ def test_no_claim_is_made_about_an_arm_without_losses(goal: float | None) -> Non
     assert (results.probes.query("arm == 'a'").groupby("seed")["train_loss"].last() < 2.0).all()
     missing = "train loss" if goal else "test loss"
     assert results.sentences()[:2] == [
-        f"a and b cannot be compared: b has no {missing}. They differ in the setting problem.",
+        f'a and b cannot be compared: b has no {missing}. They differ in the setting "problem".',
         "c has the same results as b.",
     ]
     if goal:
