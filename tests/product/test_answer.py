@@ -51,7 +51,7 @@ def test_the_first_sentence_has_the_ratio_of_the_medians_and_controls_keep_it():
     medians_s = plain.standings()["median"]
     factor = re.match(r'The arm "pull" reaches test loss 1.7 in .*, (.*)× faster than allreduce\.', lead(plain))[1]
     assert float(factor) == pytest.approx(medians_s["allreduce"] / medians_s["pull"], abs=0.05)
-    assert "refer to the mean x̄ of the workers' models" in str(plain)
+    assert "final values for the mean x̄ of the workers' models" in str(plain)
     assert "Σα stayed 1" in " ".join(str(plain).split())
     assert run(controls=True).standings().loc["allreduce", "outcome"] == "worse"
 
@@ -265,7 +265,7 @@ def test_the_best_arm_is_named_although_one_of_its_seeds_collapsed():
     probes = results.probes
     probes.loc[probes.eval("arm == 'pull' and seed == 0 and time_s > 3"), ["train_loss", "test_accuracy"]] = 2.3, 0.1
     expected = (
-        r"The arm allreduce ends at test loss \S+ Another arm has the best median: pull .* collapsed in 1 of 3 seeds"
+        r'The arm allreduce ends at test loss \S+ Another arm has the best median: "pull" .* collapsed in 1 of 3 seeds'
     )
     assert re.match(expected, lead(results))
 
@@ -323,7 +323,8 @@ def test_written_arms_meet_the_baseline_of_their_own_cluster():
     assert re.match(r'The arm "pull" reaches [^,]*, \S+ faster than allreduce\.', text)
     assert "× faster" in row(text, "pull")
     assert "vs its baseline" in text
-    assert "The baseline is allreduce_easy for pull_easy, and allreduce for the other arms." in " ".join(text.split())
+    note = '"pull_easy" is compared with allreduce_easy. The other arms are compared with allreduce.'
+    assert note in " ".join(text.split())
 
 
 def test_a_silent_loser_and_a_slow_ring_are_named():

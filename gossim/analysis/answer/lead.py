@@ -38,7 +38,8 @@ def lead(scores: Scores) -> list[str]:
         for other in further:
             lines.append(" ".join([_verdict(scores, other), *_differences(scores, other)]))
     else:
-        lines += [f"{_result(scores, scores.order[0])}.", *_coarse_probes(scores), *_silence(scores, scores.order[0])]
+        best = scores.order[0]
+        lines += [f"{_first_result(scores, best)}.", *_coarse_probes(scores), *_silence(scores, best)]
     lines += [*_untrained_leader(scores), *_unconfirmed(scores)]
     return [*lines, *_diagnosis(findings), *further_sentences(scores.comparison)]
 
@@ -95,30 +96,28 @@ def _opening(scores: Scores, pair: Pair) -> list[str]:
         return [verdict]
     if pair.verdict.outcome == "unresolved" != last.verdict.outcome:
         return [_verdict(scores, last), verdict]
-    worst = rivals[-1]
-    return [
-        verdict,
-        f"The arm {scores.quoted(worst)} {_outcome(scores, worst)}, which is even worse.",
-    ]
+    return [verdict, f"{_first_result(scores, rivals[-1])}, which is even worse."]
 
 
 def _ordered(pair: Pair) -> list[str]:
     return sorted(pair.names, key=pair.medians.__getitem__)
 
 
+def _first_result(scores: Scores, arm: str) -> str:
+    """Return an arm's result as the start of a sentence, which also says that the name is that of an arm."""
+    return f"The arm {_result(scores, arm)}"
+
+
 def _result(scores: Scores, arm: str) -> str:
-    return f"{arm} {_outcome(scores, arm)}"
-
-
-def _outcome(scores: Scores, arm: str) -> str:
+    name = scores.quoted(arm)
     value = scores.median(arm, scores.measure)
     if scores.scenario.target and scores.is_timed:
-        return f"reaches {scores.scenario.target.goal_words} in {scores.scenario.format_time(value)}"
+        return f"{name} reaches {scores.scenario.target.goal_words} in {scores.scenario.format_time(value)}"
     if scores.final == THROUGHPUT:
-        return f"takes {number(value)} {words(THROUGHPUT)}"
+        return f"{name} takes {number(value)} {words(THROUGHPUT)}"
     if scores.scenario.target and number(value) == number(scores.scenario.target.goal):  # it would seem to be reached
-        return f"ends at {words(scores.final)} {value:.6g}"
-    return f"ends at {words(scores.final)} {number(value)}"
+        return f"{name} ends at {words(scores.final)} {value:.6g}"
+    return f"{name} ends at {words(scores.final)} {number(value)}"
 
 
 def _verdict(scores: Scores, pair: Pair) -> str:
@@ -127,7 +126,7 @@ def _verdict(scores: Scores, pair: Pair) -> str:
         outcome = "reaches the target" if scores.is_timed else "has a result"
         return f"Neither {winner} nor {loser} {outcome} in most seeds."
 
-    start = f"The arm {scores.quoted(winner)} {_outcome(scores, winner)}"
+    start = _first_result(scores, winner)
     rival = scores.quoted(loser)
     value = scores.median(loser, scores.measure)
     other = scores.scenario.format_time(value) if scores.is_timed and math.isfinite(value) else number(value)

@@ -128,7 +128,7 @@ def test_a_step_is_hashed_and_is_not_imported_with_the_results(folder: Path) -> 
     assert hashes_of(described)["objective.py"] == digests["objective.py"]
     gossim.run(described, "run")
     del sys.modules["objective"]
-    assert "arm ends at" in repr(gossim.Results.open("run"))
+    assert '"arm" ends at' in repr(gossim.Results.open("run"))
     assert "objective" not in sys.modules
 
 

@@ -187,7 +187,7 @@ def test_stored_results_open_without_the_objects(tmp_path, monkeypatch):
     monkeypatch.setattr("gossim.problems.imported.COPIES", {})
     stored = gossim.Results.open(tmp_path / "run")
     assert stored.sentences() == expected.sentences()
-    assert "Time counts steps" in " ".join(repr(stored).split())
+    assert "time is counted in steps" in " ".join(repr(stored).split())
     figure = stored.plot("test_accuracy")
     assert figure._repr_png_().startswith(b"\x89PNG")
     assert figure.get_supxlabel() == "steps"
