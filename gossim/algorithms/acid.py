@@ -29,9 +29,9 @@ class ACiD(Algorithm):
     graph.
 
     Each worker holds parameters x and an auxiliary vector x̃, which are initially equal. The two vectors move towards
-    each other continuously, at a rate η (which here is not the learning rate). gossim applies this movement whenever
-    the worker has an event. Let s be the time since the previous event, divided by this worker's mean time per
-    gradient:
+    each other continuously, at a rate η (which here is not the learning rate). gossim computes the accumulated movement
+    only at the worker's events, which are its gradient steps and exchanges. Let s be the time since the previous event,
+    divided by this worker's mean time per gradient:
 
         (x, x̃) ← exp(s [[−η, η], [η, −η]]) (x, x̃)
 

@@ -170,7 +170,7 @@ def log_diagnosis(results: RunData, prefix: str = "") -> None:
 def _finding(arm: str, by_seed: dict[int, Symptom], seeds: int) -> Finding:
     seed, (kind, label, text) = next(iter(by_seed.items()))
     if seeds > 1:
-        text += f" (this happened in {len(by_seed)} of {seeds} seeds; the details are for seed {seed})"
+        text += f" (seed {seed}). gossim found this problem in {len(by_seed)} of {seeds} seeds"
     if len(by_seed) < seeds:
         label += f" in {len(by_seed)} of {seeds} seeds"
     return Finding(arm, kind, tuple(by_seed), label, text)
@@ -197,7 +197,7 @@ def _loss_findings(results: RunData, arm: str, by_seed: dict[int, pd.DataFrame],
 def _rate_remark(arm: Arm) -> str:
     if arm.optimizer is None:
         return ""
-    return f"; its learning rate is {short(arm.optimizer.learning_rate)}, and `gossim tune` can try others"
+    return f"; the arm's learning rate is {short(arm.optimizer.learning_rate)}, and `gossim tune` can try others"
 
 
 def _error(entry: TaskEntry) -> Iterator[Symptom]:

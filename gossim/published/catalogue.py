@@ -212,7 +212,7 @@ EXPONENTIAL = Published(
         "arm `static` at iteration 40. By then, the error lies along a single eigenvector of the mixing matrix, so "
         "its size depends strongly on the random initial values. Averaged over all possible draws, the error is "
         "1.8e-3, close to gossim's result. For the authors' particular draws, a NumPy calculation gives 1.1e-3, "
-        "close to theirs.",
+        "close to the error that they report.",
     ),
 )
 

@@ -106,6 +106,6 @@ def test_there_is_no_speedup_over_an_arm_that_learned_nothing():
     results = run({"a": ALLREDUCE, "b": ALLREDUCE | {"optimizer": {"learning_rate": 2}}})  # x jumps between 4 and −4
     verdict, diagnosis = results.sentences()
     assert verdict.startswith("a vs b: no speedup is given, because b learned nothing.")
-    assert "its train loss starts at 8 and ends near 8; its learning rate is 2" in diagnosis
+    assert "its train loss starts at 8 and ends near 8; the arm's learning rate is 2" in diagnosis
     assert math.isnan(results.speedups().loc["b", "at_least"])
     assert results.compare()[["at_least", "at_most"]].isna().all(axis=None)

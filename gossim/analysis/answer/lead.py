@@ -96,7 +96,7 @@ def _opening(scores: Scores, pair: Pair) -> list[str]:
         return [verdict]
     if pair.verdict.outcome == "unresolved" != last.verdict.outcome:
         return [_verdict(scores, last), verdict]
-    return [verdict, f"{_first_result(scores, rivals[-1])}, which is even worse."]
+    return [verdict, f"{_first_result(scores, rivals[-1])}, which is worse than both of these results."]
 
 
 def _ordered(pair: Pair) -> list[str]:

@@ -91,7 +91,7 @@ def test_lost_weight_is_reported(tmp_path):
     text = in_one_line(output)
     last = results.probes.query("arm == 'lossy' and time_s == 20")["alpha_sum"]
     assert f"fell from 1 to {last.iloc[0]:.3g}, because" in text
-    assert "(this happened in 2 of 2 seeds; the details are for seed 0)" in text
+    assert "(seed 0). gossim found this problem in 2 of 2 seeds" in text
     assert "stayed 1" not in text
     assert "consensus distance" not in text
 
