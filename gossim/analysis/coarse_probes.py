@@ -56,7 +56,7 @@ def coarse_time(scenario: Scenario, arm: Settings, time_s: float, step_s: float)
     where = "" if arm.probe.grid == scenario.probe.grid else " in every arm"
     every = scenario.format_time(interval_s)
     return (
-        f"Every time is rounded up to the next evaluation, which can add {every}. "
+        f"The times are rounded up to the next evaluation, which can add {every}. "
         "This is too coarse for such short times. "
         f"To evaluate the model more often, use these settings{where}: {keys}."
     )

@@ -200,7 +200,7 @@ def _differences(scores: Scores, pair: Pair) -> Iterator[str]:
         return
     if differing_settings(arms[winner], arms[loser], with_rate=False) and not is_with_control:
         settings = differing_settings(arms[winner], arms[loser])
-        yield f'The arms "{winner}" and "{loser}" differ in {settings}.'
+        yield f"The arms {scores.quoted(winner)} and {scores.quoted(loser)} differ in {settings}."
 
 
 def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:

@@ -277,7 +277,9 @@ def _about_consensus(scores: Scores, columns: Columns) -> Iterator[str]:
     weights = weight_totals(scores.results)
     is_diagnosed = any(finding.kind == "lost_weight" for finding in scores.comparison.findings)
     if len(weights) and weights["is_conserved"].all() and not is_diagnosed:
-        yield f"The total mixing weight Σα stayed 1, up to a rounding error of {weights['error'].max():.1g}."
+        error = weights["error"].max()
+        rounding = f", up to a rounding error of {error:.1g}" if error else ""
+        yield f"The total mixing weight Σα stayed 1{rounding}."
 
 
 def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
