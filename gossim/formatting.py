@@ -147,6 +147,12 @@ def joined(parts: Sequence[str]) -> str:
     return f"{', '.join(parts[:-1])} and {parts[-1]}" if len(parts) > 1 else "".join(parts)
 
 
+def joined_names(names: Sequence[str]) -> str:
+    """Join the distinct names for a sentence, as in `a, b and c`, or the first MAX_NAMES of them."""
+    distinct = list(dict.fromkeys(names))
+    return joined(distinct) if len(distinct) <= MAX_NAMES else listed(distinct)
+
+
 def shell_line(words: list[str]) -> str:
     """Join the words of a command, quoted for the shell of this platform."""
     return subprocess.list2cmdline(words) if sys.platform == "win32" else shlex.join(words)

@@ -113,7 +113,7 @@ def diagnose(results: RunData) -> list[Finding]:
             *_drained_weight(probes),
             *_stranded(entry),
             *_apart_after_recovery(entry, probes, results.scenario),
-            *(_weight(weights[task]) if task in weights else []),
+            *(_weight(weights[task], _cause_of_loss(results, entry)) if task in weights else []),
         ]
         for symptom in symptoms:
             by_arm[entry["arm"]].setdefault(symptom.kind, {})[entry["seed"]] = symptom
@@ -258,12 +258,10 @@ def _unfair_shares(results: RunData) -> Iterator[Finding]:
         workers = format_workers(shares.neglected, "slow")
         verb, whose = ("is", "its") if is_one else ("are", "their")
         text = (
-            f"{workers} {verb} slow, and training neglects {whose} data. An SGD optimizer changes the model by a "
-            f"weighted sum of all gradients. The gradients of {workers} have {share} of the weight in this sum, "
-            f"instead of the fair {fair}"
+            f"{workers} {verb} slow, and training neglects {whose} data. {whose.capitalize()} gradients count for "
+            f"{share} in the final model, whereas a fair share would be {fair}. These numbers are for seed {seed}, "
+            "with plain SGD as the optimizer"
         )
-        if results.scenario.repeats > 1:
-            text += f". This was measured in seed {seed}"
         label = f"slow {'worker has' if is_one else 'workers have'} a share of {share}"
         yield Finding(arm, "unfair_share", (seed,), label, text)
 
@@ -331,7 +329,7 @@ def _stranded(entry: TaskEntry) -> Iterator[Symptom]:
         yield Symptom("lost_weight", f"{format_share(share)} of the weight lost", text)
 
 
-def _weight(totals: Mapping[Any, float]) -> Iterator[Symptom]:
+def _weight(totals: Mapping[Any, float], cause: str) -> Iterator[Symptom]:
     """Report mixing weight that was lost, and a sum of the weights that is wrong."""
     lost = totals["alpha_lost"]
     if totals["error"] == math.inf:
@@ -341,5 +339,15 @@ def _weight(totals: Mapping[Any, float]) -> Iterator[Symptom]:
         yield Symptom("wrong_weight", "Σα is not 1", text)
     elif lost > 0:
         remaining = f"1 − {lost:.2g}" if lost < 0.001 else f"{totals['alpha_sum']:.3g}"
-        text = f"the total mixing weight Σα fell from 1 to {remaining}, because messages were lost or workers failed"
+        text = f"the total mixing weight Σα fell from 1 to {remaining}, because {cause}"
         yield Symptom("lost_weight", f"{format_share(lost)} of the weight lost", text)
+
+
+def _cause_of_loss(results: RunData, entry: TaskEntry) -> str:
+    """Say where weight was lost. The run records only the total, so a cause is left out only if it is impossible."""
+    can_fail = results.is_real or results.scenario.arms[entry["arm"]].faults
+    if not can_fail:
+        return "messages were lost"
+    if entry.get("messages_lost") == 0:
+        return "workers failed"
+    return "messages were lost or workers failed"

@@ -80,7 +80,7 @@ def test_a_winner_that_never_communicates_is_exposed():
     results = run(problem=problem, arms=arms, target={"test_loss": 2.0})
     assert '"missed 2/3" means that 2 of 3 seeds did not reach the target.' in " ".join(str(results).split())
     text = lead(results)
-    assert "This result is for the mean model of silent" in text
+    assert 'This result is for the mean model of "silent"' in text
     assert "never communicate" in text
 
 
@@ -212,8 +212,8 @@ def test_the_arm_that_ended_first_and_a_slow_single_worker_are_named():
     arms = SCENARIO["arms"] | {"alone": {"algorithm": "sgd", "workers": 1, "until": {"steps": 6}}}
     compute = {"time_s": 0.1, "stragglers": [{"workers": [0], "factor": 2}]}
     text = lead(run(arms=arms, compute=compute, target=None, until={"steps": 20}, repeats=1))
-    assert "1.2 s for alone" in text
-    assert "alone runs on a slow worker" in text
+    assert '1.2 s for "alone"' in text
+    assert '"alone" runs on a slow worker' in text
 
 
 def test_a_count_after_missed_counts_the_misses():
@@ -276,6 +276,24 @@ def test_the_differences_of_two_arms_include_the_learning_rate():
     assert '"pull" and "rare" differ in' in text
     assert "pull_probability (0.5 vs 0.1)" in text
     assert "learning_rate (0.5 vs 0.1)" in text
+
+
+CRASH = {"name": "crash", "workers": [1], "at_s": 1, "back_after_s": 1, "parameters": "kept"}
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "key", "values"),
+    [
+        ({}, {"faults": [CRASH]}, "faults", {"none", "crash"}),
+        ({"faults": [CRASH]}, {"faults": [CRASH | {"at_s": 2}]}, "faults.0.at_s", {"1", "2"}),
+        ({}, {"problem": {"batch_size": [32, 32, 32, 8]}}, "batch_size", {"32", "[32, 32, 32, 8]"}),
+    ],
+)
+def test_a_list_in_which_two_arms_differ_is_shown_with_its_values(first, second, key, values):
+    push = {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}}
+    text = lead(run(arms={"a": push | first, "b": push | second}, repeats=1))
+    shown = re.search(rf"differ in the setting {key} \((.*?) vs (.*?)\)\.", text)
+    assert set(shown.groups()) == values
 
 
 @pytest.mark.parametrize("arms", [SCENARIO["arms"], ["allreduce"]])

@@ -138,6 +138,19 @@ def test_a_divergence_comes_with_the_lost_weight_that_caused_it():
     assert found.keys() == {"diverged", "growing_distance", "lost_weight"}
 
 
+@pytest.mark.parametrize(
+    ("probability", "sections", "cause"),
+    [
+        (1, {"network": CLUSTER["network"] | {"loss": 0.5}}, "messages were lost"),
+        (1e-9, {"faults": [{"name": "crash", "workers": [2], "at_s": 6.5}]}, "workers failed"),
+        (1, {"faults": [{"name": "crash", "workers": [2], "at_s": 6.5}]}, "messages were lost or workers failed"),
+    ],
+)
+def test_lost_weight_is_not_blamed_on_what_did_not_happen(probability, sections, cause):
+    found = findings({"name": "gosgd_push", "push_probability": probability}, **sections)
+    assert found["lost_weight"].endswith(f"because {cause}")
+
+
 SLOW = {"time_s": 1, "stragglers": [{"workers": [3], "factor": 4}]}
 SHARDS = {"model": "logistic", "data": DIGITS | {"partition": {"name": "shards", "per_worker": 2}}, "batch_size": 2}
 

@@ -92,7 +92,7 @@ def test_only_an_unstated_rule_is_named_also_in_a_stored_run(tmp_path):
     arms = {name: {"algorithm": {"name": "allreduce", **rule}} for name, rule in rules.items()}
     summary = gossim.run(scenario({}, compute=ERRATIC, arms=arms), tmp_path, quiet=True).summary()
     assert summary.loc["unstated"].equals(summary.loc["stated"])
-    assert "In unstated, a late worker abandons its step" in str(gossim.Results.open(tmp_path))
+    assert 'In "unstated", a late worker abandons its step' in str(gossim.Results.open(tmp_path))
 
 
 def test_an_interrupted_run_resumes_to_the_same_tables(tmp_path):

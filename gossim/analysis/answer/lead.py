@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterator
 from itertools import islice
 
-from ...formatting import MAX_NAMES, counted, joined, listed
+from ...formatting import counted, joined, joined_names
 from ..coarse_probes import coarse_probes
 from ..diagnosis import Finding, diagnose
 from ..samples import samples_at, why_uncounted
@@ -28,7 +28,7 @@ def lead(scores: Scores) -> list[str]:
     findings = diagnose(scores.results)
     lines = list(_premises(scores))
     if not scores.order or not math.isfinite(scores.median(scores.order[0], scores.measure)):
-        return [*lines, "No arm has a usable result.", *_diagnosis(findings)]
+        return [*lines, "No arm has a usable result.", *_diagnosis(scores, findings)]
     if pairs := _reported_pairs(scores):
         pair, *further = pairs
         lines += [*_opening(scores, pair), *_coarse_probes(scores), *_doubts(scores, pair)]
@@ -41,7 +41,7 @@ def lead(scores: Scores) -> list[str]:
         best = scores.order[0]
         lines += [f"{_first_result(scores, best)}.", *_coarse_probes(scores), *_silence(scores, best)]
     lines += [*_untrained_leader(scores), *_unconfirmed(scores)]
-    return [*lines, *_diagnosis(findings), *further_sentences(scores.comparison)]
+    return [*lines, *_diagnosis(scores, findings), *further_sentences(scores.comparison)]
 
 
 def _premises(scores: Scores) -> Iterator[str]:
@@ -96,7 +96,7 @@ def _opening(scores: Scores, pair: Pair) -> list[str]:
         return [verdict]
     if pair.verdict.outcome == "unresolved" != last.verdict.outcome:
         return [_verdict(scores, last), verdict]
-    return [verdict, f"{_first_result(scores, rivals[-1])}, which is worse than both of these results."]
+    return [verdict, f"For comparison, the arm {_result(scores, rivals[-1])}."]
 
 
 def _ordered(pair: Pair) -> list[str]:
@@ -124,7 +124,7 @@ def _verdict(scores: Scores, pair: Pair) -> str:
     winner, loser = _ordered(pair)
     if not math.isfinite(pair.medians[winner]):
         outcome = "reaches the target" if scores.is_timed else "has a result"
-        return f"Neither {winner} nor {loser} {outcome} in most seeds."
+        return f"Neither {scores.quoted(winner)} nor {scores.quoted(loser)} {outcome} in most seeds."
 
     start = _first_result(scores, winner)
     rival = scores.quoted(loser)
@@ -158,6 +158,7 @@ def _coarse_probes(scores: Scores) -> Iterator[str]:
 def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
     """Yield what a reader must know before quoting the verdict on two arms."""
     winner, loser = _ordered(pair)
+    winner_name, loser_name = map(scores.quoted, (winner, loser))
     arms = scores.scenario.arms
     own, rival = (scores.own(arm, scores.final) for arm in (winner, loser))
     expected = max(rival, scores.median(winner, scores.final))
@@ -165,12 +166,12 @@ def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
     is_loss = scores.comparison.sign(scores.final) > 0
     if is_loss and own > WORSE_OWN_MODELS * expected > 0:
         yield (
-            f"This result is for the mean model of {winner}. The individual workers' models end at an average "
-            f"{words(scores.final)} of {number(own)} in {winner}, and of {number(rival)} in {loser}."
+            f"This result is for the mean model of {winner_name}. The individual workers' models end at an average "
+            f"{words(scores.final)} of {number(own)} in {winner_name}, and of {number(rival)} in {loser_name}."
         )
     elif is_loss and arms[loser].probe.own_models and rival > WORSE_OWN_MODELS * rival_mean > 0:
         yield (
-            f"The mean model of {loser} ends at {words(scores.final)} {number(rival_mean)}, "
+            f"The mean model of {loser_name} ends at {words(scores.final)} {number(rival_mean)}, "
             f"whereas the individual workers' models end at {number(rival)} on average."
         )
 
@@ -179,8 +180,8 @@ def _doubts(scores: Scores, pair: Pair) -> Iterator[str]:
     if scores.is_timed and coarse_s > max(fine_s, COARSE_RESOLUTION * pair.medians[loser]):
         fine, coarse = map(scores.scenario.format_time, (fine_s, coarse_s))
         yield (
-            f"Times are rounded up to the next probe, which favors {winner}: it has one every {fine}, and {loser} "
-            f"every {coarse}. For a fair comparison, set one probe.every_s for both."
+            f"Times are rounded up to the next probe, which favors {winner_name}: it has one every {fine}, "
+            f"and {loser_name} every {coarse}. For a fair comparison, set one probe.every_s for both."
         )
 
     yield from _differences(scores, pair)
@@ -218,11 +219,11 @@ def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:
         ends_s = {arm: scores.median(arm, "time_s") for arm in (*_ordered(pair), first)}
         ends = {arm: scores.scenario.format_time(end_s) for arm, end_s in ends_s.items() if math.isfinite(end_s)}
         if len(set(ends.values())) > 1:
-            yield f"The runs last {joined([f'{end} for {arm}' for arm, end in ends.items()])}."
+            yield f"The runs last {joined([f'{end} for {scores.quoted(arm)}' for arm, end in ends.items()])}."
         yield from _unequal_samples(scores, pair)
 
     for arm in scores.order:
-        if slow := slow_single_worker(scores.comparison, arm, pair.names[0]):
+        if slow := slow_single_worker(scores.comparison, arm, pair.names[0], scores.quoted):
             yield slow
             break
 
@@ -230,7 +231,7 @@ def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:
     for arm in () if scores.controls or scores.final == THROUGHPUT else silent:
         against = scores.pair(winner, arm)
         if against and against.verdict.outcome == "unresolved" and not against.verdict.seeds_needed:
-            yield f"{winner} has no significant lead over {arm}, which sends nothing."
+            yield f"{scores.quoted(winner)} has no significant lead over {scores.quoted(arm)}, which sends nothing."
             return
 
 
@@ -242,7 +243,8 @@ def _unequal_samples(scores: Scores, pair: Pair) -> Iterator[str]:
     samples = {arm: median(samples_at(results, arm, scores.rows(arm))) for arm in pair.names}
     fewer, more = sorted(samples, key=samples.__getitem__)
     if 0 < UNEQUAL_SAMPLES * samples[fewer] < samples[more] < math.inf:
-        yield f"{more} trains on {format_ratio(samples[more] / samples[fewer])}× as many samples as {fewer}."
+        factor = format_ratio(samples[more] / samples[fewer])
+        yield f"{scores.quoted(more)} trains on {factor}× as many samples as {scores.quoted(fewer)}."
 
 
 def _untrained_leader(scores: Scores) -> Iterator[str]:
@@ -262,14 +264,14 @@ def _unconfirmed(scores: Scores) -> Iterator[str]:
         seeds = unconfirmed_seeds(scores.scenario, rows)
         reached = rows[scores.comparison.time].count() if seeds else 0
         if reached <= len(rows) / 2 < reached + seeds:
-            arms.append(f"{arm} ({counted(seeds, 'seed')})")
+            arms.append(f"{scores.quoted(arm)} ({counted(seeds, 'seed')})")
     if arms:
-        yield f"The runs of {listed(arms)} end at the target, but are too short to confirm it: raise `until`."
+        yield f"The runs of {joined_names(arms)} end at the target, but are too short to confirm it: raise `until`."
 
 
 def _silence(scores: Scores, arm: str) -> Iterator[str]:
     if arm in scores.silent:
-        yield f"The workers of {arm} never communicate."
+        yield f"The workers of {scores.quoted(arm)} never communicate."
 
 
 def _reasons(scores: Scores, pair: Pair) -> Iterator[str]:
@@ -279,15 +281,14 @@ def _reasons(scores: Scores, pair: Pair) -> Iterator[str]:
         subject = f"Compared with {scores.quoted(loser)}, {scores.quoted(winner)}"
         yield from Pair(comparison, winner, loser, scores.measure).factors(subject)
     is_idler = scores.median(loser, "idle_share") > scores.median(winner, "idle_share") + NOTABLE_SHARE
-    if is_idler and (reason := where_time_went(comparison, loser)):
+    if is_idler and (reason := where_time_went(comparison, loser, scores.quoted)):
         yield reason
 
 
-def _diagnosis(findings: list[Finding]) -> Iterator[str]:
+def _diagnosis(scores: Scores, findings: list[Finding]) -> Iterator[str]:
     """Yield each kind of finding once, with the details of the first arm that has it."""
     for kind in dict.fromkeys(finding.kind for finding in findings):
         first, *others = (finding for finding in findings if finding.kind == kind)
-        arms = list(dict.fromkeys(finding.arm for finding in others))
-        named = joined(arms) if len(arms) <= MAX_NAMES else listed(arms)
-        likewise = f" This diagnosis also applies to {named}." if others else ""
-        yield f"Diagnosis of {first.sentence}{likewise}"
+        arms = scores.named(finding.arm for finding in others)
+        likewise = f" This diagnosis also applies to {arms}." if others else ""
+        yield f"Diagnosis of {scores.quoted(first.arm)}: {first.text}.{likewise}"

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Iterable
 from functools import cache
 from typing import Any
 
 import numpy as np
 import pandas as pd
 
-from ...formatting import format_3_digits
+from ...formatting import format_3_digits, joined_names
 from ...problems.scoring.metrics import of_mean_model
 from ...scenario.scenario import Scenario
 from ...tables.run_data import RunData
@@ -25,6 +26,9 @@ from ..verdicts.paired import RunComparison
 from ..weights.shares import stored_shares
 
 THROUGHPUT = "steps_per_s"
+
+ORDINARY_WORDS = ("acid", "demo", "epidemic", "extra", "hierarchical", "hop", "scaffold", "shatter", "swift")
+"""The names of algorithms that would read as part of a sentence."""
 
 
 class Scores:
@@ -102,9 +106,13 @@ class Scores:
         return Pair(self.comparison, arm, other, self.measure)
 
     def quoted(self, arm: str) -> str:
-        """Return an arm's name, in quotes if the user chose it. A name such as `mean` could otherwise read as prose."""
+        """Return an arm's name, in quotes if it could read as prose, as `extra` or a user's `mean` would."""
         is_known = arm in self.controls or arm.startswith(self.scenario.arms[arm].algorithm.name)
-        return arm if is_known else f'"{arm}"'
+        return arm if is_known and arm not in ORDINARY_WORDS else f'"{arm}"'
+
+    def named(self, arms: Iterable[str]) -> str:
+        """Return the names of several arms for a sentence."""
+        return joined_names([self.quoted(arm) for arm in arms])
 
     def rows(self, arm: str) -> pd.DataFrame:
         return self._rows[arm]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator
 
-from ...formatting import byte_unit, counted, format_percent, format_share, joined, listed
+from ...formatting import byte_unit, counted, format_percent, format_share
 from ...optimizers.schedules import Scheduler
 from ...problems.scoring.metrics import of_mean_model
 from ...scenario.defaults import NO_CLUSTER_NOTE
@@ -225,12 +225,11 @@ def _about_baselines(scores: Scores, columns: Columns) -> Iterator[str]:
         *rarer, usual = sorted(compared, key=lambda baseline: len(compared[baseline]))
         for baseline in rarer:
             verb = "is" if len(compared[baseline]) == 1 else "are"
-            names = [scores.quoted(arm) for arm in compared[baseline]]
-            yield f"{joined(names)} {verb} compared with {scores.quoted(baseline)}."
+            yield f"{scores.named(compared[baseline])} {verb} compared with {scores.quoted(baseline)}."
         yield f"The other arms are compared with {scores.quoted(usual)}."
     explained = scores.baselines.simple_ablations()
     if others := [arm for arm in scores.baselines.ablations if arm not in explained]:
-        yield f"No other arm runs on the same cluster and task as {listed(others)}."
+        yield f"No other arm runs on the same cluster and task as {scores.named(others)}."
 
     for baseline in compared:
         options = scores.scenario.arms[baseline].algorithm.model_dump()
@@ -239,8 +238,8 @@ def _about_baselines(scores: Scores, columns: Columns) -> Iterator[str]:
             continue
         if (share := time_shares(scores.results, baseline).get("sending", 0)) >= LONG_SENDING:
             yield (
-                f"{baseline} spends {format_share(share)} of its time in a ring all-reduce, which does not overlap "
-                "with computing. Another `collective` may be faster."
+                f"{scores.quoted(baseline)} spends {format_share(share)} of its time in a ring all-reduce, which does "
+                "not overlap with computing. Another `collective` may be faster."
             )
             return
 
@@ -251,7 +250,7 @@ def _about_late_workers(scores: Scores) -> Iterator[str]:
         if any(get_path(entry, "observed.stopped_by_default") for entry in scores.entries(arm)):
             arms.append(arm)
     if arms:
-        yield f"In {listed(arms)}, a late worker abandons its step at no cost."
+        yield f"In {scores.named(arms)}, a late worker abandons its step at no cost."
         yield "To make it finish that step, set `stop: false`."
 
 
@@ -262,7 +261,7 @@ def _about_shares(scores: Scores, columns: Columns) -> Iterator[str]:
     for arm, (_, shares) in scores.shares.items():
         arms_by_fair.setdefault(format_percent(shares.total(shares.slow)[1]), []).append(arm)
     *others, usual = sorted(arms_by_fair, key=lambda fair: len(arms_by_fair[fair]))
-    exceptions = "".join(f", or {fair} in {listed(arms_by_fair[fair])}" for fair in others)
+    exceptions = "".join(f", or {fair} in {scores.named(arms_by_fair[fair])}" for fair in others)
     seed = next(iter(scores.shares.values()))[0]
     yield "With plain SGD, the mean model's total update is a weighted sum of all gradients."
     yield f'"Share of slow" says how much of the total weight in this sum goes to slow workers (in seed {seed}).'
@@ -302,20 +301,20 @@ def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
         yield f'"{missed}" means that {count} of {total} seeds did not reach the target.'
     if scenario.target and scores.is_timed and scenario.target.hold_probes > 1:
         yield f"The target counts as reached only if {scenario.target.hold_probes} evaluations in a row meet it."
-        yield f"The first and the last of these evaluations are typically {_held_for(scores, scenario.target)}."
+        yield _held_for(scores, scenario.target)
     if scores.is_timed and (scores.runs[scores.measure] > (1 + VISIBLE_CHARGE) * scores.runs[TIME_TO_TARGET]).any():
-        yield "The times include one final all-reduce, if an arm needs it to form the mean model."
+        yield "Where the workers need an all-reduce to form their mean model, its duration is included in the time."
 
 
 def _held_for(scores: Scores, target: Target) -> str:
-    """Say how far apart the probes that confirm the target are, at each arm's median time to the target."""
+    """Say how much time the probes that confirm the target span, at each arm's median time to the target."""
     reached = scores.runs.groupby("arm")[TIME_TO_TARGET].median().dropna()
     arms = scores.scenario.arms
     spans_s = [arms[arm].probe.grid.span_s(time_s, target.hold_probes) for arm, time_s in reached.items()]
     shortest, longest = map(scores.scenario.format_time, (min(spans_s), max(spans_s)))
     if shortest == longest:
-        return f"{shortest} apart"
-    return f"{shortest} to {longest} apart, depending on the arm"
+        return f"These {target.hold_probes} evaluations typically span {shortest}."
+    return f"These {target.hold_probes} evaluations typically span between {shortest} and {longest}."
 
 
 def _about_models(scores: Scores, columns: Columns) -> str:
@@ -325,7 +324,8 @@ def _about_models(scores: Scores, columns: Columns) -> str:
     if is_plain_target:
         sentences.append("The target also applies to this mean model.")
     if scores.with_output:
-        sentences.append(f"In {listed(scores.with_output)}, the server's model or the algorithm's output replaces x̄.")
+        arms = scores.named(scores.with_output)
+        sentences.append(f"In {arms}, the server's model or the algorithm's output replaces x̄.")
     if OWN in columns:
         counts = {arm: scores.own(arm, "workers") for arm in scores.arms}
         sizes = {(counts[arm], scores.scenario.arms[arm].workers) for arm in scores.arms}

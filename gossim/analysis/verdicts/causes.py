@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 import pandas as pd
@@ -30,6 +30,9 @@ IGNORED_SECTIONS = {"probe", "save_models", "device"}
 MAX_SETTINGS = 6
 """The number of differing settings that are shown."""
 
+LONGEST_SUMMARY = 30
+"""A list or a section that needs more characters than this is named without its value."""
+
 
 def time_shares(results: RunData, name: str) -> dict[str, float]:
     """Return the share of each activity in the time of an arm's workers, over all seeds. Empty if it is not stored."""
@@ -47,8 +50,11 @@ def describe_shares(shares: Mapping[str, float]) -> str:
     return joined(parts)
 
 
-def where_time_went(comparison: RunComparison, name: str) -> str | None:
-    """Say how an arm's workers spent their time, and which of them were slow while others waited."""
+def where_time_went(comparison: RunComparison, name: str, show: Callable[[str], str] = str) -> str | None:
+    """Say how an arm's workers spent their time, and which of them were slow while others waited.
+
+    `show` formats the arm's name.
+    """
     results = comparison.results
     workers = _workers_at_target(comparison, name)
     if not workers["time_s"].sum():
@@ -57,11 +63,12 @@ def where_time_went(comparison: RunComparison, name: str) -> str | None:
     shares = time_shares(results, name)
     computing = workers["busy_s"].sum() / workers["time_s"].sum()
     if shares and abs(shares["computing"] - computing) < NOTABLE_SHARE:
-        text = f"{name} spends {describe_shares(shares)}"
+        text = f"{show(name)} spends {describe_shares(shares)}"
         waiting = shares["waiting"]
     else:  # the whole run is not typical of the part that counts, and probes record only these two shares
         waiting = 1 - computing
-        text = f"Until the target, {name} spends {describe_shares({'computing': computing, 'not computing': waiting})}"
+        shares = {"computing": computing, "not computing": waiting}
+        text = f"Until the target, {show(name)} spends {describe_shares(shares)}"
 
     if any("discarded" in entry for entry in results.manifest["runs"] if entry["arm"] == name):
         return f"{text}."  # the time of discarded gradients belongs to no step
@@ -79,8 +86,13 @@ def where_time_went(comparison: RunComparison, name: str) -> str | None:
     return f"{text}. {subject} {verb} {factors}× as long per step as {reference}."
 
 
-def slow_single_worker(comparison: RunComparison, name: str, other: str) -> str | None:
-    """Say so if an arm has one worker, and that is slower than the fast workers of the `other` arm."""
+def slow_single_worker(
+    comparison: RunComparison, name: str, other: str, show: Callable[[str], str] = str
+) -> str | None:
+    """Say so if an arm has one worker, and that is slower than the fast workers of the `other` arm.
+
+    `show` formats the names of the arms.
+    """
     alone = comparison.scenario.arms[name]
     cluster = comparison.scenario.arms[other]
     if alone.has_full_batches or cluster.has_full_batches:
@@ -93,7 +105,10 @@ def slow_single_worker(comparison: RunComparison, name: str, other: str) -> str 
     if slowdown.empty or slowdown.median() < SLOW_FACTOR:
         return None
     factor = _format_factor(slowdown.median())
-    return f"{name} runs on a slow worker, whose gradients take {factor}× as long as those of a fast one in {other}."
+    return (
+        f"{show(name)} runs on a slow worker, whose gradients take {factor}× as long as those of a fast one "
+        f"in {show(other)}."
+    )
 
 
 def _workers_at_target(comparison: RunComparison, name: str) -> pd.DataFrame:
@@ -153,13 +168,31 @@ def _differences(key: str, first: Any, second: Any) -> Iterator[str]:
                 key in ("", "algorithm", "optimizer", "problem", "network") and f"{key}.{inner}" != "network.loss"
             )
             yield from _differences(inner if is_clear else f"{key}.{inner}", first.get(inner), second.get(inner))
-    elif isinstance(first, dict | list) or isinstance(second, dict | list):
-        yield f'"{key}"'
+    elif _is_list_of_sections(first) and _is_list_of_sections(second) and len(first) == len(second):
+        for index, sections in enumerate(zip(first, second, strict=True)):
+            yield from _differences(f"{key}.{index}", *sections)
     else:
-        yield f"{key} ({_format_value(first)} vs {_format_value(second)})"
+        values = [_format_value(first), _format_value(second)]
+        has_short_values = all(0 < len(value) <= LONGEST_SUMMARY for value in values)
+        is_scalar = not any(isinstance(value, dict | list) for value in (first, second))
+        yield f"{key} ({values[0]} vs {values[1]})" if is_scalar or has_short_values else f'"{key}"'
+
+
+def _is_list_of_sections(value: object) -> bool:
+    return isinstance(value, list) and all(isinstance(item, dict) for item in value)
 
 
 def _format_value(value: object) -> str:
+    """Format the value of a setting. A section is shown by its name, and as an empty string if it has none."""
+    if isinstance(value, dict):
+        return str(value.get("name", ""))
+    if isinstance(value, list):
+        items = [_format_value(item) for item in value]
+        if not all(items):
+            return ""
+        if _is_list_of_sections(value) and len(value) <= 1:
+            return items[0] if items else "none"
+        return f"[{', '.join(items)}]"
     if isinstance(value, float):
         return f"{value:.12g}"
     return value if isinstance(value, str) else str(value).lower()

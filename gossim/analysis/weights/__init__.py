@@ -1,1 +1,1 @@
-"""Compute the coefficient of each gradient in the final model, by tracing a run's operations backwards."""
+"""Express the final model as a weighted sum of gradients, by tracing a run's operations backwards."""

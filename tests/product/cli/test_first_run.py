@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import html
 import re
 import shlex
 
@@ -63,8 +64,8 @@ def test_the_terminal_and_the_report_say_where_the_time_went(tmp_path):
     # In each round of 0.5 s, three of the four workers wait for 0.4 s.
     shares = "60% of the time waiting and 40% computing"
     page = (tmp_path / "out" / "report.html").read_text(encoding="utf-8")
-    for text in (in_one_line(output), page):
-        assert f"together spends {shares}. Worker 3 takes 5× as long per step as the fast workers." in text
+    for text in (in_one_line(output), html.unescape(page)):
+        assert f'"together" spends {shares}. Worker 3 takes 5× as long per step as the fast workers.' in text
         assert "To compare with synchronous SGD that does not wait" in text
     assert f"Workers spend {shares}" in page
 

@@ -71,9 +71,8 @@ def test_the_finding_has_both_percentages_and_names_its_seed():
     results = run({"seed": 3, "repeats": 2})
     share = results.shares("a")["share"][3]
     assert unfair(results) == [
-        "worker 3 is slow, and training neglects its data. An SGD optimizer changes the model by a weighted sum "
-        f"of all gradients. The gradients of worker 3 have {share:.1%} of the weight in this sum, instead of the fair "
-        "25.0%. This was measured in seed 3"
+        f"worker 3 is slow, and training neglects its data. Its gradients count for {share:.1%} in the final model, "
+        "whereas a fair share would be 25.0%. These numbers are for seed 3, with plain SGD as the optimizer"
     ]
     assert ["shares" in entry for entry in results.manifest["runs"]] == [True, False]
     assert f"{share:.1%}" in next(line for line in str(results).splitlines() if line.startswith("a  "))

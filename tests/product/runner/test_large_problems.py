@@ -59,7 +59,7 @@ def test_waiting_adds_probes_only_by_its_logarithm(large, caplog):
 def test_an_arm_keeps_its_own_interval_and_the_answer_says_whom_that_favors(large):
     results = gossim.run(large.override({"target.test_loss": 1.0, "arms.sync.probe.every_s": 2}))
     assert set(np.diff(results.probes.query("arm == 'sync'")["time_s"][:-1])) == {2}
-    assert "rounded up to the next probe, which favors pull" in " ".join(str(results).split())
+    assert 'rounded up to the next probe, which favors "pull"' in " ".join(str(results).split())
 
 
 def test_kept_defaults_are_named_until_the_run_is_forced(large, caplog):
