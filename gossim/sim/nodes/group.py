@@ -25,6 +25,11 @@ MISSED_ROUND = (
     "pass `group=` to `w.compute_gradient` or `w.local_steps`, or call `group.enter()` before the work of a round"
 )
 
+REST_NOT_KEPT = (
+    "`keeps_rest` does not restore what `low_rank` removes, because the workers compress their sum together; "
+    "average the updates instead of the parameters, or use `quantize`"
+)
+
 
 def gathering(collective: Collective) -> Collective:
     """Return the all-gather that replaces a ring if vectors cannot be summed in transit. Any other stays as it is."""
@@ -256,6 +261,8 @@ class Group:
             raise AlgorithmError("--real cannot run an algorithm that changes its gradient only in later rounds")
 
         rest = None
+        if keeps_rest and self.options.sums_factors:
+            worker.warn(REST_NOT_KEPT)
         if keeps_rest and (part is not None or compressor.compression is not None):
             rest = vector - worker.vector(row)
         del vector  # its row can be freed when the round closes

@@ -33,6 +33,7 @@ def observed_mistakes(context: Context, workers: Sequence[Worker]) -> list[str]:
         *_uneven_schedule(context, workers),
         *_extra_rounds(context, workers),
         *_lost_periods(context),
+        *_uncounted_minibatches(context, workers),
     ]
 
 
@@ -123,6 +124,25 @@ def _lost_periods(context: Context) -> Iterator[str]:
         yield (
             f"until.epochs allowed {completed} of {expected} periods, because each worker rounds its epoch up; "
             f"for all of them, write `until: {{steps: {math.ceil(expected * steps / settings.workers)}}}`"
+        )
+
+
+def _uncounted_minibatches(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
+    """Say if a user's strict class has computed clearly more minibatches than `until.epochs` has counted.
+
+    The run cannot tell a dropped gradient from one of several in a step. Built-in algorithms only drop gradients.
+    """
+    steps = context.steps.taken
+    has_ended = context.steps_in_epochs is not None and steps >= context.steps_in_epochs
+    is_users = not context.algorithm.worker.__module__.startswith("gossim.")
+    if not (has_ended and context.is_strict and is_users):
+        return
+    computed = sum(worker.gradients + worker.selections for worker in workers)
+    unfinished = len(workers)
+    if computed - unfinished > FAR_APART * steps:
+        yield (
+            "the workers computed more gradients than they took steps, and until.epochs counted only one per step; "
+            "if a step uses several gradients, delete the class's field `name`, so that all of them count"
         )
 
 

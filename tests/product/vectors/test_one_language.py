@@ -398,6 +398,13 @@ def backups_without_entering(w):
         w.step((yield from w.all_mean((yield from w.compute_gradient()), group=group)))
 
 
+def rest_of_low_rank(w):
+    group = yield from w.group(compression=COMPRESSIONS["low_rank"](rank=1))
+    while True:
+        w.step((yield from w.compute_gradient()))
+        w.x = yield from w.all_mean(w.x, group=group, keeps_rest=True)
+
+
 def fractional_steps(w):
     yield from w.local_steps(2.5)
 
@@ -409,12 +416,41 @@ def fractional_steps(w):
         (group_in_the_loop, "error feedback is lost"),
         (group_only_for_the_gradient, "no gradient has counted as a step"),
         (backups_without_entering, "has missed a round of its group"),
+        (rest_of_low_rank, "`keeps_rest` does not restore"),
         (fractional_steps, "fractional number of steps"),
     ],
 )
 def test_a_mistake_that_changes_the_result_causes_a_warning(worker, said, caplog):
     gossim.run(described(worker))
     assert said in caplog.text
+
+
+class TwoMinibatches(gossim.Algorithm):
+    def worker(self, w):
+        while True:
+            first = yield from w.compute_gradient(counts=False)
+            second = yield from w.compute_gradient()
+            w.step((first + second) / 2)
+
+
+class StrictTwoMinibatches(TwoMinibatches):
+    name: Literal["strict_two"] = "strict_two"
+
+    def worker(self, w):
+        yield from super().worker(w)
+
+
+@pytest.mark.parametrize(
+    ("algorithm", "steps", "warns"),
+    [(TwoMinibatches, 20, False), (StrictTwoMinibatches, 40, True), ({"name": "allreduce", "backup": 1}, 40, False)],
+)
+def test_minibatches_that_until_epochs_does_not_count_cause_a_warning(algorithm, steps, warns, caplog):
+    data = (np.eye(40), np.arange(40) % 2)
+    problem = {"model": "logistic", "data": (data, data), "batch_size": 2}
+    sections = {"workers": 2, "problem": problem, "optimizer": {"learning_rate": 0.1}, "until": {"epochs": 2}}
+    results = gossim.run(CLUSTER | sections | {"arms": {"a": {"algorithm": algorithm}}})
+    assert results.probes["gradient_steps"].max() == pytest.approx(steps, abs=1)
+    assert ("until.epochs counted only one per step" in caplog.text) == warns
 
 
 def test_a_run_whose_gradients_never_count_does_not_wait_for_its_steps_forever():
