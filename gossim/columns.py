@@ -175,8 +175,8 @@ EXCHANGES = (
         "staleness_steps",
         "float64",
         "steps",
-        "mean age of a message when it was used, measured in steps of all workers together; empty if no message was "
-        "used",
+        "mean number of gradient steps that the whole cluster took between the sending and the use of a message; "
+        "empty if no message was used",
     ),
     Column(
         "staleness_s",
@@ -206,7 +206,7 @@ ACTIVITIES = (
         "float64",
         "",
         "fraction of the worker's download capacity that was used; empty if the bandwidth is unlimited, or if the "
-        "column `receiver` of `exchanges` is not recorded",
+        "cluster is so large that traffic is not recorded per receiver",
     ),
 )
 
@@ -240,7 +240,8 @@ LAYERS = (
         "consensus_distance",
         "float64",
         "parameters",
-        "mean Euclidean norm of this tensor's part of x_m - mean(x), excluding workers that are down",
+        "consensus distance of this tensor alone: the Euclidean norm of x_m - mean(x), averaged over the workers "
+        "that are up",
     ),
 )
 
@@ -305,7 +306,7 @@ LOGS = (
         "float64",
         "",
         (
-            "the logged value. Runs with `--no-gradients` or `--real` leave it empty for quantities that need the "
+            "the logged value. With `--no-gradients` or `--real`, it is empty for quantities that need the "
             "parameters, such as a norm"
         ),
     ),
@@ -428,8 +429,8 @@ GRADIENT_WEIGHTS = (
         "float64",
         "",
         (
-            "coefficient of this gradient. Without weight decay, the final model is the initial model minus the sum "
-            "of eta_a times each gradient"
+            "coefficient of this gradient g in the final model. Without weight decay, final model = initial model - "
+            "sum(eta_a * g)"
         ),
     ),
     Column(

@@ -69,7 +69,9 @@ VALUES_BYTES = Limit(
     2**30, "bytes", "`probe.values: true`, over all arms and seeds", "raise probe.every_s, or use probe.measures"
 )
 PAIRWISE_WORKERS = Limit(256, "workers", "`probe.pairwise`")
-SPECTRUM_WORKERS = Limit(1024, "workers", "`probe.modes`, `mixing: best_constant` and `gossim list --workers`")
+SPECTRUM_WORKERS = Limit(
+    1024, "workers", "the cluster, if you use any of `probe.modes`, `mixing: best_constant` or `gossim list --workers`"
+)
 DRAWN_SHIFTS = Limit(10_000_000, "shifts", "`equi_static` and `equi_dyn`")
 LOCAL_PROCESSES = Limit(64, "processes", "`--real` with more local processes than cores")
 """Each has two threads, and three connections per peer."""

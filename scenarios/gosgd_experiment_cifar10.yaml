@@ -1,7 +1,7 @@
 # The original experiment of GoSGD's authors: CIFAR-10, eight workers, batch size 20, learning rate 0.01, and 286,154
 # parameters. Look at the loss against steps per worker, and then against time. The data are downloaded once, or read
 # from a folder with --set problem.data.directory=DIR. Use a GPU: on two cores, one step of all eight workers takes 0.25
-# s, so the authors' 10,000 steps take most of a day with seven arms. `slides_experiment` has three of them.
+# s, so the authors' 10,000 steps take several hours with seven arms. `slides_experiment` has three of them.
 title: GoSGD's experiment on CIFAR-10
 repeats: 1
 until: {time_s: 1000}

@@ -99,9 +99,9 @@ class Clipping(Aggregate):
     For vectors v_j with weights w_j, the result is c + Σ_j w_j · clip(v_j − c). The function clip scales a vector down
     to the norm `radius` if it is longer.
 
-    In `dpsgd`, c is the worker's own x, and the weights come from W. This method is called ClippedGossip. In
-    `allreduce`, c is the result of the previous round, starting from 0. This method is called centered clipping. A
-    vector that is not finite contributes nothing.
+    In `dpsgd`, c is the worker's own x, and the weights come from the mixing matrix W. This method is called
+    ClippedGossip. In `allreduce`, c is the result of the previous round, starting from 0. This method is called
+    centered clipping. A vector that is not finite contributes nothing.
     Source: He, Karimireddy, Jaggi 2022, arXiv:2202.01545; Karimireddy, He, Jaggi 2021, arXiv:2012.10333.
 
     Attributes:

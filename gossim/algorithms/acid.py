@@ -31,7 +31,7 @@ class ACiD(Algorithm):
     Each worker holds parameters x and an auxiliary vector x̃, which are initially equal. The two vectors move towards
     each other continuously, at a rate η (which here is not the learning rate). gossim computes the accumulated movement
     only at the worker's events, which are its gradient steps and exchanges. Let s be the time since the previous event,
-    divided by this worker's mean time per gradient:
+    divided by this worker's mean time per gradient. The movement is then:
 
         (x, x̃) ← exp(s [[−η, η], [η, −η]]) (x, x̃)
 

@@ -21,9 +21,9 @@ class ADPSGD(Algorithm):
 
     The neighbour replies immediately, even while it computes, so there is no deadlock. When the request arrives, the
     neighbour moves x_j halfway towards x_i, and replies with its previous x_j. Worker i then adds (x_j − x_i)/2 to its
-    parameters, where x_i is the value that it sent. Exchanges can overlap, because the neighbour may itself be waiting
-    for a reply. In that case, the neighbour's x_j is about to change, so it adds a correction to its reply (see the
-    class `PairAverage`). With this correction, two workers that ask each other at the same time both end at their mean.
+    parameters, where x_i is the value that it sent. A request can reach a worker that is itself waiting for a reply.
+    gossim corrects for such overlapping exchanges, so that two workers that ask each other at the same time both end at
+    their mean. The class `PairAverage` has the details.
 
     If the reply takes longer than `timeout_s`, the worker continues training, and applies the reply later. The worker
     sends no further request until the reply has arrived, or until the request or the reply is lost. With

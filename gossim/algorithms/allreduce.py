@@ -43,15 +43,16 @@ class AllReduce(Algorithm):
       The k late gradients are discarded, and their workers apply the same mean. Ties between simultaneous arrivals are
       broken at random.
     - `timeout_s` closes a round at most that long after its first gradient. A gradient that arrives exactly at the
-      deadline is included. Without `timeout_s`, a round waits for failed workers, and the run stops if one has failed
-      permanently.
+      deadline is included. Without `timeout_s`, a round cannot close while more than `backup` workers are down. If they
+      never recover, the run stops.
     - `stop` says what a late worker does when the round closes. By default, it abandons its gradient at once, even in
       the middle of a stall. With `stop: false`, it must finish the dropped gradient before it can start the next one.
       Meanwhile, it still receives and applies the mean of every round.
 
     `aggregate` replaces the mean by a rule that resists faulty workers: `median`, `trimmed_mean` or `clipping`. These
-    rules need all gradients in one place, so `ring` becomes an all-gather, which sends M(M−1) vectors. Robust
-    aggregation also works with `collective: parameter_server`, but with no other collective.
+    rules need all gradients in one place. With `collective: ring`, the workers therefore perform an all-gather, which
+    sends M(M−1) vectors. Robust aggregation also works with `collective: parameter_server`, but with no other
+    collective.
 
     A worker that recovers from a failure receives the shared x at the end of a round.
 
@@ -68,8 +69,8 @@ class AllReduce(Algorithm):
         timeout_s: The maximum time from a round's first gradient until the round closes, in seconds. With null, a round
             also waits for failed workers.
         backup: The number k of slowest workers that a round does not wait for. Their gradients are discarded.
-        stop: Whether a late worker abandons its gradient when the round closes; null means true. If false, the worker
-            starts its next gradient only when it has finished computing the dropped one.
+        stop: By default, a late worker stops computing its gradient as soon as the round closes. With `stop: false`,
+            the worker first finishes this gradient, which is discarded anyway.
         aggregate: How the gradients are combined. The default is their `mean`. The alternatives `median`,
             `trimmed_mean` and `clipping` resist faulty workers.
     """

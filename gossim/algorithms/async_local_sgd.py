@@ -38,8 +38,9 @@ class AsyncLocalSGD(Algorithm):
     - With `local_steps_by_speed: true` (dynamic local updates), slower workers take fewer steps. The fastest running
       worker takes H steps. A worker with the fraction f of that speed takes ⌊fH⌋ steps, but at least one. Speeds are
       measured in each worker's previous round. Every worker starts with H steps.
-    - `grace_s`: the server delays its replies until `grace_s` seconds after the first unanswered update has arrived.
-      All workers whose updates have arrived by then continue from the same x.
+    - `grace_s`: the server does not answer an update at once, but waits this many seconds for further updates. These do
+      not extend the wait. The server then replies to all their senders at once, so these workers continue from the same
+      x.
 
     Losses are evaluated at the server's x. With N = 1, the server runs SGD with Nesterov momentum on the updates. With
     N = 1, β = 0 and η = 1, it applies every update unchanged. A run with a single worker has no server, and is plain
@@ -60,8 +61,8 @@ class AsyncLocalSGD(Algorithm):
             momentum step on every N-th update. With 1/N, it takes an equal part on each update.
         local_steps_by_speed: Whether each worker's number of local steps is proportional to its speed, so that only the
             fastest takes H.
-        grace_s: The time in seconds for which the server delays its replies after the first unanswered update, so that
-            several workers continue from the same x.
+        grace_s: How many seconds the server holds back its first reply, to collect further updates. All workers that it
+            answers together continue from the same x.
     """
 
     family = "local steps"

@@ -33,20 +33,23 @@ class DecoupledDiLoCo(Algorithm):
     Use it for DiLoCo-style training that continues while some workers are slow or down. It needs a server and at least
     `quorum` running workers.
 
-    The parameters are split into P = `fragments` fragments, each of which is merged once every H = `period` steps.
-    Rounds are numbered globally, and round t merges fragment t mod P. A round begins when the server receives the first
-    report for it. The server then announces the round to all workers.
+    The parameters are split into P fragments, each of which is merged once every H steps. The keys `fragments` and
+    `period` set P and H. Rounds are numbered globally, and round t merges fragment t mod P. When the server receives
+    the first report of a round, it asks the remaining workers for their reports.
 
-    Worker: in each round, take H/P steps and send a report to the server. A slower worker may receive the announcement
-    before it has finished these steps. It then cuts the round short, and reports after its current step. The report
-    contains the fragment's update Δ_m = θ̂ − θ_m, where θ̂ is the worker's last copy of the server's parameters θ. It
-    also contains the number n of steps since the worker received that copy. A worker with n = 0 sends no report. After
-    each step, check whether the server has sent a new fragment of θ. If so, update the copy: θ̂ ← θ. Also mix the
-    fragment into the local parameters: θ_m ← (1 − α) θ + α θ_m, where α = `mix`.
-    Server: in each round, wait until `quorum` workers have reported, then wait for another `grace_s` or until all
-    workers have reported. Give each worker's latest update the weight w = n b², where b is the worker's batch size.
-    The paper defines the same weight in terms of tokens instead of samples. Let unit(v) = v/‖v‖. With η = `outer_rate`
-    and μ = `outer_momentum`, update the fragment as follows and send it to all workers:
+    In each round, a worker takes H/P steps and sends a report to the server. If the server asks for the report earlier,
+    the worker reports right after its current step. The report contains the fragment's update Δ_m = θ̂ − θ_m, where θ̂
+    is the worker's last copy of the server's parameters θ. It also contains the number n of steps since the worker
+    received that copy. A worker with n = 0 sends no report.
+
+    After each step, the worker checks whether the server has sent a new fragment of θ. If so, it updates its copy:
+    θ̂ ← θ. It also mixes the fragment into its local parameters: θ_m ← (1 − α) θ + α θ_m, where α = `mix`.
+
+    The server waits until `quorum` workers have reported. It then waits for another `grace_s`, or until all workers
+    have reported. It gives each worker's latest update the weight w = n b², where n is the reported number of steps and
+    b is the worker's batch size. The paper defines the same weight in terms of tokens instead of samples. The server
+    then updates the fragment as follows, and sends it to all workers. Here, η = `outer_rate`, μ = `outer_momentum`, and
+    unit(v) = v/‖v‖.
 
         Δ = (Σ w ‖Δ_m‖/Σ w) · unit(Σ w unit(Δ_m))    (with average: mean, Δ = Σ w Δ_m/Σ w)
         v ← μv + Δ
@@ -57,8 +60,9 @@ class DecoupledDiLoCo(Algorithm):
     recovers, it continues from its local state. The run stops if fewer than `quorum` workers remain. Losses are
     evaluated at the server's θ.
 
-    A run with a single worker has no server, and is plain SGD. With equally fast workers, instant messages, a `quorum`
-    of M and `average: mean`, the algorithm equals `diloco` with `overlap_steps: 1`.
+    A run with a single worker has no server, and is plain SGD. In one special case, the algorithm equals `diloco` with
+    `overlap_steps: 1`. In this case, all workers are equally fast, messages take no time, the quorum includes all
+    workers, and `average` is `mean`.
 
     Cost: one fragment (1/P of a parameter vector) to the server and one back, for each worker and round.
     Evidence: independent implementation read. agentenv/yeto (00089f0, `syncer/src/merge.rs`) has the same weights,

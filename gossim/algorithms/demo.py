@@ -61,8 +61,8 @@ class DeMo(Algorithm):
         sign: Whether the optimizer receives the sign of the decoded update, instead of the update itself.
         collective: The collective that distributes the coefficients. It must be `ring`.
         compression: This key must be `none`. DeMo has its own compression, which the keys `top_k` and `chunk` control.
-        stop: Whether a worker that misses `timeout_s` abandons its gradient; null means true. If false, the worker
-            starts its next gradient only when it has finished computing the dropped one.
+        stop: By default, a worker that misses `timeout_s` stops computing its gradient at once. With `stop: false`, the
+            worker first finishes this gradient, which is discarded anyway.
     """
 
     family = "synchronous"

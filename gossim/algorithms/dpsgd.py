@@ -36,8 +36,8 @@ class DPSGD(Algorithm):
 
     A worker waits only for its neighbours, but they wait for theirs, so a delay spreads through the graph.
 
-    With H local steps per round, the first H − 1 steps involve no averaging. With adapt then combine, this is local
-    D-SGD (Koloskova et al. 2020, arXiv:2003.10422).
+    With H local steps per round, the first H − 1 steps involve no averaging. With `order: adapt_then_combine`, this is
+    local D-SGD (Koloskova et al. 2020, arXiv:2003.10422).
 
     With `timeout_s`, a worker can finish a round even if a neighbour's message was lost. It then uses its own
     parameters in place of that neighbour's. The columns of that round's matrix then do not sum to 1, so the mean of all
@@ -45,8 +45,8 @@ class DPSGD(Algorithm):
 
     `aggregate` replaces Σ_j W_ij x_j by a rule that resists faulty workers. `median` and `trimmed_mean` are taken in
     each coordinate over the worker and its neighbours, and ignore W. `clipping` computes x_i + Σ_j W_ij
-    clip(x_j − x_i), where clip limits the norm of a vector. With adapt then combine, this is ClippedGossip (He,
-    Karimireddy, Jaggi 2022, arXiv:2202.01545).
+    clip(x_j − x_i), where clip limits the norm of a vector. With `order: adapt_then_combine`, this is ClippedGossip
+    (He, Karimireddy, Jaggi 2022, arXiv:2202.01545).
 
     Invariant: averaging preserves the mean of all x_m, because W is doubly stochastic. Clipping also preserves the mean
     if W is symmetric, but `median` and `trimmed_mean` do not. With one worker, this is plain SGD.
@@ -56,8 +56,9 @@ class DPSGD(Algorithm):
     Source: Lian et al. 2017, arXiv:1705.09056, algorithm 1.
 
     Attributes:
-        order: Whether a worker averages while it computes its gradient and then takes the step (`combine_then_adapt`),
-            or takes the step first and averages the results (`adapt_then_combine`).
+        order: The order of averaging and the gradient step. With `combine_then_adapt`, averaging overlaps with the
+            gradient computation, and the step comes last. With `adapt_then_combine`, the step comes first, and the
+            workers average the results.
         aggregate: How a worker combines its own parameters with those of its neighbours. `mean` is the average with the
             weights W. The alternatives `median`, `trimmed_mean` and `clipping` resist faulty workers.
     """

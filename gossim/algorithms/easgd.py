@@ -15,7 +15,7 @@ class EASGD(Algorithm):
     Use it to let workers explore around a central model, with which they communicate only every τ steps. It needs a
     server.
 
-    With the central model x̃, τ = `period`, ρ = `moving_rate` and `order: published`, each step is:
+    Let x̃ be the central model, τ the `period`, and ρ the `moving_rate`. With `order: published`, each step is:
 
         x ← x_m
         if τ divides the worker's step count:  x_m ← x_m − ρ (x − x̃);  x̃ ← x̃ + ρ (x − x̃)
@@ -29,8 +29,9 @@ class EASGD(Algorithm):
     `order: published`, this exchange also happens before the first step, when all parameters are equal. Losses are
     evaluated at the server's x̃.
 
-    Invariant: communication preserves x̃ + Σ x_m, including messages in flight, because the elastic force is symmetric.
-    If a reply is lost or arrives after `timeout_s`, only the server is updated.
+    Invariant: communication preserves x̃ + Σ x_m, if messages in flight are counted. The reason is that the server
+    gains exactly what the worker subtracts. If a reply is lost or arrives after `timeout_s`, only the server is
+    updated.
     Cost: one parameter vector in each direction every τ steps, all through the server's link.
     Evidence: official code read. Without momentum, sixin-zh/mpiT (c359666) has the update of `order: published`.
     Differences: the official worker waits only to download x̃, and uploads while it computes. gossim's worker waits for

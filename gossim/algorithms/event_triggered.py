@@ -59,8 +59,8 @@ class EventTriggered(Algorithm):
             broadcast. Give either this key or `send_probability`.
         threshold_decay: The exponent d with which the threshold shrinks to θ/k^d in step k; 0 keeps it constant.
         consensus_step: The step size γ with which a worker moves towards its neighbours' copies.
-        send_probability: The probability that a worker broadcasts after an averaging step, in place of the test with
-            `threshold`.
+        send_probability: If set, a worker broadcasts with this probability each time that it has averaged. Give either
+            this key or `threshold`, but not both.
         local_steps: A worker averages and tests the threshold once every H steps. You can also give H in epochs, as in
             `2 epochs`.
     """

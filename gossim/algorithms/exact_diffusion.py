@@ -11,7 +11,7 @@ class ExactDiffusion(Algorithm):
 
         algorithm: {name: exact_diffusion}
 
-    Use it for gossip when the workers' data differ, and W has an eigenvalue that is too negative for `d2`. It needs a
+    Use it for gossip when the workers' data differ and W has an eigenvalue that is too negative for `d2`. It needs a
     fixed undirected graph, and tolerates neither failures nor lost messages.
 
     With ψ = x⁰ initially:
@@ -28,10 +28,10 @@ class ExactDiffusion(Algorithm):
     Source: Yuan, Ying, Zhao, Sayed 2019, arXiv:1702.05122, algorithm 1.
 
     Attributes:
-        local_steps: The number H of steps in each round. You can also give it in epochs, as in `2 epochs`. The
-            correction from the equations is then spread evenly over the H steps.
-        timeout_s: A timeout in seconds, which has no practical use here, because a timeout only detects failures and
-            lost messages. Exact diffusion tolerates neither, even with a timeout.
+        local_steps: The number H of steps in each round. You can also give it in epochs, as in `2 epochs`. If H > 1,
+            the method's correction term is spread evenly over the H steps.
+        timeout_s: A timeout in seconds. It has no practical use here, because exact diffusion cannot continue after a
+            failure or a lost message.
     """
 
     family = "gossip"

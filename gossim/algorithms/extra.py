@@ -13,7 +13,7 @@ class EXTRA(Algorithm):
 
         algorithm: {name: extra}
 
-    Use it for gossip when the workers' data differ, and communication should overlap with computation. It needs a fixed
+    Use it for gossip when the workers' data differ and communication should overlap with computation. It needs a fixed
     undirected graph, and tolerates neither failures nor lost messages.
 
     The first step is that of D-PSGD, x¹ = W x⁰ − η g⁰. For later steps, let x, x⁺ and x⁺⁺ be three consecutive
@@ -21,9 +21,10 @@ class EXTRA(Algorithm):
 
         x⁺⁺ = (I + W) x⁺ − ½(I + W) x − η (g⁺ − g)
 
-    Here −ηg stands for the optimizer's step. W must be symmetric. The parameters are sent while the gradient is
-    computed. With H local steps, x is sent before the first step. EXTRA's correction, which is its difference from
-    D-PSGD, is then spread evenly over the H steps.
+    The last term is the difference between two consecutive steps of SGD. If you choose another optimizer, gossim uses
+    that optimizer's steps. W must be symmetric. The parameters are sent while the gradient is computed. With H local
+    steps, x is sent before the first step. EXTRA's correction, which is its difference from D-PSGD, is then spread
+    evenly over the H steps.
 
     Invariant: the mean x̄ changes only by the mean optimizer step. On a noise-free quadratic, the method converges to
     the exact optimum, unlike D-PSGD. With one worker, this is plain SGD.
@@ -32,8 +33,8 @@ class EXTRA(Algorithm):
     Source: Shi, Ling, Wu, Yin 2015, arXiv:1404.6264, algorithm 1 with W̃ = (I + W)/2.
 
     Attributes:
-        timeout_s: A timeout in seconds, which has no practical use here, because a timeout only detects failures and
-            lost messages. EXTRA tolerates neither, even with a timeout.
+        timeout_s: A timeout in seconds. It has no practical use here, because EXTRA cannot continue after a failure or
+            a lost message.
     """
 
     family = "gossip"

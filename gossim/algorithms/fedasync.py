@@ -43,9 +43,8 @@ class FedAsync(Algorithm):
         a: The constant a of the staleness function: the exponent of `polynomial`, or the slope of `hinge`.
         b: The staleness b, in server updates, up to which `hinge` gives the full weight.
         clients_per_round: The number of workers that train at the same time. By default, all do.
-        timeout_s: The maximum time in seconds that a worker waits for the server's reply. If you set
-            `clients_per_round`, the timeout instead says how often the server checks for failed clients and replaces
-            them.
+        timeout_s: The maximum time in seconds that a worker waits for the server's reply. If `clients_per_round` is
+            set, `timeout_s` is instead the interval at which the server looks for failed workers and replaces them.
     """
 
     family = "local steps"

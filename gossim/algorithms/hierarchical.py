@@ -22,9 +22,9 @@ class Hierarchical(Algorithm):
     With H local steps per round, the first H − 1 steps involve no averaging.
 
     Invariant: the mixing weights α sum to 1, and communication preserves Σ α_m x_m. Both sums include messages in
-    flight. With `compression`, Σ α_m x_m is preserved only in expectation. With `collective.barrier: false`, the
-    invariant holds only while no all-reduce is in progress. During such an all-reduce, the members already have their
-    new α, but still have their old x.
+    flight. With `compression`, Σ α_m x_m is preserved only in expectation. An all-reduce without a barrier
+    (`collective.barrier: false`) breaks the invariant temporarily. During such an all-reduce, the members already have
+    their new α, but still have their old x.
     Cost per step: one collective within the group, and on average p parameter vectors to other groups.
     Evidence: own design. This combination is gossim's own.
     Source: no known publication; it combines `local_sgd` and `gosgd_push`.

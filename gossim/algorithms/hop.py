@@ -15,9 +15,9 @@ class Hop(Algorithm):
     Use it for synchronous gossip when workers have occasional slowdowns. It needs a fixed undirected graph. A worker
     that is always slow still sets the pace.
 
-    In round r, worker i sends x_i and computes g = ∇L^i(x_i). It then waits for its neighbours' messages, except for
-    the last few. The key `backup` says how many messages may be missing. The worker averages its own x_i and the
-    received x_j:
+    In round r, worker i sends x_i and computes g = ∇L^i(x_i). It then waits for its neighbours' messages, but may go on
+    without those of the slowest neighbours. The key `backup` says how many messages may be missing. The worker then
+    takes the following step, in which j runs over the worker itself and the neighbours that it has heard from:
 
         x_i ← Σ_j W_ij x_j / Σ_j W_ij − η g
 

@@ -45,8 +45,8 @@ class LocalSGD(Algorithm):
     (arXiv:1812.06127).
 
     With `delayed_average`, the workers keep computing during the all-reduce, and apply its result one period late. Let
-    s_m be the parameters that worker m contributed. One period later, the worker sets x_m ← x_m + (1/M) Σ_j s_j − s_m.
-    The workers' parameters then never agree exactly.
+    s_m be the parameters that worker m contributed. The all-reduce returns their mean s̄, and the worker applies it as
+    x_m ← x_m + (s̄ − s_m). The workers' parameters then never agree exactly.
 
     With `compression`, each worker sends Q(x_m − x) to all others, where Q is the compressor and x is the previous
     mean. The new mean is x + (1/M) Σ_j Q(x_j − x). With `error_feedback: 1`, this is Qsparse-local-SGD

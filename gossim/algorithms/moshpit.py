@@ -31,8 +31,8 @@ class Moshpit(Algorithm):
     rounds of averaging, with no training between them, compute the exact mean. `timeout_s` excludes failed workers from
     an average.
 
-    - With `cells: in_order`, the workers fill the grid in order. They then often reach the mean in fewer rounds than
-      with random cells.
+    - With `cells: in_order`, the workers fill the grid in order. Compared with a random placement, this often needs
+      fewer rounds to bring all workers to their mean.
     - With `cells: random`, each worker gets a different random cell, as in the paper. The cells are drawn once per
       seed.
 

@@ -15,10 +15,10 @@ class OSGP(Algorithm):
     Use it in place of `sgp` to hide the time of communication behind computation. On a dense graph, use a smaller
     learning rate than for `sgp`, because the overlap increases the effective learning rate (see below).
 
-    As in `sgp`, each worker's parameters are a ratio, x_i = u_i/w_i. Each message carries the same fraction of u_i and
-    of w_i, so a delayed message does not bias this ratio. The denominator w_i is M times the mixing weight α_i. It
-    shrinks when the worker sends a message, and grows when a message arrives. The effective learning rate is η/w_i.
-    `outstanding` sets how many exchanges a worker can have in flight:
+    As in `sgp`, each worker's parameters are a ratio, x_i = u_i/w_i. A message takes equal fractions of the numerator
+    and the denominator with it, so a delayed message does not bias this ratio. The denominator w_i is M times the
+    mixing weight α_i. It shrinks when the worker sends a message, and grows when a message arrives. The effective
+    learning rate is η/w_i. `outstanding` sets how many exchanges a worker can have in flight:
 
     - `one`, as published: the worker sends its messages for exchange k and keeps training. After each step, it checks
       whether its neighbours' messages of exchange k have arrived. If they are still missing after `overlap` steps, it
@@ -31,16 +31,15 @@ class OSGP(Algorithm):
 
     Invariant: the mixing weights α sum to 1, and communication preserves Σ α_m x_m. Both sums include messages in
     flight. With `compression`, Σ α_m x_m is preserved only in expectation.
-    Cost: one parameter vector to each out-neighbour per exchange. With `outstanding: many`, there is an exchange in
-    every step. With `outstanding: one`, the same is true on fast links. On slow links, there is an exchange every
-    `overlap` steps.
+    Cost: one parameter vector to each out-neighbour per exchange. Normally, there is an exchange in every step. With
+    `outstanding: one`, slow links reduce this to an exchange every `overlap` steps.
     Evidence: official code read. `outstanding: one` follows facebookresearch/stochastic_gradient_push (e682064), which
     also sends before its first gradient. That code's `synch_freq` equals `overlap` − 1.
     Source: Assran et al. 2019, arXiv:1811.10792, algorithm 2.
 
     Attributes:
         overlap: The number of steps that a worker may take before it waits for the messages of an exchange. With
-            `local_steps: H`, this number is multiplied by H.
+            `local_steps: H`, a worker may take H times as many steps.
         outstanding: How many exchanges a worker can have in flight. With `one`, the worker starts the next exchange
             when the previous one is complete. With `many`, it starts an exchange after every step.
         local_steps: The number H of steps between two checks for messages. You can also give it in epochs, as in `2

@@ -31,8 +31,8 @@ class Prague(Algorithm):
         group_size: The number of workers in each random group. The last group may be smaller.
         period: The number of local steps before a worker requests a group. You can also give it in epochs, as in `2
             epochs`.
-        lead: How far a worker may lag behind the requester of a group, and still be included. The lag is measured in
-            averaging operations. Null sets no limit.
+        lead: When a worker requests a group, gossim leaves out the workers that are more than this many averaging
+            rounds behind it. Null sets no limit.
     """
 
     family = "groups"

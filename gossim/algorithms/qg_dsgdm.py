@@ -20,8 +20,8 @@ class QGDSGDm(Algorithm):
         x⁺ = W (x − η(g + βm))
         m⁺ = βm + (1 − β)(x − x⁺)/η
 
-    gossim stores v = ηm instead of m. It computes x⁺ = W (ψ − βv) and v⁺ = βv + (1 − β)(x − x⁺), where ψ is the result
-    of `local_steps` optimizer steps. Both forms are equivalent if η is constant.
+    gossim stores v = ηm instead of m. Each worker first takes `local_steps` optimizer steps, which lead from x to ψ.
+    The update is then x⁺ = W (ψ − βv) and v⁺ = βv + (1 − β)(x − x⁺). Both forms are equivalent if η is constant.
 
     Invariant: with a constant η, the algorithm has the same fixed point as D-PSGD (adapt then combine). At that point,
     the momentum is 0. Averaging preserves the mean of all x_m. With β = 0, this is D-PSGD (adapt then combine); with

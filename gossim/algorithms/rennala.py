@@ -30,8 +30,8 @@ class Rennala(Algorithm):
 
     Worker: compute a gradient at the parameters that the server last sent. Send the gradient, and receive the server's
     current parameters.
-    Server: collect B = `batch_gradients` gradients computed at x^k, from any workers, and then set
-    x^{k+1} ← x^k − (η/B) Σ g.
+    Server: collect B gradients that were computed at the current parameters x^k. They may come from any workers. Then
+    step with their mean ḡ: x^{k+1} ← x^k − η ḡ. The key `batch_gradients` sets B.
 
     - `stop: false`, as published: a worker finishes its gradient even if the server has since updated x.
     - `stop: true`: the server broadcasts x^{k+1} immediately, and the workers abandon their gradients and restart from
@@ -42,8 +42,8 @@ class Rennala(Algorithm):
 
     Discarded gradients do not count as steps. The learning-rate schedule advances by one step for every M gradients
     that the server applies. Losses are evaluated at the server's x. With a single worker, the algorithm is plain SGD
-    that averages B gradients for each update. As an exception, a single worker's schedule advances by one step per
-    update.
+    that averages B gradients for each update. A single worker also has its own rule for the learning-rate schedule,
+    which advances by one step per update.
 
     Cost: one parameter vector in each direction per gradient. With `stop: true`, the server also sends x to the
     remaining M − 1 workers after each update.
@@ -60,8 +60,8 @@ class Rennala(Algorithm):
             server's current x.
         stop: Whether the server broadcasts each new x, so that the workers abandon their stale gradients. If false, the
             workers finish their stale gradients, and the server discards these.
-        restart_rule: Which parameters the server returns to the worker that completed a batch. `new` returns the
-            updated parameters. `old` returns the previous ones, so that worker's next gradient is wasted.
+        restart_rule: Which parameters the server returns to the worker that sent the last of the B gradients. `new`
+            returns the updated parameters. `old` returns the previous ones, which wastes this worker's next gradient.
     """
 
     family = "server"

@@ -35,11 +35,12 @@ class Ringleader(Algorithm):
     for that worker's next gradient. It adds this gradient to the table, and then takes that worker's step. Once a
     worker has received its new x, its further gradients belong to the next round.
 
-    The factor s is `gradient_scale`. Although the server uses each gradient several times, the gradient adds only 1 to
-    its worker's step count. The learning-rate schedule advances by one step for every M gradients that the server
-    applies. Losses are evaluated at the server's x.
+    The factor s is `gradient_scale`. A gradient can enter several updates, as part of its worker's mean ḡ_m. In
+    gossim's tables, the gradient still adds only 1 to its worker's step count. The learning-rate schedule advances by
+    one step for every M gradients that the server applies. Losses are evaluated at the server's x.
 
-    Invariant: if no reply times out, the staleness is at most 2M − 2 steps. With one worker, this is plain SGD.
+    Invariant: the staleness is at most 2M − 2 steps, as long as the workers never run into `timeout_s`. With one
+    worker, this is plain SGD.
     Cost: one parameter vector to the server per gradient, and one to each worker per round. If a gradient does not
     trigger a step, the server replies with a one-byte acknowledgement. The worker waits for this reply too. The server
     stores M + 2 vectors.

@@ -14,8 +14,8 @@ class SGP(Algorithm):
     Use it for synchronous gossip on a directed or changing graph. Its mixing matrix does not have to be doubly
     stochastic. Every round waits for the in-neighbours.
 
-    The parameters of worker i are the ratio of a vector u_i and a weight w_i. The results report this weight as the
-    mixing weight α_i = w_i/M. With the mixing matrix P, each step is:
+    The parameters of worker i are the ratio of a vector u_i and a weight w_i. The worker's mixing weight in gossim's
+    tables is α_i = w_i/M. With the mixing matrix P, each step is:
 
         u_i ← u_i − η ∇L^i(x_i)
         u_i ← Σ_j P_ij u_j;  w_i ← Σ_j P_ij w_j

@@ -32,7 +32,7 @@ class Shatter(Algorithm):
 
         x_i ← x_i − η ∇L^i(x_i)
         each virtual node sends its fragment to its neighbours
-        worker i averages each fragment with all versions of that fragment that its virtual nodes received
+        for each fragment, worker i averages its own version with those that its virtual nodes received
 
     `topology` is ignored. With `local_steps: H`, workers send and average after every H-th step.
 

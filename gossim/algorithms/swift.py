@@ -30,9 +30,9 @@ class SWIFT(Algorithm):
         send x_i to the neighbours
         x_i ← W_ii x_i + Σ_j W_ij x̂_j − η g
 
-    The sum runs over the neighbours, and x̂_j is the newest copy that has arrived from neighbour j. Until the first
-    copy arrives, worker i substitutes its own parameters, as they were at the start or after its last recovery. The
-    stale copy x̂_j of a slow or failed neighbour keeps its weight W_ij in the average, which slows the other workers'
+    The sum runs over the neighbours, and x̂_j is the newest copy that has arrived from neighbour j. At the start,
+    worker i initializes every x̂_j with its own parameters. It does so again when it recovers from a crash. The stale
+    copy x̂_j of a slow or failed neighbour keeps its weight W_ij in the average, which slows the other workers'
     progress. With `local_steps: H`, workers send and average in every H-th step.
 
     By default, a worker sends x_i after computing the gradient, as in the official code. With `order: send_first`, it

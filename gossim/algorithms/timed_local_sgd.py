@@ -23,9 +23,9 @@ class TimedLocalSGD(Algorithm):
         x_m ← x_m − η g_m    (whenever worker m has finished a gradient g_m)
         x_m ← (1/M) Σ_j x_j    (at the times T, 2T, 3T, …)
 
-    A gradient computation that is under way continues during the average, and the gradient is then applied to the
-    averaged parameters. No new gradient starts during an average. If an all-reduce is still running when the next one
-    is due, the next one is skipped. With `timeout_s`, the all-reduce leaves out failed workers.
+    While the workers average, each can finish the gradient that it has started, but starts no new one. The finished
+    gradient is applied to the averaged parameters. If an all-reduce is still running when the next one is due, the next
+    one is skipped. With `timeout_s`, the all-reduce leaves out failed workers.
 
     Invariant: averaging preserves the mean of all x_m. If exactly τ steps fit into each interval, and averaging takes
     no time, this is `local_sgd` with the period τ. With one worker, this is plain SGD.

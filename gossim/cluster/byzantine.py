@@ -35,8 +35,8 @@ class Stuck(Byzantine):
     """The workers always send the same vector.
 
     Attributes:
-        value: The vector that is sent: a list, or one number for every coordinate. The default is the worker's initial
-            parameters, or its first message if the algorithm exchanges gradients or updates.
+        value: The vector that is sent. Give a list, or a single number that fills the whole vector. The default is the
+            worker's initial parameters, or its first message if the algorithm exchanges gradients or updates.
     """
 
     name: Literal["stuck"] = "stuck"

@@ -41,9 +41,9 @@ class Trace(FromFile):
     """A device trace: a CSV file with a header and one row per worker, giving its compute speed and bandwidths.
 
     The default columns use the units of published device traces: milliseconds per sample and bits per second. The first
-    row describes worker 0, the second worker 1, and so on. If the file has a column `worker` or `rank`, that column
-    must have the same order. If there are more rows than workers, the extra rows are ignored. To use the trace, write
-    `time_s: trace` in `compute`, or `bandwidth_bytes_per_s: trace` in `network`.
+    row describes worker 0, the second worker 1, and so on. If the file has a column `worker` or `rank`, its values must
+    be in this order: 0, 1, 2, and so on. If there are more rows than workers, the extra rows are ignored. To use the
+    trace, write `time_s: trace` in `compute`, or `bandwidth_bytes_per_s: trace` in `network`.
 
     Attributes:
         file: The path of the CSV file with one row per worker.

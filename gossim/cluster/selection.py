@@ -27,9 +27,9 @@ class Chosen(Frozen):
 
     Attributes:
         workers: The indices of the workers, such as `[6, 7]`; −1 is the last.
-        fraction: The fraction of the workers to select at random. If you give neither `fraction` nor `workers`, most
-            rules apply to all workers. This is an error for `persistent`, `temporary`, `crash` and the `byzantine`
-            rules.
+        fraction: The fraction of the workers to select at random. Without this key and without `workers`, most rules
+            apply to all workers. However, you must give one of the two keys for `persistent`, `temporary`, `crash` and
+            any `byzantine` rule.
     """
 
     workers: Annotated[tuple[SignedIndex, ...], AS_TUPLE] | None = None

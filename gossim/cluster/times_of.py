@@ -25,7 +25,8 @@ class Kind(NamedTuple):
 
 
 class TimesOf(FromFile):
-    """Reuses the compute and message times of one arm from a real run (`--real`).
+    """Makes the simulation replay the compute and message times that were measured in a real run (`--real`). The key
+    `arm` says which arm's measurements to use.
 
     If the simulation has more seeds than the real run, it reuses the recordings in turn.
 

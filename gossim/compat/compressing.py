@@ -16,7 +16,7 @@ from ..sim.nodes.worker import Worker
 
 
 class Compressing(Algorithm):
-    """Base class for algorithms that send Q(v) instead of a vector v, where Q is the field `compression`.
+    """Base class for algorithms that compress a vector v, and send the result Q(v). The field `compression` selects Q.
 
     With `sends_parameters`, v is the parameter vector itself, and Q must be `quantize`.
     """

@@ -199,7 +199,7 @@ class InRounds(Compressing):
 
 
 class BiasCorrected(BetweenExchanges, InRounds):
-    """Base class for algorithms that use the previous round to correct the bias that non-IID data cause.
+    """Base class for algorithms that correct the bias from non-IID data, by using values from the previous round.
 
     This works only if every message of every round arrives, and if all rounds use the same symmetric W.
     """

@@ -1,4 +1,4 @@
-"""The playground: one page that shows a run event by event, and the engine that answers the page's requests.
+"""The playground: one page that shows each event of a run, and the engine that answers the page's requests.
 
 The page in `page/` sends a `request`. `engine` turns it into a scenario (`controls`, `experiment`), and returns the
 trace of its run (`trace`, `scene`). The engine runs in the browser (`browser`, `bundle`), or in this process

@@ -339,8 +339,8 @@ class Warmup(TimedSchedule):
     """Linear warm-up: f = f_0 + (1 − f_0) t/T until t = T, with f_0 = `start_factor`.
 
     The key `then` gives the schedule that follows the warm-up. That schedule starts its own count when the warm-up
-    ends. The exception is `milestones`, which counts from the start of the run. You cannot mix seconds with steps or
-    epochs in the two schedules.
+    ends. The exception is `milestones`, which counts from the start of the run. If either the warm-up or `then` is
+    given in seconds, the other cannot be given in steps or epochs.
     Source: Goyal et al., arXiv:1706.02677, section 2.2; `torch.optim.lr_scheduler.LinearLR`.
 
     Attributes:

@@ -55,7 +55,7 @@ def _beside_validation(results: RunData, curves: dict[str, pd.DataFrame]) -> Fig
 
 
 def loss_by_steps(results: RunData) -> Figure | None:
-    """Plot the loss against gradient steps, both per worker and in total.
+    """Plot the loss against the steps per worker, and against the total number of steps.
 
     The total over all M workers measures the work done. Steps per worker correspond to the rounds of a synchronous
     algorithm, the "iterations" by which methods are often compared. If all arms have the same number of workers, the

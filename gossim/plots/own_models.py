@@ -22,8 +22,8 @@ PANELS = {
 
 
 def own_models(results: RunData) -> Figure | None:
-    """Plot the mean loss and metrics of the workers' own models. A shaded band extends from this mean to the mean of
-    the worst 10% of the workers.
+    """Plot the mean loss and metrics of the workers' own models. A shaded band shows how much worse the worst 10% of
+    the workers score on average.
     """
     probes = results.probes
     if "own_test_loss" not in probes:

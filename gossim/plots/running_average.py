@@ -15,8 +15,8 @@ PREFIX = "averaged_"
 
 
 def running_average(results: RunData) -> Figure | None:
-    """Plot the learning curves of the mean model and of its running average over time. They show the target's metric if
-    possible, and otherwise the loss.
+    """Plot how the mean model scores with and without a running average of its parameters. The score is the one that
+    the scenario's target uses, or the loss if that is not available.
     """
     target = results.scenario.target
     wanted = [target.measure.removeprefix(PREFIX)] if target else []

@@ -36,7 +36,9 @@ def shares(results: RunData) -> Figure | None:
 
 
 def draw_shares(results: RunData, tables: Mapping[str, pd.DataFrame]) -> Figure | None:
-    """Draw each worker's share of the total weight of all gradients, beside its fair share, for `gossim weights`."""
+    """Draw how much each worker's gradients count in the final model, and how much they would if training were fair.
+    The command `gossim weights` makes this figure.
+    """
     if not tables:
         return None
     columns = min(3, max(1, int((fixed_width() or SLIDE_INCHES) / PANEL_INCHES)))

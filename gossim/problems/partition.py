@@ -112,10 +112,11 @@ class Disjoint(Partition):
 
     With `redraw`, the samples are shuffled and split again in every epoch, as by PyTorch's `DistributedSampler` with
     `set_epoch`. As in that sampler, a few samples are repeated so that all workers get the same number. Each worker
-    reads its samples once per epoch, which implies `problem.sampling: shuffled`. Each worker counts its own epochs.
+    reads its samples once per epoch. `redraw` therefore sets `problem.sampling: shuffled` for you. Each worker counts
+    its own epochs.
 
-    `shuffle: false` corresponds to `DistributedSampler(shuffle=False)`: the samples are split in the same way, but keep
-    their stored order in every epoch. The workers' data are then IID only if your data set is stored in random order.
+    `shuffle: false` corresponds to `DistributedSampler(shuffle=False)`: the samples are dealt out to the workers in
+    their stored order, in every epoch. The workers' data are then IID only if your data set is stored in random order.
 
     Attributes:
         redraw: Whether the samples are shuffled and split again in every epoch, instead of once per run.
@@ -213,10 +214,10 @@ class EvenDirichlet(Partition):
     """Non-IID label skew with the same number of samples on each worker, as in the experiments of RelaySGD.
 
     The partition is built in three steps. First, the workers form groups, and each group gets a random part of the
-    samples. A group with more workers gets more samples. Second, each group divides its samples among its workers like
-    the partition `dirichlet` with `balance: true`. This step is repeated until every worker has at least half of the
-    average number of samples. Third, the sizes are made equal. For this, each worker's samples are sorted by class, all
-    workers' lists are joined, and the result is cut into equal parts.
+    samples. A group with more workers gets more samples. Second, each group divides its samples among its workers. It
+    uses the partition `dirichlet` with `balance: true` for this. This step is repeated until every worker has at least
+    half of the average number of samples. Third, the sizes are made equal. For this, each worker's samples are sorted
+    by class, all workers' lists are joined, and the result is cut into equal parts.
     Source: epfml/relaysgd (e1e332b), tasks/cifar.py and tasks/utils/non_iid_dirichlet.py.
 
     Attributes:
@@ -257,7 +258,7 @@ class EvenDirichlet(Partition):
 
 
 class Shards(Partition):
-    """Non-IID shards: the samples are sorted by label and cut into M · `per_worker` shards.
+    """Non-IID shards: the samples are sorted by label and cut into shards, of which each worker gets a few.
 
     Shards are contiguous, and their sizes differ by at most one sample. Every sample belongs to exactly one worker.
     Source: McMahan et al. 2017, arXiv:1602.05629, section 3. That paper gives two shards of 300 samples to each of 100

@@ -69,7 +69,7 @@ def _also_on(part: str, measures: dict[str, Measure]) -> dict[str, Measure]:
 class Evaluate(Frozen):
     """How many samples gossim uses to evaluate losses and metrics. By default, it uses all samples.
 
-    The samples are spread evenly over each split, and are the same in every evaluation.
+    gossim picks samples at regular intervals within a split, and uses the same ones in every evaluation.
 
     Attributes:
         train_samples: The number of training samples.
@@ -93,11 +93,11 @@ class ProblemSettings(Frozen):
         sampling: How a worker draws minibatches from its local data. `with_replacement` samples uniformly. `shuffled`
             uses each sample once per epoch, in random order. If your data are a `DataLoader`, the default is
             `shuffled`.
-        reshuffle_every: With `sampling: shuffled`, a worker shuffles its data and starts over after this many
-            minibatches. To imitate a `DataLoader`, give the `len()` of the shortest loader among the workers. As in
-            PyTorch, the last minibatch of an epoch may then be smaller. A smaller minibatch is an error if it has only
-            one sample, or if the workers' batch sizes differ. Without this key, gossim fills the last minibatch with
-            samples from the next epoch.
+        reshuffle_every: The number of minibatches after which a worker shuffles its data and starts over, with
+            `sampling: shuffled`. To imitate PyTorch's `DataLoader`, give `len(loader)`. If the workers' loaders differ
+            in length, use the shortest. As in PyTorch, the last minibatch of an epoch can then be incomplete. gossim
+            rejects an incomplete minibatch if it has only one sample, or if the workers' batch sizes differ. Without
+            this key, gossim completes the minibatch with samples from the next epoch.
         weighting: How the workers' losses are weighted in the global objective. With `equal`, every worker has the same
             weight. With `samples`, the weights are proportional to the sizes of the workers' data sets, so every sample
             counts equally. With `batches`, they are proportional to the workers' batch sizes.

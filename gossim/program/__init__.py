@@ -1,4 +1,5 @@
-"""The program: the list of tensor operations that `sim` emits and `execute` computes.
+"""The list of a run's tensor operations, called its program. The package `sim` writes this list, and the package
+`execute` computes it.
 
 Operations act on *rows*: numbered parameter vectors in the parameter buffer. The timing plane handles only row indices
 and never sees a tensor. `operations` defines the operations, `program` allocates rows and collects operations into

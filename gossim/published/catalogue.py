@@ -54,9 +54,9 @@ RELAYSUM = Published(
         "32 workers. In these arms and in `tracking_ring_equal`, all workers have the same optimum. Each worker's "
         "loss is ‖Ax − b‖², whose gradient is 2Aᵀ(Ax − b). The authors' published code lacks the factor of 2, but we "
         "can match their stored results only with this factor. To match these results, we made two adjustments. "
-        "First, gossim trains with the factor. Second, gossim omits the factor when it calculates how heterogeneous "
-        "the data are, as the published code does. Without the second adjustment, `d2_ring` would take 29 steps, and "
-        "`tracking_ring` would take 293.",
+        "First, gossim trains with the factor. Second, gossim follows the published code and omits the factor when "
+        "it scales the data to the required heterogeneity. Without the second adjustment, `d2_ring` would take 29 "
+        "steps, and `tracking_ring` would take 293.",
         "Seed 0 draws exactly the authors' problem, and the training is deterministic. One seed is therefore enough.",
         "After about 100 steps, the authors no longer check the gap in every step. Their step counts can therefore "
         "be up to 1% too high.",
@@ -84,9 +84,9 @@ RINGMASTER = Published(
         _replicated("rennala", _GAPS[1000], "0.026"),
     ),
     (
-        "The replication disagrees with the paper. According to the replication, the paper shows far smaller gaps "
-        "for the two algorithms after 1,000 s: 1.1e-4 and 4e-4. Neither the replication nor gossim gets near those "
-        "gaps with the settings that the paper states.",
+        "The paper's results are far better than those of the replication. The replication quotes the paper's "
+        "optimality gaps after 1,000 s as 1.1e-4 and 4e-4 for the two algorithms. With the settings that the paper "
+        "states, neither the replication nor gossim gets near these values.",
         "The paper uses 6,174 workers. gossim simulates only the fastest 16, because both algorithms would discard "
         "every gradient of the other workers as too stale.",
         "The replication reports when its median curve falls below a given gap. gossim evaluates each seed every 5 "
@@ -143,12 +143,12 @@ PAIRWISE = Published(
     ),
     (
         "In one cycle, each worker starts one exchange on average. The variance factor says how much the variance "
-        "shrinks per cycle. Each exchange halves the expected variance of the two values involved. If a worker takes "
-        "part in a random number φ of exchanges per cycle, the factor is E[2^−φ]. In the arm `random_times`, φ has a "
-        "Poisson distribution with mean 2, so the factor is 1/e. In the arm `cycles`, each worker starts exactly one "
-        "exchange, and is contacted once on average. The factor is then 1/(2√e). Both formulas assume infinitely "
-        "many workers. For the 1,000 workers of `random_times`, a separate NumPy simulation gives 0.366 (the mean of "
-        "150 runs).",
+        "shrinks per cycle. Each exchange halves the expected variance of the two values involved. Let φ be the "
+        "number of a worker's exchanges in one cycle. The factor is then the expected value of (1/2)^φ. In the arm "
+        "`random_times`, φ has a Poisson distribution with mean 2, so the factor is 1/e. In the arm `cycles`, each "
+        "worker starts exactly one exchange, and is contacted once on average. The factor is then 1/(2√e). Both "
+        "formulas assume infinitely many workers. For the 1,000 workers of `random_times`, a separate NumPy "
+        "simulation gives 0.366 (the mean of 150 runs).",
         "The arm `peersim` uses the algorithm of `cycles`, but each worker knows only 20 peers. Its initial values "
         "are evenly spaced from 1 to 100. The tutorial simulates 50,000 workers, and gossim simulates 2,000. We "
         "computed PeerSim's factor from the tutorial's variances after cycle 1 (249.41) and after cycle 10 "
@@ -208,11 +208,11 @@ EXPONENTIAL = Published(
         "√300 times as large as their axis label says. The authors also count from 0, so their iteration t comes "
         "after t + 1 rounds. We convert gossim's values to match both conventions.",
         "The authors report the mean error over 10 random sets of initial values. gossim draws 10 other sets in each "
-        "seed, and reports the root mean square. The different initial values explain the large difference in the "
-        "arm `static` at iteration 40. By then, the error lies along a single eigenvector of the mixing matrix, so "
-        "its size depends strongly on the random initial values. Averaged over all possible draws, the error is "
-        "1.8e-3, close to gossim's result. For the authors' particular draws, a NumPy calculation gives 1.1e-3, "
-        "close to the error that they report.",
+        "seed, and reports the root mean square. One row differs greatly because the initial values are not the "
+        "same: the error of `static` at iteration 40. By then, the error lies along a single eigenvector of the "
+        "mixing matrix, so its size depends strongly on the random initial values. Averaged over all possible draws, "
+        "the error is 1.8e-3, close to gossim's result. For the authors' particular draws, a NumPy calculation gives "
+        "1.1e-3, close to the error that they report.",
     ),
 )
 
@@ -267,9 +267,9 @@ NOISY_LINKS = Published(
     (Value("ring", mean_from("mean variance from round 50", variance, 50), "0.308", "formula"),),
     (
         "In each round, a worker receives two values, and gives each the weight 1/3. Each value carries noise with "
-        "variance 1, so the noise adds a variance of 2/9 to the worker's value. For eight workers, the variance "
-        "between the workers settles at (2/9) (1/8) Σ 1/(1 − λ²). The sum runs over all eigenvalues λ of the mixing "
-        "matrix, except for the eigenvalue 1.",
+        "variance 1, so the noise adds a variance of 2/9 to the worker's value. Let S be the sum of 1/(1 − λ²) over "
+        "all eigenvalues λ of the mixing matrix, except for the eigenvalue 1. For eight workers, the variance "
+        "between the workers settles at (2/9) · S/8.",
     ),
 )
 
@@ -283,9 +283,10 @@ EVENT_AGREEMENT = Published(
     (
         "A broadcast is called an event. Agent i has the current value x_i, and its last broadcast value is x̂_i. In "
         "each period of length h, the agents update x ← x − hLx̂, where L is the graph Laplacian. After this update, "
-        "agent i broadcasts if (x̂_i − x_i)² > σ_i (Lx)_i², where σ_i is its threshold. The first broadcast, at the "
-        "start, is counted too. A separate NumPy implementation also gives 66, 68 and 61 events, so the difference "
-        "from the paper does not come from the simulator.",
+        "an agent broadcasts if its value has drifted too far from its last broadcast. The condition is (x̂_i − "
+        "x_i)² > σ_i d_i². Here, σ_i is the agent's threshold, and d_i = (Lx)_i measures its disagreement with its "
+        "neighbours. The first broadcast, at the start, is counted too. A separate NumPy implementation also gives "
+        "66, 68 and 61 events, so the difference from the paper does not come from the simulator.",
         "This rule depends on the neighbours' current values, so the experiment uses a custom algorithm. The "
         "built-in algorithm `event_triggered` looks only at how far a worker's own parameters have moved.",
     ),
@@ -327,8 +328,8 @@ FEDAVG = Published(
     tuple(Value("fedavg", _BEST_ACCURACY, accuracy, "replication", within=0.45) for accuracy in ("89.0", "89.23")),
     (
         "The value 89.23% is the best accuracy over all rounds. The other version does not say how it obtained "
-        "89.0%. We assume that this is also a best accuracy, with the same uncertainty. All accuracies in the table "
-        "are slightly optimistic, because the best round is selected on the test set.",
+        "89.0%. We assume that 89.0% is also a best accuracy, and that it is as uncertain as the 89.23%. All "
+        "accuracies in the table are slightly optimistic, because the best round is selected on the test set.",
         "A round consists of ten local epochs. This takes 940 steps with a DataLoader, but 938 steps in gossim, "
         "which has no short minibatch at the end of each epoch.",
         "In gossim's run, the accuracy after the last round was 89.4%.",
@@ -358,8 +359,8 @@ FEDAVG_SAMPLING = Published(
         "The two arms have Dirichlet partitions with α = 2 and α = 0.3. The loss depends strongly on the initial "
         "weights, so all of gossim's runs start from the same weights as the source. With four other initializations "
         "(`weights_seed: null`), the test loss of `alpha_2` after 100 rounds ranged from 1.40 to 1.57.",
-        "The source ran each arm only once, so its values are noisy. All four values of an arm come from the same "
-        "run, so they tend to deviate in the same direction.",
+        "The source ran each arm only once, so its values are noisy. An arm's four rows in the table come from the "
+        "same run, so their errors are correlated.",
         "In about 3% of the rounds, a client is drawn twice. The source then trains that client twice, whereas "
         "gossim trains it once and counts its model twice. In this experiment, gossim always draws clients in "
         "proportion to their numbers of samples. The source does so too, except in the first round, where it draws "

@@ -18,18 +18,18 @@ SHARED_KEYS = {
     ),
     "compression": (
         "How the workers compress the vectors that they send. `gossim list compressions` shows the choices. "
-        "Algorithms that compress only gradients or updates accept any method. Algorithms that compress parameters "
-        "accept only `none` and `quantize`."
+        "Algorithms that compress only gradients, updates or differences accept any method. Algorithms that compress "
+        "the parameters themselves accept only `none` and `quantize`."
     ),
     "error_feedback": (
         "A worker multiplies its compression error by this factor, and adds the result to the next vector that it "
         "sends. 0 disables error feedback."
     ),
     "timeout_s": (
-        "The timeout in seconds. It limits how long a worker waits for a reply or for an all-reduce. Rounds of "
-        "gossip, as in `dpsgd`, work differently. There, the timeout ends a wait if the neighbour has failed or the "
-        "message was lost, but not if the neighbour merely computes slowly. Some algorithms also skip a neighbour "
-        "that is already in a later round. If your scenario needs a timeout and has none, gossim reports an error."
+        "How long a worker waits for a reply or for an all-reduce, in seconds. In a round of gossip, as in `dpsgd`, "
+        "the timeout does not cut off a neighbour that merely computes slowly. It applies only to failed neighbours, "
+        "lost messages and, in some algorithms, neighbours that are already in a later round. If your scenario needs "
+        "a timeout and has none, gossim reports an error."
     ),
     "collective": "The implementation of the all-reduce, which determines how long an all-reduce takes. "
     "`gossim list collectives` shows the choices.",

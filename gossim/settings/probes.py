@@ -41,8 +41,8 @@ class Until(Frozen):
 
     Attributes:
         time_s: The simulated time after which the run stops, in seconds.
-        steps: The number of gradient steps per worker, on average. Unlike the other limits, this one lets the last
-            round finish its communication.
+        steps: The number of gradient steps per worker, on average. If the algorithm works in rounds, the workers still
+            complete the communication of their last round. The other limits do not wait for it.
         gradient_steps: The number of gradient steps of all workers together.
         epochs: The number of passes over the training set. The samples of all workers are counted together.
         cost: The cost after which the run stops, in the currency of `prices`.
@@ -91,13 +91,13 @@ class ProbeSettings(Frozen):
     """When and what to measure. gossim probes a run at its start, at regular intervals, and at its end.
 
     Attributes:
-        every_s: The interval between probes, in simulated seconds. The default depends on the problem. A small problem
-            gets about 50 probes, or more if the run takes longer than estimated. A large problem, such as a CNN on
-            50,000 images, gets 10 to 128 probes. With `until.target`, a small problem is first probed after every step,
-            and then less and less often. All runs that are compared with each other get the same default.
-        thin_after: The number of probes after which probes become sparser. From then on, the interval doubles each time
-            that the simulated time doubles. This thinning is on by default for large problems and with `until.target`,
-            unless you set `every_s`.
+        every_s: The interval between probes, in simulated seconds. The default gives a small problem about 50 probes,
+            based on an estimate of the run's duration. With `until.target`, such a problem is instead probed after
+            every step at first, and then less and less often. A large problem, such as a CNN on 50,000 images, gets 10
+            to 128 probes. All runs that are compared with each other get the same default interval.
+        thin_after: The number of probes after which probes become sparser. For example, with `thin_after: 32` and
+            `every_s: 1`, the interval is 1 s until 32 s, 2 s until 64 s, 4 s until 128 s, and so on. If you do not set
+            `every_s`, large problems use this thinning by default. So do runs with `until.target`.
         train_samples: The maximum number of training samples that each probe evaluates, except for the last probe.
             Every probe uses the same samples, which are spread evenly over the training set. By default, a small
             problem uses all samples. A large problem uses a subset, unless you set `every_s`.

@@ -1,4 +1,5 @@
-"""Consensus distance E‖x_m − x̄‖², averaged over the M workers, for neighbour averaging on a graph.
+"""Predict how far apart workers stay if they average with their neighbours on a graph. The result is E‖x_m − x̄‖², the
+mean squared distance from the mean model.
 
 As in `consensus`, every step adds independent noise of variance σ² (`step_variance`) to the worker's parameters x, and
 all workers start from the same x. P = I − J with J = (1/M) 11ᵀ projects onto the deviations from the mean.

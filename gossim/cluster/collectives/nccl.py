@@ -84,13 +84,13 @@ class Nccl(Collective):
     |---|---|---|---|
     | base: the start-up time [µs] | 6.6 | 14 | 8.4 |
     | inside: one hop within a node [µs] | 0.6 | 1.9 | 3.4 |
-    | minimum of `inside` with several Intel nodes [µs] | 1 | 1 | 3 |
+    | lower limit on `inside` in a cluster of several nodes, with Intel CPUs [µs] | 1 | 1 | 3 |
     | between: one hop between nodes [µs] | 2.7 + a | 4.0 + a | 14 + 2a |
     | `between`, if each node has one worker [µs] | 5.0 + a | 8.5 + a | 14 + 2a |
     | payload: the usable fraction of the bandwidth | 0.5 | 0.92 | 1 |
 
-    Here, a is the latency between nodes plus `message_overhead_s`. With AMD CPUs, the minimum of `inside` is twice as
-    high.
+    Here, a is the latency between nodes plus `message_overhead_s`. With AMD CPUs, the lower limit on `inside` is twice
+    as high.
 
     The factor f is normally 1. It is larger if the Simple protocol sends a large vector across several nodes. Large
     means at least 64 · p · `channels` bytes. In that case, f is 1.9 on Volta GPUs, and 1.4 on later ones.
@@ -105,8 +105,8 @@ class Nccl(Collective):
         workers_per_node: The number of workers (GPUs) in each node. Workers with consecutive indices share a node.
         gpu: The generation of the GPUs, which sets the factor f and the maximum rates of the protocols. Use `volta` for
             all GPUs before Ampere.
-        cpu: The maker of the CPUs. With several nodes, it sets the minimum of `inside` and the maximum rate of LL. For
-            ARM processors, use `intel`.
+        cpu: The maker of the CPUs. With several nodes, it sets the lower limit on `inside` and the maximum rate of LL.
+            For ARM processors, use `intel`.
         channels: The number of NCCL's parallel channels. More channels raise the maximum rate of LL128. They also raise
             the vector size above which f exceeds 1.
     """

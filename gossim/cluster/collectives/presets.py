@@ -24,8 +24,9 @@ class Gloo(Collective):
 
     At most two messages are in flight at a time, because the sender waits until the receiver signals that it is ready.
     The receiver is ready for message i once message i − 2 has arrived. If bandwidth is the bottleneck, each of the two
-    phases takes 2a + m·s·b. If these signals are the bottleneck, each phase takes ⌈m/2⌉(2a + s·b) for an odd m, and s·b
-    more for an even m. gossim uses the longer of the two times. Summing adds ((p−1)/p)ng to the total.
+    phases takes 2a + m·s·b. If waiting for the receiver is the bottleneck, each phase takes ⌈m/2⌉(2a + s·b) + e, where
+    e is s·b for an even m and 0 for an odd m. gossim uses the longer of the two times. Summing adds ((p−1)/p)ng to the
+    total.
 
     With buckets, PyTorch runs several all-reduces at once, by default two (see `ProcessGroupGloo.cpp`). An all-reduce
     that starts while j others are running gets 1/(j+1) of the bandwidth.

@@ -39,8 +39,8 @@ class Replay(FromFile):
 
     If one arm has fewer workers than the others, it ignores the extra ranks. By default, gossim detects the format of
     the log, and drops rows such as warm-up steps (see docs/reference/input_files.md). If the log has only one rank, all
-    workers replay that rank's times. If you set both of the keys `worker` and `column`, gossim reads the log as it is.
-    Every row with a time is then one step.
+    workers replay that rank's times. To turn off the detection and keep all rows, set both of the keys `worker` and
+    `column`. Every row with a time is then one step.
 
     Attributes:
         replay: The path of the table or text log with the recorded step times.
@@ -53,7 +53,7 @@ class Replay(FromFile):
         pattern: How to find the step times in a text log. Give `megatron`, `torchtitan`, or a regular expression that
             captures the time.
         where: A condition that selects the rows to keep, such as `mode=train`.
-        steps_per_row: The number of steps that the time in a row covers.
+        steps_per_row: The number of steps in each logged duration, or between two logged timestamps.
         subtract: The communication time to subtract from each step: a column, or a time such as `30 ms`.
         warm_up: The number of leading step times to drop for each worker.
         drop_above: The time above which a recorded step is dropped, such as `10 s`.

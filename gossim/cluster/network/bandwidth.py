@@ -47,8 +47,13 @@ Rate = Annotated[
 class UpDown(Frozen):
     """Separate upload (`up`) and download (`down`) bandwidths, in bytes per second.
 
-    Each is one number for all workers, a list with one number per worker, a distribution that is sampled once per
-    worker, measurements over time (`{replay: wan.csv, column: bytes_per_s}`), or null for unlimited bandwidth.
+    You can give each of them in one of five forms:
+
+    - one number for all workers;
+    - a list with one number per worker;
+    - a distribution that is sampled once per worker;
+    - measurements over time, as in `{replay: wan.csv, column: bytes_per_s}`;
+    - null, for unlimited bandwidth.
 
     Attributes:
         up: The rate at which a worker can send, in bytes per second: a number, a list with one per worker, a

@@ -83,8 +83,8 @@ def missing_rows(matrix: Matrix, workers: int) -> str | None:
 class Regions(Frozen):
     """Workers grouped into regions, with the latency `within_s` inside a region and `between_s` between regions.
 
-    Every worker must be in exactly one region. An arm with fewer workers than the others ignores any listed workers
-    that it does not have.
+    Every worker must be in exactly one region. If the arms have different numbers of workers, each arm uses only the
+    indices that exist in it.
 
     Attributes:
         within_s: The one-way latency between two workers of the same region, in seconds.

@@ -97,8 +97,8 @@ class NetworkPartition(Frozen):
     """For a given time interval, workers in different groups cannot reach each other.
 
     A message between groups is lost if either its departure or its arrival falls within this interval. A worker that is
-    not in any group can reach all others. An arm with fewer workers than the others ignores any listed workers that it
-    does not have.
+    not in any group can reach all others. If the arms have different numbers of workers, each arm uses only the indices
+    that exist in it.
 
     Attributes:
         from_s: The simulated time at which the partition starts, in seconds.

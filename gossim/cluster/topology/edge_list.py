@@ -29,13 +29,14 @@ if TYPE_CHECKING:
 class EdgeList(MaybeDirected, FromFile):
     """Any graph: a `file` with one link `i,j` per line, a GraphML or GML file, or inline `edges`.
 
-    A link that is listed twice counts once, and a link from a worker to itself is ignored. If one arm of the scenario
-    has fewer workers than the others, it uses only the nodes with the lowest numbers. These must still form a connected
-    graph.
+    A link that is listed twice counts once, and a link from a worker to itself is ignored. Arms with different numbers
+    of workers can share a graph. The largest of these arms must have a worker for every node. Smaller arms use only the
+    workers with the lowest indices. The links between these workers must still form a connected graph.
 
-    With `weighted: true`, the line `i,j,w` describes an edge from worker i to worker j. The receiver j multiplies the
-    parameters of i by the weight w, so W_ji = w. In an undirected graph, the same weight applies in both directions.
-    The entry `i,i,w` sets W_ii; by default, W_ii is chosen so that row i sums to 1.
+    With `weighted: true`, the line `i,j,w` describes an edge from worker i to worker j. When worker j averages, it
+    gives the parameters of worker i the weight w. This is the entry in row j and column i of the mixing matrix. In an
+    undirected graph, the same weight applies in both directions. The entry `i,i,w` sets W_ii; by default, W_ii is
+    chosen so that row i sums to 1.
 
     Attributes:
         directed: If true, the link `i,j` lets i send to j, but not j to i. A directed graph needs `mixing: uniform` or

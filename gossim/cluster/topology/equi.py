@@ -64,8 +64,8 @@ class OfShifts(TopologySettings):
 class EquiStatic(OfShifts):
     """A fixed graph that is built from a few shifts. The shift u links each worker i to worker i + u, modulo M.
 
-    Each shift has its own mixing matrix, in which worker i keeps only 1/M of its own value, and takes the rest from
-    worker i + u. W is the mean of these matrices.
+    Each shift has its own mixing matrix, in which worker i gives its own value the weight 1/M, and the value of worker
+    i + u the weight 1 − 1/M. W is the mean of these matrices.
 
     Source: Song et al. 2022, arXiv:2210.07881, D-EquiStatic and U-EquiStatic.
 
@@ -106,7 +106,7 @@ class EquiDyn(OfShifts):
     Source: Song et al. 2022, arXiv:2210.07881, OD-EquiDyn and OU-EquiDyn.
 
     Attributes:
-        shifts: The allowed shifts. Give a list, or a number of shifts that are drawn at random once per seed. By
+        shifts: The allowed shifts. Give a list of shifts, or an integer k to draw k shifts at random once per seed. By
             default, all shifts from 1 to M − 1 are allowed.
         directed: Whether each worker i receives from worker i + u. If false, the workers average in pairs.
         weight: The weight η of the shift's matrix A(u) in W = (1 − η) I + η A(u).

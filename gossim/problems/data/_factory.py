@@ -72,9 +72,9 @@ class DataFactory(ReadSpec):
     If a `Dataset` is small and has no random transforms, gossim reads it into memory before training. Any other
     `Dataset` is read on demand, and its random transforms are seeded by (seed, worker, step).
 
-    With `validation: own`, the function returns `(train, validation, test)`. Your function can also hold out the
-    validation samples itself. To do so, give the function an argument named `validation`. This argument receives the
-    value of the scenario's key `validation`, a fraction or a number of samples.
+    With `validation: own`, the function returns `(train, validation, test)`. If `validation` is a fraction or a number
+    of samples instead, your function can hold out these samples itself. To do so, give the function an argument named
+    `validation`, which receives that value.
 
     Attributes:
         task: What the targets are: classes (`classification`), real values (`regression`), or one label per position

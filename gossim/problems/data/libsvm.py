@@ -27,7 +27,7 @@ class LibSVM(ReadSpec):
 
     The file may be compressed as .gz or .bz2. gossim trains on the whole file, and does not hold out test samples. By
     default, labels with exactly two different values are treated as classes. Features are normally numbered from 1. If
-    the index 0 occurs in your files, they are numbered from 0.
+    the index 0 occurs in your files, the numbering starts at 0.
 
     Attributes:
         file: The path of the file with the training samples.

@@ -43,11 +43,12 @@ class NPZ(ReadSpec):
     length)`, with one token per position. With `tokens`, integer inputs use the same vocabulary as the targets.
 
     gossim normally loads the whole file before the run. To train on a file that does not fit into memory, save it
-    uncompressed and include a test split. gossim then reads the inputs from disk on demand, and does the same for large
-    arrays of target tokens.
+    uncompressed and include a test split. gossim then reads the inputs from disk on demand. With `task: tokens`, it
+    also reads large arrays of targets on demand.
 
-    Two cases prevent reading on demand. On a GPU, floating-point inputs are always loaded. If you hold out samples for
-    `validation`, the training inputs are loaded, except for large data sets of tokens.
+    In two cases, gossim still loads inputs into memory. On a GPU, it loads all floating-point inputs. If you hold out
+    samples for `validation`, it loads the training inputs. This second case does not apply to large data sets of
+    tokens.
 
     Attributes:
         file: The path of the `.npz` file.

@@ -1,3 +1,3 @@
-"""The `torch.nn.Module` classes of the built-in models. The package `models` must not import torch, so it cannot hold
-them.
+"""The `torch.nn.Module` classes of the built-in models. They are kept apart from the package `models`, which must not
+import torch.
 """

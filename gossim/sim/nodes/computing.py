@@ -189,8 +189,8 @@ class Computing(Recovering):
         This call takes no simulated time. To wait for the gradient's compute time, use `compute`.
 
         With `optimizer.accumulate`, the gradient is the mean over that many minibatches. With `optimizer.clip_norm`,
-        the gradient is clipped. If the algorithm has created a group with `clips_mean`, gossim instead clips the vector
-        that you pass to `w.step`.
+        the gradient is clipped. To clip the averaged gradient instead, create a group with `w.group(clips_mean=True)`.
+        Clipping then happens in `w.step`.
 
         Args:
             at: A row with the parameters at which to evaluate the gradient. Defaults to the worker's parameters.
@@ -267,8 +267,8 @@ class Computing(Recovering):
             computing: The result of `compute_gradient(wait=False)`. If you omit it, the computation starts now.
 
         Returns:
-            Whether the gradient was finished. If you got the gradient as a row and it was abandoned, release it with
-            `give_back`.
+            Whether the gradient was finished. An unfinished gradient needs no clean-up if it is a vector. If it is a
+            row, pass it to `give_back`.
         """
         computed = self.compute() if computing is None else computing.event
         while True:
@@ -419,7 +419,9 @@ class Computing(Recovering):
         self.context.steps.stepped(self.index)
 
     def give_back(self, row: int) -> None:
-        """Release the row of a gradient. Unlike `drop`, this lets the worker reuse the row for its next gradient."""
+        """Discard a gradient, and let the worker reuse its storage for the next gradient. To free the storage for any
+        use, call `drop` instead.
+        """
         rows = self.context.program.rows
         self.drafts.pop(row, None)
         if self._spare_row is None and rows.give_back(row):

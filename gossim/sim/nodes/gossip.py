@@ -85,10 +85,10 @@ class Gossiping(WithGradients):
             timeout_s: The interval at which the waiting worker checks for lost messages and failed neighbours. With
                 None, it notices them immediately.
             size_bytes: The total size of a message. Defaults to the sum of the sizes of the values.
-            skip_after_s: Use this in place of `timeout_s` if your algorithm gossips once per round. It works like
-                `timeout_s`, with one difference. Suppose that a neighbour is down or in a later round, but its message
-                is still in transit. With `timeout_s`, the worker waits for this message. With `skip_after_s`, it
-                discards the message. On a network that can lose messages, the two arguments are equivalent.
+            skip_after_s: Use this in place of `timeout_s` if your algorithm gossips once per round. At this interval,
+                the worker skips any neighbour that is down or in a later round. Unlike with `timeout_s`, it does not
+                wait for a message that such a neighbour has already sent. If the network can lose messages, this
+                argument behaves exactly like `timeout_s`.
             compression: The compression Q of the messages. The result is then v_i + Σ_j W_ij (Q(v_j) − Q(v_i)). This
                 form preserves the mean over all workers.
             aggregate: A rule such as the median, which combines the vectors in place of the weighted average.

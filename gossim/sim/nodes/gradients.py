@@ -88,8 +88,8 @@ class WithGradients(WithLocalSteps):
 
         By default, a finished gradient counts as one step, even if you never apply it. A repeated gradient
         (`batch="same"`) does not count. gossim accumulates and clips the gradient if the scenario's optimizer says so.
-        In federated algorithms, a server invites workers to a round (see `invitation`). If the server has already ended
-        that round, the call returns a zero vector at once.
+        If a server has invited the worker to a round (see `invitation`) and has since ended that round, the call
+        returns a zero vector at once.
 
         Args:
             at: The point of evaluation. Defaults to the parameters at the time of the call.
@@ -102,8 +102,9 @@ class WithGradients(WithLocalSteps):
             wait: If false, the computation starts now, and the result is a `PendingGradient`. The step is counted when
                 you collect the gradient with `yield from`.
             group: The group that will average this gradient. With this argument, the all-reduce can overlap with the
-                backward pass. The computation also ends early if the group's round closes. You must pass the returned
-                vector to `all_mean` in any case. `all_mean` counts the step if the gradient was ready in time.
+                backward pass. The computation also ends early if the group's round closes. Always pass the returned
+                vector to `w.all_mean`, even if the computation ended early. `w.all_mean` counts the step only if the
+                gradient was finished before the round closed.
         """
         if wait:
             return self._compute_gradient(at, batch, counts, group)

@@ -38,8 +38,8 @@ class WithLocalSteps(RowMethods):
                 call.
             group: The group that will average the result. The worker joins the group's next round now, so that the
                 all-reduce can overlap with the last step. If the round closes early, the worker finishes its current
-                step and skips the remaining steps. A server's round can cut the steps short in the same way, even
-                without a group (see `invitation`).
+                step and skips the remaining steps. The same happens without this argument if a server ends the round to
+                which it invited the worker (see `invitation`).
         """
         if isinstance(count, float):
             count = self._whole_steps(count)
@@ -106,8 +106,8 @@ class WithLocalSteps(RowMethods):
 
         Args:
             probability: The probability of stopping after each step.
-            every: The number of steps between two random draws. With a value above 1, the worker takes exactly this
-                many steps, even if a message arrives. It then draws once and returns.
+            every: With a value above 1, the worker takes exactly this many steps, even if a message arrives. It then
+                makes a single random draw, and the call returns whatever the outcome.
 
         Returns:
             True if the random draw said to stop, and False otherwise.

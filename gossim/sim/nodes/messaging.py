@@ -159,7 +159,7 @@ class Messaging(Mailbox):
             self.rounds.hear(message.sender, number)
 
     def accept(self, answer: Message | None) -> Any:
-        """Load the server's parameters into x, without checking their version.
+        """Copy the parameters that the server has sent into x, whatever their version.
 
         The call first processes the messages in the mailbox, in order of arrival. It then processes the argument
         `answer`, which is the server's reply. The last of these messages determines x.

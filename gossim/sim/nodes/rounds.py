@@ -46,8 +46,9 @@ class Rounds(Messaging):
             senders: The workers whose messages are awaited.
             timeout_s: After each interval of this many seconds, the worker checks the missing messages. It gives up on
                 a message if the message was lost, or if its sender is down or in a later round. With None, the worker
-                never checks. With 0, it checks continuously, but still waits for any message in transit. On a lossy
-                network, it also waits for messages in transit.
+                never checks. With 0, it checks continuously. A neighbour's message may still be on its way when the
+                neighbour fails or moves on. The worker waits for such a message if the timeout is 0, or if the network
+                can lose messages.
             overlap: Makes the worker wait for an earlier round instead. For example, 1 means the previous round.
             missing: The number of slowest senders that are not waited for.
 

@@ -70,8 +70,9 @@ class Asking(Rounds):
         The argument `question` names a method of your algorithm, the request handler. gossim calls the handler as soon
         as the request arrives, even if the receiving node is computing. The handler gets three arguments: the receiving
         node, the message, and a function `reply`. The message is None if the request carries no data. The handler
-        answers by calling `reply`, either immediately or later. It may be a generator. If the message carries rows, the
-        handler must release them. A request without data takes only the latency of the link.
+        answers by calling `reply`, either immediately or later. It may be a generator. If the message carries vectors
+        as low-level rows, the handler must release their storage. A request without data takes only the latency of the
+        link.
 
         Args:
             peer: The index of a worker or of the server.
@@ -82,7 +83,8 @@ class Asking(Rounds):
                 and then returns None immediately. An unreliable request to a failed peer simply gets no reply.
             by_lot: Whether requests that reach `peer` simultaneously are served in random order. Otherwise, they are
                 served in the order in which they were sent, which can favour workers with low indices.
-            version: The version of a server's parameters from which the rows were computed.
+            version: A version number to attach to the request. It says which of the server's models the worker used to
+                compute the data.
             meanwhile: Pass true if the worker computes while the request is under way. The results then do not count
                 that time as waiting.
             size_bytes: The total transmitted size of the rows. Defaults to one full parameter vector per row.
@@ -134,8 +136,9 @@ class Asking(Rounds):
 
         Args:
             asked: The event that `ask` returned.
-            computed: What `compute_gradient(wait=False)` returned, or the event of `compute`. Once the gradient is
-                finished, the worker is idle until the reply arrives.
+            computed: The gradient computation that is under way. Pass the return value of
+                `compute_gradient(wait=False)`, or the event that `compute` returns. Once the gradient is finished, the
+                worker is idle until the reply arrives.
 
         Returns:
             The reply, or None if the request timed out.

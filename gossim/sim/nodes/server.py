@@ -92,9 +92,9 @@ class Server(Mailbox):
             gradient: The gradient.
             scale: A factor on the learning rate of this step.
             senders: The workers that contributed a new gradient to this update. The call adds 1 to each sender's step
-                count, and advances the learning-rate schedule accordingly. The workers must compute these gradients
-                with `counts=False`, or their steps are counted twice. Without `senders`, the schedule advances
-                according to the number of received messages, up to M per call.
+                count. Each sender also counts as one gradient for the learning-rate schedule. The workers must compute
+                these gradients with `counts=False`, or their steps are counted twice. Without `senders`, the schedule
+                counts each received message as one gradient. With M workers, one call counts at most M messages.
         """
         lease = as_vector(gradient, "`server.step`", self.context.leases).lease()
         if senders is not None:
@@ -147,8 +147,9 @@ class Server(Mailbox):
             by_samples: By default, clients are drawn uniformly without replacement. If true, they are drawn with
                 replacement, in proportion to the size of their data. A client that is drawn twice then trains once, and
                 its result counts twice.
-            timeout_s: How long the server waits for the remaining clients after the first client has replied. Each time
-                that this much time has passed, the server also stops waiting for any clients that have failed.
+            timeout_s: How long the server waits for the remaining clients after the first client has replied. The
+                server also checks at this interval whether invited clients have failed, so that it does not wait
+                forever for a first reply.
             reduction_s_per_byte: The time that summing the updates takes per byte.
 
         Returns:

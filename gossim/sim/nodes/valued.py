@@ -251,9 +251,9 @@ class Valued(Node):
     def read(self, value: Any, *more: Any) -> Generator[simpy.Event, Any, Any]:
         """Return the value of a scalar as a float, or that of a vector as a NumPy array. Use `yield from`.
 
-        The call takes no simulated time. However, messages and computations that finish at the current simulated time
-        are processed before it returns. If you pass several arguments, the result is a tuple. If you pass a list, the
-        result is a list.
+        The call takes no simulated time. Other events can still happen during the call: gossim first handles the
+        messages and computations that finish at the current simulated time. If you pass several arguments, the result
+        is a tuple. If you pass a list, the result is a list.
         """
         if isinstance(value, list) and not more:
             results = (yield from Valued.read(self, *value)) if value else ()
@@ -277,7 +277,8 @@ class Valued(Node):
 
     @traits(Trait.INSTANT)
     def log(self, name: str, value: Scalar | float) -> None:
-        """Record a number or a scalar in `results.logs`, with the time and the node's index.
+        """Record a value in `results.logs`, with the time and the node's index. The value is a Python number, or a
+        lazily computed scalar such as `g.norm()`.
 
         This changes nothing else in the run. Timing-only runs and real runs cannot evaluate a scalar, and record NaN
         for it.

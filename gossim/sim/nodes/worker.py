@@ -54,7 +54,8 @@ class Worker(Gossiping):
         gradients: The number of gradients that the worker has started to compute.
         rng: The worker's random number generator. It has the methods of a `numpy.random.Generator`.
         version: The version of the server parameters that the worker last loaded.
-        companion: The row of the auxiliary vector x̃, which `accompany` creates.
+        companion: The row of a second parameter vector x̃, which some algorithms keep next to x. It exists after a call
+            of `w.accompany`.
         optimizer: The worker's optimizer, or None in a timing-only run.
         context: The state shared by all nodes, with the run's `seed`, `settings`, `topology` and `message_bytes`.
         request: The request that this worker has sent, while it waits for the reply. It has the attributes `is_open`
@@ -137,8 +138,9 @@ class Worker(Gossiping):
             part: The coordinates to average. Pass a `Fragment` for a contiguous range, or the result of `random_part`.
                 The mean is 0 in all other coordinates.
             keeps_rest: If true, the coordinates outside `part` keep the worker's own values, instead of becoming 0.
-                Likewise, if the vector is compressed, the worker keeps the part that compression removed, and adds it
-                to the result. Use this option when you average parameters.
+                With compression, this option also adds the worker's own compression error back to the result. This does
+                not work for the plain mean with `low_rank`, and gossim then warns. Use this option when you average
+                parameters.
             wait: If false, the call contributes the vector and returns a handle at once. To get the mean later, use
                 `yield from` on this handle.
         """
@@ -187,9 +189,9 @@ class Worker(Gossiping):
                 group also stops waiting for members that are down. With None, a round waits for all members, even if
                 they are down.
             backup: The number of slowest members that a round does not wait for.
-            stop: Whether a late member stops computing when the round closes. None means true. If false, the member
-                finishes its useless gradient before it starts the next one. Meanwhile, it still receives the mean of
-                every round.
+            stop: By default, a late member stops computing its gradient as soon as the round closes. With `stop=False`,
+                the member first finishes this gradient, which is discarded anyway. While it does so, the member still
+                receives the result of every round.
             buckets: Splits the vector into buckets, so that the all-reduce overlaps with the backward pass. Pass an
                 integer for the number of buckets, a float for their size in bytes, or `"ddp"` for PyTorch's sizes. You
                 must also pass the group to `compute_gradient` or `local_steps`.
@@ -205,15 +207,16 @@ class Worker(Gossiping):
                 first worker to contribute triggers it. With `"majority"`, a random worker does, so on average about
                 half of the workers are ready. Late gradients go into the next round. Use `Group.contribute` instead of
                 `all_mean`.
-            size: Pass this to join a random group of the given size, for one round. If the caller has no group yet,
-                gossim assigns groups to all workers that have none. The others join their assigned groups when they
-                make this call.
+            size: Pass this to join a random group of the given size, for one round. The first worker to ask causes
+                gossim to draw groups for all workers that have none. The other workers find their groups already chosen
+                when they ask.
             lead: With `size`, workers that are more than this many rounds behind the caller are not assigned to a
                 group.
-            brings_back: Whether a recovered worker receives the other workers' model and optimizer state. If so, the
-                key `parameters` in the scenario's `faults` is ignored. The recovered worker waits in this call until
-                the current round ends. gossim then calls `w.step` for it, with that round's mean. The recovered worker
-                thus matches the others, provided that your algorithm also passes each mean to `w.step`.
+            brings_back: Whether a worker that recovers from a crash receives the other workers' model and optimizer
+                state. If true, gossim ignores what the scenario's `faults` say about the recovered worker's
+                `parameters`. The recovered worker waits in this call until the current round ends. gossim then calls
+                `w.step` for it, with the round's mean. Your algorithm must make the same call on the other workers, so
+                that all models stay equal.
             clips_mean: Whether `optimizer.clip_norm` clips the vector that you pass to `step`, such as the mean
                 gradient. Otherwise, each gradient is clipped as soon as it is computed.
         """
@@ -383,8 +386,8 @@ class Worker(Gossiping):
 
         Args:
             size: The number of workers in a group.
-            lead: The largest number of rounds by which the caller may be ahead of another worker. Workers that are
-                further behind are not assigned to a group. With None, there is no limit.
+            lead: When this call forms new groups, it leaves out the workers that are more than this many rounds behind
+                the caller. With None, there is no limit.
             collective: The collective algorithm, which determines the duration of the group's average.
             timeout_s: The maximum time from a round's first contribution until the round closes. With None, a round
                 waits for all members.

@@ -68,7 +68,7 @@ def test_ten_times_as_long_takes_no_more_memory(jobs: int, more: dict[str, Any],
 
 def test_the_manual_says_that_recorded_values_take_memory() -> None:
     page = (ROOT / "docs" / "guides" / "resuming.md").read_text(encoding="utf-8")
-    (promise,) = [line for line in page.splitlines() if "memory use does not grow" in line]
+    (promise,) = [sentence for sentence in " ".join(page.split()).split(". ") if "grows only" in sentence]
     assert "recorded values" in promise
 
 
