@@ -245,7 +245,8 @@ def _is_growing(distances: np.ndarray, early_peak: float, elapsed: np.ndarray) -
     is_rising = last > distances[-3] > LATE_GROWTH_FACTOR * early_peak
     third_quarter = distances[(elapsed > 1 / 2) & (elapsed <= 3 / 4)]
     was_high = third_quarter.size > 1 and third_quarter.min() > GROWTH_FACTOR * early_peak
-    return bool(has_grown and has_grown_lately and (is_rising or was_high))
+    was_only_rounding = distances[-2] <= ROUNDED_DISTANCE
+    return bool(has_grown and has_grown_lately and (is_rising or was_high) and not was_only_rounding)
 
 
 def _unfair_shares(results: RunData) -> Iterator[Finding]:

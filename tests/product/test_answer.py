@@ -296,6 +296,11 @@ def test_a_list_in_which_two_arms_differ_is_shown_with_its_values(first, second,
     assert set(shown.groups()) == values
 
 
+def test_a_list_is_not_shown_cut_to_the_smaller_cluster():
+    text = lead(run(arms={"a": PULL | {"workers": 8}, "b": PULL | {"compute": {"stragglers": []}}}, repeats=1))
+    assert '"compute.stragglers"' in text
+
+
 @pytest.mark.parametrize("arms", [SCENARIO["arms"], ["allreduce"]])
 def test_an_arm_that_ends_at_the_target_has_not_missed_it(arms):
     final = run().probes.query("arm == 'allreduce' and seed == 0")["test_loss"].iloc[-1]

@@ -120,6 +120,15 @@ def test_a_consensus_distance_that_grows_erratically_is_found():
     assert "growing_distance" in findings(algorithm_of(worker))
 
 
+def test_one_jump_after_rising_rounding_errors_is_no_growth():
+    def worker(w):
+        while True:
+            yield from w.compute_gradient()
+            w.x = w.x * 0 + w.index * (1 if w.steps > 97 else 1e-9 * w.steps)
+
+    assert "growing_distance" not in findings(algorithm_of(worker))
+
+
 def pushes_apart(w):
     while True:
         w.step((yield from w.compute_gradient()))

@@ -290,5 +290,5 @@ def _diagnosis(scores: Scores, findings: list[Finding]) -> Iterator[str]:
     for kind in dict.fromkeys(finding.kind for finding in findings):
         first, *others = (finding for finding in findings if finding.kind == kind)
         arms = scores.named(finding.arm for finding in others)
-        likewise = f" This diagnosis also applies to {arms}." if others else ""
+        likewise = f" The same kind of problem occurs in {arms}." if others else ""
         yield f"Diagnosis of {scores.quoted(first.arm)}: {first.text}.{likewise}"

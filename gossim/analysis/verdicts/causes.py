@@ -145,8 +145,11 @@ def differing_settings(first: Arm, second: Arm, with_rate: bool = True) -> str |
         if dumped.get("optimizer") and not with_rate:
             del dumped["optimizer"]["learning_rate"]
         sections.append(dumped | {"workers": arm.workers})
+
+    # With unequal numbers of workers, a list has been cut to the smaller cluster, and is not what the user wrote.
+    differences = _differences("", sections[0], sections[1], shows_lists=first.workers == second.workers)
     # Settings without values come last, so that a reader does not attach the values of another setting to them.
-    found = sorted(_differences("", *sections), key=lambda text: not text.endswith(")"))
+    found = sorted(differences, key=lambda text: not text.endswith(")"))
     if len(found) > MAX_SETTINGS:
         found[MAX_SETTINGS - 1 :] = [f"{len(found) - MAX_SETTINGS + 1} others"]
     if not found:
@@ -154,7 +157,7 @@ def differing_settings(first: Arm, second: Arm, with_rate: bool = True) -> str |
     return f"the {'setting' if len(found) == 1 else 'settings'} {joined(found)}"
 
 
-def _differences(key: str, first: Any, second: Any) -> Iterator[str]:
+def _differences(key: str, first: Any, second: Any, shows_lists: bool) -> Iterator[str]:
     if first == second:
         return
     if isinstance(first, dict) and isinstance(second, dict):
@@ -167,10 +170,13 @@ def _differences(key: str, first: Any, second: Any) -> Iterator[str]:
             is_clear = (
                 key in ("", "algorithm", "optimizer", "problem", "network") and f"{key}.{inner}" != "network.loss"
             )
-            yield from _differences(inner if is_clear else f"{key}.{inner}", first.get(inner), second.get(inner))
+            path = inner if is_clear else f"{key}.{inner}"
+            yield from _differences(path, first.get(inner), second.get(inner), shows_lists)
+    elif not shows_lists and (isinstance(first, list) or isinstance(second, list)):
+        yield f'"{key}"'
     elif _is_list_of_sections(first) and _is_list_of_sections(second) and len(first) == len(second):
-        for index, sections in enumerate(zip(first, second, strict=True)):
-            yield from _differences(f"{key}.{index}", *sections)
+        for index, (one, other) in enumerate(zip(first, second, strict=True)):
+            yield from _differences(f"{key}.{index}", one, other, shows_lists)
     else:
         values = [_format_value(first), _format_value(second)]
         has_short_values = all(0 < len(value) <= LONGEST_SUMMARY for value in values)
@@ -184,6 +190,8 @@ def _is_list_of_sections(value: object) -> bool:
 
 def _format_value(value: object) -> str:
     """Format the value of a setting. A section is shown by its name, and as an empty string if it has none."""
+    if value is None:
+        return "unset"
     if isinstance(value, dict):
         return str(value.get("name", ""))
     if isinstance(value, list):

@@ -261,7 +261,7 @@ class Group:
             raise AlgorithmError("--real cannot run an algorithm that changes its gradient only in later rounds")
 
         rest = None
-        if keeps_rest and self.options.sums_factors:
+        if keeps_rest and self.options.sums_factors and not worker.alone:
             worker.warn(REST_NOT_KEPT)
         if keeps_rest and (part is not None or compressor.compression is not None):
             rest = vector - worker.vector(row)

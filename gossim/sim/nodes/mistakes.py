@@ -130,16 +130,17 @@ def _lost_periods(context: Context) -> Iterator[str]:
 def _uncounted_minibatches(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
     """Say if a user's strict class has computed clearly more minibatches than `until.epochs` has counted.
 
-    The run cannot tell a dropped gradient from one of several in a step. Built-in algorithms only drop gradients.
+    The run does not record every dropped gradient, so the warning is conditional. Built-in algorithms use one gradient
+    per step.
     """
-    steps = context.steps.taken
-    has_ended = context.steps_in_epochs is not None and steps >= context.steps_in_epochs
+    counted = context.settings.gradients_in_epochs()
+    has_ended = context.steps_in_epochs is not None and context.steps.taken >= context.steps_in_epochs
     is_users = not context.algorithm.worker.__module__.startswith("gossim.")
-    if not (has_ended and context.is_strict and is_users):
+    if not (counted and has_ended and context.is_strict and is_users):
         return
-    computed = sum(worker.gradients + worker.selections for worker in workers)
+    computed = sum(worker.gradients + worker.selected_minibatches for worker in workers)
     unfinished = len(workers)
-    if computed - unfinished > FAR_APART * steps:
+    if computed - unfinished - context.updates.discarded > (1 + NOTICEABLE_SHARE) * counted:
         yield (
             "the workers computed more gradients than they took steps, and until.epochs counted only one per step; "
             "if a step uses several gradients, delete the class's field `name`, so that all of them count"

@@ -21,6 +21,11 @@ class Updates:
         """Record that an update of this node has arrived, but is not used."""
         self._discarded[sender] += 1
 
+    @property
+    def discarded(self) -> int:
+        """The number of updates that have been discarded."""
+        return self._discarded.total()
+
     def average(self, workers: Collection[int]) -> None:
         """Record that an all-reduce has used the contributions of these workers."""
         self._averaged += len(workers)
@@ -33,4 +38,4 @@ class Updates:
         counted = self._contributors | {sender for (sender, _), exchange in exchanges.items() if exchange.merged}
         never = sorted(sender for sender in self._discarded if sender < workers and sender not in counted)
         used = self._averaged + sum(exchange.merged for exchange in exchanges.values())
-        return Discarded(self._discarded.total(), used, never)
+        return Discarded(self.discarded, used, never)

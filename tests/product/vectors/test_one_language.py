@@ -440,9 +440,19 @@ class StrictTwoMinibatches(TwoMinibatches):
         yield from super().worker(w)
 
 
+class StrictBackup(gossim.Algorithm):
+    name: Literal["strict_backup"] = "strict_backup"
+
+    def worker(self, w):
+        group = yield from w.group(backup=1)
+        while True:
+            gradient = yield from w.compute_gradient(group=group)
+            w.step((yield from w.all_mean(gradient, group=group)))
+
+
 @pytest.mark.parametrize(
     ("algorithm", "steps", "warns"),
-    [(TwoMinibatches, 20, False), (StrictTwoMinibatches, 40, True), ({"name": "allreduce", "backup": 1}, 40, False)],
+    [(TwoMinibatches, 20, False), (StrictTwoMinibatches, 40, True), (StrictBackup, 40, False)],
 )
 def test_minibatches_that_until_epochs_does_not_count_cause_a_warning(algorithm, steps, warns, caplog):
     data = (np.eye(40), np.arange(40) % 2)
