@@ -43,8 +43,8 @@ class AllReduce(Algorithm):
       The k late gradients are discarded, and their workers apply the same mean. Ties between simultaneous arrivals are
       broken at random.
     - `timeout_s` closes a round at most that long after its first gradient. A gradient that arrives exactly at the
-      deadline is included. Without `timeout_s`, a round cannot close while more than `backup` workers are down. If they
-      never recover, the run stops.
+      deadline is included. Without `timeout_s`, a round waits for failed workers, except for as many as the key
+      `backup` allows it to skip. If the awaited workers never recover, the run stops.
     - `stop` says what a late worker does when the round closes. By default, it abandons its gradient at once, even in
       the middle of a stall. With `stop: false`, it must finish the dropped gradient before it can start the next one.
       Meanwhile, it still receives and applies the mean of every round.

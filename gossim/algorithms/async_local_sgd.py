@@ -39,8 +39,8 @@ class AsyncLocalSGD(Algorithm):
       worker takes H steps. A worker with the fraction f of that speed takes ⌊fH⌋ steps, but at least one. Speeds are
       measured in each worker's previous round. Every worker starts with H steps.
     - `grace_s`: the server does not answer an update at once, but waits this many seconds for further updates. These do
-      not extend the wait. The server then replies to all their senders at once, so these workers continue from the same
-      x.
+      not extend the wait. The server then replies to all waiting workers at once, so these workers continue from the
+      same x.
 
     Losses are evaluated at the server's x. With N = 1, the server runs SGD with Nesterov momentum on the updates. With
     N = 1, β = 0 and η = 1, it applies every update unchanged. A run with a single worker has no server, and is plain
