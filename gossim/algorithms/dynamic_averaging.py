@@ -32,8 +32,8 @@ class DynamicAveraging(Algorithm):
     needs a `problem`, because it looks at the parameters. A suitable threshold depends on the model and the learning
     rate.
 
-    Let x be the last average, and Θ = `threshold`. The workers compute an upper bound on the variance of their
-    parameters, which we call H. Each step is:
+    Let x be the last average, and Θ = `threshold`. The workers compute an upper bound H on the variance of their
+    parameters. Each step is:
 
         x_m ← x_m − η ∇L^m(x_m)
         Δ_m = x_m − x

@@ -23,8 +23,8 @@ class EXTRA(Algorithm):
 
     The last term is the difference between two consecutive steps of SGD. If you choose another optimizer, gossim uses
     that optimizer's steps. W must be symmetric. The parameters are sent while the gradient is computed. With H local
-    steps, x is sent before the first step. EXTRA's correction, which is its difference from D-PSGD, is then spread
-    evenly over the H steps.
+    steps, x is sent before the first step. The correction that EXTRA adds to D-PSGD is then spread evenly over the H
+    steps.
 
     Invariant: the mean x̄ changes only by the mean optimizer step. On a noise-free quadratic, the method converges to
     the exact optimum, unlike D-PSGD. With one worker, this is plain SGD.

@@ -35,9 +35,9 @@ class Ringleader(Algorithm):
     for that worker's next gradient. It adds this gradient to the table, and then takes that worker's step. Once a
     worker has received its new x, its further gradients belong to the next round.
 
-    The factor s is `gradient_scale`. A gradient can enter several updates, as part of its worker's mean ḡ_m. In
-    gossim's tables, the gradient still adds only 1 to its worker's step count. The learning-rate schedule advances by
-    one step for every M gradients that the server applies. Losses are evaluated at the server's x.
+    The factor s is `gradient_scale`. A gradient can enter several updates, as part of its worker's mean ḡ_m. However
+    often it is used, the gradient counts as one step of its worker. The learning-rate schedule advances by one step for
+    every M gradients that the server applies. Losses are evaluated at the server's x.
 
     Invariant: the staleness is at most 2M − 2 steps, as long as the workers never run into `timeout_s`. With one
     worker, this is plain SGD.

@@ -263,9 +263,9 @@ def _about_shares(scores: Scores, columns: Columns) -> Iterator[str]:
     *others, usual = sorted(arms_by_fair, key=lambda fair: len(arms_by_fair[fair]))
     exceptions = "".join(f", or {fair} in {scores.named(arms_by_fair[fair])}" for fair in others)
     seed = next(iter(scores.shares.values()))[0]
-    yield "With plain SGD, the mean model's total update is a weighted sum of all gradients."
-    yield f'"Share of slow" says how much of the total weight in this sum goes to slow workers (in seed {seed}).'
-    yield f"Their fair share is {usual}{exceptions}."
+    yield '"Share of slow" says how much the slow workers\' gradients count in the final model.'
+    yield f"A fair share would be {usual}{exceptions}."
+    yield f"The shares are for seed {seed}, with plain SGD as the optimizer."
     if "–" in columns[SHARE]:
         yield "A dash marks an arm that has no slow steps, sends nothing, or cannot be replayed."
 
@@ -303,7 +303,8 @@ def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
         yield f"The target counts as reached only if {scenario.target.hold_probes} evaluations in a row meet it."
         yield _held_for(scores, scenario.target)
     if scores.is_timed and (scores.runs[scores.measure] > (1 + VISIBLE_CHARGE) * scores.runs[TIME_TO_TARGET]).any():
-        yield "Where the workers need an all-reduce to form their mean model, its duration is included in the time."
+        yield "In some arms, the workers need a final all-reduce to average their models."
+        yield "The time to target includes this all-reduce."
 
 
 def _held_for(scores: Scores, target: Target) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from fnmatch import fnmatchcase
 from typing import Any
 
 import pandas as pd
@@ -32,6 +33,9 @@ MAX_SETTINGS = 6
 
 LONGEST_SUMMARY = 30
 """A list or a section that needs more characters than this is named without its value."""
+
+EXPLAINED_KEYS = {"network.loss": "loss of messages", "faults.*.parameters": "model after a crash"}
+"""The keys that would be misread next to a model's loss and parameters, each with its meaning."""
 
 
 def time_shares(results: RunData, name: str) -> dict[str, float]:
@@ -163,7 +167,7 @@ def _differences(key: str, first: Any, second: Any, shows_lists: bool) -> Iterat
     if isinstance(first, dict) and isinstance(second, dict):
         inner_keys = list(first | second)
         if first.get("name") != second.get("name"):
-            yield f"{key} ({first.get('name')} vs {second.get('name')})"
+            yield _with_values(key, first.get("name"), second.get("name"))
             inner_keys = ["learning_rate"]
         for inner in inner_keys:
             # The keys of these sections are clear without their section.
@@ -181,7 +185,14 @@ def _differences(key: str, first: Any, second: Any, shows_lists: bool) -> Iterat
         values = [_format_value(first), _format_value(second)]
         has_short_values = all(0 < len(value) <= LONGEST_SUMMARY for value in values)
         is_scalar = not any(isinstance(value, dict | list) for value in (first, second))
-        yield f"{key} ({values[0]} vs {values[1]})" if is_scalar or has_short_values else f'"{key}"'
+        yield _with_values(key, *values) if is_scalar or has_short_values else f'"{key}"'
+
+
+def _with_values(key: str, first: object, second: object) -> str:
+    for pattern, meaning in EXPLAINED_KEYS.items():
+        if fnmatchcase(key, pattern):
+            return f"{key} ({meaning}: {first} vs {second})"
+    return f"{key} ({first} vs {second})"
 
 
 def _is_list_of_sections(value: object) -> bool:

@@ -30,8 +30,9 @@ class EdgeList(MaybeDirected, FromFile):
     """Any graph: a `file` with one link `i,j` per line, a GraphML or GML file, or inline `edges`.
 
     A link that is listed twice counts once, and a link from a worker to itself is ignored. Arms with different numbers
-    of workers can share a graph. The largest of these arms must have a worker for every node. Smaller arms use only the
-    workers with the lowest indices. The links between these workers must still form a connected graph.
+    of workers can share a graph. The largest of these arms must have all the workers that the graph mentions. Smaller
+    arms use only the workers with the lowest indices. The links between these workers must still form a connected
+    graph.
 
     With `weighted: true`, the line `i,j,w` describes an edge from worker i to worker j. When worker j averages, it
     gives the parameters of worker i the weight w. This is the entry in row j and column i of the mixing matrix. In an

@@ -64,8 +64,8 @@ class OfShifts(TopologySettings):
 class EquiStatic(OfShifts):
     """A fixed graph that is built from a few shifts. The shift u links each worker i to worker i + u, modulo M.
 
-    Each shift has its own mixing matrix, in which worker i gives its own value the weight 1/M, and the value of worker
-    i + u the weight 1 − 1/M. W is the mean of these matrices.
+    Each shift has its own mixing matrix, in which worker i gives its own value the weight 1/M. The remaining weight
+    goes to worker i + u. W is the mean of these matrices.
 
     Source: Song et al. 2022, arXiv:2210.07881, D-EquiStatic and U-EquiStatic.
 
