@@ -45,9 +45,11 @@ FIRST_LINES = {
     "when_synchronous_wins": r'allreduce reaches [^,]*, \S+ faster than "push_often"\.',
     "own_models": r"allreduce reaches [^,]*, \S+ faster than dpsgd\. The mean model of dpsgd ends",
     "convex": r"gradient_tracking ends [^,]*, lower than dpsgd ",
-    "consensus_noise": r'"p_1" ends [^,]*, lower than "every_10" \S+ The arm "p_0.0175" ends',
+    "consensus_noise": r'"p_1" ends [^,]*, lower than "every_10" \S+ For comparison, the arm "p_0.0175" ends',
     "crash_and_return": r'allreduce reaches [^,]*, \S+ faster than "back_with_its_own"\.',
-    "stuck_worker": r'"trimmed_stuck" ends [^,]*, lower than "clipping_stuck" \S+ The arm "mean_stuck" ends',
+    "stuck_worker": (
+        r'"trimmed_stuck" ends [^,]*, lower than "clipping_stuck" \S+ For comparison, the arm "mean_stuck" ends'
+    ),
 }
 
 

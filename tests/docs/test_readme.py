@@ -103,7 +103,8 @@ def test_the_straggler_scenario_says_what_the_gallery_says(straggler: tuple[goss
     results, _, _ = straggler
     summary = results.summary()
     to_target = summary["time_to_target_s"]
-    stated = dict(re.findall(r"^\| `(\w+)` \| [^|]+ \| (\d+) s \|", page("findings/gallery"), re.MULTILINE))
+    section = page("findings/gallery").split("### straggler\n")[1].split("\n### ")[0]
+    stated = dict(re.findall(r"^\| `(\w+)` \| [^|]+ \| (\d+) s \|", section, re.MULTILINE))
     for arm, median_s in results.standings()["median"].items():
         assert float(stated[arm]) == pytest.approx(median_s, rel=0.1)
     assert (summary["time_to_target_s_se"] < 0.1 * to_target).all()
