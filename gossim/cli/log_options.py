@@ -31,9 +31,7 @@ Pattern = Annotated[
 Where = Annotated[str | None, _option(metavar="NAME=VALUE", help="Use only these rows, e.g. mode=train.")]
 StepsPerRow = Annotated[
     int | None,
-    _option(
-        metavar="N", min=1, help=("The number of steps in each logged duration, or between two logged timestamps.")
-    ),
+    _option(metavar="N", min=1, help="The number of steps in each logged duration, or between two logged timestamps."),
 ]
 Subtract = Annotated[
     str | None, _option(metavar="TIME|NAME", help="The communication in each logged step: a time or a column.")

@@ -284,16 +284,17 @@ CRASH = {"name": "crash", "workers": [1], "at_s": 1, "back_after_s": 1, "paramet
 @pytest.mark.parametrize(
     ("first", "second", "key", "values"),
     [
-        ({}, {"faults": [CRASH]}, "faults", {"none", "crash"}),
-        ({"faults": [CRASH]}, {"faults": [CRASH | {"at_s": 2}]}, "faults.0.at_s", {"1", "2"}),
-        ({}, {"problem": {"batch_size": [32, 32, 32, 8]}}, "batch_size", {"32", "[32, 32, 32, 8]"}),
+        ({}, {"faults": [CRASH]}, "faults", ("none", "crash")),
+        ({"faults": [CRASH]}, {"faults": [CRASH | {"at_s": 2}]}, "faults.0.at_s", ("1", "2")),
+        ({}, {"problem": {"batch_size": [32, 32, 32, 8]}}, "batch_size", ("32", "[32, 32, 32, 8]")),
     ],
 )
 def test_a_list_in_which_two_arms_differ_is_shown_with_its_values(first, second, key, values):
     push = {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}}
     text = lead(run(arms={"a": push | first, "b": push | second}, repeats=1))
-    shown = re.search(rf"differ in the setting {key} \((.*?) vs (.*?)\)\.", text)
-    assert set(shown.groups()) == values
+    shown = re.search(rf'"(.)" and "(.)" differ in the setting {key} \((.*?) vs (.*?)\)\.', text)
+    value_of = {shown[1]: shown[3], shown[2]: shown[4]}
+    assert (value_of["a"], value_of["b"]) == values
 
 
 def test_a_list_is_not_shown_cut_to_the_smaller_cluster():

@@ -27,7 +27,7 @@ MISSED_ROUND = (
 
 REST_NOT_KEPT = (
     "`keeps_rest` does not restore what `low_rank` removes, because the workers compress their sum together; "
-    "average the updates instead of the parameters, or use `quantize`"
+    "average the updates without `keeps_rest`, in a group with `error_feedback=1.0`"
 )
 
 

@@ -128,18 +128,16 @@ def _lost_periods(context: Context) -> Iterator[str]:
 
 
 def _uncounted_minibatches(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
-    """Say if a user's strict class has computed clearly more minibatches than `until.epochs` has counted.
+    """Say if a strict class has computed clearly more minibatches than `until.epochs` has counted.
 
-    The run does not record every dropped gradient, so the warning is conditional. Built-in algorithms use one gradient
-    per step.
+    The run does not record every dropped gradient, so the warning names its cause as a condition.
     """
     counted = context.settings.gradients_in_epochs()
     has_ended = context.steps_in_epochs is not None and context.steps.taken >= context.steps_in_epochs
-    is_users = not context.algorithm.worker.__module__.startswith("gossim.")
-    if not (counted and has_ended and context.is_strict and is_users):
+    if not (counted and has_ended and context.is_strict) or context.algorithm.discards_by_design():
         return
     computed = sum(worker.gradients + worker.selected_minibatches for worker in workers)
-    unfinished = len(workers)
+    unfinished = sum(1 + worker.crashes for worker in workers)  # one at the end, and one in each crash
     if computed - unfinished - context.updates.discarded > (1 + NOTICEABLE_SHARE) * counted:
         yield (
             "the workers computed more gradients than they took steps, and until.epochs counted only one per step; "

@@ -23,6 +23,7 @@ class Recovering(Asking):
 
     running: simpy.Process
     returns: str = "kept"
+    crashes = 0
     is_outdated = False  # whether it has recovered by itself, and has not received a group's parameters since
     computed_unrestored = False  # whether it has worked while it waited to be brought back
 
@@ -37,6 +38,7 @@ class Recovering(Asking):
         """
         context = self.context
         self.stop_stepping()
+        self.crashes += 1
         self.up = False
         self.gone = permanently
         self.takes_part = False

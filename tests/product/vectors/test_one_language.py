@@ -463,6 +463,15 @@ def test_minibatches_that_until_epochs_does_not_count_cause_a_warning(algorithm,
     assert ("until.epochs counted only one per step" in caplog.text) == warns
 
 
+def test_gradients_that_are_lost_in_crashes_cause_no_warning_about_epochs(caplog):
+    churn = [{"name": "churn", "mean_up_s": 3.0, "mean_down_s": 1.0, "parameters": "kept"}]
+    problem = {"model": "logistic", "data": "digits", "batch_size": 8}
+    sections = {"workers": 4, "problem": problem, "optimizer": {"learning_rate": 0.1}, "until": {"epochs": 1}}
+    arms = {"a": {"algorithm": {"name": "dpsgd", "timeout_s": 1}}}
+    gossim.run(CLUSTER | sections | {"faults": churn, "arms": arms})
+    assert "until.epochs" not in caplog.text
+
+
 def test_a_run_whose_gradients_never_count_does_not_wait_for_its_steps_forever():
     with pytest.raises(gossim.RunError, match="no gradient has counted as a step"):
         gossim.run(described(group_only_for_the_gradient, until={"gradient_steps": 10}, probe={"every_s": 2}))
