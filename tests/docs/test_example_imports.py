@@ -33,6 +33,7 @@ COMMITS = {
     "0.8": "38172275",
     "0.9": "d2d92821",
     "0.10": "d3c79a8d",
+    "0.11": "2ef90f5e",
 }
 RELEASES = tuple(COMMITS)
 EXAMPLES = ("README.md", "docs/*.md", "analysis/*.ipynb", "analysis/*.py", "scenarios/**/*.py")

@@ -1,4 +1,4 @@
-"""The work that gossim 0.10.0 (commit d3c79a8d) stored opens, and its comparisons keep their entrants."""
+"""The work that gossim 0.10.0 and later releases stored opens, and its comparisons keep their entrants."""
 
 from pathlib import Path
 
@@ -12,19 +12,27 @@ from support.stored import assert_read_completely, entries_in, in_later_version,
 
 pytestmark = pytest.mark.system
 
-DATA = unpacked("0.10")
-COMMANDS = {line.split()[-1]: line.split()[:-1] for line in (DATA / "commands.txt").read_text().splitlines()}
+RELEASES = ["0.10", "0.11"]
+COMPARISONS = ["controls", "tuned", "map", "ranking"]
+
+
+def commands_in(folder):
+    """Return the arguments of each stored command, by the directory that it wrote."""
+    return {line.split()[-1]: line.split()[:-1] for line in (folder / "commands.txt").read_text().splitlines()}
+
+
+WORK = [(release, out) for release in RELEASES for out in commands_in(unpacked(release))]
 
 
 @pytest.fixture(autouse=True)
-def stored(folder, pretend):
-    with in_later_version(DATA, folder, pretend):
+def stored(release, folder, pretend):
+    with in_later_version(unpacked(release), folder, pretend):
         yield
 
 
 def repeat(out):
     """Run the command that wrote a directory, and return all that it prints, on one line."""
-    done = gossim_command(*COMMANDS[out.removeprefix("unfinished_")], out, "--jobs=1", cwd=Path.cwd())
+    done = gossim_command(*commands_in(Path())[out.removeprefix("unfinished_")], out, "--jobs=1", cwd=Path.cwd())
     assert done.returncode == 0, done.stderr
     return " ".join(f"{done.stdout} {done.stderr}".split())
 
@@ -44,25 +52,26 @@ def probes_in(folder):
     return pd.concat(frames).sort_values(order, ignore_index=True) if frames else pd.DataFrame()
 
 
-def test_every_stored_row_and_column_is_read():
-    finished = [run for run in runs_in(DATA) if not run.startswith("unfinished_")]
-    assert {"varied", "controls", "tuned", "unfinished"} < set(finished)
+@pytest.mark.parametrize("release", RELEASES)
+def test_every_stored_row_and_column_is_read(release):
+    finished = [run for run in runs_in(unpacked(release)) if not run.startswith("unfinished_")]
+    assert {"controls", "tuned", "unfinished"} < set(finished)
     for run in finished:
-        assert_read_completely(DATA / run)
+        assert_read_completely(unpacked(release) / run)
 
 
-@pytest.mark.sample("varied", "controls", "map")
-@pytest.mark.parametrize("out", COMMANDS)
-def test_finished_work_is_shown_without_running(out):
+@pytest.mark.sample("0.10-varied", "0.10-controls", "0.10-map", "0.11-sweep", "0.11-controls", "0.11-map")
+@pytest.mark.parametrize(("release", "out"), WORK)
+def test_finished_work_is_shown_without_running(release, out):
     before = computed(out)
     assert before
     printed = repeat(out)
     assert computed(out) == before
-    assert ("its baselines are older" in printed) == (out not in ("varied", "sweep"))
+    assert ("its baselines are older" in printed) == (release == "0.10" and out in COMPARISONS)
 
 
-@pytest.mark.sample("varied", "tuned")
-@pytest.mark.parametrize("name", COMMANDS)
+@pytest.mark.sample("0.10-varied", "0.10-tuned", "0.11-stopped", "0.11-controls")
+@pytest.mark.parametrize(("release", "name"), WORK)
 def test_unfinished_work_ends_as_it_would_have(name):
     out = f"unfinished_{name}"
     repeat(out)
@@ -71,6 +80,7 @@ def test_unfinished_work_ends_as_it_would_have(name):
     pd.testing.assert_frame_equal(probes_in(out)[[*expected]], expected)
 
 
+@pytest.mark.parametrize("release", RELEASES)
 def test_a_run_continues_from_its_checkpoint():
     progress = Stopped(NEVER)
     results = twice(gossim.run, "unfinished/scenario.yaml", "unfinished", progress=progress)
