@@ -12,11 +12,12 @@
 # make benchmark  measures the speed; BEFORE=DIR compares it with another checkout
 # make validation compares the clock with what was measured, in minutes, and writes docs/findings/validation.md
 # Each sets up .venv first, in the versions that requirements.lock names: `make run` with what running needs, the others
-# with the tools for tests and pages besides. PYTHON chooses the interpreter.
+# with the tools for tests and pages besides. PYTHON chooses the interpreter, and VENV another folder than .venv.
 PYTHON ?= python3
-BIN := .venv/bin
-RUNS := .venv/runs
-READY := .venv/installed
+VENV := .venv
+BIN := $(VENV)/bin
+RUNS := $(VENV)/runs
+READY := $(VENV)/installed
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
 
 # The interpreters for which every locked package has a wheel. networkx excludes 3.14.1. Python 2 can parse this test too.
@@ -115,8 +116,8 @@ $(RUNS): requirements.lock pyproject.toml
 	@$(PYTHON) -c '$(SUPPORTED)' 2> /dev/null || { echo "$(UNSUPPORTED)"; exit 2; }
 	@[ "$$(uname)" != Darwin ] || { [ "$$(uname -m)" = arm64 ] && [ "$$(sw_vers -productVersion | cut -d. -f1)" -ge 14 ]; } \
 		|| { echo "The locked PyTorch needs macOS 14 or newer on Apple silicon; see docs/guides/install.md"; exit 2; }
-	@echo "Installing gossim in .venv, which takes a few minutes."
-	$(PYTHON) -m venv .venv
+	@echo "Installing gossim in $(VENV), which takes a few minutes."
+	$(PYTHON) -m venv $(VENV)
 	$(PIP) --constraint requirements.lock hatchling editables
 	@$(CPU_TORCH) > /dev/null 2>&1 || true
 	$(PIP) --constraint requirements.lock --no-build-isolation --editable .

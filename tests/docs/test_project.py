@@ -106,7 +106,7 @@ def test_make_rejects_other_pythons_before_it_installs(version, is_accepted, tmp
         shutil.copy(ROOT / name, tmp_path)
     python = tmp_path / "python"
     preface = f"import platform, sys, sysconfig; sysconfig.get_config_vars(); sys.version_info = {version}"
-    python.write_text(f'#!/bin/sh\n[ "$1" = -c ] && exec {sys.executable} -c "{preface}; $2"\n')
+    python.write_text(f'#!/bin/sh\n[ "$1" = -c ] && exec "{sys.executable}" -c "{preface}; $2"\n')
     python.chmod(0o755)
     done = subprocess.run(["make", "run", "PYTHON=./python"], cwd=tmp_path, capture_output=True, text=True)
     assert done.returncode == 2

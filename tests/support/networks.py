@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import math
 import sys
 import threading
@@ -39,7 +38,7 @@ def instance_norm() -> nn.Module:
 
 def stateful_if_limited(limit: float | None) -> nn.Module:
     """Return a model that is correct only if `limit` is None. Otherwise its output depends on earlier calls."""
-    model, calls = nn.Sequential(nn.Flatten(), nn.Linear(64, 10)), itertools.count(1)
+    model, calls = nn.Sequential(nn.Flatten(), nn.Linear(64, 10)), iter(range(1, 10**9))
     if limit is not None:
         model.register_forward_hook(lambda module, inputs, logits: logits * next(calls))
     return model

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import itertools
 import random
 from collections.abc import Callable
 from typing import Any
@@ -25,7 +24,7 @@ class Own(nn.Module):
     def __init__(self, before: Callable[[Any, torch.Tensor], torch.Tensor], conv: bool = False):
         super().__init__()
         self.before, self.calls, self.kept = before, 0, [0]
-        self.counter, self.random = itertools.count(), torch.Generator().manual_seed(0)
+        self.counter, self.random = iter(range(10**9)), torch.Generator().manual_seed(0)
         self.register_buffer("mean", torch.zeros(64))
         self.inner = nn.Conv2d(1, 1, 3, padding=1) if conv else nn.Identity()
         self.linear = nn.Linear(64, 10)
