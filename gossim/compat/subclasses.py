@@ -14,6 +14,7 @@ from typing import Any
 
 from ..algorithms._base import Algorithm, is_built_in, samples_clients
 from ..errors import RunError
+from ..process.user_code import members_of
 from ..settings import Settings
 from ..sim.inspection.capabilities import is_strict
 from ..sim.inspection.code import methods_used
@@ -146,9 +147,8 @@ def _former(built_in: Any) -> type:
 
 def _overridden(cls: type) -> set[str]:
     """Return the names that the user's classes among the bases define."""
-    return {
-        name for base in cls.__mro__ if not base.__module__.startswith(("gossim.", "pydantic")) for name in vars(base)
-    }
+    bases = [base for base in cls.__mro__ if not base.__module__.startswith(("gossim.", "pydantic"))]
+    return {name for base in bases for name in members_of(base)}
 
 
 @cache

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Self
 import torch
 
 from ..errors import InputError, error_line
+from ..process.gc_control import collect_young_cycles
 from ..process.global_rng import seeded
 from ..program.expressions import Selection
 from ..rng import Purpose
@@ -110,6 +111,7 @@ class ObjectiveProblem(FormulaProblem):
         self, x: torch.Tensor, workers: Numbers, steps: Numbers, training: bool, differentiate: bool
     ) -> list[tuple[torch.Tensor, Any]]:
         """Return the loss at each row of `x`, with its gradient if `differentiate` is true."""
+        collect_young_cycles()
         results = []
         for row, worker, key in zip(x, workers, self.keys(torch.tensor(workers), torch.tensor(steps)), strict=True):
             offered = dict(zip(("worker", "workers", "seed"), self.identities[worker], strict=True), training=training)

@@ -26,6 +26,7 @@ from .models import AnyModel
 from .models._formula import Formula
 from .models.logistic import Logistic
 from .models.mlp import MLP
+from .models.objective import Objective
 from .points import AnyStart, Points
 from .scoring.metrics import (
     BINARY_LOSS,
@@ -185,6 +186,15 @@ class ProblemSettings(Frozen):
             rule = "samples with redraw, shuffle: false or reshuffle_every are read in epochs; use shuffled"
             raise broken_at(("sampling",), self.sampling, rule)
         return self.model_copy(update={"sampling": "shuffled"})
+
+    def own_code(self) -> set[str]:
+        """Return the `package.module:name` of each custom model, data set, loss and metric."""
+        names = {self.model.name, self.loss or self.step or "", *(metric.name for metric in self.measured_metrics)}
+        if self.data:
+            names.add(self.data.name)
+        if isinstance(self.model, Objective):
+            names.add(self.model.loss)
+        return {name for name in names if ":" in name}
 
     @property
     def _has_any_shapes(self) -> bool:

@@ -1,4 +1,8 @@
 """Process-wide state: signals, the garbage collector, global random generators, and the console.
 
-Each module changes its state for a limited time and then restores it, because gossim also runs inside users' programs.
+gossim also runs inside users' programs, so these modules restore such state after a call. There are exceptions:
+
+- Importing `file_audit` installs an audit hook, which Python cannot remove. It only observes.
+- `copies` keeps its objects, so that a later call can find them by name.
+- A process that gossim owns, such as the command, keeps its settings of the garbage collector, signals and streams.
 """

@@ -2,33 +2,28 @@
 
 Python cannot say which modules use one that is already imported, so all of the user's modules count, except the script.
 The audit hook is installed when gossim is imported, because a script imports its algorithm before it starts a run.
+Python cannot remove the hook, so it stays until the process ends.
 """
 
 from __future__ import annotations
 
 import hashlib
 import os
-import re
 import sys
-import sysconfig
 from contextlib import suppress
-from functools import cache, lru_cache
-from pathlib import Path
+from functools import cache
 from stat import S_ISREG
 from types import FrameType, ModuleType
 from typing import Any, NamedTuple
+
+from .user_code import GOSSIM_FOLDER, is_users_file
 
 EDITED = ", edited since its import"
 """Suffix of the digest of a file that has changed since it was imported, so that the earlier code is still running."""
 
 SCRIPTS = ("__main__", "__mp_main__")
 
-_GOSSIM = os.path.join(Path(__file__).parents[1], "")
-_DATA_READERS = os.path.join(_GOSSIM, "problems", "data", "")
-_LIBRARIES = (_GOSSIM, os.path.join(sysconfig.get_path("stdlib"), ""))
-_REAL_LIBRARIES = tuple(os.path.join(os.path.realpath(folder), "") for folder in _LIBRARIES)
-_SYSTEM = (*_LIBRARIES, "/proc/", "/sys/", "/dev/", "<")
-_INSTALLED_OR_GENERATED = re.compile(r"[/\\]((site|dist)-packages|__pycache__|torchinductor_|_remote_module_)")
+_DATA_READERS = os.path.join(GOSSIM_FOLDER, "problems", "data", "")
 
 
 class _Read(NamedTuple):
@@ -73,7 +68,7 @@ def imported_files() -> dict[str, str | None]:
     for name, module in sys.modules.copy().items():
         if _library_modules.get(name) is not module and name not in SCRIPTS and issubclass(type(module), ModuleType):
             file = object.__getattribute__(module, "__dict__").get("__file__")  # `getattr` would load a lazy module
-            if isinstance(file, str) and is_users(file):
+            if isinstance(file, str) and is_users_file(file):
                 files.append(os.path.abspath(file))
             elif file:
                 _library_modules[name] = module
@@ -98,13 +93,13 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
             _note_access(os.fsdecode(arguments[0]), sys._getframe(1), bool(arguments[2] & (os.O_WRONLY | os.O_CREAT)))
             return
         file = arguments[0].co_filename
-        if is_users(file) or file in _imported:
+        if is_users_file(file) or file in _imported:
             _imported[os.path.abspath(file)] = file_digest(file)
             _note_access(file, sys._getframe(1), writes=False)
 
 
 def _note_access(file: str, frame: FrameType, writes: bool) -> None:
-    module = _accessing_module(frame) if is_users(file) else None
+    module = _accessing_module(frame) if is_users_file(file) else None
     if module is None:
         return
     if writes:
@@ -121,9 +116,9 @@ def _accessing_module(frame: FrameType | None) -> str | None:
         name = frame.f_globals.get("__name__", "")
         if code.co_filename.startswith(_DATA_READERS):  # data may have millions of files, and are hashed by samples
             return None
-        if code.co_filename.startswith(_GOSSIM):
+        if code.co_filename.startswith(GOSSIM_FOLDER):
             return module
-        if is_users(code.co_filename):
+        if is_users_file(code.co_filename):
             module = name
         if code.co_name == "<module>" and name not in SCRIPTS and _spec_of(name):
             return module
@@ -133,13 +128,6 @@ def _accessing_module(frame: FrameType | None) -> str | None:
 
 def _spec_of(module: str) -> object:
     return getattr(sys.modules.get(module), "__spec__", None)
-
-
-@lru_cache(maxsize=2**14)
-def is_users(file: str) -> bool:
-    if file.startswith(_SYSTEM) or _INSTALLED_OR_GENERATED.search(file):
-        return False
-    return not (os.path.isabs(file) and os.path.realpath(file).startswith(_REAL_LIBRARIES))
 
 
 sys.addaudithook(_audit)

@@ -13,6 +13,9 @@ GC_THRESHOLDS = (50_000, 20, 20)
 collections of each generation that trigger one of the next.
 """
 
+MAX_YOUNG_OBJECTS = 700
+"""The allocations after which Python 3.11 collects the youngest generation, as it would in a plain training loop."""
+
 
 def reduce_gc_frequency() -> None:
     """Make this process collect garbage less often, and skip the collection at exit, when memory is freed anyway.
@@ -22,6 +25,15 @@ def reduce_gc_frequency() -> None:
     """
     gc.set_threshold(*GC_THRESHOLDS)
     atexit.register(gc.freeze)
+
+
+def collect_young_cycles() -> None:
+    """Free the reference cycles that recent calls of a user's model have left, although the collector is paused.
+
+    Call this between calls of the model. A cycle that is still in use would move to an older generation, and stay.
+    """
+    if gc.get_count()[0] > MAX_YOUNG_OBJECTS:
+        gc.collect(0)
 
 
 class _Collector:

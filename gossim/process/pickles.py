@@ -16,13 +16,11 @@ from typing import IO, Any
 import cloudpickle
 import numpy as np
 
-from .file_audit import is_users
+from .user_code import is_users_module, members_of
 
 MAPPED_BYTES = 2**24
 MAX_FILES = 16
 """The size from which a snapshot keeps an array of data in a temporary file, and the limit on these open files."""
-
-_CLASS_INTERNALS = {"__dict__", "__weakref__", "__slotnames__", "__firstlineno__", "_abc_impl"}
 
 
 class Pickler(cloudpickle.Pickler):
@@ -109,18 +107,9 @@ def describe_content(value: Any) -> tuple[str, set[str]]:
     pickler = ByContent(SimpleNamespace(write=digest.update))
     pickler.dump(value)
     for cls in pickler.classes:  # the list grows meanwhile
-        members = {key: member for key, member in vars(cls).items() if key not in _CLASS_INTERNALS}
         is_local = cls.__module__ == "__main__" or "<locals>" in cls.__qualname__
-        pickler.dump((cls.__bases__, members) if is_local else None)
+        pickler.dump((cls.__bases__, members_of(cls)) if is_local else None)
     return digest.hexdigest(), set(filter(is_users_module, pickler.modules))
-
-
-def is_users_module(name: str) -> bool:
-    module = sys.modules.get(name)
-    file = getattr(module, "__file__", None)
-    if module is not None and file is None and getattr(module, "__spec__", None) is None:
-        return "." not in name  # it was made at run time, as the module of a notebook is
-    return name == "__main__" or bool(file and is_users(file) and name.partition(".")[0] != "gossim")
 
 
 class ByContent(Pickler):

@@ -16,7 +16,6 @@ from ..files.schema_version import RULE, unsupported_version
 from ..files.trust import OWN, Trust, current_trust, trusting
 from ..formatting import format_3_digits
 from ..optimizers import OptimizerSettings
-from ..problems.models.objective import Objective
 from ..problems.scoring.metrics import Measure
 from ..process.call_cache import one_call
 from ..schema.violations import MISSING, Violation, classified_violations, shown_name
@@ -363,12 +362,7 @@ class Scenario(Compared):
                     named |= {optimizer.name, *optimizer.schedule_names}
             named |= {measure.function for measure in arm.probe.measures}
             if arm.problem:
-                named |= {arm.problem.model.name, arm.problem.data.name if arm.problem.data else ""}
-                named |= {arm.problem.model.loss} if isinstance(arm.problem.model, Objective) else set()
-                named |= {
-                    arm.problem.loss or arm.problem.step or "",
-                    *(metric.name for metric in arm.problem.measured_metrics),
-                }
+                named |= arm.problem.own_code()
         return sorted(name for name in named if ":" in name)
 
 

@@ -16,6 +16,7 @@ from ..algorithms import ALGORITHMS, Algorithm
 from ..algorithms._by_path import algorithm_class, is_path
 from ..errors import InputError, error_line
 from ..process.copies import COPIES, define_copies
+from ..process.user_code import members_of
 from .inputs.code_hashes import is_interactive
 from .scenario import Scenario
 from .user_objects import attributes_of, unstored_fields
@@ -99,6 +100,6 @@ def _is_preset(algorithm: Algorithm) -> bool:
     if built_in is None or built_in not in cls.__mro__ or cls.model_fields.keys() != built_in.model_fields.keys():
         return False
     bases = [base for base in cls.__mro__ if base not in built_in.__mro__]
-    added = {name for base in bases if not base.__module__.startswith("gossim.compat") for name in vars(base)}
+    added = {name for base in bases if not base.__module__.startswith("gossim.compat") for name in members_of(base)}
     added |= attributes_of(algorithm).keys()
-    return all(name.startswith("__") or name in ("model_config", "_abc_impl") for name in added)
+    return all(name.startswith("__") for name in added)

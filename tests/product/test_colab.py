@@ -4,8 +4,10 @@ import os
 import subprocess
 import sys
 import tomllib
+from pathlib import Path
 
 import pandas as pd
+import pydantic
 import pytest
 from packaging.requirements import Requirement
 
@@ -49,6 +51,46 @@ COMMANDS = [
 ]
 
 
+CUSTOM_ALGORITHM = """
+import gossim
+
+
+class Mine(gossim.Algorithm):
+    period: int = 20
+
+    def worker(self, w):
+        while True:
+            yield from w.local_steps(self.period)
+            w.x = yield from w.all_mean(w.x)
+
+
+scenario = {
+    "workers": 3,
+    "until": {"steps": 40},
+    "dtype": "float64",
+    "problem": {"model": {"name": "quadratic", "dim": 4}},
+    "optimizer": {"learning_rate": 0.05, "progress": "run", "schedule": {"name": "warmup", "over_steps": 20}},
+    "compute": {"time_s": 0.1, "stragglers": [{"workers": [-1], "factor": 5}]},
+    "network": {"latency_s": 0.001, "bandwidth_bytes_per_s": None},
+    "arms": [Mine, {"name": "local_sgd", "period": 20}],
+}
+print(*gossim.run(scenario, "out", executor="numpy", figures=False).summary()["train_loss"])
+"""
+
+
+def test_a_custom_algorithm_has_the_right_loss_and_is_reused_in_the_layout_of_colab(tmp_path):
+    packages = tmp_path / "dist-packages"
+    packages.symlink_to(Path(pydantic.__file__).parents[1])
+    environment = {**ENVIRONMENT, "PYTHONPATH": os.pathsep.join(map(str, [ROOT, packages]))}
+    (tmp_path / "train.py").write_text(CUSTOM_ALGORITHM)
+    for _ in range(2):
+        done = ran([sys.executable, "train.py"], tmp_path, environment)
+        assert done.returncode == 0, done.stderr
+        custom, built_in = map(float, done.stdout.split())
+        assert custom == pytest.approx(built_in, rel=1e-9)
+    assert not (tmp_path / "out" / "earlier").exists()
+
+
 def test_the_requirements_allow_the_versions_of_colab():
     project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
     allowed = {each.name: each.specifier for each in map(Requirement, project["dependencies"])}
@@ -59,7 +101,7 @@ def test_the_requirements_allow_the_versions_of_colab():
 @pytest.mark.slow
 def test_commands_give_the_same_tables_with_the_packages_of_colab(tmp_path):
     """Downloads Colab's versions of all packages but torch, which takes gigabytes."""
-    packages, colab, locked = (tmp_path / name for name in ("packages", "colab", "locked"))
+    packages, colab, locked = (tmp_path / name for name in ("dist-packages", "colab", "locked"))
     pins = [f"{name}=={version}" for name, version in COLAB.items() if name != "torch"]
     install = [sys.executable, "-m", "uv", "pip", "install", "--quiet", "--python", sys.executable]
     subprocess.run([*install, "--target", packages, *pins], check=True)

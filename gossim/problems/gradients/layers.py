@@ -14,6 +14,7 @@ from torch.nn.utils.weight_norm import WeightNorm
 
 from ...errors import InputError
 from ...process.call_cache import warn_once
+from ...process.user_code import members_of
 from .norms import KINDS, can_be_frozen, freeze, is_frozen
 
 HOOKS = ("_forward_hooks", "_forward_pre_hooks", "_backward_hooks", "_backward_pre_hooks")
@@ -66,7 +67,7 @@ def runs_no_custom_code(network: nn.Module) -> bool:
     """
 
     def is_plain(kind: type) -> bool:
-        added = (value for name, value in vars(kind).items() if name != "__init__")
+        added = (value for name, value in members_of(kind).items() if name != "__init__")
         is_custom = not kind.__module__.startswith(("torch.nn.modules.", f"{__package__}."))
         return not (is_custom and any(callable(value) or isinstance(value, property) for value in added))
 

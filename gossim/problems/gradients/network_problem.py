@@ -13,6 +13,7 @@ import torch
 from torch import nn
 
 from ...errors import InputError
+from ...process.gc_control import collect_young_cycles
 from ...rng import Purpose, key
 from ..counter_random import mix
 from ..models import ModelSpec
@@ -209,6 +210,7 @@ class NetworkProblem(Problem):
             count = max(1, min(PENDING_CHUNKS, PENDING_OUTPUTS // (self.chunk * self.objective.convention.outputs)))
             count = min(count, max(1, PENDING_READS * self.samples.read_limit // self.chunk))
             while group := [(parts, *chunk, statistics) for chunk in islice(remaining, count)]:
+                self.free_cycles()
                 if isinstance(self.loss, Step):  # it may use the global generator
                     with one_thread():
                         predicted = self.unbatched.in_turn(Copy.predict, group)
@@ -251,7 +253,13 @@ class NetworkProblem(Problem):
 
     def at(self, parameters: dict[str, torch.Tensor]) -> Model:
         """Return a function that calls the model with these parameters."""
+        self.free_cycles()
         return ModelAt(self.network, parameters)
+
+    def free_cycles(self) -> None:
+        """Free the tensors that earlier calls of the user's code have left in reference cycles."""
+        if not self.known:
+            collect_young_cycles()
 
     def protected(self, x: torch.Tensor) -> torch.Tensor:
         """Return `x`, or a copy if custom code is involved, which may modify its parameters or inputs in place."""

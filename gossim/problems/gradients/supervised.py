@@ -372,6 +372,7 @@ class SupervisedProblem(SampledProblem):
         model draws from PyTorch's global generator. A convolutional model with a single worker uses all threads.
         """
         assert self.unbatched is not None
+        self.free_cycles()
         if is_gpu(self.device) or (self.workers == 1 and self.convolutions):
             self.unbatched.in_turn(Copy.gradient, jobs)
         elif self.from_torch:

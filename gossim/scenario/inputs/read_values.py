@@ -22,8 +22,8 @@ from typing import Any
 from uuid import uuid4
 
 from ...process.copies import UNKNOWN
-from ...process.file_audit import is_users
-from ...process.pickles import ByContent, is_users_module
+from ...process.pickles import ByContent
+from ...process.user_code import is_users_file, is_users_module, members_of
 
 _COMPUTED_NAMES = {"getattr", "vars", "__dict__", "attrgetter"}
 _DISPLAYS = ("rich.", "tqdm.", "torch.utils.tensorboard.", "tensorboardX.")  # their objects only show values
@@ -32,7 +32,7 @@ _LOCKS = (type(threading.Lock()), type(threading.RLock()))
 _CSV_WRITER = type(csv.writer(io.StringIO()))
 _CACHED = type(cache(len))
 _CLASS_DATA = {"__private_attributes__", "__declaration__"}  # the only special attributes that affect results
-_BOOKKEEPING = {"_abc_impl", "model_config", "model_fields", "model_computed_fields", "_value2member_map_"}
+_ENUM_CACHE = "_value2member_map_"  # it grows when flags are combined
 
 
 def value_digests(label: str, value: object) -> dict[str, str]:
@@ -131,7 +131,7 @@ class _ByValue(ByContent):
                 value.co_varnames,
             ]
         if isinstance(value, ModuleType):
-            if is_users_module(value.__name__) or any(map(is_users, vars(value).get("__path__", ()))):
+            if is_users_module(value.__name__) or any(map(is_users_file, vars(value).get("__path__", ()))):
                 self.search.add_namespace(value.__name__, value)
             return [value.__name__]
         if isinstance(value, type) and is_users_module(value.__module__):
@@ -177,9 +177,9 @@ class _ByValue(ByContent):
                     self.search.add_namespace(module, sys.modules[module])
 
     def _add_members(self, cls: type) -> None:
-        for name, member in list(vars(cls).items()):
+        for name, member in members_of(cls).items():
             is_special = name.startswith("__") and not isinstance(member, FunctionType | classmethod | staticmethod)
-            if name in _CLASS_DATA or not (is_special or name in _BOOKKEEPING):
+            if name in _CLASS_DATA or not (is_special or name == _ENUM_CACHE):
                 self.search.add(f"{cls.__name__}.{name}", member)
         for name, field in vars(cls).get("__pydantic_fields__", {}).items():
             self.search.add(f"{cls.__name__}.{name}", field.default_factory or field.default)

@@ -1,7 +1,7 @@
 """Find out what an algorithm's code may use, without running it.
 
-This only chooses a faster path or words a message. The search reads bytecode, so it also works for code that was typed
-at a prompt. In doubt, it reports a use.
+The search reads bytecode, so it also works for code that was typed at a prompt. In doubt, it reports a use. The
+docstring of this package says which results depend on it.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from types import CodeType, FunctionType, ModuleType
 from typing import NamedTuple
 
 from ...process.call_cache import cached_for_class
+from ...process.user_code import is_users_module, members_of
 
 ACCESSES = ("LOAD_ATTR", "LOAD_METHOD", "STORE_ATTR")
 
@@ -187,11 +188,11 @@ def _referenced(function: FunctionType, algorithm: type, packages: set[str]) -> 
         value = getattr(value, "__wrapped__", value) if hasattr(type(value), "cache_info") else value
         if not isinstance(value, type | FunctionType):
             continue
-        if not (value.__module__ == function.__module__ or is_users(value, packages)):
+        if not (value.__module__ == function.__module__ or is_searched(value, packages)):
             continue
         if isinstance(value, type) and value not in algorithm.__mro__:
-            methods = (each for member in vars(value).values() for each in functions_of(member))
-            yield from (each for each in methods if each.__module__ == value.__module__ or is_users(each, packages))
+            methods = (each for member in members_of(value).values() for each in functions_of(member))
+            yield from (each for each in methods if each.__module__ == value.__module__ or is_searched(each, packages))
         elif isinstance(value, FunctionType):
             yield from functions_of(value)
 
@@ -203,11 +204,9 @@ def has_filled_cells(function: FunctionType) -> bool:
         return False
 
 
-def is_users(value: type | FunctionType, packages: set[str]) -> bool:
-    """Return whether a definition is in the algorithm's own package, or in a file that no package manager installed."""
-    module = inspect.getmodule(value)
-    package = str(value.__module__ or "").partition(".")[0]
-    if package in packages:
-        return True
-    is_installed = "site-packages" in (getattr(module, "__file__", None) or "") or package in sys.stdlib_module_names
-    return not is_installed and package != "gossim"
+def is_searched(value: type | FunctionType, packages: set[str]) -> bool:
+    """Return whether the search enters a definition: the user's code, and the algorithm's package even if installed."""
+    module = str(value.__module__ or "")
+    package = module.partition(".")[0]
+    is_imported = package in sys.modules  # code that `exec` or `runpy` has run may belong to no module
+    return package in packages or is_users_module(module) or not is_imported

@@ -22,6 +22,7 @@ from typing import Any
 from pydantic import BaseModel
 
 from ...process.call_cache import cache_for_class, call_cache
+from ...process.user_code import members_of
 from .code import (
     ACCESSES,
     code_objects,
@@ -30,7 +31,7 @@ from .code import (
     functions_used,
     has_filled_cells,
     instructions_of,
-    is_users,
+    is_searched,
     loaded_name,
     own_packages,
 )
@@ -47,8 +48,6 @@ IMPURE_PREFIXES = ("rand", "save", "load")
 
 NAMESPACES = {"__dict__", "__globals__", "__setattr__", "__delattr__"}  # they bypass ordinary assignments
 DYNAMIC_LOOKUPS = {"getattr", "attrgetter", "methodcaller", "__getattribute__"}
-CLASS_HOOKS = {"__init_subclass__", "__annotate__", "__annotate_func__"}  # called when a class is defined
-PYDANTIC_MEMBERS = {"model_config", "model_fields", "model_computed_fields", "_abc_impl"}
 
 
 @dataclasses.dataclass
@@ -155,7 +154,7 @@ def _contents(held: list[object], packages: set[str]) -> dict[int, object]:
             waiting.extend(value)
         if isinstance(value, dict):
             waiting.extend(value.values())
-        if is_users(type(value), packages) and not isinstance(value, type | enum.Enum):
+        if is_searched(type(value), packages) and not isinstance(value, type | enum.Enum):
             waiting.extend(_held_by(value))
     return contents
 
@@ -199,7 +198,7 @@ def _reach(algorithm: type, own: list[object]) -> tuple[list[FunctionType], list
             return functions, references, names
         values |= new
         for value in new.values():
-            if isinstance(value, FunctionType) and is_users(value, packages):
+            if isinstance(value, FunctionType) and is_searched(value, packages):
                 functions += [each for each in functions_of(value) if each not in functions]
 
 
@@ -213,19 +212,19 @@ def _names(function: FunctionType) -> Iterator[str]:
 
 def _parts(value: Any, names: set[str], packages: set[str]) -> Iterator[object]:
     """Yield the objects that code with these attribute names can get from a value."""
-    if is_users(type(value), packages):
+    if is_searched(type(value), packages):
         yield type(value)
         if not isinstance(value, type):
             yield from _held_by(value)
 
-    if isinstance(value, type) and is_users(value, packages):
+    if isinstance(value, type) and is_searched(value, packages):
         yield from value.__bases__  # a library's class may call methods that the code does not name
         yield from _members(value, names, packages)
         for field in dataclasses.fields(value) if dataclasses.is_dataclass(value) else ():
             yield from (each for each in (field.default, field.default_factory) if each is not dataclasses.MISSING)
         if "__subclasses__" in names:
             yield from type.__subclasses__(value)
-    elif isinstance(value, FunctionType) and is_users(value, packages):
+    elif isinstance(value, FunctionType) and is_searched(value, packages):
         yield from vars(value).values()
     elif isinstance(value, tuple | frozenset):
         yield from value
@@ -242,14 +241,15 @@ def _parts(value: Any, names: set[str], packages: set[str]) -> Iterator[object]:
 
 def _members(owner: type, names: set[str], packages: set[str]) -> Iterator[object]:
     """Yield the members of a class that are named, that Python calls implicitly, or whose name may be computed."""
-    for name, member in vars(owner).items():
+    for name, member in members_of(owner).items():
         if name in names:
             yield member
         elif name.startswith("__"):
             function = member.__func__ if isinstance(member, classmethod | staticmethod) else member
-            if isinstance(function, FunctionType) and is_users(function, packages) and name not in CLASS_HOOKS:
+            may_run = name != "__init_subclass__"  # it runs only when a class is defined
+            if may_run and isinstance(function, FunctionType) and is_searched(function, packages):
                 yield function
-        elif names & DYNAMIC_LOOKUPS and name not in PYDANTIC_MEMBERS:
+        elif names & DYNAMIC_LOOKUPS:
             yield member
 
 
@@ -304,7 +304,7 @@ def _is_pure(value: object, packages: set[str]) -> bool:
     is_our_cache = hasattr(type(value), "cache_info") and _module_of(value).startswith("gossim.")
     if is_our_cache or type(value).__name__ == "_ArrayFunctionDispatcher":  # as `np.mean` is
         value = getattr(value, "__wrapped__", value)
-    if isinstance(value, type | FunctionType) and is_users(value, packages):
+    if isinstance(value, type | FunctionType) and is_searched(value, packages):
         return True
     if not isinstance(value, type | FunctionType | BuiltinFunctionType) and type(value).__name__ != "ufunc":
         return False
