@@ -27,8 +27,8 @@ from ..sim.state.protocols import Process
 from ..sim.state.recipe import Recipe
 from ..sim.vectors.values import Value
 from ._compression import LowRank
+from ._preview import averages_by_clock, preview
 from ._preview import is_built_in as is_built_in
-from ._preview import preview
 from ._rules import (
     GOSSIP_METHODS,
     Objection,
@@ -156,6 +156,10 @@ class Algorithm(Frozen):
     def _expected_methods(self, settings: Settings) -> set[str]:
         """Return the methods that a preview calls."""
         return preview(self, settings).methods
+
+    def _averages_by_clock(self, settings: Settings) -> bool:
+        """Return whether the time decides when the workers average, instead of their numbers of steps."""
+        return averages_by_clock(self, settings)
 
     def _objections(self, settings: Settings) -> list[Objection]:
         """Return what the rules of its methods have against these settings, before the run."""

@@ -2,7 +2,7 @@
 
 A preview has real workers on a cluster without faults, and no data. It is short, so it may miss a late call. The run
 checks every call again. Only under `optimizer.progress: run` does a result depend on the preview, which tells whether
-the first steps belong to a round.
+the first steps belong to a round, and whether rounds follow the clock.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from ..sim.core.summary import Observed
 from ..sim.inspection.code import methods_used
 from ..sim.inspection.effects import effects_of
 from ..sim.inspection.watch import SharedStateError, SharedStateWatch
-from ..sim.state.context import Call
+from ..sim.state.context import ROUND_METHODS, Call
 from ..sim.world import World
 
 REDUCED_WORKERS = 256
@@ -32,6 +32,9 @@ EVENTS_PER_WORKER = 32
 
 EPOCH_STEPS = 12
 """The steps of a period that is given in epochs, which only the data could tell."""
+
+EXTREME_STEPS_S = (0.001, 100.0)
+"""Two step times. An algorithm that counts its steps takes equally many with both before it first averages."""
 
 MESSAGE_BYTES = 2**20
 MAX_CACHED = 1024
@@ -59,7 +62,7 @@ def is_built_in(cls: type) -> bool:
     return package == __package__ and not module.startswith("_")
 
 
-def preview(algorithm: Any, settings: Settings | None = None) -> Preview:
+def preview(algorithm: Any, settings: Settings | None = None, step_s: float = 1.0) -> Preview:
     """Return what an algorithm does at the start of a run.
 
     A built-in algorithm makes the same calls on every graph, so it needs no `settings`. Custom code sees the true
@@ -68,12 +71,23 @@ def preview(algorithm: Any, settings: Settings | None = None) -> Preview:
     """
     kind: type = type(algorithm)
     if is_built_in(kind):
-        return _cached(algorithm, _plain_cluster(min(settings.workers, REDUCED_WORKERS) if settings else 4))
+        return _cached(algorithm, _plain_cluster(min(settings.workers, REDUCED_WORKERS) if settings else 4, step_s))
     effects = effects_of(algorithm)
     if settings is None or settings.workers > MAX_WORKERS or not effects.allows_preview or effects.assigned():
         return Preview((), Observed())
-    cluster = _plain_cluster(settings.workers).model_copy(update={"problem": None, "topology": settings.topology})
+    cluster = _plain_cluster(settings.workers, step_s)
+    cluster = cluster.model_copy(update={"problem": None, "topology": settings.topology})
     return _start(algorithm, cluster, settings) if "settings" in methods_used(kind) else _cached(algorithm, cluster)
+
+
+def averages_by_clock(algorithm: Any, settings: Settings) -> bool:
+    """Return whether the number of steps before the first average depends on how long a step takes."""
+    averaging = ROUND_METHODS - {"group"}
+    counts = set()
+    for step_s in EXTREME_STEPS_S:
+        calls = preview(algorithm, settings, step_s).calls
+        counts.add(next((call.steps for call in calls if call.method in averaging), None))
+    return len(counts) > 1
 
 
 def passes_on(algorithm: Any, field: str) -> bool:
@@ -86,13 +100,13 @@ def passes_on(algorithm: Any, field: str) -> bool:
 
 
 @cache
-def _plain_cluster(workers: int) -> Settings:
+def _plain_cluster(workers: int, step_s: float = 1.0) -> Settings:
     sections = {
         "workers": workers,
         "until": {"time_s": 1e6},
         "problem": {"model": {"name": "quadratic", "dim": 1024}},
         "optimizer": {"learning_rate": 0.0},
-        "compute": {"time_s": 1.0},
+        "compute": {"time_s": step_s},
         "network": {"latency_s": 0.001, "bandwidth_bytes_per_s": 1e9, "sharing": "none"},
         "topology": {"name": "ring", "mixing": "lazy"},
         "probe": {"every_s": 1e6},
@@ -102,7 +116,7 @@ def _plain_cluster(workers: int) -> Settings:
 
 def _cached(algorithm: Any, cluster: Settings) -> Preview:
     references = effects_of(type(algorithm)).references  # a notebook may have redefined a function that it calls
-    key = tuple(map(id, references)), repr(algorithm), cluster.workers, repr(cluster.topology)
+    key = tuple(map(id, references)), repr(algorithm), cluster.workers, repr(cluster.topology), cluster.compute.time_s
     if key not in _previews:
         if len(_previews) >= MAX_CACHED:
             _previews.clear()

@@ -31,7 +31,9 @@ class TimedLocalSGD(Algorithm):
     no time, this is `local_sgd` with the period τ. With one worker, this is plain SGD.
     Cost: one collective every T seconds.
     Evidence: own design. It is tested against `local_sgd`, and against a plain loop with random step times.
-    Source: none. It is a baseline that gossim adds to comparisons.
+    Source: RETURNN also averages the parameters at a fixed time interval, so that unequal batches do not hold up the
+    fast workers (`horovod_param_sync_time_diff`, github.com/rwth-i6/returnn/issues/318). So does Bagua's
+    `async_model_average.py` (`sync_interval_ms`), but in a background thread, while the workers keep taking steps.
 
     Attributes:
         period_s: The simulated time T between two averages, in seconds.

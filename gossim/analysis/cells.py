@@ -177,13 +177,14 @@ def outcomes(results: RunData, view: View) -> tuple[dict[str, Outcome], bool | N
     has_order = view.is_to_target(scenario) or (metric in scenario.measured and scenario.measured[metric].better)
     is_complete = all(len(each) == scenario.repeats for each in values.values())
     has_verdicts = len(rows) > 1 and is_complete and scenario.repeats >= fewest_seeds(pairs)
-    best = by_median(signed)[0]
+    untrained = comparison.untrained if view.is_to_target(scenario) else {}  # they have only touched the target
+    best = min(by_median(signed), key=lambda arm: arm in untrained)
     has_winner = has_verdicts and median(signed[best]) < math.inf
     are_comparable = not scenario.unlike(metric) and (view.is_to_target(scenario) or not results.has_stopped_tasks)
     is_ranked = bool(has_order and has_winner and are_comparable)
     found = {}
     for arm, each in values.items():
-        is_best = is_ranked and (arm == best or not is_worse(arm, best))
+        is_best = is_ranked and arm not in untrained and (arm == best or not is_worse(arm, best))
         found[arm] = Outcome(each, scenario.repeats - len(each), is_best)
     if not view.is_to_target(scenario) or view.x not in ("time", "bytes"):
         return found, False

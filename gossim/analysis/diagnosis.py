@@ -250,20 +250,25 @@ def _is_growing(distances: np.ndarray, early_peak: float, elapsed: np.ndarray) -
 
 
 def _unfair_shares(results: RunData) -> Iterator[Finding]:
-    """Report slow workers whose own data count much less than is fair. This is measured in one seed."""
+    """Report workers whose own data count much less than is fair. This is measured in one seed."""
     for arm, (seed, shares) in stored_shares(results).items():
         if not shares.neglected:
             continue
         share, fair = map(format_percent, shares.total(shares.neglected))
         is_one = len(shares.neglected) == 1
-        workers = format_workers(shares.neglected, "slow")
-        verb, whose = ("is", "its") if is_one else ("are", "their")
+        whose = "its" if is_one else "their"
+        label = f"{'worker has' if is_one else 'workers have'} a share of {share}"
+        if set(shares.neglected) <= set(shares.slow):
+            cause = f"{format_workers(shares.neglected, 'slow')} {'is' if is_one else 'are'} slow"
+            label = f"slow {label}"
+        else:
+            cause = f"{format_workers(shares.neglected)} {'takes' if is_one else 'take'} few steps"
+            label = f"{len(shares.neglected):,} {label}"
         text = (
-            f"{workers} {verb} slow, and training neglects {whose} data. {whose.capitalize()} gradients count for "
+            f"{cause}, and training neglects {whose} data. {whose.capitalize()} gradients count for "
             f"{share} in the final model, whereas a fair share would be {fair}. These numbers are for seed {seed}, "
             "with plain SGD as the optimizer"
         )
-        label = f"slow {'worker has' if is_one else 'workers have'} a share of {share}"
         yield Finding(arm, "unfair_share", (seed,), label, text)
 
 

@@ -1,14 +1,21 @@
-"""Find the workers that were slow in one task, from the time that they spent computing."""
+"""Find the workers that were slow in one task, from the time that they spent computing.
+
+The screen, the figures, the animation and the shares all use this definition.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 
 import numpy as np
+import pandas as pd
 
-from ...cluster.compute.compute_time import RecordingExhausted
-from ...scenario.arm import Arm
+from ..cluster.compute.compute_time import RecordingExhausted
+from ..errors import InputError
+from ..scenario.arm import Arm
+from ..tables.run_data import RunData
+from .samples import rows_at
 
 SLOW_FACTOR = 1.5
 """A worker is slow if its steps take at least this many times as long as those of a fast worker."""
@@ -23,6 +30,24 @@ SAMPLED_STEPS = 200
 
 DRAWN_FACTOR = 1.1
 """The step times of a slow worker must also be this much longer. Dropped gradients alone do not make it slow."""
+
+
+def slow_by_seed(results: RunData, name: str, seeds: Collection[int]) -> dict[int, list[int]]:
+    """Return the slow workers of an arm in each of these seeds, judged at the last probe."""
+    probes = pd.concat(results.pieces("probes", ["arm", "seed", "time_s"]))
+    ends = probes[(probes["arm"] == name) & probes["seed"].isin(seeds)].drop_duplicates("seed", keep="last")
+    arm = results.scenario.arms[name]
+    slow: dict[int, list[int]] = {seed: [] for seed in seeds}
+    for seed, rows in rows_at(results, "workers", name, ends, ["steps", "busy_s"]).groupby("seed"):
+        steps = rows["steps"].tolist()
+        slow[seed] = slow_workers(arm, int(seed), steps, rows["busy_s"].tolist(), rows["time_s"].max())
+    return slow
+
+
+def slow_in_first_seed(results: RunData, name: str) -> list[int]:
+    """Return the slow workers of an arm in the seed that the figures show."""
+    seed = results.scenario.seed
+    return slow_by_seed(results, name, [seed])[seed]
 
 
 def slow_workers(arm: Arm, seed: int, steps: Sequence[int], busy_s: Sequence[float], end_s: float) -> list[int]:
@@ -52,12 +77,19 @@ def slow_workers(arm: Arm, seed: int, steps: Sequence[int], busy_s: Sequence[flo
         if not candidates:
             continue
 
-        fast_s = _step_times(arm, seed, fastest, end_s) / work[fastest]
+        try:
+            fast_s = _step_times(arm, seed, fastest, end_s) / work[fastest]
+        except InputError:  # the step times are in a file that a reader of the run may not open
+            slow.update(candidates)
+            continue
+
         relative_error = fast_s.std() / fast_s.mean() * np.sqrt(1 / counts + 1 / counts[fastest])
         is_significant = unit_s > np.exp(STANDARD_ERRORS * relative_error) * unit_s[fastest]
         for worker in candidates:
+            if not is_significant[worker]:
+                continue
             own_s = _step_times(arm, seed, worker, end_s) / work[worker]
-            if is_significant[worker] and own_s.mean() > DRAWN_FACTOR * fast_s.mean():
+            if own_s.mean() > DRAWN_FACTOR * fast_s.mean():
                 slow.add(worker)
     return sorted(slow)
 

@@ -10,9 +10,10 @@ import pandas as pd
 from ..scenario.edits import VariedArm
 from ..scenario.sweep import Point, Sweep
 from ..tables.run_data import RunData
-from ..tables.sweep_data import SweepData
+from ..tables.sweep_data import Conduct, SweepData
 from .comparison import finished_tasks
 from .summary import per_seed_with_notes
+from .verdicts.paired import conduct_of
 
 
 def as_sweep(results: RunData) -> SweepData | None:
@@ -38,12 +39,20 @@ def as_sweep(results: RunData) -> SweepData | None:
     sweep = Sweep(tuple(values), tuple(points), {})
 
     tasks = finished_tasks(results, per_seed_with_notes(results)[0])
+    conduct = conduct_of(results)
+    by_point = {point.name: _renamed(conduct, names) for point, names in zip(points, names_by_point, strict=True)}
     parts = []
     for names, *cells in zip(names_by_point, *map(sweep.cells, sweep.keys), strict=True):
         rows = tasks[tasks["arm"].isin(list(names))]
         at = dict(zip(sweep.keys, cells, strict=True))
         parts += [at | row | {"arm": names[row["arm"]]} for row in rows.to_dict("records")]
-    return SweepData(sweep, pd.DataFrame(parts, columns=[*sweep.keys, *tasks.columns]), {})
+    return SweepData(sweep, pd.DataFrame(parts, columns=[*sweep.keys, *tasks.columns]), {}, by_point)
+
+
+def _renamed(conduct: Conduct, names: Mapping[str, str]) -> Conduct:
+    """Return the conduct of some variants, under the names of their original arms."""
+    untrained = {names[name]: label for name, label in conduct.untrained.items() if name in names}
+    return Conduct(untrained, [names[name] for name in conduct.stepping_with_means if name in names])
 
 
 def typical_arms(results: RunData) -> list[str]:

@@ -12,6 +12,7 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
 
+from ..analysis.slow_workers import slow_in_first_seed
 from ..tables.run_data import RunData
 from .drawing.layout import entries_of, finish_figure
 from .drawing.panels import bottom_panels, panels
@@ -55,14 +56,15 @@ def draw_weights_of_arm(results: RunData, arm: str, axes: Axes) -> None:
     """Draw the bands of one arm, and the line of Σα."""
     probes = of_first_seed(results, "probes", arm)
     held = _worker_weights(results, arm, probes["time_s"])
+    slow = _slow_bands(results, arm)
     rest = probes[list(NOT_HELD)].to_numpy().T
     # Bands that are always zero are omitted from the legend.
     names = [name if band.any() else HIDDEN + name for (name, _), band in zip(NOT_HELD.values(), rest, strict=True)]
     axes.stackplot(
         held.index,
         [*held.to_numpy().T, *rest],
-        colors=[*_band_colours(results, arm, list(held.columns)), *(colour for _, colour in NOT_HELD.values())],
-        labels=[*(_band_name(results, arm, column) for column in held.columns), *names],
+        colors=[*_band_colours(list(held.columns), slow), *(colour for _, colour in NOT_HELD.values())],
+        labels=[*(_band_name(column, slow) for column in held.columns), *names],
         linewidth=points(0.4),
         edgecolor="white",
         step="post",
@@ -79,7 +81,7 @@ def weight_entries(results: RunData, arms: list[str]) -> dict[str, Any]:
     for arm in arms:
         is_by_worker = results.scenario.arms[arm].workers <= SHOWN_WORKERS
         entries["a worker" if is_by_worker else "all workers"] = Patch(color=colormaps["Blues"](0.5))
-        if is_by_worker and _stragglers(results, arm):
+        if _slow_bands(results, arm):
             entries["a slow worker"] = Patch(color=colormaps["Reds"](SLOW_SHADES[0]))
     for column, (name, colour) in NOT_HELD.items():
         if any(of_first_seed(results, "probes", arm)[column].any() for arm in arms):
@@ -99,23 +101,20 @@ def _worker_weights(results: RunData, arm: str, times: pd.Series) -> pd.DataFram
     return summed.groupby(level="time_s").sum().to_frame("all workers")
 
 
-def _stragglers(results: RunData, arm: str) -> set[int]:
-    """Return the workers that the scenario slows down by a constant factor in every seed."""
-    settings = results.scenario.arms[arm]
-    rules = [rule for rule in settings.compute.stragglers if (rule.constant_factor or 1) > 1]
-    return {worker for rule in rules for worker in rule.in_every_seed(settings.workers)}
+def _slow_bands(results: RunData, arm: str) -> list[int]:
+    """Return the slow workers, if each worker has its own band."""
+    return slow_in_first_seed(results, arm) if results.scenario.arms[arm].workers <= SHOWN_WORKERS else []
 
 
-def _band_colours(results: RunData, arm: str, columns: list[int | str]) -> list[tuple[float, float, float]]:
-    """Return shades of blue for normal workers and shades of red for stragglers."""
-    slow = [column for column in columns if column in _stragglers(results, arm)]
+def _band_colours(columns: list[int | str], slow: list[int]) -> list[tuple[float, float, float]]:
+    """Return shades of blue for normal workers and shades of red for slow ones."""
     colours = {column: colormaps["Blues"]((n + 2) / (len(columns) + 3)) for n, column in enumerate(columns)}
     for column, shade in zip(slow, np.linspace(*SLOW_SHADES, len(slow)), strict=True):
         colours[column] = colormaps["Reds"](shade)
     return [colours[column][:3] for column in columns]
 
 
-def _band_name(results: RunData, arm: str, column: int | str) -> str:
+def _band_name(column: int | str, slow: list[int]) -> str:
     if isinstance(column, str):
         return column
-    return f"worker {column} (slow)" if column in _stragglers(results, arm) else f"worker {column}"
+    return f"worker {column} (slow)" if column in slow else f"worker {column}"

@@ -13,7 +13,8 @@ from matplotlib.figure import Figure
 
 from ..analysis.scored_model import scored_model
 from ..analysis.varied import typical_arms
-from ..analysis.verdicts.baselines import synchronous_baseline
+from ..analysis.verdicts.order import ArmOrder
+from ..analysis.verdicts.paired import RunComparison
 from ..formatting import listed
 from ..tables.run_data import RunData
 from .alpha import draw_weights_of_arm, weight_entries, weighted_arms
@@ -65,11 +66,12 @@ class _Section(NamedTuple):
 def overview(results: RunData) -> Figure | None:
     """Draw the timeline, the loss, the consensus distance and the mixing weights in one figure.
 
-    The first arm and the synchronous baseline take precedence if there is no room for all arms. Of varied values,
+    The first arm and its baseline take precedence if there is no room for all arms. Of varied values,
     one is chosen at which something happens.
     """
     first, *others = typical_arms(results)
-    arms = list(dict.fromkeys([first, synchronous_baseline(results, first) or first, *others, *results.scenario.arms]))
+    baseline = ArmOrder(RunComparison(results)).baselines.of(first)
+    arms = list(dict.fromkeys([first, baseline or first, *others, *results.scenario.arms]))
     uniform = uniform_figures(results)
     candidates = [
         None if "timeline" in uniform else _timelines(results, arms),

@@ -98,7 +98,7 @@ def _custom_figures(results: SweepData) -> dict[str, str]:
 
 def _draw_figure(results: SweepData, measure: str) -> Figure:
     key, other = _keys(results)
-    table = results.table.assign(is_bound=_upper_bounds(results) if measure in TIMES else False)
+    table = _with_judged_times(results) if measure in TIMES else results.table.copy()
 
     # Values that are not numbers stand side by side, in their order, and no line connects them.
     categories = {} if axis_key(results) else _categories(results, key)
@@ -142,13 +142,18 @@ def _spread_out(rows: pd.DataFrame, key: str) -> pd.DataFrame:
     return rows.assign(**{key: rows[key] + 0.5 * (places - (len(arms) - 1) / 2) / len(arms)})
 
 
-def _upper_bounds(results: SweepData) -> pd.Series:
-    """Return for each row whether its arm met the target within so few probes that its time is only a bound."""
-    is_bound = pd.Series(False, results.table.index)
-    for _, scenario, rows in rows_by_point(results.sweep, results.table):
-        for _, tasks in rows.groupby("arm"):
-            is_bound[tasks.index] = coarse_probes(scenario, tasks) is not None
-    return is_bound
+def _with_judged_times(results: SweepData) -> pd.DataFrame:
+    """Return the table with the column `is_bound`, which marks arms that met the target within too few probes.
+
+    An arm that learned nothing or collapsed gets a status of its own, so that its time is not drawn.
+    """
+    table = results.table.assign(is_bound=False)
+    for point in rows_by_point(results, results.table):
+        for arm, tasks in point.rows.groupby("arm"):
+            table.loc[tasks.index, "is_bound"] = coarse_probes(point.scenario, tasks) is not None
+            if arm in point.conduct.untrained:
+                table.loc[tasks.index, "status"] = "learned nothing or collapsed"
+    return table
 
 
 def _draw_panel(results: SweepData, rows: pd.DataFrame, axes: Axes, measure: str, key: str, is_apart: bool) -> None:

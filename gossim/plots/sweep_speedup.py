@@ -12,7 +12,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from ..analysis.summary import TIME_TO_TARGET
-from ..analysis.verdicts.sweeps import about_final_average, median_speedups, sweep_baselines
+from ..analysis.verdicts.sweeps import SPEEDUPS, about_final_average, median_speedups
 from ..scenario.key_labels import key_label
 from ..tables.sweep_data import SweepData
 from .drawing.axes import log_scale
@@ -79,16 +79,18 @@ def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | No
     without a speedup or a bound. Returns None if that is true of all points.
     """
     ratios = median_speedups(results)
-    baselines = sweep_baselines(results)
-    others = list(baselines)
-    if ratios.empty:
+    compared = ratios[ratios["arm"] != ratios["baseline"]].dropna(subset="baseline")
+    others = [arm for arm in results.scenario.arms if arm in set(compared["arm"])]
+    if _with_numbers(ratios).empty:
         return None
     arms = [arm for index, arm in enumerate(others) if index in spread(len(others))]
     lines = shown_values(results, other) if other else {None: ""}
     figure, grid = panel_rows(len(arms))
     for axes, arm in zip(grid, arms, strict=True):
-        _draw_panel(results.table, ratios[ratios["arm"] == arm], axes, key, other, lines)
-        axes.set(title=as_text(f"{arm} against {baselines[arm]}"), xlabel="", ylabel="")
+        _draw_panel(ratios[ratios["arm"] == arm], axes, key, other, lines)
+        baselines = compared.loc[compared["arm"] == arm, "baseline"].unique()
+        rival = baselines[0] if len(baselines) == 1 else f"each point's baseline ({' or '.join(baselines)})"
+        axes.set(title=as_text(f"{arm} against {rival}"), xlabel="", ylabel="")
     log_scale(grid[0])  # for all panels
     number_axis(grid[0], results.table[key])
     repeats = results.scenario.repeats
@@ -101,10 +103,13 @@ def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | No
     return finish_figure(figure, entries_of(grid), heading=as_text(key_label(other)) if other else None)
 
 
-def _draw_panel(
-    table: pd.DataFrame, ratios: pd.DataFrame, axes: Axes, key: str, other: str | None, lines: Mapping[Any, str]
-) -> None:
+def _with_numbers(ratios: pd.DataFrame) -> pd.DataFrame:
+    return ratios.dropna(subset=SPEEDUPS, how="all")
+
+
+def _draw_panel(table: pd.DataFrame, axes: Axes, key: str, other: str | None, lines: Mapping[Any, str]) -> None:
     """Draw one line per entry of `lines`. The speedup at which `key` is null is a dashed horizontal line."""
+    ratios = _with_numbers(table)
     missing = []
     short_key = key.rpartition(".")[2]
     for (cell, name), colour, marker in zip(
@@ -118,7 +123,11 @@ def _draw_panel(
         _mark_verdicts(axes, by_position[by_position.index.notna()], look["color"], marker)
         if other:
             axes.plot([], [], linewidth=points(3), label=as_label(name), **look)
-        missing += [(x, look["color"]) for x in positions if x not in by_position.index]
+        as_baseline = line_rows.loc[line_rows["arm"] == line_rows["baseline"], key].dropna().tolist()
+        if as_baseline:
+            axes.scatter(as_baseline, [1] * len(as_baseline), color=look["color"], marker="|", s=points(16) ** 2)
+            axes.scatter([], [], color="0.3", marker="|", s=points(16) ** 2, label="this arm is the baseline")
+        missing += [(x, look["color"]) for x in positions if x not in [*by_position.index, *as_baseline]]
         at_null = rows_at(line_ratios, key, None).dropna(subset="speedup")
         if len(at_null):
             axes.axhline(at_null["speedup"].item(), color=look["color"], linestyle="--", linewidth=points(3))

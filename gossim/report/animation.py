@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
+from ..analysis.slow_workers import slow_in_first_seed
 from ..analysis.verdicts.causes import describe_shares, time_shares
 from ..analysis.weights.alpha_history import AlphaHistory, Changes, NoHistory, alpha_history
 from ..errors import RunError
@@ -34,9 +35,6 @@ FRAMES = 20_000
 """Times are rounded to 1/FRAMES of the duration or finer, which is much less than one pixel of the slider."""
 
 CODES = {"computing": "c", "waiting": "w", "sending": "s", "down": "d"}
-
-SLOW = 1.75
-"""A worker is labelled slow if its mean step time exceeds that of the median worker by more than this factor."""
 
 WEIGHT_DIGITS = 7
 """The significant digits of a weight, and so of the sum of all weights in a frame."""
@@ -132,24 +130,12 @@ def _opening_time_s(timeline: pd.DataFrame, end_s: float) -> float:
     return float(times[count.argmax()]) if len(times) else 0.0
 
 
-def _worker_states(results: RunData, arm: str, end_s: float) -> tuple[pd.DataFrame, list[int]]:
-    """Return the displayed rows of the `workers` table, and the slow workers.
-
-    The table is read in chunks because it may not fit in memory.
-    """
+def _worker_states(results: RunData, arm: str, end_s: float) -> pd.DataFrame:
+    """Return the displayed rows of the `workers` table, which is read in chunks because it may not fit in memory."""
     shown = []
-    last = []
-    last_s = of_first_seed(results, "probes", arm, ["time_s"])["time_s"].max()
     for piece in results.pieces_of_run("workers", arm, results.scenario.seed):
         shown.append(piece[(piece["worker"] < MAX_WORKERS) & (piece["time_s"] <= end_s)].copy())
-        last.append(piece[piece["time_s"] == last_s].copy())
-    return pd.concat(shown), _slow_workers(pd.concat(last))
-
-
-def _slow_workers(states: pd.DataFrame) -> list[int]:
-    last = states.groupby("worker")[["busy_s", "steps"]].last()
-    step_s = last["busy_s"] / last["steps"].clip(lower=1)
-    return [int(worker) for worker in step_s.index[step_s > SLOW * step_s.quantile(interpolation="lower")]]
+    return pd.concat(shown)
 
 
 def _arm_caption(results: RunData, name: str) -> str:
@@ -181,7 +167,8 @@ def _arm_data(results: RunData, name: str, history: History, end_s: float) -> An
     probes = of_first_seed(results, "probes", name)
     probes = probes[probes["time_s"] <= end_s]
     measure = shown_loss(results)
-    states, slow = _worker_states(results, name, end_s)
+    states = _worker_states(results, name, end_s)
+    slow = slow_in_first_seed(results, name)
     return {
         "name": name,
         "sentence": _arm_caption(results, name),

@@ -277,4 +277,6 @@ def _batching_key(store: TaskStore, task: Task) -> BatchingKey | None:
     ):
         return None
     key = batching_key(task.arm, task.seed, task.has_timeline, identity.device or "cpu")
+    if key and task.arm.until.target:  # tasks that share a clock stop together
+        key = key._replace(clock=(key.clock, repr(task.scenario.target)))
     return None if key and exchanges_in_lockstep(task) else key

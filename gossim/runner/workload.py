@@ -107,7 +107,8 @@ class Workload(NamedTuple):
             seconds = self.seconds(device, margin)
         if seconds > LONG_S:
             where = "one GPU" if device == "cuda" else f"one core (this machine has {cores()})"
-            estimate = f"about {duration(seconds)} on {where}, less whatever is stored"
+            bound = "at most" if any(arm.until.target for arm, _ in self.tasks) else "about"
+            estimate = f"{bound} {duration(seconds)} on {where}, less whatever is stored"
             tell(f"estimated: {self.summary}, {estimate}. To make it smaller, {self.remedy}.")
 
 

@@ -56,10 +56,11 @@ class StoredShares(Frozen):
     share: Annotated[tuple[float, ...], AS_TUPLE]
     fair: Annotated[tuple[float, ...], AS_TUPLE]
     slow: Annotated[tuple[int, ...], AS_TUPLE]
+    neglected: Annotated[tuple[int, ...], AS_TUPLE] = ()
 
     @model_validator(mode="after")
     def _has_the_same_workers(self) -> Self:
-        if len(self.fair) != len(self.share) or not set(self.slow) <= set(range(len(self.share))):
+        if len(self.fair) != len(self.share) or not {*self.slow, *self.neglected} <= set(range(len(self.share))):
             raise broken_at(("share",), list(self.share), "must have one number for each worker of fair and slow")
         return self
 

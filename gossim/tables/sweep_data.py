@@ -2,14 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple
 
 import pandas as pd
 
 from ..scenario.scenario import Scenario
 from ..scenario.sweep import Sweep
 from .run_data import Origin, origins_of_one
+
+
+class Conduct(NamedTuple):
+    """What the verdicts need to know about the arms of a run, besides the final values of their tasks.
+
+    Attributes:
+        untrained: The arms that learned nothing or collapsed, each with those words.
+        stepping_with_means: The arms whose workers took all their steps with the mean of an all-reduce.
+    """
+
+    untrained: Mapping[str, str] = {}
+    stepping_with_means: Collection[str] = ()
 
 
 @dataclass(frozen=True, eq=False)
@@ -21,11 +34,13 @@ class SweepData:
         table: One row per point, arm and seed. The columns are the swept keys, `arm`, `seed`, `status` (`complete`,
             `diverged` or `failed`), and those of `gossim.analysis.summary.per_seed` at the last probe.
         errors: The error message of each failed point, by the `name` of the point.
+        conduct: What was observed of the arms of each finished point, by the `name` of the point.
     """
 
     sweep: Sweep
     table: pd.DataFrame
     errors: Mapping[str, str]
+    conduct: Mapping[str, Conduct] = field(default_factory=dict)
 
     @property
     def scenario(self) -> Scenario:

@@ -75,10 +75,10 @@ def test_the_largest_share_of_the_time_comes_first():
     assert "latency_s (0 vs 0.5)." in verdict
 
 
-def test_slow_workers_are_compared_with_the_lower_quartile():
+def test_slow_workers_are_compared_with_the_others():
     compute = {"time_s": 0.25, "stragglers": [{"name": "per_worker", "factor": [1, 2, 2, 2, 8]}]}
     results = run({"alone": ALONE, "together": ALLREDUCE}, workers=5, compute=compute, target={"train_loss": 0.001})
-    assert "Worker 4 takes 4× as long per step as a worker at the lower quartile." in results.sentences()[0]
+    assert "take 2 to 8× as long per step as the fast worker." in results.sentences()[0]
 
 
 def test_a_single_worker_that_is_the_straggler_is_named():

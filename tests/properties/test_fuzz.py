@@ -10,7 +10,7 @@ from gossim import InputError
 from support.algorithms import ALGORITHMS as SMALL
 from support.cases import case
 from support.drawn_scenarios import drawn_parameter
-from support.fuzz import KINDS, run_case, within_limits
+from support.fuzz import run_case, within_limits
 from support.registry import ALGORITHMS
 from support.scenarios import scenario
 from support.speed import UNIT_S
@@ -64,7 +64,7 @@ def test_huge_parameter_values_do_not_hang_any_algorithm(name: str) -> None:
 
 
 @pytest.mark.sample("mutated")
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", ["valid", "mutated"])
 def test_a_few_fuzzed_scenarios_run_or_are_rejected(kind: str) -> None:
     outcomes = [run_case(kind, 0, number) for number in range(8 if kind == "valid" else 40)]
     assert [outcome.fault for outcome in outcomes if outcome.fault] == []

@@ -80,6 +80,35 @@ def drawn_with_accounts(random: np.random.Generator) -> dict[str, Any]:
     return _with_disagreement(random, data)
 
 
+VARIED: dict[str, list[Any]] = {
+    "workers": [8, 9],
+    "dtype": ["float32", "float64"],
+    "until.time_s": [1.5, 3.0],
+    "probe.every_s": [0.3, 0.7],
+    "optimizer.learning_rate": [0.02, 0.1],
+    "network.message_bytes": [50, 500],
+    "target.hold_probes": [1, 3],
+    "target.train_loss": [1e3, 2.0],
+}
+"""Two values of some keys. Tasks that differ in them may share a buffer, a clock, or neither."""
+
+
+def drawn_experiment(random: np.random.Generator) -> tuple[dict[str, Any], str, list[Any]]:
+    """Return a random scenario with a target and further optional features, and a key with two values to try."""
+    data = drawn_with_accounts(random)
+    stops, repeats, averages, pairwise, shares_progress = (random.random(5) < (0.6, 0.3, 0.3, 0.2, 0.3)).tolist()
+    data["until"] |= {"time_s": 3.0, "target": stops}
+    data["repeats"] = 2 if repeats else 1
+    data["target"] = {"train_loss": pick(random, (0.5, 2.2))} if data["optimizer"] else {"mean_error": 0.1}
+    data["probe"] |= {"every_s": max(0.25, data["probe"]["every_s"]), "pairwise": pairwise, "values": False}
+    if averages and data["optimizer"]:
+        data["probe"]["running_average"] = {"half_life_s": 0.5}
+    if shares_progress and data["optimizer"]:
+        data["optimizer"] |= {"progress": "run", "schedule": {"name": "warmup", "over_steps": 5}}
+    key = "target.train_loss" if stops and random.random() < 0.3 else pick(random, VARIED)
+    return data, key, VARIED[key]
+
+
 def _with_disagreement(random: np.random.Generator, data: dict[str, Any]) -> dict[str, Any]:
     """Sometimes add a faulty worker, or different starts, or replace the problem by plain averaging."""
     faulty, apart, plain = random.random(3) < (0.2, 0.15, 0.3)

@@ -35,12 +35,12 @@ import yaml
 from support.commands import ROOT
 from support.drawn_scenarios import drawn_with_accounts, pick
 
-KINDS = ("valid", "mutated")
+KINDS = ("valid", "mutated", "routes")
 CASES_AT_ONCE = 20
 BATCHES_A_PROCESS = 20
 SHOWN_EVERY_S = 60
 
-LONGEST_S: dict[str, float] = {"valid": 300, "mutated": 60}
+LONGEST_S: dict[str, float] = {"valid": 300, "mutated": 60, "routes": 300}
 """A case that works longer hangs. A valid one is run about ten times, in different ways."""
 
 LONGEST_WAIT_S = 1200
@@ -380,7 +380,18 @@ def command(*arguments: str) -> tuple[int, str]:
     return status, text
 
 
-CHECKS: dict[str, Callable[[np.random.Generator, Path], Outcome]] = {"valid": check_valid, "mutated": check_mutated}
+def check_routes(random: np.random.Generator, folder: Path) -> Outcome:
+    """A run of its own = a point of a sweep = an arm of `vary` = an interrupted run."""
+    from support.routes import compare_routes
+
+    return Outcome(" ".join(compare_routes(random, folder)) or "refused")
+
+
+CHECKS: dict[str, Callable[[np.random.Generator, Path], Outcome]] = {
+    "valid": check_valid,
+    "mutated": check_mutated,
+    "routes": check_routes,
+}
 
 
 @contextlib.contextmanager
@@ -431,7 +442,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--minutes", type=float, default=10.0)
     parser.add_argument("--seed", type=int, default=0)
-    parser.add_argument("--kind", choices=(*KINDS, "both"), default="both")
+    parser.add_argument("--kind", choices=(*KINDS, "all"), default="all")
     parser.add_argument("--jobs", type=int, default=len(os.sched_getaffinity(0)))
     parser.add_argument("--case", metavar="KIND:SEED:NUMBER")
     arguments = parser.parse_args()
@@ -441,7 +452,7 @@ def main() -> int:
         print(outcome.how, outcome.fault or "")
         return outcome.fault is not None
     return fuzz(
-        arguments.minutes, arguments.seed, KINDS if arguments.kind == "both" else (arguments.kind,), arguments.jobs
+        arguments.minutes, arguments.seed, KINDS if arguments.kind == "all" else (arguments.kind,), arguments.jobs
     )
 
 

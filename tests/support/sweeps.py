@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from gossim.analysis.answer.sweep import sweep_answer
 from gossim.analysis.some_arms import combine_runs
+from gossim.analysis.verdicts.sweeps import median_speedups
 from gossim.results import SweepResults
 from gossim.runner.stored.stored_cells import stored_cells
 from gossim.runner.stored.sweep_directory import sweep_table
@@ -57,6 +59,15 @@ def with_settings(data, changes, source):
 def sweep_results_with(sweep, rows):
     """Return the results of a sweep whose points gave these rows, by their names."""
     return SweepResults(sweep, sweep_table(sweep, rows), {})
+
+
+def speedups_in(results):
+    """Return the numbers in the figure of a sweep's speedups."""
+    return median_speedups(results)
+
+
+def table_on_screen(results):
+    return "\n".join(sweep_answer(results, 120))
 
 
 def curves_of_points(folder):

@@ -12,9 +12,10 @@ from ..diagnosis import Finding, diagnose
 from ..samples import samples_at, why_uncounted
 from ..significance import median
 from ..verdicts.causes import NOTABLE_SHARE, differing_settings, slow_single_worker, where_time_went
+from ..verdicts.order import THROUGHPUT
 from ..verdicts.pair import COARSE_RESOLUTION, Pair, format_ratio
 from ..verdicts.sentences import further_sentences
-from .scores import THROUGHPUT, Scores, number, unconfirmed_seeds, words
+from .scores import Scores, number, unconfirmed_seeds, words
 
 WORSE_OWN_MODELS = 1.25
 """The winner's own models undermine its lead if their loss is this many times that of its rival's."""

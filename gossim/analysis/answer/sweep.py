@@ -7,11 +7,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from itertools import islice
 
-import pandas as pd
-
 from ...errors import ScenarioError
 from ...formatting import listed
-from ...scenario.scenario import Scenario
 from ...scenario.sweep import Sweep
 from ...scenario.vary import affected_arms, format_values, short_keys
 from ...tables.sweep_data import SweepData
@@ -19,8 +16,9 @@ from ..coarse_probes import coarse_probes
 from ..shown_table import ShownTable
 from ..significance import median
 from ..summary import TIME_TO_MODEL, TIME_TO_TARGET
-from ..verdicts.sweeps import main_measure, measures_target, rows_by_point
-from .scores import THROUGHPUT, error_of, number, why_no_time, words
+from ..verdicts.order import THROUGHPUT
+from ..verdicts.sweeps import PointRows, main_measure, measures_target, rows_by_point
+from .scores import error_of, number, why_no_time, words
 from .screen import table_text, wrapped
 from .table import STOPPED
 
@@ -48,7 +46,7 @@ def sweep_answer(results: SweepData, width: int) -> Iterator[str]:
 def sweep_warnings(results: SweepData) -> Iterator[str]:
     """Yield what a reader must know before quoting the table of a sweep."""
     by_time = results.table.sort_values(TIME_TO_TARGET) if TIME_TO_TARGET in results.table else results.table[:0]
-    coarse = (coarse_probes(scenario, tasks) for _, scenario, tasks in rows_by_point(results.sweep, by_time))
+    coarse = (coarse_probes(point.scenario, point.rows) for point in rows_by_point(results, by_time))
     yield from islice(filter(None, coarse), 1)  # the keys for the fastest point serve all
     yield from _unused_values(results.sweep)
     if any(point.scenario.stops_at_target for point in results.sweep.points) and by_time[TIME_TO_TARGET].count():
@@ -60,18 +58,23 @@ def _medians(results: SweepData, measure: str, subject: str, width: int) -> str:
     table = results.table
     table = table.assign(**{measure: table[measure].where(table["status"] == "complete")})
     keys = short_keys(results.sweep.keys)
-    points = list(rows_by_point(results.sweep, table))
+    points = list(rows_by_point(results, table))
     rows = []
-    for _, scenario, point in points[:MAX_SHOWN_POINTS]:
-        values = point[list(keys)].rename(columns=keys).to_dict("records")[0]
-        cells = [_cell(scenario, arm, point[point["arm"] == arm], measure) for arm in scenario.arms]
+    for point in points[:MAX_SHOWN_POINTS]:
+        values = point.rows[list(keys)].rename(columns=keys).to_dict("records")[0]
+        cells = [_cell(point, arm, measure) for arm in point.scenario.arms]
         rows.append((format_values(values).replace("NaN", "null"), cells))
     text = table_text(ShownTable("", list(results.scenario.arms), rows), width, "point")
     return f"Median {subject}, at {len(rows)} of {len(points)} points:\n{text}"
 
 
-def _cell(scenario: Scenario, arm: str, tasks: pd.DataFrame, measure: str) -> str:
+def _cell(point: PointRows, arm: str, measure: str) -> str:
     """Format the median of an arm's tasks, or say why they have none."""
+    if measure in (TIME_TO_MODEL, TIME_TO_TARGET) and arm in point.conduct.untrained:
+        return point.conduct.untrained[arm]
+
+    scenario = point.scenario
+    tasks = point.rows[point.rows["arm"] == arm]
     sign = -1 if measure == THROUGHPUT else 1
     value = sign * median(sign * tasks[measure].to_numpy())
     if math.isfinite(value):

@@ -19,8 +19,9 @@ from ..shown_table import VISIBLE_CHARGE, ShownTable
 from ..summary import TIME_TO_TARGET
 from ..verdicts.causes import time_shares
 from ..verdicts.conditions import base_name
+from ..verdicts.order import THROUGHPUT
 from ..verdicts.pair import Pair, format_ratio
-from .scores import THROUGHPUT, Scores, number, why_no_time, words
+from .scores import Scores, number, why_no_time, words
 
 Columns = dict[str, list[str]]
 """The cells of each column, by heading."""
@@ -156,9 +157,7 @@ def _versus(scores: Scores, arm: str) -> str:
     pair = scores.against_baseline(arm)
     if pair is None:
         return "not comparable"
-    if pair.verdict.seeds_needed or scores.comparison.untrained.keys() & pair.names:
-        return "–"
-    if any("failed" in scores.error(name) for name in pair.names):
+    if pair.verdict.seeds_needed or not scores.comparison.have_speedup(*pair.names):
         return "–"
 
     if pair.fallback and pair.fallback.verdict.outcome != "unresolved":

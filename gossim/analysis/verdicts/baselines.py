@@ -2,40 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
-from ...algorithms.allreduce import AllReduce
 from ...scenario.scenario import Scenario
-from ...sim.core.summary import Observed
-from ...tables.run_data import RunData
 from ..controls.arms import WITHOUT_COMMUNICATION, controls_in
 from .causes import MAX_SETTINGS
 from .conditions import Conditions, base_name
 
 MAX_ABLATIONS = 2
 """Only the table has the verdicts of further ablations."""
-
-
-def synchronous_arms(results: RunData) -> Iterator[str]:
-    """Yield the arms in which several workers took all their steps with the mean of an all-reduce."""
-    records = {entry["arm"]: Observed.of_entry(entry) or Observed() for entry in results.manifest["runs"]}
-    return synchronous_in(results.scenario, records)
-
-
-def synchronous_in(scenario: Scenario, records: Mapping[str, Observed]) -> Iterator[str]:
-    """Yield the synchronous arms. One without a record is judged by the class of its algorithm."""
-    for name, arm in scenario.arms.items():
-        is_synchronous = isinstance(arm.algorithm, AllReduce) or records.get(name, Observed()).steps_only_with_means
-        if is_synchronous and arm.workers > 1:
-            yield name
-
-
-def synchronous_baseline(results: RunData, of: str | None = None) -> str | None:
-    """Return the synchronous arm whose conditions are closest to those of an arm, by default the first."""
-    conditions = Conditions(results.scenario)
-    first = of or next(iter(results.scenario.arms))
-    return min(synchronous_arms(results), key=lambda arm: conditions.distance(first, arm), default=None)
 
 
 class Contest(NamedTuple):

@@ -13,7 +13,7 @@ from ...scenario.arm import Arm
 from ...scenario.overrides import merged_arm
 from ...tables.run_data import RunData
 from ..samples import rows_at
-from ..weights.slow_workers import SLOW_FACTOR
+from ..slow_workers import SLOW_FACTOR, slow_by_seed
 from .factors import counted_until
 from .paired import RunComparison
 
@@ -76,15 +76,19 @@ def where_time_went(comparison: RunComparison, name: str, show: Callable[[str], 
 
     if any("discarded" in entry for entry in results.manifest["runs"] if entry["arm"] == name):
         return f"{text}."  # the time of discarded gradients belongs to no step
-    slowdowns = _slowdowns(workers)
-    slow = slowdowns[slowdowns >= SLOW_FACTOR].dropna().mean(axis=1)
-    if waiting < NOTABLE_SHARE or slow.empty:
+    if waiting < NOTABLE_SHARE:
+        return f"{text}."
+
+    # A slow worker explains the waiting only if its steps were long before the target, and in every seed.
+    slow_s, fast_s = _step_s(comparison, name)
+    slow = (slow_s / fast_s).dropna().mean(axis=1)
+    slow = slow[slow.round(2) >= SLOW_FACTOR]
+    if slow.empty:
         return f"{text}."
 
     factors = " to ".join(dict.fromkeys(map(_format_factor, (slow.min(), slow.max()))))
     verb = "takes" if len(slow) == 1 else "take"
-    has_faster = slowdowns.mean(axis=1).min() <= 1 / SLOW_FACTOR  # a reader would take that worker as the reference
-    reference = "a worker at the lower quartile" if has_faster else "the fast workers"
+    reference = "the fast worker" if len(slow) == len(slow_s) - 1 else "the fast workers"
     workers_named = format_workers(slow.index, "slowest")
     subject = workers_named[0].upper() + workers_named[1:]
     return f"{text}. {subject} {verb} {factors}× as long per step as {reference}."
@@ -103,9 +107,9 @@ def slow_single_worker(
         return None
     if alone.workers > 1 or cluster.workers == 1 or set(alone.batch_sizes) != set(cluster.batch_sizes):
         return None
-    own_s = _fast_step_s(_workers_at_target(comparison, name)) / alone.accumulate
-    fast_s = _fast_step_s(_workers_at_target(comparison, other)) / cluster.accumulate
-    slowdown = (own_s / fast_s).dropna()
+    _, own_s = _step_s(comparison, name)
+    _, fast_s = _step_s(comparison, other)
+    slowdown = (own_s / alone.accumulate / (fast_s / cluster.accumulate)).dropna()
     if slowdown.empty or slowdown.median() < SLOW_FACTOR:
         return None
     factor = _format_factor(slowdown.median())
@@ -120,19 +124,18 @@ def _workers_at_target(comparison: RunComparison, name: str) -> pd.DataFrame:
     return rows_at(comparison.results, "workers", name, counted_until(runs), ["worker", "steps", "busy_s"])
 
 
-def _step_s(workers: pd.DataFrame) -> pd.DataFrame:
-    """Return the mean compute time of a step, by worker and seed."""
-    step_s = workers["busy_s"] / workers["steps"].where(workers["steps"] >= MIN_STEPS)
-    return workers.assign(step_s=step_s).pivot(index="worker", columns="seed", values="step_s")
+def _step_s(comparison: RunComparison, name: str) -> tuple[pd.DataFrame, pd.Series]:
+    """Return the mean compute times of a step until the target.
 
-
-def _fast_step_s(workers: pd.DataFrame) -> pd.Series:
-    """Return the lower quartile of the workers' step times, by seed."""
-    return _step_s(workers).quantile(0.25, interpolation="lower")
-
-
-def _slowdowns(workers: pd.DataFrame) -> pd.DataFrame:
-    return _step_s(workers) / _fast_step_s(workers)
+    Returns:
+        The time of each worker in each seed, which is NaN unless it is slow, and the median of the others by seed.
+    """
+    workers = _workers_at_target(comparison, name)
+    workers["step_s"] = workers["busy_s"] / workers["steps"].where(workers["steps"] >= MIN_STEPS)
+    step_s = workers.pivot(index="worker", columns="seed", values="step_s")
+    slow = slow_by_seed(comparison.results, name, step_s.columns)
+    is_slow = pd.DataFrame({seed: step_s.index.isin(slow[seed]) for seed in slow}, step_s.index)
+    return step_s.where(is_slow), step_s.mask(is_slow).median()
 
 
 def _format_factor(factor: float) -> str:

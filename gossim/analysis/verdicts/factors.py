@@ -11,7 +11,7 @@ import pandas as pd
 from ..samples import rows_at, samples_at, why_uncounted
 from ..significance import ROUNDING, median
 from ..summary import TIME_TO_TARGET
-from .paired import RunComparison
+from .paired import PairedTasks, RunComparison
 
 
 class Speedup(NamedTuple):
@@ -46,27 +46,32 @@ def speedup_of(comparison: RunComparison, arm: str, other: str) -> Speedup:
     if lacks(runs, target.measure) or lacks(other_runs, target.measure):
         return found
 
-    time_s = median(runs[comparison.time])
-    other_s = median(other_runs[comparison.time])
-    if any((rows[TIME_TO_TARGET] == 0).any() for rows in (runs, other_runs)) or min(time_s, other_s) == math.inf:
+    if any((rows[TIME_TO_TARGET] == 0).any() for rows in (runs, other_runs)):
         return found
 
-    if max(time_s, other_s) < math.inf:
-        found = found._replace(speedup=other_s / time_s)
-    else:
-        sooner, later = (arm, other) if time_s < other_s else (other, arm)
-        bound = comparison.least_median_s(later, sooner) / min(time_s, other_s)
-        if not bound > 1 + ROUNDING:
-            return found
-        found = found._replace(at_least=bound) if sooner == arm else found._replace(at_most=1 / bound)
-        if bound == math.inf:  # the other arm has diverged
-            return found
+    speedup, at_least, at_most = time_ratio(comparison, arm, other)
+    found = found._replace(speedup=speedup, at_least=at_least, at_most=at_most)
+    if not any(0 < ratio < math.inf for ratio in (speedup, at_least, at_most)):  # there is none, or an arm has diverged
+        return found
 
     needed, per_s = _work(comparison, arm, runs, found.unit)
     other_needed, other_per_s = _work(comparison, other, other_runs, found.unit)
     if not (per_s and other_per_s):
         return found
     return found._replace(throughput_ratio=per_s / other_per_s, samples_ratio=needed / other_needed)
+
+
+def time_ratio(tasks: PairedTasks, arm: str, other: str) -> tuple[float, float, float]:
+    """Return an arm's speedup in median time, and its lower and upper bound. At most one of the three is not NaN."""
+    time_s, other_s = (median(runs[tasks.time]) for runs in tasks.paired(arm, other))
+    if max(time_s, other_s) < math.inf:
+        return other_s / time_s, math.nan, math.nan
+
+    sooner, later = (arm, other) if time_s < other_s else (other, arm)
+    bound = tasks.least_median_s(later, sooner) / min(time_s, other_s)
+    if not bound > 1 + ROUNDING:
+        return math.nan, math.nan, math.nan
+    return (math.nan, bound, math.nan) if sooner == arm else (math.nan, math.nan, 1 / bound)
 
 
 def speedups(comparison: RunComparison, arm: str | None) -> pd.DataFrame:

@@ -13,8 +13,9 @@ from ...scenario.scenario import Scenario
 from ...tables.run_data import RunData
 from ..controls.arms import CONTROLS, ControlRules
 from ..diagnosis import Finding
-from .baselines import synchronous_baseline
 from .causes import time_shares
+from .order import ArmOrder
+from .paired import RunComparison
 
 ABOUT_THE_RATE = ("target_not_held", "collapsed", "learned_nothing", "diverged")
 """The kinds of findings that another learning rate may cure."""
@@ -42,7 +43,8 @@ def controls_advice(results: RunData) -> str | None:
         ControlRules.require_applicable(scenario)
     except InputError:
         return None
-    baseline = synchronous_baseline(results)
-    if baseline and time_shares(results, baseline).get("waiting", 0) >= LONG_WAITING:
+    order = ArmOrder(RunComparison(results))
+    baseline = order.baselines.of(order.first)
+    if baseline in order.synchronous and time_shares(results, baseline).get("waiting", 0) >= LONG_WAITING:
         return "To compare with synchronous SGD that does not wait for slow workers:"
     return "To try stronger baselines, such as well-run synchronous SGD:"

@@ -8,19 +8,38 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
+from ...algorithms.allreduce import AllReduce
 from ...errors import InputError, nearest
 from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...scenario.scenario import Scenario
+from ...sim.core.summary import Observed
 from ...tables.run_data import RunData
+from ...tables.sweep_data import Conduct
 from ..comparison import finished_tasks
 from ..controls.arms import WITHOUT_COMMUNICATION, controls_in
-from ..diagnosis import unraised, untrained_arms
+from ..diagnosis import Finding, unraised, untrained_arms
 from ..significance import Times, Verdict, compare_finals, compare_times, ended_early, median
 from ..summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed_with_notes
 from ..target import is_higher_better, missed_until_s, resolution_s
 from .communication import AgainstControls, against_controls
 
 STANDINGS = ["arm", "measure", "median", "seeds", "reached", *Verdict._fields]
+
+
+def conduct_of(results: RunData, findings: list[Finding] | None = None) -> Conduct:
+    """Return what a run has observed of its arms. `findings` are its diagnosis, if that is already known."""
+    records = {entry["arm"]: Observed.of_entry(entry) for entry in results.manifest["runs"]}
+    with_means = [arm for arm, record in records.items() if record and record.steps_only_with_means]
+    return Conduct(untrained_arms(unraised(results) if findings is None else findings), with_means)
+
+
+def synchronous_in(scenario: Scenario, conduct: Conduct) -> set[str]:
+    """Return the synchronous arms. All-reduce counts even if the run has no record of it, as before gossim 0.6."""
+    return {
+        name
+        for name, arm in scenario.arms.items()
+        if arm.workers > 1 and (name in conduct.stepping_with_means or isinstance(arm.algorithm, AllReduce))
+    }
 
 
 class PairedTasks:
@@ -30,13 +49,17 @@ class PairedTasks:
         runs: One row per task, as in `finished_tasks`.
         time: The column by which times are compared.
         untrained: The arms that are known to have learned nothing or collapsed, each with those words.
+        synchronous: The arms in which several workers took all their steps with the mean of an all-reduce.
     """
 
-    def __init__(self, scenario: Scenario, runs: pd.DataFrame, time: str):
+    has_gradients = True
+
+    def __init__(self, scenario: Scenario, runs: pd.DataFrame, time: str, conduct: Conduct):
         self.scenario = scenario
         self.runs = runs
         self.time = time
-        self.untrained: dict[str, str] = {}
+        self.untrained = conduct.untrained
+        self.synchronous = synchronous_in(scenario, conduct)
         self._comparable: dict[str, list[str]] = {}
         self._by_arm = {arm: runs[runs["arm"] == arm].set_index("seed") for arm in scenario.arms}
 
@@ -90,6 +113,11 @@ class PairedTasks:
             return found
         values, others = (self.signed(rows, measure) for rows in self.paired(arm, reference))
         return compare_finals(values, others, comparisons)
+
+    def have_speedup(self, first: str, second: str) -> bool:
+        """Return whether a table or a figure may compare two arms: both have learned, and no task has failed."""
+        has_failed = any((self._by_arm[arm]["status"] == "failed").any() for arm in (first, second))
+        return not (has_failed or self.untrained.keys() & {first, second})
 
     def ended_early(self, first: str, second: str, measure: str) -> bool:
         """Return whether one of two arms ended without the target before the other had its model."""
@@ -196,7 +224,7 @@ class RunComparison(PairedTasks):
     def __init__(self, results: RunData):
         by_seed, self.unknown = per_seed_with_notes(results)
         time = TIME_TO_TARGET if self.unknown else TIME_TO_MODEL
-        super().__init__(results.scenario, finished_tasks(results, by_seed), time)
         self.results = results
         self.findings = unraised(results)
-        self.untrained = untrained_arms(self.findings)
+        self.has_gradients = results.manifest.get("device") != "none"
+        super().__init__(results.scenario, finished_tasks(results, by_seed), time, conduct_of(results, self.findings))

@@ -9,15 +9,14 @@ from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...sim.core.summary import Observed
 from ...tables.run_data import RunData
 from ..controls.arms import (
-    BASELINES,
     CONTROLS,
     NO_COMMUNICATION,
     SYNC_NESTEROV,
     unequal_sections,
 )
 from ..significance import Verdict
-from .baselines import synchronous_baseline
 from .factors import speedup_of
+from .order import ArmOrder
 from .pair import Pair, longer_runs, too_few_seeds
 from .paired import RunComparison
 
@@ -48,10 +47,10 @@ def paragraphs(comparison: RunComparison) -> list[str]:
 
 
 def _verdicts(comparison: RunComparison) -> dict[str, str]:
-    """Compare the first arm with each other arm: the synchronous baseline, and then the others by their medians."""
+    """Compare the first arm with each other arm: its baseline, and then the others by their medians."""
     first = next(iter(comparison.scenario.arms))
     comparable_arms = comparison.comparable_arms(first)
-    baseline = best_baseline(comparison)
+    baseline = ArmOrder(comparison).baselines.of(first)
     verdicts: dict[str, str] = {}
     explained = set()
     for arm in sorted(comparable_arms, key=lambda name: name != baseline):
@@ -62,13 +61,6 @@ def _verdicts(comparison: RunComparison) -> dict[str, str]:
         verdicts[arm] = pair.paragraph(with_time=pair.slower not in explained)
         explained.add(pair.slower)
     return verdicts
-
-
-def best_baseline(comparison: RunComparison) -> str | None:
-    """Return the fastest control that communicates, or else the user's synchronous arm, if there is one."""
-    by_median = comparison.comparable_arms(next(iter(comparison.scenario.arms)))
-    controls = (arm for arm in by_median if arm in BASELINES and arm not in comparison.untrained)
-    return next(controls, None) or synchronous_baseline(comparison.results)
 
 
 def _same_as(comparison: RunComparison, arm: str, other: str) -> str | None:

@@ -4,21 +4,23 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 import pandas as pd
 
 from ...scenario.scenario import Scenario
-from ...scenario.sweep import Sweep
+from ...scenario.sweep import Point
 from ...settings import AGREEMENT
-from ...tables.sweep_data import SweepData
-from ..significance import ROUNDING, median
+from ...tables.sweep_data import Conduct, SweepData
 from ..summary import TIME_TO_MODEL, TIME_TO_TARGET
-from .baselines import Baselines, synchronous_in
+from .factors import time_ratio
+from .order import ArmOrder
 from .paired import PairedTasks
 
 ENDED = ("complete", "diverged")
 """The statuses that say something about an arm. A task that failed may have lacked memory, or never have started."""
+
+SPEEDUPS = ["speedup", "at_least", "at_most"]
 
 FINAL_SCORES = ("suboptimality", "test_loss", "train_loss", "mean_error", "consensus_distance")
 MEASURES = (TIME_TO_TARGET, *FINAL_SCORES, "steps_per_s")
@@ -45,59 +47,60 @@ def about_final_average(table: pd.DataFrame) -> str:
     return "with the final average" if (table[TIME_TO_MODEL] > table[TIME_TO_TARGET]).any() else ""
 
 
-def sweep_baselines(results: SweepData) -> dict[str, str]:
-    """Choose baselines as a run does, by the median times over all points. An arm that is its own is left out."""
-    points = [tasks for _, tasks in _points(results)]
-    if not points:
-        return {}
-    scenario = max((tasks.scenario for tasks in points), key=lambda one: one.workers)  # one worker is not synchronous
-    pooled = PairedTasks(scenario, pd.concat(tasks.runs for tasks in points), points[0].time)
-    arms = [arm for arm in pooled.runs["arm"].unique() if measures_target(scenario, arm)]
-    order = sorted(arms, key=lambda arm: (pooled.place(arm, pooled.time), arm))
-    baselines = Baselines(scenario, order, set(synchronous_in(scenario, {})))
-    return {arm: baseline for arm in scenario.arms if (baseline := baselines.of(arm)) and baseline != arm}
-
-
 def median_speedups(results: SweepData) -> pd.DataFrame:
     """Divide the median time of each arm's baseline by its own. A miss or a divergence counts as infinity.
 
     Returns:
-        One row per point and other arm, with the swept keys, `arm` and `speedup`. If one median is infinite, `speedup`
-            is NaN, and `at_least` or `at_most` is the bound that the ends of the runs give. `lowest` and `highest` are
-            the extreme ratios paired by seed, if no seed missed. `resolved` is whether the verdicts on a run of this
-            point report a difference. Pairs without a speedup or a bound have no row.
+        One row per point and arm, with the swept keys, `arm`, its `baseline` at this point, and `speedup`. If one
+            median is infinite, `speedup` is NaN, and `at_least` or `at_most` is the bound that the ends of the runs
+            give. `lowest` and `highest` are the extreme ratios paired by seed, if no seed missed. `resolved` is whether
+            a run of this point reports a difference. The baseline itself, and an arm that cannot be compared with it,
+            have no numbers.
     """
-    baselines = sweep_baselines(results)
-    rows = [
-        {**at, "arm": arm, **found}
-        for at, tasks in _points(results)
-        for arm, baseline in baselines.items()
-        if (found := _compared(tasks, arm, baseline))
-    ]
-    numbers = ["speedup", "at_least", "at_most", "lowest", "highest"]
-    frame = pd.DataFrame(rows, columns=[*results.sweep.keys, "arm", *numbers, "resolved"])
+    rows = []
+    for at, order in _points(results):
+        for arm in order.scenario.arms:
+            baseline = order.baselines.of(arm)
+            row = {**at, "arm": arm, "baseline": baseline, "resolved": False}
+            if baseline and baseline != arm and order.is_timed and order.are_comparable(arm, baseline):
+                row |= _compared(order.comparison, arm, baseline)
+            rows.append(row)
+    numbers = [*SPEEDUPS, "lowest", "highest"]
+    frame = pd.DataFrame(rows, columns=[*results.sweep.keys, "arm", "baseline", *numbers, "resolved"])
     return frame.astype(dict.fromkeys(numbers, float) | {"resolved": bool})
 
 
-def rows_by_point(sweep: Sweep, table: pd.DataFrame) -> Iterator[tuple[dict[str, Any], Scenario, pd.DataFrame]]:
-    """Yield the swept values, the scenario and the rows of each point that has rows in a sweep's table."""
+class PointRows(NamedTuple):
+    """The `rows` of one point in a sweep's table, with its swept `values` as the table has them."""
+
+    values: dict[str, Any]
+    scenario: Scenario
+    rows: pd.DataFrame
+    conduct: Conduct
+
+
+def rows_by_point(results: SweepData, table: pd.DataFrame) -> Iterator[PointRows]:
+    """Yield each point that has rows in `table`, which is derived from the table of the sweep."""
+    sweep = results.sweep
     cells = zip(*map(sweep.cells, sweep.keys), strict=True)
-    scenarios: dict[Any, Scenario] = dict(zip(cells, (point.scenario for point in sweep.points), strict=True))
+    points: dict[Any, Point] = dict(zip(cells, sweep.points, strict=True))
     for values, rows in table.groupby(list(sweep.keys), dropna=False, sort=False):
-        scenario = scenarios[tuple(None if pd.isna(value) else value for value in values)]
-        yield dict(zip(sweep.keys, values, strict=True)), scenario, rows
+        point = points[tuple(None if pd.isna(value) else value for value in values)]
+        conduct = results.conduct.get(point.name, Conduct())
+        yield PointRows(dict(zip(sweep.keys, values, strict=True)), point.scenario, rows, conduct)
 
 
-def _points(results: SweepData) -> Iterator[tuple[dict[str, Any], PairedTasks]]:
-    """Yield the swept values and the ended tasks of each point that has a target and rows in the table."""
+def _points(results: SweepData) -> Iterator[tuple[dict[str, Any], ArmOrder]]:
+    """Yield the swept values and the ordered arms of each point that has a target and rows in the table."""
     if TIME_TO_TARGET not in results.table:
         return
     time = time_column(results.table)
-    table = results.table[results.table["status"].isin(ENDED)].copy()
-    table.loc[table["status"] != "complete", sorted({"time_s", TIME_TO_TARGET, time})] = math.nan
-    for at, scenario, runs in rows_by_point(results.sweep, table):
-        if scenario.target:
-            yield at, PairedTasks(scenario, runs, time)
+    table = results.table.copy()
+    measures = table.columns.difference([*results.sweep.keys, "arm", "seed", "status"])
+    table.loc[table["status"] != "complete", measures] = math.nan
+    for point in rows_by_point(results, table):
+        if point.scenario.target:
+            yield point.values, ArmOrder(PairedTasks(point.scenario, point.rows, time, point.conduct))
 
 
 def measures_target(scenario: Scenario, name: str) -> bool:
@@ -107,23 +110,18 @@ def measures_target(scenario: Scenario, name: str) -> bool:
     return arm.problem is not None and scenario.target.measure in (*arm.probed_measures, *AGREEMENT)
 
 
-def _compared(tasks: PairedTasks, first: str, arm: str) -> dict[str, Any] | None:
-    """Return the columns of `median_speedups` for one pair of arms, or None if their times cannot be compared."""
-    firsts, others = tasks.paired(first, arm)
-    if len(firsts) < tasks.scenario.repeats or any((runs[TIME_TO_TARGET] == 0).any() for runs in (firsts, others)):
-        return None
-    if not (measures_target(tasks.scenario, first) and measures_target(tasks.scenario, arm)):
-        return None
-    found = tasks.verdict(arm, first, tasks.time, len(tasks.scenario.arms) - 1)
+def _compared(tasks: PairedTasks, arm: str, baseline: str) -> dict[str, Any]:
+    """Return the columns of `median_speedups` for an arm, if it has a speedup or a bound."""
+    if not tasks.have_speedup(arm, baseline):
+        return {}
+    found = tasks.verdict(baseline, arm, tasks.time, tasks.comparisons(baseline, arm))
     row: dict[str, Any] = {"resolved": found.outcome != "unresolved"}
-    if 0 < found.estimate < math.inf:
-        ratios = others[tasks.time] / firsts[tasks.time]
-        is_whole = ((ratios > 0) & (ratios < math.inf)).all()
-        return (
-            row | {"speedup": found.estimate} | ({"lowest": ratios.min(), "highest": ratios.max()} if is_whole else {})
-        )
-    sooner, later = (first, arm) if found.estimate else (arm, first)
-    bound = tasks.least_median_s(later, sooner) / median(tasks.paired(sooner, later)[0][tasks.time])
-    if not 1 + ROUNDING < bound < math.inf:
-        return None
-    return row | ({"at_least": bound} if sooner == first else {"at_most": 1 / bound})
+    for column, ratio in zip(SPEEDUPS, time_ratio(tasks, arm, baseline), strict=True):
+        if 0 < ratio < math.inf:  # the bound against an arm that has diverged cannot be drawn
+            row[column] = ratio
+
+    own, others = tasks.paired(arm, baseline)
+    ratios = others[tasks.time] / own[tasks.time]
+    if ratios.notna().all():
+        row |= {"lowest": ratios.min(), "highest": ratios.max()}
+    return row

@@ -30,6 +30,7 @@ from ...optimizers import OptimizerSettings
 from ...scenario.arm import Arm
 from ...scenario.derived import message_bytes, steps_limit
 from ...scenario.warnings import log_warnings
+from ...sim.nodes.clients import Draw
 from ...sim.state.probe_stats import ProbeStats
 from ...sim.state.recipe import Recipe
 from ...sim.world import World
@@ -51,6 +52,7 @@ class Unrolled(NamedTuple):
         stats: The statistics of the last probe.
         recorded: The tables that the replayed timing plane would have recorded.
         position: The position of each gradient's step in the schedule.
+        draws: Each draw of clients by a server, after the number of gradients that precede it.
     """
 
     worker: Sequence[int]
@@ -62,6 +64,7 @@ class Unrolled(NamedTuple):
     stats: ProbeStats
     recorded: RecordedRun
     position: Sequence[int]
+    draws: Sequence[tuple[int, Draw]]
 
 
 class GradientWeights(NamedTuple):
@@ -102,6 +105,8 @@ def unroll(arm: Arm, seed: int, limit: int = TAPE_SIZE.maximum, stepwise: bool =
     tape = Tape({node.row for node in (*world.workers, *world.servers)}, limit, world.context.starts)
     tape.record(world.program.take(), 0.0)
     world.context.positions = {}
+    draws = []
+    world.context.on_draw = lambda draw: draws.append((len(tape.workers), draw))
     while not world.finished:
         world.clock.step()
         if world.program.ops:
@@ -119,7 +124,9 @@ def unroll(arm: Arm, seed: int, limit: int = TAPE_SIZE.maximum, stepwise: bool =
     recorded = timing_tables(world, stats)
     steps = [number // arm.accumulate for number in tape.steps]
     positions = [world.context.positions.get(key, key[1]) for key in zip(tape.workers, steps, strict=True)]
-    return Unrolled(tape.workers, steps, tape.time_s, tape.used_s, coefficients, initial, stats, recorded, positions)
+    return Unrolled(
+        tape.workers, steps, tape.time_s, tape.used_s, coefficients, initial, stats, recorded, positions, draws
+    )
 
 
 def rate(optimizer: OptimizerSettings, worker: int, step: int, used_s: float) -> float:

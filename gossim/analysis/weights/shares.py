@@ -7,6 +7,7 @@ every optimizer.
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
@@ -21,31 +22,37 @@ from ...sim.inspection.effects import effects_of
 from ...tables.frames import with_types
 from ...tables.manifest import TaskEntry
 from ...tables.run_data import RunData
+from ..slow_workers import STANDARD_ERRORS, slow_workers
 from .gradient_weights import Unrolled, replayed, unroll
-from .slow_workers import slow_workers
 from .tape import NoWeights
 
 UNFAIR = 0.5
-"""A slow worker is reported if it has less than this part of its fair share."""
+"""A worker that is slow, or takes few steps, is reported if it has less than this part of its fair share."""
 
 
 class Shares(NamedTuple):
-    """The `share` and the `fair` share of each worker in one task, and the workers that were `slow` in it."""
+    """The `share` and the `fair` share of each worker in one task, and the workers that were `slow` or `neglected`."""
 
     share: Sequence[float]
     fair: Sequence[float]
     slow: Sequence[int]
+    neglected: Sequence[int] = ()
 
     @classmethod
     def of_entry(cls, entry: Mapping[str, Any]) -> Shares | None:
         """Return the shares in a task's entry of the manifest, if they were measured."""
         stored = entry.get("shares")
-        return cls(*(stored[name] for name in cls._fields)) if stored else None
+        if not stored:
+            return None
+        shares = cls(stored["share"], stored["fair"], stored["slow"])
+        if stored.get("neglected") is None:  # gossim 0.11 examined only the slow workers
+            return shares.examined(shares.slow, np.ones(len(shares.share)))
+        return shares._replace(neglected=stored["neglected"])
 
-    @property
-    def neglected(self) -> list[int]:
-        """The slow workers whose gradients have much less weight than is fair."""
-        return [worker for worker in self.slow if self.share[worker] < UNFAIR * self.fair[worker]]
+    def examined(self, workers: Iterable[int], luck: np.ndarray) -> Shares:
+        """Mark those of these workers as neglected that have much less weight than is fair, given their `_luck`."""
+        due = UNFAIR * np.asarray(self.fair) * luck
+        return self._replace(neglected=[worker for worker in sorted(workers) if self.share[worker] < due[worker]])
 
     def total(self, workers: Iterable[int]) -> tuple[float, float]:
         """Return the share of these workers together, and their fair share."""
@@ -79,7 +86,7 @@ def shares_of_run(results: RunData, name: str, seed: int) -> Shares:
 
 
 def shares_entry(arm: Arm, seed: int, tables: Callable[[str], Iterable[pd.DataFrame]]) -> TaskEntry:
-    """Measure the shares of a complete task for its diagnosis, if a slow worker has its own data.
+    """Measure the shares of a complete task for its diagnosis, if a worker with its own data falls behind.
 
     Args:
         arm: The arm of the task.
@@ -91,12 +98,14 @@ def shares_entry(arm: Arm, seed: int, tables: Callable[[str], Iterable[pd.DataFr
     """
     if arm.workers == 1 or (arm.is_iid and not arm.has_local_objectives):
         return {}
-    if not _last_rows(tables("probes"), 1)["bytes_sent"].item():
+    probe = _last_rows(tables("probes"), 1)
+    if not probe["bytes_sent"].item():
         return {}
     workers = _last_rows(tables("workers"), arm.workers)
     steps = workers["steps"].tolist()
     slow = slow_workers(arm, seed, steps, workers["busy_s"].tolist(), workers["time_s"].max())
-    if not slow:
+    behind = {*slow, *_with_few_steps(arm, steps, probe["messages_sent"].item())}
+    if not behind:
         return {}
 
     # A replay that nobody asked for must not repeat an algorithm's effects on files or global variables.
@@ -105,11 +114,43 @@ def shares_entry(arm: Arm, seed: int, tables: Callable[[str], Iterable[pd.DataFr
         return {}
     try:
         unrolled = _unroll_with_plain_sgd(arm, seed)
-        shares = _shares(unrolled, slow)
+        shares = _shares(unrolled, slow).examined(behind, _luck(unrolled))
     except (InputError, RunError):  # the algorithm reads values or is not linear, or the run is too long
         return {}
     is_repeated = unrolled.stats.by_worker.steps == steps
-    return {"shares": shares._asdict()} if is_repeated else {}
+    return {"shares": shares._asdict()} if is_repeated and (slow or shares.neglected) else {}
+
+
+def _with_few_steps(arm: Arm, steps: list[int], messages: int) -> list[int]:
+    """Return the workers that took far fewer steps than the average, for example because their link is slow."""
+    part = UNFAIR
+    if arm.algorithm.training_at_once(arm.workers) < arm.workers:
+        # The number of times that a client is drawn varies like a Poisson variable. Each time takes two messages.
+        mean_draws = messages / 2 / arm.workers
+        part = min(part, 1 - STANDARD_ERRORS / math.sqrt(mean_draws))
+    few: list[int] = np.flatnonzero(np.asarray(steps) < part * np.mean(steps)).tolist()
+    return few
+
+
+def _luck(unrolled: Unrolled) -> np.ndarray:
+    """Return how often a server drew each worker, relative to the expected number, and at most 1.
+
+    A worker cannot expect to be drawn while it is still busy, so slowness is not excused. Each draw is weighted by the
+    gradients that follow it, because a round counts less if its learning rate is low or it is unfinished.
+    """
+    workers = len(unrolled.stats.by_worker.steps)
+    drawn = np.zeros(workers)
+    expected = np.zeros(workers)
+    starts = [*(start for start, _ in unrolled.draws), len(unrolled.coefficient)]
+    for (start, draw), end in zip(unrolled.draws, starts[1:], strict=True):
+        weight = -sum(unrolled.coefficient[start:end])
+        odds = np.ones(workers) if draw.odds is None else draw.odds.copy()
+        odds[list(draw.absent)] = 0
+        expected += weight * draw.clients.total() * odds / odds.sum()
+        for client, count in draw.clients.items():
+            drawn[client] += weight * count
+    luck: np.ndarray = np.divide(drawn, expected, out=np.ones(workers), where=expected > 0)
+    return luck.clip(max=1)
 
 
 def _last_rows(pieces: Iterable[pd.DataFrame], count: int) -> pd.DataFrame:

@@ -17,23 +17,33 @@ from ..style import current_look, explanation, points
 from .arm_styles import arm_look
 from .bands import band_caption, band_function
 
+HELD = "has held values"
+"""The column of aligned curves that says whether some seed of the arm keeps its last value after it has stopped."""
+
+
+def _limiting_seed(results: RunData, arm: str, ends: dict[int, float]) -> int:
+    """Return the seed with which an arm's curve ends: the shortest that did not stop at its target, or the longest."""
+    unstopped = [seed for seed in ends if results.stopped_s(arm, seed) is None]
+    return min(unstopped, key=ends.__getitem__) if unstopped else max(ends, key=ends.__getitem__)
+
 
 def by_time(results: RunData, frame: pd.DataFrame, measure: str) -> pd.DataFrame:
     """Align the seeds of each arm on a common time grid.
 
     The grid contains every probe time of any seed, up to the end of the shortest seed. (Seeds finish at different times
-    if the run is limited by steps.) Between probes, a seed keeps its last value. Interrupted and failed seeds are
-    omitted if the arm has a completed seed.
+    if the run is limited by steps.) Between probes, a seed keeps its last value. So does a seed that has stopped at its
+    target, until the others end. Interrupted and failed seeds are omitted if the arm has a completed seed.
 
     Returns:
-        A table with the columns `arm`, `seed`, `time_s` and `measure`.
+        A table with the columns `arm`, `seed`, `time_s`, `measure` and `HELD`.
     """
     parts = []
     for arm, rows in _plottable_rows(results, frame, measure).groupby("arm"):
         by_seed = rows.pivot(index="time_s", columns="seed", values=measure)
-        until = min(by_seed[seed].last_valid_index() for seed in by_seed)
+        ends = {seed: by_seed[seed].last_valid_index() for seed in by_seed}
+        until = ends[_limiting_seed(results, arm, ends)]
         shown = by_seed.ffill().loc[:until].melt(ignore_index=False, value_name=measure)
-        parts.append(shown.reset_index().assign(arm=arm))
+        parts.append(shown.reset_index().assign(arm=arm, **{HELD: until > min(ends.values())}))
     return pd.concat([frame.iloc[:0], *parts], ignore_index=True)
 
 
@@ -41,21 +51,23 @@ def by_steps(results: RunData, frame: pd.DataFrame, measure: str, count: str = "
     """Align the seeds of each arm on a common grid of the cumulative column `count`.
 
     The grid is that of the seed with the lowest final count. The other seeds are interpolated linearly between their
-    probes; none is extrapolated.
+    probes; none is extrapolated. Seeds that have stopped at their target are treated as in `by_time`.
 
     Returns:
-        A table with the columns `arm`, `seed`, `count` (the total over all workers) and `measure`.
+        A table with the columns `arm`, `seed`, `count` (the total over all workers), `measure` and `HELD`.
     """
     parts = []
     for arm, rows in _plottable_rows(results, frame, measure).groupby("arm"):
         # If several probes have the same count, keep the last.
         last = rows.groupby(["seed", count])[measure].last()
         curves = {seed: last[seed] for seed in rows["seed"].unique()}
-        shortest = min(curves.values(), key=lambda curve: curve.index[-1])
-        grid = shortest.index[shortest.index >= max(curve.index[0] for curve in curves.values())].to_numpy()
+        ends = {seed: curve.index[-1] for seed, curve in curves.items()}
+        counts = curves[_limiting_seed(results, arm, ends)].index
+        grid = counts[counts >= max(curve.index[0] for curve in curves.values())].to_numpy()
+        is_held = counts[-1] > min(ends.values())
         for seed, curve in curves.items():
             values = np.interp(grid, curve.index.to_numpy(), curve.to_numpy())
-            parts.append(pd.DataFrame({"arm": arm, "seed": seed, count: grid, measure: values}))
+            parts.append(pd.DataFrame({"arm": arm, "seed": seed, count: grid, measure: values, HELD: is_held}))
     return pd.concat([frame.iloc[:0], *parts], ignore_index=True)
 
 
@@ -107,7 +119,8 @@ def band(curves: pd.DataFrame) -> str:
     if not (counts > 1).any():
         return ""
     lead = "lines: mean over the seeds; " if current_look().captioned else ""
-    return explanation(f"{lead}band: {band_caption(format_counts(counts))}")
+    held = "; a stopped seed keeps its last value" if HELD in curves and curves[HELD].any() else ""
+    return explanation(f"{lead}band: {band_caption(format_counts(counts))}{held}")
 
 
 MAX_PLOTTED_VALUE = 1e300

@@ -10,6 +10,7 @@ from typing import Any
 import pandas as pd
 
 from ...analysis.cells import Cell
+from ...analysis.verdicts.paired import conduct_of
 from ...errors import InputError
 from ...files import yaml12
 from ...files.atomic import write_text
@@ -74,12 +75,13 @@ def stored_sweep(path: Path, cells: list[Cell], imports: bool) -> SweepData:
     with trusting(Trust(imports=imports, files=False)):
         sweep = SweepDirectory(path).sweep()
     sweep = sweep.with_edits(next((cell.results.scenario.edits for cell in cells if cell.results), Edits()))
-    rows = {
-        point.name: point_rows(point.scenario, cell.results)
-        for point, cell in zip(sweep.points, cells, strict=True)
-        if cell.results and cell.results.manifest["status"] in ENDED
-    }
-    return SweepData(sweep, sweep_table(sweep, rows), {})
+    rows = {}
+    conduct = {}
+    for point, cell in zip(sweep.points, cells, strict=True):
+        if cell.results and cell.results.manifest["status"] in ENDED:
+            rows[point.name] = point_rows(point.scenario, cell.results)
+            conduct[point.name] = conduct_of(cell.results)
+    return SweepData(sweep, sweep_table(sweep, rows), {}, conduct)
 
 
 def _points(path: Path) -> list[dict[str, Any]]:

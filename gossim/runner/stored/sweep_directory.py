@@ -15,6 +15,7 @@ from pydantic import TypeAdapter
 
 from ...analysis.logged import logged_name
 from ...analysis.summary import final_columns, per_seed, spent_columns
+from ...analysis.verdicts.paired import conduct_of
 from ...errors import InputError, RunError
 from ...files import yaml12
 from ...files.atomic import atomic_path, delete, delete_drafts, drafts, make_folder, rename, write_text
@@ -37,6 +38,7 @@ from ...scenario.yaml_file import read_scenario
 from ...tables.earlier_runs import earlier_runs, keep_files
 from ...tables.run_data import RunData
 from ...tables.run_directory import RunDirectory
+from ...tables.sweep_data import Conduct
 from ..task import Identity, differences, package_versions, warn_of_another_gossim
 from .manifest import stored_state
 from .reruns import replacement_note
@@ -60,6 +62,7 @@ class SweepDirectory:
         self._folders: dict[str, str] = {}  # for points stored under an earlier name
         self._rows: dict[str, list[dict[str, Any]]] = {}
         self._errors: dict[str, str] = {}
+        self._conduct: dict[str, Conduct] = {}
         self._kept: Path | None = None
 
     @contextmanager
@@ -229,12 +232,14 @@ class SweepDirectory:
         """Add a point's rows to the table. If it could not start, `results` is None and all its rows are `failed`."""
         if results is not None:
             error = error or results.manifest.get("error")
+            self._conduct[point.name] = conduct_of(results)
         self._rows[point.name] = point_rows(point.scenario, results)
         self._errors |= {point.name: error} if error else {}
 
     def write(self, sweep: Sweep) -> SweepResults:
         """Write the table of the points that were added, in the sweep's order."""
-        return SweepResults(sweep, write_table(self.path / "sweep.parquet", sweep, self._rows), self._errors)
+        table = write_table(self.path / "sweep.parquet", sweep, self._rows)
+        return SweepResults(sweep, table, self._errors, self._conduct)
 
     def draw(self, results: SweepResults) -> None:
         """Write the figures. Raises RunError if they cannot be written."""

@@ -11,6 +11,7 @@ from typing import Any
 import pandas as pd
 
 from ...analysis.coarse_probes import coarse_probes
+from ...analysis.diagnosis import Finding, diagnose
 from ...analysis.summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed
 from ...errors import InputError, nearest
 from ...formatting import counted, round_significant
@@ -28,6 +29,9 @@ from .widening import beyond
 
 PRUNED = "pruned"
 """The status of a trial that was stopped because its values could not win. It has no measurements."""
+
+UNSTABLE = ("growing_distance", "collapsed", "learned_nothing", "target_not_held")
+"""The findings that can follow after a trial has touched its target."""
 
 SortKey = tuple[float, float, float]
 """The number of seeds without a value of the metric, the signed mean of the metric, and the mean final loss."""
@@ -94,6 +98,7 @@ class Search:
                 if value not in grid:
                     grid.append(value)
 
+        self._unstable: dict[str, Finding] = {}  # by variant
         self._first_trials = self._new_trial(self.first)  # kept, because validating many arms is slow
         self._require_comparable_trials()
 
@@ -129,6 +134,14 @@ class Search:
         if self.metric != TIME_TO_TARGET or (part_of(self.measure) is None and self.measure != SUBOPTIMALITY):
             return False
         return all(arm.measures(self.measure) and arm.measures(self.loss) for arm in self._first_trials.arms.values())
+
+    def note_instabilities(self, trials: RunData) -> None:
+        """Remember the variants whose trials became unstable, if their final runs will stop too early to show it."""
+        if not self.scenario.stops_at_target:
+            return
+        for finding in diagnose(trials):
+            if finding.kind in UNSTABLE:
+                self._unstable.setdefault(finding.arm, finding)
 
     def rows(self, runs: Sequence[RunData], pruned: Sequence[Variant] = ()) -> pd.DataFrame:
         """Return one row per seed for each variant that is in `runs` or was `pruned`, in the order of the grid."""
@@ -243,6 +256,11 @@ class Search:
         for arm in best:
             if chosen[chosen["arm"] == arm][self.metric].isna().all():
                 messages.append(f"arm '{arm}': no value reached the target; selected by final {self.loss} instead")
+            elif finding := self._unstable.get(best[arm].name):
+                messages.append(
+                    f"arm '{arm}': the chosen values are unstable after the target, which the final runs do not show "
+                    f"because they stop there. Diagnosis of the trials: {finding.text}"
+                )
         if self._is_timed and (coarse := coarse_probes(self.scenario, chosen)):
             messages.append(f"the trials cannot tell close values apart. {coarse}")
         if untuned:

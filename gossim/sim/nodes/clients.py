@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import contextmanager
 from functools import cached_property
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 import simpy
@@ -19,6 +19,14 @@ from ..state.protocols import Process
 from ..vectors.values import Vector, as_vector
 from .round_work import RoundWork
 from .rpc import Answer, Reply, Request
+
+
+class Draw(NamedTuple):
+    """How often each of the `clients` was drawn, the workers that were `absent`, and any unequal `odds`."""
+
+    clients: Counter[int]
+    absent: set[int]
+    odds: np.ndarray | None
 
 
 class Invitation:
@@ -113,20 +121,27 @@ class Clients:
         if self.by_samples:
             samples = self._samples.copy()
             samples[list(absent)] = 0
-            return Counter(random.choice(len(samples), count, p=samples / samples.sum()).tolist())
+            clients = random.choice(len(samples), count, p=samples / samples.sum())
+            return self._reported(Draw(Counter(clients.tolist()), absent, self._samples))
         drawn: Counter[int] = Counter()
         while len(drawn) < min(count, len(self.workers) - len(absent)):
             client = int(random.integers(len(self.workers)))
             if client not in absent:
                 drawn[client] = 1
-        return drawn
+        return self._reported(Draw(drawn, absent, None))
+
+    def _reported(self, draw: Draw) -> Counter[int]:
+        if draw.clients:
+            self.server.context.on_draw(draw)
+        return draw.clients
 
     def _available(self, chosen: set[int]) -> Generator[simpy.Event, Any, Counter[int]]:
         """Return the chosen clients that are up, like `draw`. If none is, one timeout passes first."""
         if chosen <= self._absent():
             yield self.clock.deadline(self.timeout_s or 0.0)
         self._draws += 1
-        return Counter(chosen - self._absent())
+        absent = self._absent()
+        return self._reported(Draw(Counter(chosen - absent), absent, None))
 
     def _is_collecting(self) -> bool:
         """Return whether a round is open in which no client is training any more."""

@@ -88,8 +88,6 @@ class WithGradients(WithLocalSteps):
 
         By default, a finished gradient counts as one step, even if you never apply it. A repeated gradient
         (`batch="same"`) does not count. gossim accumulates and clips the gradient if the scenario's optimizer says so.
-        If a server has invited the worker to a round (see `invitation`) and has since ended that round, the call
-        returns a zero vector at once.
 
         Args:
             at: The point of evaluation. Defaults to the parameters at the time of the call.
@@ -126,9 +124,6 @@ class WithGradients(WithLocalSteps):
                 if unused is not None:
                     self._record_work()  # this round is an iteration too
                     return unused
-        elif self.called_work is not None and self.called_work.skips_call():
-            self._record_work()
-            return self.zeros()
 
         gradient, computed = self._start_gradient(at, batch)
         self._last_gradient_row = gradient.row

@@ -284,10 +284,10 @@ class Worker(Gossiping):
         The invitation's attribute `vectors` holds what the server passed to `Server.invite`. To send the worker's
         update, call the invitation's method `reply(*vectors)`.
 
-        If the round times out first, the attribute `is_closed` becomes true. The worker then finishes the step that is
-        under way, and skips its other steps of that round. For each skipped step, `w.compute_gradient` returns a zero
-        vector. A zero gradient can still change x, for example through momentum or a correction term. To avoid such
-        changes, write your loop as `for _ in invitation.steps(count)`, which ends when the round closes.
+        If the round times out first, the attribute `is_closed` becomes true. `w.local_steps` then finishes the step
+        that is under way, and skips the others. `w.compute_gradient` still computes a gradient. To keep your own loop
+        from being late for the next round too, write it as `for _ in invitation.steps(count)`, which ends when the
+        round closes.
 
         Args:
             steps: The number of local steps in a round. The learning-rate schedule advances by this number for every

@@ -37,10 +37,14 @@ ROUND_METHODS = {"all_mean", "allreduce", "gather", "gathered", "gossip", "group
 
 
 class Call(NamedTuple):
-    """A call of a method of a worker or a server, with the arguments that its rules depend on."""
+    """A call of a method of a worker or a server, with the arguments that its rules depend on.
+
+    `steps` counts the steps of all workers before it.
+    """
 
     method: str
     options: Mapping[str, Any]
+    steps: int = 0
 
 
 class Context:
@@ -139,8 +143,11 @@ class Context:
             else None
         )
         self.has_rounds = self.restarts is not None  # also from the first call of one of the `ROUND_METHODS` on
+        self._round_methods = ROUND_METHODS
         if settings.optimizer and settings.optimizer.progress == "run" and not is_preview:
-            self.has_rounds |= not ROUND_METHODS.isdisjoint(self._as_given._expected_methods(settings))
+            if self._as_given._averages_by_clock(settings):  # its workers take different numbers of steps in a round
+                self._round_methods = set()
+            self.has_rounds |= not self._round_methods.isdisjoint(self._as_given._expected_methods(settings))
         self.has_shifted_rates = False  # whether a worker has followed the run to another position than its own
         self.positions: dict[tuple[int, int], int] | None = None  # in the schedule, by worker and gradient, if wanted
 
@@ -163,6 +170,7 @@ class Context:
         self.finished_workers = 0
         self.asleep_until = 0  # the tick at which the latest `wait` of any node ends
         self.on_worker_ended: Callable[[], None] = lambda: None  # called when one finishes or fails
+        self.on_draw: Callable[[Any], None] = lambda draw: None  # called when a server has drawn clients
         self.entered_round = 0  # the latest `round` in which a worker has entered a group that drops late members
         self.awaited_round = -1  # the latest round for whose messages a worker has waited
 
@@ -177,8 +185,8 @@ class Context:
 
     def check_call(self, method: str, options: Mapping[str, Any]) -> None:
         """Record a call, and apply the rules of its method. Raises RunError."""
-        self.calls.append(Call(method, options))
-        self.has_rounds |= method in ROUND_METHODS
+        self.calls.append(Call(method, options, self.steps.taken))
+        self.has_rounds |= method in self._round_methods
         if not self.is_preview:
             self.cautions += self._as_given._check_calls(self.calls, self.settings)
 

@@ -5,8 +5,10 @@ import pytest
 
 import gossim
 from gossim.analysis.significance import compare_finals
-from gossim.analysis.verdicts.baselines import Baselines, synchronous_in
+from gossim.analysis.verdicts.baselines import Baselines
+from gossim.analysis.verdicts.paired import synchronous_in
 from gossim.scenario.vary import vary_arms
+from gossim.tables.sweep_data import Conduct
 
 PUSH = {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}}
 SYNC = {"algorithm": {"name": "allreduce", "timeout_s": 1}}
@@ -30,7 +32,7 @@ def baselines(arms, vary=None, silent=()):
     """Return the main baseline, and that of each arm, if the arms finish in the order in which they are written."""
     scenario = gossim.load(SHARED | {"arms": arms})
     scenario = vary_arms(scenario, vary) if vary else scenario
-    found = Baselines(scenario, list(scenario.arms), set(synchronous_in(scenario, {})), silent)
+    found = Baselines(scenario, list(scenario.arms), synchronous_in(scenario, Conduct()), silent)
     return found.contests[0].baseline, {arm: found.of(arm) for arm in scenario.arms}
 
 

@@ -14,7 +14,7 @@ from matplotlib.collections import PathCollection
 from matplotlib.figure import Figure
 
 import gossim
-from gossim.analysis.verdicts.sweeps import median_speedups
+from gossim.analysis.verdicts.sweeps import SPEEDUPS, median_speedups
 from gossim.plots.sweep import draw_sweep
 from gossim.plots.sweep_panels import MAX_SHOWN
 from gossim.plots.sweep_speedup import speedups
@@ -31,9 +31,10 @@ pytestmark = [pytest.mark.system, pytest.mark.usefixtures("laid_out")]
 def results_of(grid, measures, **sections):
     """As if the sweep had been run: `measures(values, arm, seed)` are the columns of a row, or its `status`."""
     described = sweep_of({**SWEPT, "probe": {"every_s": 0.05}, **sections, "sweep": grid})
+    usual = {"status": "complete", "time_s": 9.0, "test_loss": 0.1}
     rows = {
         point.name: [
-            {"arm": arm, "seed": seed, "status": "complete", "time_s": 9.0, **measures(point.values, arm, seed)}
+            {"arm": arm, "seed": seed, **usual, **measures(point.values, arm, seed)}
             for arm in point.scenario.arms
             for seed in point.scenario.seeds
         ]
@@ -255,7 +256,7 @@ CASES: dict[float, dict[str, list[Any]]] = {
 
 
 def test_speedups_are_ratios_of_median_times_to_the_model_with_misses_as_infinity() -> None:
-    found = median_speedups(five_seeds(CASES)).set_index(LATENCY)
+    found = median_speedups(five_seeds(CASES)).dropna(subset=SPEEDUPS, how="all").set_index(LATENCY)
     assert found["speedup"].dropna().to_dict() == pytest.approx({0.1: 8 / 4, 0.2: 6 / 4, 0.5: 2 / 4})
     assert found["at_least"].dropna().to_dict() == {0.3: 40 / 4}
     assert found["at_most"].dropna().to_dict() == {0.4: 5 / 40}
@@ -278,7 +279,7 @@ def test_the_figures_have_median_times_and_say_whether_the_final_average_is_know
 @pytest.mark.slow
 def test_a_point_of_a_sweep_has_the_verdict_of_its_run() -> None:
     data = {key: value for key, value in SWEPT.items() if key != "sweep"} | {"repeats": 4, "target": {"test_loss": 1.5}}
-    (found,) = median_speedups(gossim.sweep(data, {LATENCY: [0.05]}, jobs=1)).itertuples()
+    found, _ = median_speedups(gossim.sweep(data, {LATENCY: [0.05]}, jobs=1)).itertuples()
     standing = gossim.run(gossim.load(data).override({LATENCY: 0.05})).standings().loc["together"]
     assert (found.speedup, found.resolved) == (standing["estimate"], standing["outcome"] != "unresolved")
 
@@ -344,5 +345,5 @@ def test_an_axis_describes_its_key_in_words(key: str, label: str) -> None:
 
 def test_the_baseline_of_a_sweep_is_the_synchronous_arm_even_if_it_is_listed_first() -> None:
     results = results_of({"workers": [2, 4]}, arrival, arms=dict(reversed(SWEPT["arms"].items())))
-    assert list(median_speedups(results)["speedup"]) == pytest.approx([2.05 / 1.05] * 2)
+    assert list(median_speedups(results)["speedup"].dropna()) == pytest.approx([2.05 / 1.05] * 2)
     assert figure_of(results, "speedup").axes[0].get_title() == "push against together"

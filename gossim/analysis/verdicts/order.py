@@ -1,0 +1,88 @@
+"""Order the arms of a run, or of one point of a sweep, and give each its baseline. Every output uses this choice."""
+
+from __future__ import annotations
+
+import math
+
+import pandas as pd
+
+from ...problems.scoring.metrics import of_mean_model
+from ..significance import median
+from ..summary import TIME_TO_TARGET
+from .baselines import Baselines
+from .factors import lacks
+from .paired import PairedTasks
+
+THROUGHPUT = "steps_per_s"
+
+
+class ArmOrder:
+    """The measure that decides between the arms, their order, and their baselines.
+
+    Attributes:
+        arms: The arms that have a finished task.
+        first: The arm that can be compared with the most others.
+        final: The column that compares the arms at the end: a loss, an error, or the `THROUGHPUT` without gradients.
+        measure: The column that decides. It is the time to the target if some arm has one, and otherwise `final`.
+        order: The arms that have learned and can be compared with each other, best first.
+        silent: The arms that have several workers, but sent nothing.
+        baselines: The arm with which each one is compared.
+    """
+
+    def __init__(self, comparison: PairedTasks):
+        self.comparison = comparison
+        self.scenario = comparison.scenario
+        self.runs = comparison.runs
+        self.synchronous = comparison.synchronous
+        self._rows = {arm: self.runs[self.runs["arm"] == arm] for arm in self.scenario.arms}
+        self.arms = [arm for arm, rows in self._rows.items() if len(rows)]
+
+        self._typical_first = sorted(self.arms, key=self._mismatches)
+        self.first = next(iter(self._typical_first or self.scenario.arms))
+
+        self.final = self._final_measure()
+        trained = [arm for arm in self.arms if arm not in comparison.untrained]
+        has_target = self.scenario.target is not None and self.final != THROUGHPUT
+        self.starts_at_target = has_target and bool((self.runs[TIME_TO_TARGET] == 0).any())
+        has_times = has_target and any(math.isfinite(self.median(arm, comparison.time)) for arm in trained)
+        self.is_timed = has_times and not self.starts_at_target
+        target = self.scenario.target
+        if target and has_target and not self.is_timed and of_mean_model(target.measure) != target.measure:
+            self.final = target.measure  # the user has asked about another model
+        self.measure = comparison.time if self.is_timed else self.final
+
+        comparable = [arm for arm in trained if arm == self.first or self.are_comparable(self.first, arm)]
+        self.order = sorted(comparable, key=lambda arm: (comparison.place(arm, self.measure), arm))
+        several = [arm for arm in self.arms if self.scenario.arms[arm].workers > 1]
+        self.silent = [arm for arm in several if self.median(arm, "bytes_sent") == 0]
+        self.baselines = Baselines(self.scenario, self.order, self.synchronous, self.silent)
+
+    def _mismatches(self, arm: str) -> int:
+        """Count the losses of other arms that cannot be compared with those of this one."""
+        losses = filter(self.scenario.unlike, ("train_loss", "test_loss"))
+        return sum(bool(self.scenario.unlike(loss, (arm, other))) for loss in losses for other in self.arms)
+
+    def _final_measure(self) -> str:
+        if not self.comparison.has_gradients:
+            return THROUGHPUT
+        if self.runs["train_loss"].isna().all():
+            return "mean_error" if "mean_error" in self.runs else "consensus_distance"
+        measures = (self.comparison.final_measure(self.first, arm) for arm in [*self._typical_first[1:], self.first])
+        return next(filter(None, measures), "train_loss")
+
+    def are_comparable(self, arm: str, other: str) -> bool:
+        """Return whether two arms have seeds in common, and the `measure` means the same in both."""
+        target = self.scenario.target
+        column = target.measure if target and self.is_timed else self.final
+        if self.comparison.paired(arm, other)[0].empty or self.scenario.unlike(column, (arm, other)):
+            return False
+        return not any(column in self.runs and lacks(self.rows(name), column) for name in (arm, other))
+
+    def rows(self, arm: str) -> pd.DataFrame:
+        return self._rows[arm]
+
+    def median(self, arm: str, column: str) -> float:
+        """Return the median over the seeds. One that has diverged or missed the target counts as infinitely bad."""
+        if column not in self.runs:
+            return math.nan
+        return self.comparison.sign(column) * median(self.comparison.signed(self.rows(arm), column))
