@@ -9,13 +9,14 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from ..cluster.byzantine import most_faulty
+from ..cluster.collectives.base import Collective
 from ..cluster.collectives.standard import RingCollective
 from ..cluster.topology import WeightUse
 from ..schema.violations import short
 from ..settings import Settings
 from ..sim.collectives.registry import NO_NOISE_IN_COLLECTIVES
 from ..sim.inspection.capabilities import is_strict
-from ..sim.nodes.group import BACKWARD_SHARE, GroupOptions, gathering
+from ..sim.nodes.group import BACKWARD_SHARE, GroupOptions, gathering, suited_to
 from ..sim.nodes.traits import Trait
 from ..sim.nodes.worker import methods_with
 from ..sim.state.context import Call
@@ -31,6 +32,7 @@ GOSSIP_METHODS = methods_with(Trait.WAITS_FOR_ROUND)
 WAITS_FOR_ALL = "starts before the participants are known, so it cannot be combined with faults, timeout_s or backup"
 TOLERATE_FAILURES = "gosgd_push, and adpsgd or dpsgd with a timeout_s, continue without failed workers"
 NEEDS_REPLY_TIMEOUT = "must have a timeout_s if workers can fail or messages can be lost: a reply may never arrive"
+OR_HEARTBEATS = "; alternatively, set heartbeat_timeout_s in the scenario"
 LOSES_EVERY_MESSAGE = "retransmits until every message arrives, but the network loses every message"
 
 
@@ -94,8 +96,15 @@ def may_fail(settings: Settings) -> bool:
 def group_options(options: Options, settings: Settings) -> GroupOptions:
     """Return the options of a call of `group` or `all_mean`, with the ring that is the default."""
     stated = {key: options[key] for key in GroupOptions._fields if key in options}
-    has_events = settings.network is not None and settings.network.has_jitter_or_loss
-    return GroupOptions(**stated | {"collective": options["collective"] or RingCollective(events=has_events)})
+    return GroupOptions(**stated | {"collective": suited_to(settings, options["collective"] or RingCollective())})
+
+
+def _unless_detected(settings: Settings, rule: str, is_reliable: bool = False) -> Iterator[Objection]:
+    """Object to a wait without a timeout, unless the failure detector ends it. That does not notice a random loss."""
+    if settings.loses_at_random and not is_reliable:
+        yield Objection(rule, "strict")
+    elif settings.heartbeat_timeout_s is None:
+        yield Objection(rule if settings.restart else rule + OR_HEARTBEATS, "strict")
 
 
 def compressions(algorithm: Algorithm) -> list[Compression]:
@@ -148,14 +157,14 @@ def _round(options: Options, algorithm: Algorithm, settings: Settings) -> Iterat
         return
     if options["timeout_s"] is None and options.get("skip_after_s") is None:
         if settings.loses_messages and not algorithm.all_messages:
-            yield Objection(
+            yield from _unless_detected(
+                settings,
                 "waits for each message of its neighbours: if messages can be lost, it must have a timeout_s to go on "
                 "without them, or network.resend must be true",
-                "strict",
             )
         if settings.faults and not algorithm.all_up:
             rule = "must have a timeout_s if workers can fail: a neighbour's message may never arrive"
-            yield Objection(rule, "strict")
+            yield from _unless_detected(settings, rule)
     yield from (Objection(text, "warn") for text in round_cautions(algorithm, settings))
 
 
@@ -219,6 +228,11 @@ def _rounds_with_group(settings: Settings, calls: Sequence[Call]) -> Iterator[Ob
         rule = "timeout_s also closes the global average, which a worker can miss after waiting for lost messages"
         yield Objection(rule, "warn")
 
+    # A recovered worker would wait for its neighbours, while they wait for it at the barrier.
+    has_both = any(call.method == "group" for call in calls) and any(call.method in GOSSIP_METHODS for call in calls)
+    if has_both and not has_deadline and may_fail(settings) and settings.heartbeat_timeout_s is not None:
+        yield Objection("gossips between all-reduces, so it must have a timeout_s if workers can fail", "strict")
+
 
 # Requests.
 
@@ -228,8 +242,12 @@ def _ask(options: Options, algorithm: Algorithm, settings: Settings) -> Iterator
         return
     if algorithm.all_messages and (algorithm.servers or algorithm.all_up):  # a server never fails
         return
-    if settings.loses_messages or may_fail(settings):
+    if not (settings.loses_messages or may_fail(settings)):
+        return
+    if algorithm.servers:  # the failure detector monitors only workers
         yield Objection(NEEDS_REPLY_TIMEOUT, "strict")
+    else:
+        yield from _unless_detected(settings, NEEDS_REPLY_TIMEOUT)
 
 
 def _invite(options: Options, algorithm: Algorithm, settings: Settings) -> Iterator[Objection]:
@@ -258,10 +276,12 @@ def _all_mean(options: Options, algorithm: Algorithm, settings: Settings) -> Ite
     if options["group"]:
         return
     if may_fail(settings) and options["timeout_s"] is None:
-        yield Objection(
-            "must have a timeout_s if workers can fail: `w.all_mean` would notice a failure at once", "strict"
-        )
-    collective = group_options(options, settings).collective
+        rule = "must have a timeout_s if workers can fail: `w.all_mean` would notice a failure at once"
+        yield from _unless_detected(settings, rule, is_reliable=True)
+    collective = options["collective"]
+    if collective is None or is_strict(algorithm):
+        collective = group_options(options, settings).collective
+        yield from _simulated_messages(options["collective"], settings)
     if not collective.in_front:
         rule = "is not supported, because each all-reduce decides what follows it"
         yield Objection(f"collective.barrier = false: {rule}", "strict")
@@ -273,6 +293,17 @@ def _group(options: Options, algorithm: Algorithm, settings: Settings) -> Iterat
     group = group_options(options, settings)
     if reason := _unfit_kind(group, settings) or _unfit_aggregate(group, settings) or unfit_group(group, settings):
         yield Objection(reason, "reject")
+    yield from _simulated_messages(options["collective"], settings)
+
+
+def _simulated_messages(stated: Collective | None, settings: Settings) -> Iterator[Objection]:
+    """Say that simulated messages replace the formula of a collective."""
+    if stated is None or settings.workers == 1 or suited_to(settings, stated) is stated:
+        return
+    note = f"the messages of the collective '{stated.name}' are simulated one by one, and lost ones are resent"
+    if isinstance(stated, RingCollective) and settings.network and settings.network.has_random_delays:
+        note += "; a ring suffers far more from random delays than `collective: tree`, so try that, or --controls"
+    yield Objection(note, "warn")
 
 
 def _unfit_kind(group: GroupOptions, settings: Settings) -> str | None:

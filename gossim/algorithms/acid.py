@@ -98,9 +98,9 @@ class ACiD(Algorithm):
 
     def ask_neighbour(self, w: Worker, pair: AcceleratedPair, computing: Any) -> Process:
         """Exchange parameters with a random neighbour, unless a request is still open. Use `yield from`."""
-        peer = w.random_peer() or 0
+        peer = w.random_peer()
         pair.settle()
-        if pair.sent is not None:
+        if peer is None or pair.sent is not None:
             return
         pair.flow()
         pair.sent = w.compress(w.x, self.compression)

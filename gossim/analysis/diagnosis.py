@@ -113,7 +113,11 @@ def diagnose(results: RunData) -> list[Finding]:
             *_drained_weight(probes),
             *_stranded(entry),
             *_apart_after_recovery(entry, probes, results.scenario),
-            *(_weight(weights[task], _cause_of_loss(results, entry)) if task in weights else []),
+            *(
+                _weight(weights[task], _cause_of_loss(results, entry) + _detector_hint(results, entry))
+                if task in weights
+                else []
+            ),
         ]
         for symptom in symptoms:
             by_arm[entry["arm"]].setdefault(symptom.kind, {})[entry["seed"]] = symptom
@@ -357,3 +361,13 @@ def _cause_of_loss(results: RunData, entry: TaskEntry) -> str:
     if entry.get("messages_lost") == 0:
         return "workers failed"
     return "messages were lost or workers failed"
+
+
+def _detector_hint(results: RunData, entry: TaskEntry) -> str:
+    """Name the failure detector if workers have drawn silent peers, and most of these draws cost a message."""
+    observed = Observed.of_entry(entry)
+    if observed is None or results.is_real or results.scenario.arms[entry["arm"]].heartbeat_timeout_s:
+        return ""
+    if 0 < observed.silent_peers < 2 * (entry.get("messages_lost") or 0):
+        return "; with heartbeat_timeout_s, workers stop sending to peers that they cannot reach"
+    return ""

@@ -42,13 +42,18 @@ class Outage(NamedTuple):
     up_s: float
     parameters: str
 
+    @property
+    def is_absence(self) -> bool:
+        """Whether the worker never takes part."""
+        return self.down_s == 0 and self.up_s == math.inf
+
 
 class Fault(Chosen):
     """A rule that specifies which workers fail, and when.
 
     A worker that goes down loses the gradient that it is computing, the messages that it has received but not yet
     merged, and the messages that it has not finished sending. Messages that arrive while it is down are lost too. The
-    other workers are not notified.
+    other workers are not notified, unless the scenario has `heartbeat_timeout_s`.
 
     Attributes:
         parameters: The model with which a worker recovers. With `kept`, it keeps its own model. With `reset`, it
@@ -84,9 +89,14 @@ class Crash(Fault):
             raise rule_error(f"must have both back_after_s and parameters ({', '.join(RECOVERY_MODES)}), or neither")
         return self
 
-    def outages(self, seed: int, number: int, worker: int) -> Iterator[Outage]:
+    @property
+    def outage(self) -> Outage:
+        """The outage of each selected worker."""
         back_s = math.inf if self.back_after_s is None else self.at_s + self.back_after_s
-        yield Outage(self.at_s, back_s, self.parameters or "kept")
+        return Outage(self.at_s, back_s, self.parameters or "kept")
+
+    def outages(self, seed: int, number: int, worker: int) -> Iterator[Outage]:
+        yield self.outage
 
 
 class Churn(Fault):

@@ -15,6 +15,7 @@ from ..cluster.collectives.standard import Collective
 from ..files import trust
 from ..schema.violations import broken_at
 from ..settings import Settings
+from ..sim.nodes.group import suited_to
 
 
 class Arm(Settings):
@@ -45,7 +46,7 @@ class Arm(Settings):
         if not isinstance(collective, Collective) or samples_clients(self.algorithm, self.workers):
             return 0
         has_heterogeneous_links = self.network is not None and self.network.has_heterogeneous_links
-        return collective.servers if collective.sends or has_heterogeneous_links else 0
+        return collective.servers if suited_to(self, collective).sends or has_heterogeneous_links else 0
 
     @model_validator(mode="after")
     def _check_algorithm(self) -> Self:

@@ -71,6 +71,7 @@ def scenario_warnings(scenario: Compared) -> list[Violation]:
         *_single_clients(scenario),
         *_surplus_prices(scenario),
         *_restart_warnings(scenario),
+        *_idle_detector(scenario),
         *_topology_warnings(scenario),
         *_replay_warnings(scenario),
         *_array_warnings(scenario),
@@ -344,6 +345,13 @@ def _restart_warnings(scenario: Compared) -> Iterator[Violation]:
     if others:
         rule = f"has no effect in {_arms_phrase(others)}; it is for allreduce, local_sgd and diloco without a timeout_s"
         yield Violation(("restart",), None, rule)
+
+
+def _idle_detector(scenario: Compared) -> Iterator[Violation]:
+    arms = [arm for arm in scenario.arms.values() if arm.heartbeat_timeout_s]
+    if arms and not any(arm.has_outages for arm in arms):
+        rule = "has no effect without faults or partitions; it detects neither slow workers nor random losses"
+        yield Violation(("heartbeat_timeout_s",), arms[0].heartbeat_timeout_s, rule)
 
 
 def _topology_warnings(scenario: Compared) -> Iterator[Violation]:

@@ -31,6 +31,7 @@ from ..schema.fields import (
     AS_TUPLE,
     Count,
     Frozen,
+    Lasting,
     named,
 )
 from ..schema.violations import MISSING, broken_at, rule_error
@@ -68,6 +69,9 @@ class Settings(Frozen):
         trace: A file with the compute speed and the bandwidths of each device.
         times_of: Replays the compute and message times that were measured in a run with `--real`.
         faults: A list of rules by which workers fail and recover.
+        heartbeat_timeout_s: The time after which the workers know that a peer is down or across a partition, in
+            seconds. Gossip then chooses other peers, and an all-reduce continues without a failed worker. With null,
+            there is no such failure detector.
         byzantine: Rules that make some workers send wrong parameters or gradients.
         restart: Makes synchronous training restart from its last checkpoint after a failure.
         prices: The prices of workers and traffic. They add the column `cost` to the results.
@@ -93,6 +97,7 @@ class Settings(Frozen):
     trace: Trace | None = None
     times_of: TimesOf | None = None
     faults: Annotated[tuple[AnyFault, ...], AS_TUPLE] = ()
+    heartbeat_timeout_s: Lasting | None = None
     byzantine: ByzantineRules = ()
     restart: Restart | None = None
     prices: Prices | None = None
@@ -161,6 +166,10 @@ class Settings(Frozen):
         self._check_replay()
         self._check_work_time()
         self._check_prices()
+
+        if self.heartbeat_timeout_s is not None and self.restart:
+            rule = "cannot be combined with restart; set each in other arms, and add the delay to restart.load_s"
+            raise broken_at(("heartbeat_timeout_s",), self.heartbeat_timeout_s, rule)
 
         if self.until.epochs is not None and (self.problem is None or self.problem.data is None):
             subject = f"the model '{self.problem.model.name}'" if self.problem else "a timing-only scenario"
@@ -296,6 +305,16 @@ class Settings(Frozen):
     def loses_messages(self) -> bool:
         """Whether the network can lose a message between two workers permanently."""
         return self.workers > 1 and self.network is not None and self.network.can_lose_messages
+
+    @property
+    def loses_at_random(self) -> bool:
+        """Whether the network can lose a message permanently, even without a partition."""
+        return self.loses_messages and self.network is not None and self.network.share_lost > 0
+
+    @property
+    def has_outages(self) -> bool:
+        """Whether a worker can lose contact with another, through a failure or a partition."""
+        return self.workers > 1 and bool(self.faults or (self.network and self.network.partitions))
 
     @property
     def link_noise(self) -> float:

@@ -175,7 +175,12 @@ class NetworkSettings(Frozen):
     @property
     def has_jitter_or_loss(self) -> bool:
         """Whether messages of the same size can take different times on the same link, or be lost in transit."""
-        return self.jitter_s is not None or self.share_lost > 0 or bool(self.partitions)
+        return self.has_random_delays or bool(self.partitions)
+
+    @property
+    def has_random_delays(self) -> bool:
+        """Whether chance decides when a message arrives, through jitter or through loss."""
+        return self.jitter_s is not None or self.share_lost > 0
 
     def unfit(self, workers: int) -> tuple[str, str] | None:
         """Return the key that is incompatible with this number of workers and the reason, or None."""

@@ -182,7 +182,8 @@ class AllReduceMean(Membership):
     - A worker that has missed a whole round, or has recovered, may arrive long before the others. If the all-reduce
       `is_lasting`, that arrival does not start the timeout, because the worker would then close every round alone.
       The timeout starts at the latest when the round has lasted `PATIENCE` times as long as the previous one.
-    - Workers that are down when a round times out are not awaited in later rounds.
+    - Workers that are down when a round times out are not awaited in later rounds. With `heartbeat_timeout_s`, a
+      worker is also no longer awaited once its failure is noticed.
     - A recovering worker must `join`. At the end of a round it receives the parameters of the others, and all members
       wait for this transfer.
     - A collective that has started always finishes, even if a worker fails or a partition delays it: the timeout
@@ -207,9 +208,31 @@ class AllReduceMean(Membership):
         self._last_length = 0  # of the previous round, in ticks
         self._following: AllReduceRound | None = None  # the next round, if a worker has entered it ahead of time
 
+        self._dropped: set[Member] = set()  # by the failure detector, until they enter a round again
+        for worker in members:
+            if context.heartbeats and context.heartbeats.is_known_down(worker.index):
+                self._drop(worker)
+
+    def failure_noticed(self, worker: Member) -> None:
+        self._drop(worker)
+        self._close_if_complete()
+
+    def _drop(self, worker: Member) -> None:
+        if worker in self.awaited and self.timeout_s is None:  # a timeout has its own rules for workers that return
+            self._dropped.add(worker)
+        self.awaited.pop(worker, None)
+
+    def expect(self, worker: Member) -> None:
+        if worker in self._dropped:
+            self.awaited[worker] = None
+
     def enter(self, worker: Member) -> AllReduceRound:
         """Register `worker` for the current round, and return that round."""
         round_ = self.round
+        if worker in self._dropped:
+            self._dropped.remove(worker)
+            if round_.closed.triggered:  # its work would be discarded, and would hold up the next round
+                return self._enter_following(worker)
         self.awaited[worker] = None
         round_.entered[worker] = None
         if self.timeout_s is None:
@@ -223,6 +246,9 @@ class AllReduceMean(Membership):
     def enter_open_round(self, worker: Member) -> AllReduceRound:
         if not (self.is_lasting and self.timeout_s is not None and self.round.closed.triggered):
             return self.enter(worker)
+        return self._enter_following(worker)
+
+    def _enter_following(self, worker: Member) -> AllReduceRound:
         self._following = self._following or AllReduceRound(self.context.clock, self.round.number + 1)
         self._following.entered[worker] = None
         self.awaited[worker] = None
@@ -315,7 +341,8 @@ class AllReduceMean(Membership):
             verb = "waits" if len(round_.arrived) == 1 else "wait"
             raise RunError(
                 f"at {self.context.clock.now_s:g} s {waiting} {verb} for {missing}, "
-                "permanently down: set the algorithm's timeout_s, so that a round can continue without failed workers"
+                "permanently down: set heartbeat_timeout_s or the algorithm's timeout_s, so that a round can continue "
+                "without failed workers"
             )
 
     def _close_with_tie_break(self, round_: AllReduceRound) -> None:
@@ -336,6 +363,8 @@ class AllReduceMean(Membership):
             self._too_late(round_, worker, round_.arrived.pop(worker))
 
     def _only_permanent_failures_missing(self, round_: AllReduceRound) -> bool:
+        if self.context.heartbeats:
+            return False
         return bool(self.gone) and len(round_.arrived) + len(self.joining) + len(self.gone) == len(self.awaited)
 
     def _on_timeout(self, round_: AllReduceRound) -> None:

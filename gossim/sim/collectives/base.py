@@ -160,3 +160,10 @@ class Averaging(ABC):
     def crashed(self, worker: Member) -> None:
         """Remove a crashed `worker`, and discard its contribution if the round is still open."""
         raise NotImplementedError
+
+    def failure_noticed(self, worker: Member) -> None:
+        """Stop waiting for a crashed `worker`. gossim calls this if the scenario has `heartbeat_timeout_s`."""
+        raise NotImplementedError
+
+    def expect(self, worker: Member) -> None:  # noqa: B027 (only an all-reduce with a barrier can do without a member)
+        """Wait for a `worker` again that has recovered after `failure_noticed`."""

@@ -88,6 +88,11 @@ class AllReduces:
             group.crashed(worker)
         self.groups.crashed(worker)
 
+    def failure_noticed(self, worker: Member) -> None:
+        """Let every all-reduce with fixed members continue without a `worker` that has crashed."""
+        for group in list(self.by_members.values()):
+            group.failure_noticed(worker)
+
     def finished(self, worker: Member) -> None:
         """Remove a `worker` whose code has returned from every all-reduce."""
         for group in list(self.by_members.values()):

@@ -113,6 +113,7 @@ class Observed:
         averaged_other_vectors: Whether a group averaged anything but the gradients that were computed for it.
         stepped_with_mean: Whether a worker took a step with a mean that all workers had received.
         stepped_with_other: Whether a worker took a step with neither such a mean nor its last gradient.
+        silent_peers: How often a worker drew a random peer that was down or across a partition.
         own_update_s: The first time at which a worker's parameters changed in another way, or it skipped such a step.
         recovered_alone_s: The first time at which a worker recovered without being restored by a group.
         output_changes_s: The times of the probes from which on an output was set, or was no longer set, in turn.
@@ -129,6 +130,7 @@ class Observed:
     averaged_other_vectors: bool = False
     stepped_with_mean: bool = False
     stepped_with_other: bool = False
+    silent_peers: int = 0
     own_update_s: float | None = None
     recovered_alone_s: float | None = None
     output_changes_s: list[float] = field(default_factory=list)

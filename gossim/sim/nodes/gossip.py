@@ -83,7 +83,7 @@ class Gossiping(WithGradients):
             value: A vector, a scalar or a number.
             *more: Further values, which travel in the same message. The result is then a tuple.
             timeout_s: The interval at which the waiting worker checks for lost messages and failed neighbours. With
-                None, it notices them immediately.
+                None, it relies on the scenario's `heartbeat_timeout_s`. Without that key, it notices them immediately.
             size_bytes: The total size of a message. Defaults to the sum of the sizes of the values.
             skip_after_s: Use this in place of `timeout_s` if your algorithm gossips once per round. At this interval,
                 the worker skips any neighbour that is down or in a later round. Unlike with `timeout_s`, it does not
@@ -157,7 +157,7 @@ class Gossiping(WithGradients):
         skips = options.skip_after_s is not None
         timeout_s = options.skip_after_s
         if not skips and context.may_miss_messages:
-            timeout_s = options.timeout_s or 0.0
+            timeout_s = options.timeout_s if context.heartbeats else options.timeout_s or 0.0
         sites = context.call_sites
         call = None if sites is None else sites.here(self, values)
         while True:
@@ -174,7 +174,7 @@ class Gossiping(WithGradients):
             self._begin_round(number, weights)
             if self.rounds.awaited:
                 yield from self._wait_for_awaited(timeout_s, not skips)
-            if ((sites is not None and not skips) or context.finished_workers) and weights:
+            if ((sites is not None and not skips) or context.finished_workers or context.heartbeats) and weights:
                 yield from self._pause_if_isolated(weights, size_bytes or sum(map(self.size_of, sent)))
             messages = self._take_gossip(weights)
             self.round = self._round + 1
@@ -207,7 +207,8 @@ class Gossiping(WithGradients):
         A worker that only averages would otherwise keep simulated time from advancing.
         """
         clock = self.context.clock
-        others = (self.peers.workers[sender] for sender in senders if sender != self.index)
+        reachable = (sender for sender in senders if sender != self.index and not self._is_unreachable(sender))
+        others = (self.peers.workers[sender] for sender in reachable)
         if self._averaged_at == clock.now and not any(other.takes_part and not other.finished for other in others):
             network = self.context.network
             latency_s = max(network.latency_s(sender, self.index) for sender in senders if sender != self.index)

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 import simpy
 
-from ..core.failure_detector import TimeoutWatch
+from ..core.timeouts import TimeoutWatch
 
 
 class RoundLedger:

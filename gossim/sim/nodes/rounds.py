@@ -46,9 +46,9 @@ class Rounds(Messaging):
             senders: The workers whose messages are awaited.
             timeout_s: After each interval of this many seconds, the worker checks the missing messages. It gives up on
                 a message if the message was lost, or if its sender is down or in a later round. With None, the worker
-                never checks. With 0, it checks continuously. A neighbour's message may still be on its way when the
-                neighbour fails or moves on. The worker waits for such a message if the timeout is 0, or if the network
-                can lose messages.
+                relies on the scenario's `heartbeat_timeout_s`, and never gives up without that key. With 0, it checks
+                continuously. A neighbour's message may still be on its way when the neighbour fails or moves on. The
+                worker waits for such a message if the timeout is 0, or if the network can lose messages.
             overlap: Makes the worker wait for an earlier round instead. For example, 1 means the previous round.
             missing: The number of slowest senders that are not waited for.
 
@@ -84,6 +84,9 @@ class Rounds(Messaging):
         context = self.context
         self.activity.progress()
         self.rounds.begin(number, senders, missing)
+        if context.heartbeats:
+            self._skip_unreachable_senders()
+            context.heartbeats.listeners[self._skip_unreachable_senders] = None
         if number > context.awaited_round:
             context.awaited_round = number
         if context.finished_workers:
@@ -179,14 +182,19 @@ class Rounds(Messaging):
             senders: The workers that may be behind.
             gap: The maximum lag, in rounds.
             timeout_s: After each interval of this many seconds, the worker checks the senders. It stops waiting for a
-                sender if that sender has failed, or if its message was lost. With None, the worker never gives up.
+                sender if that sender has failed, or if its message was lost. None has the same meaning as in `gather`.
         """
         rounds = self.rounds
         latest = self.rounds.latest
         assert latest is not None
         behind = tuple(sender for sender in senders if latest.get(sender, -1) < self.round - gap)
+        if self.context.heartbeats:
+            behind = tuple(sender for sender in behind if not self._is_unreachable(sender))
         if not behind or self.round < gap:
             return
+        by_heartbeats = timeout_s is None and self.context.heartbeats is not None
+        if by_heartbeats:
+            timeout_s = 0.0
         self.activity.enter("waiting")
         watch = None if timeout_s is None else self.context.watches.begin(behind, timeout_s)
         awaited = behind
@@ -196,13 +204,25 @@ class Rounds(Messaging):
                 yield rounds.advance if watch is None else rounds.advance | watch.next()
                 behind = tuple(sender for sender in behind if latest.get(sender, -1) < self.round - gap)
                 if watch is not None and watch.event.triggered:
-                    behind = tuple(sender for sender in behind if self._holds_back(sender, gap))
+                    behind = tuple(sender for sender in behind if self._holds_back(sender, gap, by_heartbeats))
         finally:
             if watch is not None:
                 self.context.watches.end(watch, awaited)
 
-    def _holds_back(self, sender: int, gap: int) -> bool:
+    def _is_unreachable(self, peer: int) -> bool:
+        heartbeats = self.context.heartbeats
+        return heartbeats is not None and heartbeats.is_unreachable(self.index, peer)
+
+    def _is_silent(self, peer: int) -> bool:
+        heartbeats = self.context.heartbeats
+        return heartbeats is not None and heartbeats.is_silent(self.index, peer)
+
+    def _holds_back(self, sender: int, gap: int, by_heartbeats: bool) -> bool:
         """Return whether a check finds that the worker must still wait for news of a sender's progress."""
+        if self._is_unreachable(sender):
+            return False
+        if by_heartbeats and self._is_silent(sender):
+            return True
         other = self.peers.workers[sender]
         if self.context.network.settings.can_lose_messages and other.round >= self.round - gap:
             return False
@@ -210,6 +230,10 @@ class Rounds(Messaging):
 
     def _wait_for_awaited(self, timeout_s: float | None, is_exact: bool = False) -> Generator[simpy.Event, Any, None]:
         """Wait as `gather` describes. With `is_exact`, a message that is on its way is awaited on any network."""
+        # Without a timeout, the worker checks continuously, but leaves silent senders to the failure detector.
+        by_heartbeats = timeout_s is None and self.context.heartbeats is not None
+        if by_heartbeats:
+            timeout_s = 0.0
         if timeout_s == 0 and not self.context.may_miss_messages:
             timeout_s = None
         rounds = self.rounds
@@ -225,13 +249,17 @@ class Rounds(Messaging):
                 rounds.arrival = self.context.clock.event()
                 yield rounds.arrival if watch is None else rounds.arrival | watch.next()
                 if watch is not None:
-                    self._skip_unavailable_senders(detects_loss)
+                    self._skip_unavailable_senders(detects_loss, by_heartbeats)
         finally:
             if watch is not None:
                 rounds.loss_watch = None
                 watches.end(watch, awaited)
 
-    def _skip_unavailable_senders(self, detects_loss: bool) -> None:
+    def _skip_unreachable_senders(self) -> None:
+        for sender in list(filter(self._is_unreachable, self.rounds.awaited)):
+            self.rounds.skip(sender)
+
+    def _skip_unavailable_senders(self, detects_loss: bool, by_heartbeats: bool) -> None:
         """Stop waiting for senders that are down, already in a later round, or in `all_mean`.
 
         With `detects_loss`, this applies only to those that have sent nothing. A message that was sent is awaited until
@@ -239,6 +267,8 @@ class Rounds(Messaging):
         """
         rounds = self.rounds
         for sender in list(rounds.awaited):
+            if by_heartbeats and self._is_silent(sender):
+                continue
             on_their_way = rounds.on_their_way(sender) if detects_loss else None
             if on_their_way is None:
                 other = self.peers.workers[sender]

@@ -78,7 +78,8 @@ class Asking(Rounds):
             peer: The index of a worker or of the server.
             question: The name of the handler, a method `(self, node, message, reply)` of the algorithm.
             rows: The vectors, scalars or rows to send.
-            timeout_s: The maximum time to wait for the reply. With None, there is no limit.
+            timeout_s: The maximum time to wait for the reply. With None, there is no limit. If the scenario has
+                `heartbeat_timeout_s`, the wait for a worker also ends when its outage is detected or is over.
             reliable: Whether lost messages are retransmitted. A reliable request also detects that `peer` has failed,
                 and then returns None immediately. An unreliable request to a failed peer simply gets no reply.
             by_lot: Whether requests that reach `peer` simultaneously are served in random order. Otherwise, they are
@@ -98,7 +99,9 @@ class Asking(Rounds):
             RunError: If the algorithm has no such method.
         """
         answer = handler_for(self.context.algorithm, question)
-        asked = Request(self, cast(Node, self.peers.node(peer)), answer, reliable, by_lot)
+        is_monitored = self.context.heartbeats and not reliable and peer < len(self.peers.workers)
+        kind = MonitoredRequest if is_monitored else Request
+        asked = kind(self, cast(Node, self.peers.node(peer)), answer, reliable, by_lot)
         return self._send_request(asked, rows, timeout_s, version, meanwhile, size_bytes, note)
 
     def _send_request(
@@ -155,7 +158,7 @@ class Asking(Rounds):
 
         Args:
             peer: The index of a worker.
-            timeout_s: The maximum time to wait for the reply. With None, there is no limit.
+            timeout_s: As in `ask`.
 
         Returns:
             An event whose value is the reply (a `Message`), or None after `timeout_s`. A late reply goes to the
@@ -223,8 +226,8 @@ class Request:
 
     def arrive(self, answer: Message) -> None:
         """Deliver the reply to the requester."""
-        self.close()
         self.received = answer
+        self.close()
         is_last = self.asker.request is self
         self.asker.was_answered |= is_last
         if self.answered.triggered and self.reliable:
@@ -251,3 +254,48 @@ class Request:
         """Stop waiting for the reply."""
         if not self.answered.triggered:
             self.answered.succeed(None)
+
+
+class MonitoredRequest(Request):
+    """A request to a worker, which the failure detector ends if an outage keeps the reply from arriving."""
+
+    __slots__ = ("attended_at", "heartbeats")
+
+    def __init__(self, asker: Asking, node: Node, answer: Answer, reliable: bool, by_lot: bool):
+        super().__init__(asker, node, answer, reliable, by_lot)
+        assert asker.context.heartbeats is not None
+        self.heartbeats = asker.context.heartbeats
+        self.attended_at: int | None = None  # while the node owes a reply
+        self.heartbeats.listeners[self.check] = None
+        self.check()
+
+    def attend(self, message: Message | None) -> None:
+        self.attended_at = self.asker.context.clock.now
+        super().attend(message)
+
+    def reply(self, *rows: Any, **options: Any) -> None:
+        self.attended_at = None
+        super().reply(*rows, **options)
+
+    def close(self) -> None:
+        super().close()
+        self.check()
+
+    def check(self) -> None:
+        """Stop waiting if the node is unreachable, or if an outage that is over has cost the reply."""
+        link = self.asker.index, self.node.index
+        if self.received is not None or self.answered.triggered:
+            self.heartbeats.listeners.pop(self.check, None)
+        elif self.heartbeats.is_unreachable(*link) or (self._is_lost() and not self.heartbeats.is_silent(*link)):
+            self.expire()
+
+    def _is_lost(self) -> bool:
+        """Return whether an outage has cost the reply. Nobody notices a message that is lost at random."""
+        if self.attended_at is None:
+            return not self.is_open and self.heartbeats.was_silent(self.asker.index, self.node.index, self.sent)
+        crashed_at = cast(Asking, self.node).crashed_at
+        return not self.is_open or (crashed_at is not None and crashed_at >= self.attended_at)
+
+    def expire(self) -> None:
+        self.heartbeats.listeners.pop(self.check, None)
+        super().expire()

@@ -29,15 +29,13 @@ from ..state.protocols import Aggregate, Compression, Part, Peers
 from ..vectors.values import Scalar, Vector, as_value, as_vector
 from .clients import Clients, Invited
 from .gossip import Gossiping
-from .group import BACKWARD_SHARE, Group, GroupOptions, call_to_round, gathering
+from .group import BACKWARD_SHARE, Group, GroupOptions, call_to_round, gathering, suited_to
 from .pending import PendingAverage
 from .traits import Trait, traits, traits_of
 from .valued import Valued
 
-
-@cache
-def _ring(kind: type[RingCollective | RingGather], events: bool) -> Collective:
-    return kind(events=events)
+RING = RingCollective()
+RING_GATHER = RingGather()
 
 
 class Worker(Gossiping):
@@ -83,16 +81,32 @@ class Worker(Gossiping):
     def random_peer(self, round: int | None = None) -> int | None:
         """Return a random neighbour in the topology, drawn from `rng`.
 
+        If the scenario has `heartbeat_timeout_s`, neighbours that are known to be unreachable are left out.
+
         Args:
             round: The round of a time-varying topology. Defaults to the worker's step count.
 
         Returns:
-            The index of the neighbour, or None if the worker has no neighbour in this round.
+            The index of the neighbour, or None if the worker has no reachable neighbour in this round.
         """
-        return self.context.graph().random_peer(self.index, self.rng.random(), self.steps if round is None else round)
+        context = self.context
+        number = self.steps if round is None else round
+        peer = context.graph().random_peer(self.index, self.rng.random(), number)
+        if peer is None or not context.has_outages:
+            return peer
+
+        # A second draw among the reachable neighbours keeps the choice uniform. Most calls need not list them.
+        if self._is_unreachable(peer):
+            return next(iter(self.random_peers(1, number)), None)
+        self._count_if_silent(peer)
+        return peer
+
+    def _count_if_silent(self, peer: int) -> None:
+        if not self.peers.workers[peer].up or self._is_cut_off_from(peer):
+            self.context.observed.silent_peers += 1
 
     def random_peers(self, count: int, round: int | None = None) -> list[int]:
-        """Return distinct random neighbours, drawn from `rng`.
+        """Return distinct random neighbours, drawn from `rng`. As in `random_peer`, unreachable ones are left out.
 
         Args:
             count: The number of neighbours. If there are fewer, all are returned.
@@ -102,12 +116,17 @@ class Worker(Gossiping):
             The indices of the neighbours.
         """
         others = self.context.graph().neighbours(self.index, self.steps if round is None else round)
+        if self.context.heartbeats and self.context.heartbeats.has_outage:
+            others = [peer for peer in others if not self._is_unreachable(peer)]
+
         places: list[int] = []
         for left in range(len(others), max(0, len(others) - count), -1):
             place = int(self.rng.random() * left)  # among those not drawn yet
             for taken in sorted(places):
                 place += taken <= place
             places.append(place)
+            if self.context.has_outages:
+                self._count_if_silent(others[place])
         return [others[place] for place in places]
 
     @traits(Trait.RESULT | Trait.AVERAGES | Trait.WAITS_FOR_GROUP)
@@ -130,7 +149,8 @@ class Worker(Gossiping):
         Args:
             value: A vector, a scalar or a number. If you pass a number, the result is a scalar.
             *more: Further values, which travel in the same all-reduce. The result is then a tuple.
-            timeout_s: The time that the workers take to notice a failure. With None, they notice it at once.
+            timeout_s: The time that the workers take to notice a failure. With None, they take the scenario's
+                `heartbeat_timeout_s`. Without that key, they notice it at once.
             collective: The collective algorithm. The default is a ring, which performs an all-gather if the vector is
                 compressed.
             group: A group from `w.group`. With a group, pass a single vector as `value`, and omit `timeout_s` and
@@ -186,8 +206,8 @@ class Worker(Gossiping):
             collective: The collective algorithm, which determines the duration. Defaults to a ring.
             members: The indices of the members. Defaults to all workers.
             timeout_s: The maximum time from a round's first contribution until the round closes. With a timeout, the
-                group also stops waiting for members that are down. With None, a round waits for all members, even if
-                they are down.
+                group also stops waiting for members that are down. With None, a round waits for all members. It waits
+                for one that is down until the scenario's `heartbeat_timeout_s` has passed, if there is one.
             backup: The number of slowest members that a round does not wait for.
             stop: By default, a late member stops computing its gradient as soon as the round closes. With `stop=False`,
                 the member first finishes this gradient, which is discarded anyway. While it does so, the member still
@@ -221,7 +241,7 @@ class Worker(Gossiping):
                 gradient. Otherwise, each gradient is clipped as soon as it is computed.
         """
         options = GroupOptions(
-            collective or _ring(RingCollective, self.context.network.settings.has_jitter_or_loss),
+            suited_to(self.context.settings, collective or RING),
             members,
             timeout_s,
             backup,
@@ -263,6 +283,7 @@ class Worker(Gossiping):
             return Group(self, options, (yield Worker.find_group(self, size, lead, used, timeout_s)))
 
         averaging = self.allreduce(used, backup, reduction_s_per_byte, timeout_s, members, options.overlap)
+        averaging.expect(self)
         group = Group(self, options, averaging)
         if (brings_back or context.algorithm.brings_back) and not averaging.includes(self):
             self.takes_part = False
@@ -308,8 +329,9 @@ class Worker(Gossiping):
         yield from self._finish_losses()
         if collective is None:
             is_compressed = any(isinstance(item, Vector) and item.size_bytes is not None for item in values)
-            ring = RingGather if is_compressed else RingCollective
-            collective = _ring(ring, self.context.network.settings.has_jitter_or_loss)
+            collective = suited_to(self.context.settings, RING_GATHER if is_compressed else RING)
+        elif self.context.is_strict:  # other classes have always run with the formula, and a warning
+            collective = suited_to(self.context.settings, collective)
         own, *further = [item.lease() for item in values]
         scalars = tuple([isinstance(item, Scalar) for item in values])
         sites = self.context.call_sites
@@ -318,7 +340,7 @@ class Worker(Gossiping):
         self.is_at_barrier = sites is not None
         self.context.watches.changed(self.index)
         try:
-            mean = yield from self.allreduces.of_values().mean(self, call, timeout_s or 0.0)
+            mean = yield from self.allreduces.of_values().mean(self, call, timeout_s)
         finally:
             self.is_at_barrier = False
         lease = own if mean is None else self.context.leases.adopt(mean)

@@ -12,10 +12,11 @@ from ...problems.starts import start_functions
 from ...program import NoProgram, Program
 from ...settings import Settings
 from ..core.clock import Clock
-from ..core.failure_detector import Watches
+from ..core.heartbeats import Heartbeats
 from ..core.summary import Observed
 from ..core.tie_breaking import Lottery, Ties, Turns
 from ..core.timeline import Timeline
+from ..core.timeouts import Watches
 from ..inspection.call_sites import CallSites
 from ..inspection.capabilities import Capability, capabilities_of, is_strict
 from ..inspection.code import methods_used
@@ -51,8 +52,9 @@ class Context:
     """The state shared by all nodes. It does not refer to the nodes, which the world builds and runs.
 
     `program` receives the operations on rows, and `steps` counts gradient steps. `ties`, `turns` and `lottery` order
-    simultaneous events. `watches` detects failed nodes for workers that wait with a timeout. `leases`,
-    `readings` and `logs` serve the algorithm's vectors, and `output` is the model that it has chosen for the probes.
+    simultaneous events. `watches` detects failed nodes for workers that wait with a timeout, and `heartbeats` for
+    all workers. `leases`, `readings` and `logs` serve the algorithm's vectors, and `output` is the model that it has
+    chosen for the probes.
 
     Args:
         settings: The sections of the scenario.
@@ -175,6 +177,12 @@ class Context:
         self.awaited_round = -1  # the latest round for whose messages a worker has waited
 
         self.watches = Watches(self.clock)
+        self.has_outages = settings.has_outages
+        self.heartbeats: Heartbeats | None = None
+        if settings.heartbeat_timeout_s is not None and self.has_outages:
+            self.heartbeats = Heartbeats(self.clock, settings.heartbeat_timeout_s, links.partitions)
+            self.heartbeats.listeners[self.watches.all_changed] = None
+
         self.ties = Ties(seed)
         self.turns = Turns(self.clock, self.ties)
         self.lottery = Lottery(self.clock, self.ties)

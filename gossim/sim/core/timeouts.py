@@ -1,4 +1,4 @@
-"""The failure detector: a worker that waits with a timeout periodically checks whether its peers are still up."""
+"""A worker that waits with a `timeout_s` periodically checks whether its peers are still up."""
 
 from __future__ import annotations
 
@@ -70,3 +70,7 @@ class Watches:
         """Notify the watches that node `index` has gone down or started another round."""
         for watch in self.by_awaited.get(index, ()):
             watch.changed()
+
+    def all_changed(self) -> None:
+        for index in self.by_awaited:
+            self.changed(index)
