@@ -30,9 +30,11 @@ class ScenarioError(_Picklable, InputError):
     Attributes:
         source: The file or other origin of the scenario.
         problems: One string per problem, in the form `path.to.key = value: rule`.
+        data: The content of the scenario, if its sections or arms were rejected.
     """
 
-    def __init__(self, source: str, problems: Sequence[object]):
+    def __init__(self, source: str, problems: Sequence[object], data: Any = None):
+        self.data = data
         self.source = source
         self.problems = [str(problem) for problem in problems]
         self._details = list(problems)

@@ -10,7 +10,7 @@ from typing import Annotated, Any
 import typer
 
 from .._version import __version__
-from ..errors import InputError, RunError, printable
+from ..errors import InputError, RunError, ScenarioError, printable
 from ..formatting import once_per_cause
 from ..process.call_cache import one_call
 from ..process.console import configure_streams, new_console
@@ -109,6 +109,16 @@ def _print_error(label: str, error: Exception | None = None) -> None:
     new_console(stderr=True, soft_wrap=True, highlight=False).print(text)
 
 
+def _print_remedy(error: InputError) -> None:
+    """If only an unreliable cluster is in the way, print the options that make the scenario run."""
+    if not isinstance(error, ScenarioError) or error.data is None:
+        return
+    from .unreliable import remedy  # imports the simulator
+
+    if text := remedy(error.data):
+        print(printable(text), file=sys.stderr)
+
+
 def main() -> None:
     """Run the `gossim` command. Exit status: 0 on success, 1 on failure, 2 for invalid input, 130 if interrupted."""
     configure_streams()
@@ -122,6 +132,7 @@ def main() -> None:
             app()
     except InputError as error:
         _print_error("[bold red]error:[/]", error)
+        _print_remedy(error)
         sys.exit(2)
     except RunError as error:
         _print_error("[bold red]failed:[/]", error)

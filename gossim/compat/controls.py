@@ -7,6 +7,7 @@ from typing import Any, ClassVar
 
 from ..analysis.controls.arms import ControlRules
 from ..analysis.controls.batches import accumulating
+from ..analysis.controls.subcluster import relative_step_times
 from ..analysis.controls.synchronous import (
     ROUNDS,
     allreduce_steps_per_s,
@@ -17,6 +18,8 @@ from ..analysis.controls.synchronous import (
 )
 from ..scenario.arm import Arm
 from ..scenario.overrides import Sections
+from ..scenario.scenario import Scenario
+from ..settings import Settings
 
 UNTUNED_RATES = (
     "an earlier gossim began this search, so its baselines are older: it tunes their learning rates, but not that of "
@@ -28,7 +31,29 @@ def is_before_0_10(version: object) -> bool:
     return bool(re.match(r"0\.\d\.", str(version)))
 
 
-class ControlRules010(ControlRules):
+class ControlRules011(ControlRules):
+    """The rules of gossim 0.11."""
+
+    CAVEAT = (
+        "an earlier gossim began this comparison, so its baselines are older: if workers fail, only they detect that, "
+        "and almost at once; if delays are random or steps have a fixed cost, they may be too weak; for fair "
+        "controls, pass --force or another --out"
+    )
+    proportional_times = staticmethod(relative_step_times)
+
+    @staticmethod
+    def draws_for(cluster: Settings) -> int:
+        return 1
+
+    @staticmethod
+    def with_detector_of_arms(cluster: Scenario, scenario: Scenario) -> tuple[Scenario, list[str]]:
+        return cluster, []
+
+    def backups_for_failures(self) -> int:
+        return 0
+
+
+class ControlRules010(ControlRules011):
     """The rules of gossim 0.10."""
 
     CAVEAT = (

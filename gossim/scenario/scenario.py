@@ -448,7 +448,9 @@ def _shared_and_arms(
     if converted := with_numbers(written, found):
         return _shared_and_arms(converted, source, fixed)
     if found or errors:
-        raise ScenarioError(source, [*(with_hint(error, kind, shared, merged) for error, kind in found), *errors])
+        hinted = [with_hint(error, kind, shared, merged) for error, kind in found]
+        is_trusted = current_trust().imports and current_trust().files  # a hint may then try changes to it
+        raise ScenarioError(source, [*hinted, *errors], written if is_trusted else None)
     if shared.get("trace") is not None and not any(Arm.model_validate(arm).uses_trace for arm in merged.values()):
         rule = "is not used: write `trace` for compute.time_s, network.bandwidth_bytes_per_s or both"
         raise ScenarioError(source, [Violation(("trace",), shared["trace"], rule)])

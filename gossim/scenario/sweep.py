@@ -124,6 +124,7 @@ class Sweep:
         combinations = [dict(zip(grid, values, strict=True)) for values in itertools.product(*grid.values())]
         points: list[Point] = []
         failures: list[tuple[object, Mapping[str, Any]]] = []
+        rejected = None
         for number, values in enumerate(combinations):
             try:
                 stated = values | (probes or {}).get(str(number), {})
@@ -131,8 +132,9 @@ class Sweep:
                 points.append(Point({key: as_read(scenario, key, value) for key, value in values.items()}, scenario))
             except ScenarioError as error:
                 failures += [(problem, values) for problem in error.details()]
+                rejected = error.data
         if failures:
-            raise ScenarioError(source, group_messages(failures, len(combinations)))
+            raise ScenarioError(source, group_messages(failures, len(combinations)), rejected)
         unused = unused_settings(point.scenario for point in points if point.scenario.unused == "refuse")
         if unused:
             raise ScenarioError(source, unused)

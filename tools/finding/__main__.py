@@ -17,12 +17,14 @@ from gossim.scenario.key_labels import PARTITION
 from gossim.scenario.overrides import Sections
 
 from .figure import draw_finding
-from .study import ACCUMULATING, EAGER, PLAIN, RENNALA, Cluster, compared
+from .study import ACCUMULATING, EAGER, HUB, PLAIN, RENNALA, Cluster, compared
 
 ERRATIC = "erratic step times"
 BANDWIDTH = "low bandwidth"
 LATENCY = "high latency"
 NON_IID = "high latency, non-IID"
+JITTER = "erratic message delays"
+CHURN = "churn"
 
 
 def clusters(workers: int) -> dict[str, Sections]:
@@ -36,12 +38,21 @@ def clusters(workers: int) -> dict[str, Sections]:
         BANDWIDTH: {"network.bandwidth_bytes_per_s": 339000},
         LATENCY: {"network.latency_s": 0.29},
         NON_IID: {"network.latency_s": 0.29, PARTITION: {"name": "shards", "per_worker": 2}},
+        JITTER: {"network.jitter_s": {"distribution": "lognorm", "s": 2, "scale": 0.01}},
+        CHURN: {
+            "faults": [{"name": "churn", "mean_up_s": 30, "mean_down_s": 5, "parameters": "fetched"}],
+            "heartbeat_timeout_s": 5,
+        },
     }
 
 
 class Study(NamedTuple):
-    """The `changes` of the task, the `rows` to run, and the families or entrants on each side of the comparison."""
+    """The `changes` of the task, the `rows` to run, and the families or entrants on each side of the comparison.
 
+    Studies with the same `name` share their searches.
+    """
+
+    name: str
     changes: Sections
     rows: tuple[str, ...]
     baselines: tuple[str, ...] = (SYNC,)
@@ -49,7 +60,9 @@ class Study(NamedTuple):
 
 
 ALL = tuple(clusters(8))
-FINDING = {"finding": Study({"repeats": 12}, ALL, (PLAIN, SYNC, LOCAL), (GOSSIP, "gosgd_pull", "gosgd_push"))}
+UNRELIABLE = (JITTER, CHURN)
+RELIABLE = tuple(name for name in ALL if name not in UNRELIABLE)
+FINDING = [Study("finding", {"repeats": 12}, ALL, (PLAIN, SYNC, LOCAL), (GOSSIP, "gosgd_pull", "gosgd_push"))]
 
 OTHER_SEEDS = {"seed": 100, "repeats": 8}
 MNIST = {
@@ -59,17 +72,23 @@ MNIST = {
     "target.averaged_test_accuracy": 0.9,
 }
 STRICTER = {"target.averaged_test_accuracy": 0.84}
-CHECKS = {
-    "finding": Study({"repeats": 12}, (ERRATIC,), (*EAGER, RENNALA, ACCUMULATING, *WITHOUT_COMMUNICATION)),
-    "mnist5k to 90%": Study(OTHER_SEEDS | MNIST, ALL),
-    "32 workers": Study(OTHER_SEEDS | {"workers": 32}, (ERRATIC,), (SYNC, LOCAL)),
-    "32 workers to 84%": Study(OTHER_SEEDS | {"workers": 32} | STRICTER, (ERRATIC,), (SYNC, LOCAL)),
-}
+MILDER_JITTER = {"network.jitter_s": {"distribution": "lognorm", "s": 1, "scale": 0.02}}
+CHECKS = [
+    Study("finding", {"repeats": 12}, (ERRATIC,), (*EAGER, RENNALA, ACCUMULATING, *WITHOUT_COMMUNICATION)),
+    Study("mnist5k to 90%", OTHER_SEEDS | MNIST, RELIABLE),
+    Study("32 workers", OTHER_SEEDS | {"workers": 32}, (ERRATIC,), (SYNC, LOCAL)),
+    Study("32 workers to 84%", OTHER_SEEDS | {"workers": 32} | STRICTER, (ERRATIC,), (SYNC, LOCAL)),
+    Study("finding", {"repeats": 12}, UNRELIABLE, (RENNALA, HUB)),
+    Study("milder jitter", OTHER_SEEDS | MILDER_JITTER, (JITTER,), (SYNC, LOCAL)),
+    Study("detection in 0.1 s", OTHER_SEEDS | {"heartbeat_timeout_s": 0.1}, (CHURN,), (SYNC, LOCAL)),
+]
+
+PUBLISHED = Path(__file__).parents[2] / "docs" / "findings" / "gallery"
 
 
 def rows_of(folder: Path, study: Study, row: str) -> list[dict[str, Any]]:
     """Compare each method with each baseline on one cluster."""
-    cluster = Cluster(folder / row, study.changes | clusters(study.changes.get("workers", 8))[row])
+    cluster = Cluster(folder / row, clusters(study.changes.get("workers", 8))[row] | study.changes)
     scores = {}
     for family in (*study.methods, *study.baselines):
         scores[family] = cluster.result(cluster.best_of(cluster.members(family)), SCORE)
@@ -82,11 +101,16 @@ def rows_of(folder: Path, study: Study, row: str) -> list[dict[str, Any]]:
     return rows
 
 
-def table_of(studies: dict[str, Study], out: Path) -> pd.DataFrame:
+def table_of(studies: list[Study], out: Path, only: list[str] | None, file: str) -> pd.DataFrame:
+    """Run the studies. If they run `only` on some clusters, the other rows are those of the published `file`."""
+    published = pd.read_csv(PUBLISHED / file)
     rows = []
-    for name, study in studies.items():
+    for study in studies:
         for row in study.rows:
-            rows += rows_of(out / name, study, row)
+            if only and row not in only:
+                rows += published[(published["study"] == study.name) & (published["cluster"] == row)].to_dict("records")
+            else:
+                rows += rows_of(out / study.name, study, row)
     return pd.DataFrame(rows)
 
 
@@ -94,12 +118,14 @@ def write_csv(path: Path, table: pd.DataFrame) -> None:
     write_text(path, table.to_csv(index=False, float_format="%.4g", lineterminator="\n"))
 
 
-def main(out: Path, checks: bool = False) -> None:
-    """Write the finding, or else `finding_checks.csv`, in the directory `out`."""
+def main(out: Path, checks: bool = False, only: list[str] | None = None) -> None:
+    """Write the finding, or else `finding_checks.csv`, in the directory `out`. `--only` names a cluster to compute."""
+    if not set(only or ()) <= set(ALL):
+        raise typer.BadParameter(f"--only must be one of: {'; '.join(ALL)}")
     if checks:
-        write_csv(out / "finding_checks.csv", table_of(CHECKS, out))
+        write_csv(out / "finding_checks.csv", table_of(CHECKS, out, only, "finding_checks.csv"))
         return
-    table = table_of(FINDING, out)
+    table = table_of(FINDING, out, only, "finding.csv")
     write_csv(out / "finding.csv", table)
     write_figures({"finding": draw_finding(table)}, out / "figures", home=out / "figures")
 

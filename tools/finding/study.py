@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import time
 from collections.abc import Sequence
 from pathlib import Path
@@ -12,17 +13,20 @@ import numpy as np
 
 import gossim
 from gossim.analysis.controls.arms import SYNC_BEST, describe_control
+from gossim.analysis.controls.timeouts import Timeouts
 from gossim.analysis.significance import compare_times, median, verdict
 from gossim.decide.map.contest import TRIAL_OFFSET, TUNED
 from gossim.decide.map.entrants import TRIAL_SEEDS, Entrant, entrants_of
-from gossim.decide.map.grid import ALONE
+from gossim.decide.map.grid import ALONE, cluster_of
 from gossim.decide.study.axes import Axis
 from gossim.decide.study.score import SCORE, SCREENING, TUNING, Score, search_order
 from gossim.decide.study.search import screen, tune
 from gossim.decide.study.trials import Trials, evaluate, with_values
+from gossim.errors import InputError
 from gossim.files.atomic import write_text
 from gossim.formatting import round_significant
 from gossim.process.call_cache import one_call
+from gossim.scenario.arm import Arm
 from gossim.scenario.overrides import Sections
 from gossim.scenario.scenario import Scenario
 
@@ -31,6 +35,7 @@ EAGER = {"eager_sgd, solo": "solo", "eager_sgd, majority": "majority"}
 """The triggers need different momenta, so each is searched separately."""
 
 RENNALA = "rennala"
+HUB = "server without waiting"
 ACCUMULATING = "accumulating all-reduce"
 
 HALF_LIFE_SAMPLES = 640
@@ -44,9 +49,12 @@ class Cluster:
     def __init__(self, folder: Path, changes: Sections):
         task = gossim.load(Path(__file__).with_name("task.yaml"))
         self.folder = folder
-        self.scenario = task.override({"arms": {ALONE: {"algorithm": "sgd"}}, **changes})
-        self.entrants = entrants_of(self.scenario).by_name
-        self.entrants |= _further_baselines(self.entrants[SYNC_BEST])
+        self.scenario = cluster_of(task.override(changes).written(), "the finding")
+        entrants = entrants_of(self.scenario)
+        if left_out := [note for note in entrants.notes if "is left out" in note]:
+            raise InputError(f"the comparison would lack a rival: {'; '.join(left_out)}")
+        self.entrants = entrants.by_name
+        self.entrants |= _further_baselines(self.entrants[SYNC_BEST], self.scenario.arms[ALONE])
 
     def members(self, family: str) -> list[str]:
         """Return the entrants of a family. The name of an entrant stands for itself."""
@@ -89,15 +97,16 @@ class Cluster:
         return score._replace(notes=[*tuning.notes, *score.notes])
 
 
-def _further_baselines(best: Entrant) -> dict[str, Entrant]:
-    """Return plain all-reduce, and the remedies for erratic step times with which a check tries to beat gossip."""
+def _further_baselines(best: Entrant, cluster: Arm) -> dict[str, Entrant]:
+    """Return plain all-reduce, and the further rivals with which a check tries to beat gossip."""
     (accumulation,) = best.grid.screened
+    rennala: Sections = {"name": "rennala", "batch_gradients": 16}
+    if cluster.faults:
+        rennala["timeout_s"] = Timeouts(cluster).of_round_s()
     arms_and_axes: dict[str, tuple[Sections, list[Axis]]] = {
         PLAIN: ({"algorithm": {"name": "allreduce"}}, []),
-        RENNALA: (
-            {"algorithm": {"name": "rennala", "batch_gradients": 16}},
-            [Axis.extended("algorithm.batch_gradients", [16])],
-        ),
+        RENNALA: ({"algorithm": rennala}, [Axis.extended("algorithm.batch_gradients", [16])]),
+        HUB: ({"algorithm": {"name": "tools.finding.hub:Hub"}}, [Axis.extended("algorithm.local_steps", [1])]),
         ACCUMULATING: (with_values(best.arm, accumulation.points[2]), [Axis(accumulation.points[1:], 1)]),
     }
     for name, trigger in EAGER.items():
@@ -114,6 +123,8 @@ def _scaled(cluster: Scenario, arm: Sections, probes: int = 2) -> Sections:
     """
     data = cluster.written() | {"arms": {"arm": arm}}
     steps = TIMED_STEPS * arm.get("workers", cluster.workers)
+    if Timeouts(cluster.arms[ALONE]).has_unreliable_replies:  # the first steps may meet no outage and no long delay
+        steps = math.ceil(MAX_SAMPLES / _samples_per_step(data))
     timed = gossim.run(data | {"repeats": 1, "until": {"gradient_steps": steps}}, gradients=False, quiet=True, jobs=1)
     last = timed.probes.iloc[-1]
     sample_s = last["time_s"] / last["gradient_steps"] / _samples_per_step(data)

@@ -13,16 +13,18 @@ from typing import Any, ClassVar, NamedTuple
 import numpy as np
 
 from ...cluster.faults import Crash, Fault
+from ...cluster.topology import Complete
 from ...errors import InputError, RunError, error_summary
 from ...files.trust import trusting
 from ...formatting import round_significant
 from ...optimizers.sgd import SGDSettings
+from ...process.call_cache import one_call
 from ...scenario.arm import Arm
 from ...scenario.compared import unlike
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy, set_path
 from ...scenario.scenario import Scenario
 from ...settings import Settings
-from .batches import accumulating, accumulation_for, balanced_batches, schedule_caveat
+from .batches import accumulating, accumulation_for, balanced_batches, proportional_times, schedule_caveat
 from .subcluster import drawn_speeds, drawn_stragglers, fast_subcluster, relative_step_times, renumbered_stragglers
 from .synchronous import (
     FINISH_STEP,
@@ -32,6 +34,7 @@ from .synchronous import (
     best_timeout_s,
     can_drop_gradients,
     collective_s,
+    draws_for,
     fast_workers,
     fastest_worker,
     gain_without_waiting,
@@ -40,6 +43,7 @@ from .synchronous import (
     sampled_steps_per_s,
     with_fast_links,
 )
+from .timeouts import HEARTBEAT, undetected_failures, with_detector_of_arms
 
 NO_COMMUNICATION = "no_communication"
 ONE_WORKER = "one_worker"
@@ -121,16 +125,21 @@ class ControlRules:
     LATE_WORKERS: ClassVar[Sections] = FINISH_STEP
     HAS_ONE_HOP: ClassVar[bool] = True
     accumulating = staticmethod(accumulating)
+    draws_for = staticmethod(draws_for)
+    proportional_times = staticmethod(proportional_times)
+    with_detector_of_arms = staticmethod(with_detector_of_arms)
 
     def __init__(self, scenario: Scenario, is_searched: bool = False):
         self.require_applicable(scenario)
         self.is_searched = is_searched
-        self.scenario = scenario
-        self.cluster = _parsed(scenario, ALONE)
+        self.scenario, detector_notes = self.with_detector_of_arms(scenario, scenario)
+        self.detector = {HEARTBEAT: self.scenario.heartbeat_timeout_s} if detector_notes else {}
+        self.cluster = _parsed(self.scenario, ALONE)
+        self.draws = self.draws_for(self.cluster)
         reduction = max(getattr(arm.algorithm, "reduction_s_per_byte", 0) for arm in scenario.arms.values())
         self.fixed: Sections = {"reduction_s_per_byte": reduction} if reduction else {}
         self.arms: dict[str, Sections] = {}
-        self.notes = list(_fairness_notes(scenario))
+        self.notes = [*_fairness_notes(scenario), *detector_notes]
 
     @staticmethod
     def require_applicable(scenario: Scenario) -> None:
@@ -155,6 +164,7 @@ class ControlRules:
             LOCAL_TIMED: self.with_timed_average,
         }
 
+    @one_call()
     def controls(self) -> Controls:
         """Derive the controls. One that cannot run is left out with a note."""
         for name, build in self.builders().items():
@@ -162,6 +172,8 @@ class ControlRules:
                 sections = build()
                 if sections:
                     sections = sections | _one_rate(self.cluster, sections)
+                    if name in BASELINES:
+                        sections |= self.detector
                     if can_drop_gradients(sections["algorithm"]):
                         sections["algorithm"] = sections["algorithm"] | self.LATE_WORKERS
                     with trusting(self.scenario.trust):
@@ -169,6 +181,12 @@ class ControlRules:
                     self.arms[name] = sections
             except (InputError, RunError) as error:
                 self.notes.append(f"the control {name} is left out: {error_summary(error)}")
+
+        if timeout_s := get_path(self.arms, f"{SYNC_BEST}.algorithm.timeout_s"):
+            self.notes.append(
+                f"{SYNC_BEST} detects a failure after only {timeout_s:g} s, which is a best case; to give all arms a "
+                f"realistic delay, set {HEARTBEAT}"
+            )
         if not self.cluster.is_iid:
             fewer = [name for name, sections in self.arms.items() if "workers" in sections]
             self.notes += [f"the data are not IID, but the control {name} still gets all of them" for name in fewer]
@@ -176,7 +194,7 @@ class ControlRules:
 
     def allreduce(self, cluster: Arm, **fixed: Any) -> Sections:
         """Return the section `algorithm` of a synchronous control."""
-        return best_allreduce(cluster, one_hop=self.HAS_ONE_HOP, **fixed, **self.fixed)
+        return best_allreduce(cluster, one_hop=self.HAS_ONE_HOP, draws=self.draws, **fixed, **self.fixed)
 
     def one_worker(self) -> Sections:
         data = self.cluster.problem and self.cluster.problem.data
@@ -186,10 +204,21 @@ class ControlRules:
         return _one_fast_worker(self.cluster, self.notes) | plain_copy(ALONE) | sound
 
     def with_backups(self) -> Sections | None:
-        backup = best_backup(self.cluster, one_hop=self.HAS_ONE_HOP, **self.LATE_WORKERS, **self.fixed)
-        if not self.cluster.compute.stragglers and backup.gain < WORTH_AN_ARM:
-            return {"algorithm": self.allreduce(self.cluster, backup=1)} if self.is_searched else None
-        return {"algorithm": self.allreduce(self.cluster, backup=backup.workers)}
+        backup = best_backup(
+            self.cluster, one_hop=self.HAS_ONE_HOP, draws=self.draws, **self.LATE_WORKERS, **self.fixed
+        )
+        count = self.backups_for_failures()
+        if self.cluster.compute.stragglers or backup.gain >= WORTH_AN_ARM:
+            count = min(count + backup.workers, self.cluster.workers - 1)
+        if not (count or self.is_searched):
+            return None
+        return {"algorithm": self.allreduce(self.cluster, backup=max(1, count))}
+
+    def backups_for_failures(self) -> int:
+        """Return the number of backup workers with which most rounds need not wait for a failure to be detected."""
+        if not self.cluster.faults or self.cluster.restart:
+            return 0
+        return min(max(1, undetected_failures(self.cluster)), self.cluster.workers // 2)
 
     def without_slow(self) -> Sections | None:
         """Leave out workers with slow processors or links. If their data are not IID, these are left out with them."""
@@ -202,7 +231,8 @@ class ControlRules:
         return self.with_absent_workers(members)
 
     def fast_members(self) -> list[int]:
-        return with_fast_links(self.cluster, fast_workers(self.cluster) or list(range(self.cluster.workers)))
+        members = fast_workers(self.cluster) or list(range(self.cluster.workers))
+        return with_fast_links(self.cluster, members, self.draws)
 
     def on_workers(self, members: list[int]) -> Sections:
         """Return all-reduce on a cluster of these workers, among which all the data are divided."""
@@ -224,6 +254,9 @@ class ControlRules:
         except InputError:
             timeout_s = round_timeout_s(round_of(self.cluster, members).total_s)
             algorithm = self.allreduce(self.cluster) | {"timeout_s": timeout_s}
+        if self.cluster.heartbeat_timeout_s:  # the detector knows of absent workers from the start
+            del algorithm["timeout_s"]
+
         slow = sorted(set(range(self.cluster.workers)) - set(members))
         faults = self.cluster.model_dump(mode="json", exclude_none=True)["faults"]
         absence = {"name": "crash", "workers": slow, "at_s": 0.0}
@@ -238,7 +271,7 @@ class ControlRules:
             raise InputError("the speeds are drawn for each seed; to give fast workers larger batches, list the speeds")
         sections = self._without_slowest()
         cluster = _parsed(self.scenario, sections)
-        times = relative_step_times(cluster)
+        times = self.proportional_times(cluster)
         rules = renumbered_stragglers(cluster.compute.stragglers, range(cluster.workers))
         balanced = balanced_batches(cluster, np.maximum(times, times.max() / MAX_BATCH_FACTOR), rules, grows=True)
         if balanced is None:
@@ -252,7 +285,8 @@ class ControlRules:
     def _without_slowest(self) -> Sections:
         """Return all-reduce without the workers for which no batch is small enough, if they can be left out."""
         times = relative_step_times(self.cluster)
-        members = with_fast_links(self.cluster, np.flatnonzero(times <= MAX_BATCH_FACTOR * times.min()).tolist())
+        fast_enough = np.flatnonzero(times <= MAX_BATCH_FACTOR * times.min()).tolist()
+        members = with_fast_links(self.cluster, fast_enough, self.draws)
         if self.cluster.is_iid and 1 < len(members) < self.cluster.workers:
             with suppress(InputError):
                 return self.on_workers(members)
@@ -286,7 +320,7 @@ class ControlRules:
 
     def averaging_s(self, cluster: Arm, members: list[int]) -> float:
         """Return the time in which the workers of a synchronous control average one vector."""
-        return min(round_of(cluster, members).averaging_s, collective_s(cluster, members))
+        return min(round_of(cluster, members, self.draws).averaging_s, collective_s(cluster, members, self.draws))
 
     def _rivals(self) -> list[Sections]:
         """Return the synchronous controls so far. With non-IID data, these are only those that use all workers."""
@@ -302,7 +336,7 @@ class ControlRules:
         if present == _present_workers(self.cluster) or len(present) == arm.workers:
             steps_per_s = sampled_steps_per_s(arm, sections["algorithm"])
         else:  # that simulation has no faults, and so no absent workers
-            steps_per_s = len(present) / round_of(arm, present).total_s
+            steps_per_s = len(present) / round_of(arm, present, self.draws).total_s
         return steps_per_s * arm.accumulate * float(np.mean(arm.batch_sizes))
 
     def with_nesterov(self) -> Sections | None:
@@ -333,12 +367,12 @@ class ControlRules:
             cluster = _parsed(self.scenario, self.arms[name] | {"algorithm": algorithm})
             members = _present_workers(cluster)
             step_s = round_of(cluster, members).step_s
-            averaging_s = collective_s(cluster, members)
+            averaging_s = collective_s(cluster, members, self.draws)
             if averaging_s < OVERLAP_SHARE * (averaging_s + step_s) or not math.isfinite(averaging_s):
                 continue
             period = math.ceil(round(averaging_s / step_s, 9))
             algorithm |= {"name": "local_sgd", "period": period, "delayed_average": True}
-            if cluster.faults:
+            if cluster.faults and not cluster.heartbeat_timeout_s:
                 algorithm["timeout_s"] = round_timeout_s(period * step_s)
             candidates.append((len(members) / step_s, plain_copy(self.arms[name]) | {"algorithm": algorithm}))
         return max(candidates, key=lambda candidate: candidate[0])[1] if candidates else None
@@ -353,12 +387,12 @@ class ControlRules:
             return None
 
         step_s = round_of(cluster, [fastest_worker(cluster)]).step_s
-        averaging_s = collective_s(_parsed(self.scenario, {"algorithm": allreduce}), range(cluster.workers))
+        averaging_s = collective_s(_parsed(self.scenario, {"algorithm": allreduce}), range(cluster.workers), self.draws)
         period_s = round_significant(max(step_s, averaging_s / OVERLAP_SHARE), 2)
         if not math.isfinite(period_s):
             return None
         algorithm = {"name": "timed_local_sgd", "period_s": period_s, "collective": allreduce["collective"]}
-        if cluster.faults:  # the workers that are up arrive together
+        if cluster.faults and not cluster.heartbeat_timeout_s:  # the workers that are up arrive together
             algorithm["timeout_s"] = round_significant(OVERLAP_SHARE * step_s, 2)
         return {"algorithm": algorithm | self.fixed}
 
@@ -475,7 +509,7 @@ def _present_workers(arm: Arm) -> list[int]:
 
 def _is_absence(fault: Fault) -> bool:
     """Return whether the workers of a fault never take part."""
-    return isinstance(fault, Crash) and fault.at_s == 0 and fault.back_after_s is None
+    return isinstance(fault, Crash) and fault.outage.is_absence
 
 
 def unequal_sections(arm: Settings, other: Settings) -> list[str]:
@@ -506,6 +540,13 @@ def _fairness_notes(scenario: Scenario) -> Iterable[str]:
     for section in CONDITIONS:
         if others := [name for name, sections in unequal.items() if section in sections]:
             yield f"the controls use the shared `{section}`, which differs in {', '.join(others)}"
+
+    delay_s = scenario.heartbeat_timeout_s
+    others = [name for name, arm in scenario.arms.items() if arm.has_outages and arm.heartbeat_timeout_s != delay_s]
+    if delay_s and others:
+        yield f"the controls use the shared `{HEARTBEAT}`, which differs in {', '.join(others)}"
+    if not isinstance(scenario.topology, Complete):
+        yield f"the controls ignore the topology '{scenario.topology.name}', and send between any two workers"
 
 
 def _one_fast_worker(cluster: Settings, notes: list[str]) -> Sections:

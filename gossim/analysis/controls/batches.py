@@ -11,6 +11,7 @@ from ...cluster.compute.work_time import WorkTime
 from ...optimizers.schedules import Custom, Milestones, Schedule, Scheduler, TimedSchedule, Warmup
 from ...scenario.arm import Arm
 from ...scenario.overrides import Sections
+from .subcluster import relative_step_times
 
 ACCUMULATE = "optimizer.accumulate"
 SCHEDULE = "optimizer.schedule"
@@ -83,6 +84,20 @@ def _schedules(cluster: Arm) -> dict[str, Schedule]:
 
 def _fewer_steps(steps: int, count: int) -> int:
     return max(1, round(steps / count))
+
+
+def proportional_times(cluster: Arm) -> np.ndarray:
+    """Return relative step times whose inverses are the factors by which the batches can grow within the slowest step.
+
+    If a part of a step's time is fixed, a fast worker can take more samples than its speed alone suggests.
+    """
+    times = relative_step_times(cluster)
+    if cluster.problem is None or not _times_follow_batches(cluster):
+        return times
+    doubled = cluster.problem.model_copy(update={"batch_size": tuple(2 * size for size in cluster.batch_sizes)})
+    per_batch = relative_step_times(cluster.model_copy(update={"problem": doubled})) - times
+    available = per_batch + (times.max() - times)
+    return np.divide(per_batch, available, out=np.ones(len(times)), where=available > 0)
 
 
 def balanced_batches(cluster: Arm, times: np.ndarray, rules: Sequence[Sections], grows: bool) -> Sections | None:

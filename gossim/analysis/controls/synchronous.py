@@ -11,9 +11,9 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
-from pydantic import ValidationError
+from pydantic import TypeAdapter, ValidationError
 
-from ...algorithms import ALGORITHMS, Algorithm
+from ...algorithms import ALGORITHMS, Algorithm, AnyAlgorithm
 from ...algorithms._by_path import algorithm_class, is_path
 from ...algorithms._preview import is_built_in, passes_on
 from ...algorithms.allreduce import AllReduce
@@ -22,8 +22,9 @@ from ...cluster.collectives.buckets import DDP_BYTES
 from ...cluster.collectives.standard import HierarchicalCollective, OneHop, RecursiveDoubling
 from ...cluster.compute.compute_time import first_step_times
 from ...cluster.topology import Complete
-from ...errors import InputError
+from ...errors import InputError, error_line
 from ...formatting import round_significant
+from ...process.call_cache import call_cache
 from ...scenario.arm import Arm
 from ...scenario.derived import message_bytes, window_size
 from ...scenario.overrides import Sections
@@ -47,6 +48,9 @@ ROUNDS = 4
 SAMPLE_STEPS = 1600
 """The gradient steps that compare numbers of backup workers and timeouts, whose effects depend on luck."""
 
+DRAWN_WORKERS = 512
+"""Where delays are random, a collective is timed so often that about this many workers take part in all."""
+
 CLEAR_GAIN = 1.01
 """A less common configuration is chosen only if it is faster by this factor."""
 
@@ -66,16 +70,25 @@ SHORTER_TIMEOUTS = (0.25, 0.5, 0.75, 1.0, 1.25, 1.5, 2.0)
 """The other timeouts that are tried for all-reduce, in mean round times."""
 
 
-def best_allreduce(arm: Arm, overlap: bool = True, one_hop: bool = False, **fixed: Any) -> dict[str, Any]:
+def draws_for(cluster: Settings) -> int:
+    """Return the number of draws over which a collective's time is averaged. A single one may be lucky."""
+    is_random = cluster.network is not None and cluster.network.has_random_delays
+    return max(ROUNDS, DRAWN_WORKERS // cluster.workers) if is_random else 1
+
+
+def best_allreduce(
+    arm: Arm, overlap: bool = True, one_hop: bool = False, draws: int = 1, **fixed: Any
+) -> dict[str, Any]:
     """Return the section `algorithm` of the `allreduce` with the shortest rounds on an arm's cluster.
 
     It chooses the collective and the buckets. If workers can fail, it also chooses a timeout, unless the scenario has
-    `restart`.
+    `restart` or `heartbeat_timeout_s`.
 
     Args:
         arm: The cluster, of at least two workers. Its algorithm is ignored.
         overlap: Whether the collective may overlap with the backward pass.
         one_hop: Whether the collective `one_hop` is a candidate.
+        draws: The number of times that each candidate is timed; see `draws_for`.
         **fixed: Further parameters of `allreduce`, such as `reduction_s_per_byte`.
 
     Raises:
@@ -87,17 +100,24 @@ def best_allreduce(arm: Arm, overlap: bool = True, one_hop: bool = False, **fixe
     size_bytes = message_bytes(arm)
     can_overlap = overlap and not fixed.get("backup")
     bucket_choices = _bucket_choices(size_bytes) if can_overlap else []
-    collectives = [_fastest_collective(arm, size_bytes, one_hop)]
+    collectives = [_fastest_collective(arm, size_bytes, one_hop, draws)]
     if bucket_choices:  # a bucket is smaller, which may favour another collective
-        collectives.append(_fastest_collective(arm, math.ceil(size_bytes / 16), one_hop))
+        collectives.append(_fastest_collective(arm, math.ceil(size_bytes / 16), one_hop, draws))
+
     candidates = []
+    speeds: list[float] = []
     for buckets in (None, *bucket_choices):
+        first = len(speeds)
         for collective in dict.fromkeys(collectives):
             overlapping = {"buckets": buckets} if buckets else {}
             candidates.append({"name": "allreduce", "collective": _written(collective), **overlapping, **fixed})
-    speeds = [allreduce_steps_per_s(arm, algorithm, ROUNDS * arm.workers) for algorithm in candidates]
+            speeds.append(allreduce_steps_per_s(arm, candidates[-1], max(ROUNDS, draws) * arm.workers))
+        # Each bucket waits for its own latest message, so more of them would be slower still, and costly to simulate.
+        if draws > 1 and isinstance(buckets, int) and max(speeds[first:]) < max(speeds):
+            break
+
     best = next(each for each, speed in zip(candidates, speeds, strict=True) if CLEAR_GAIN * speed >= max(speeds))
-    if arm.faults and not arm.restart:
+    if arm.faults and not (arm.restart or arm.heartbeat_timeout_s):
         best["timeout_s"] = best_timeout_s(arm, best)
     return best
 
@@ -186,7 +206,7 @@ def known_fast_workers(cluster: Settings) -> list[int]:
     return [int(worker) for worker in order[:count]]
 
 
-def with_fast_links(arm: Arm, members: list[int]) -> list[int]:
+def with_fast_links(arm: Arm, members: list[int], draws: int = 1) -> list[int]:
     """Return those `members` with which all-reduce computes most gradients per second, given their links.
 
     The candidates are the workers that are nearest to one of a few others, up to a gap in the time of a message. Links
@@ -206,8 +226,8 @@ def with_fast_links(arm: Arm, members: list[int]) -> list[int]:
             candidates.append(tuple(sorted([center, *np.compress(seconds <= limit_s, others).tolist()])))
     if not candidates:
         return members
-    best = max(dict.fromkeys(candidates), key=lambda workers: len(workers) / round_of(arm, workers).total_s)
-    gain = len(best) / len(members) * round_of(arm, members).total_s / round_of(arm, best).total_s
+    best = max(dict.fromkeys(candidates), key=lambda workers: len(workers) / round_of(arm, workers, draws).total_s)
+    gain = len(best) / len(members) * round_of(arm, members, draws).total_s / round_of(arm, best, draws).total_s
     return list(best) if gain >= WORTH_AN_ARM else members
 
 
@@ -235,20 +255,36 @@ class Round(NamedTuple):
         return self.step_s + self.averaging_s
 
 
-def round_of(arm: Arm, members: Sequence[int]) -> Round:
+def round_of(arm: Arm, members: Sequence[int], draws: int = 1) -> Round:
     """Estimate a round of all-reduce among some workers, without overlap."""
     times = relative_step_times(arm)
     slowest = max(members, key=times.__getitem__)
     steps_s = first_step_times(arm.gradient_s(0, slowest), SAMPLED_STEP_TIMES)
     step_s = float(np.mean(steps_s)) if steps_s else math.inf
-    return Round(step_s, average_over_links(_undisturbed(arm), members=members).time_s)
+    if draws == 1 or arm.network is None or len(members) == 1:
+        return Round(step_s, average_over_links(_undisturbed(arm), members=members).time_s)
+    collectives = lean_collectives(arm.network, len(members))
+    return Round(step_s, min(_mean_time_s(arm, each, message_bytes(arm), members, draws) for each in collectives))
 
 
-def collective_s(arm: Arm, members: Sequence[int]) -> float:
+def collective_s(arm: Arm, members: Sequence[int], draws: int = 1) -> float:
     """Return the time that the collective of an arm's `allreduce` takes among some workers."""
     assert isinstance(arm.algorithm, AllReduce)
-    collective = arm.algorithm.collective
-    return simulate_collective(_undisturbed(arm), collective, message_bytes(arm), list(members), 0, 0.0).time_s
+    return _mean_time_s(arm, arm.algorithm.collective, message_bytes(arm), members, draws)
+
+
+def _mean_time_s(arm: Arm, collective: Collective, size_bytes: int, members: Sequence[int], draws: int) -> float:
+    """Return the mean time of a collective over the first seeds. Several controls ask for the same one."""
+    quiet = _undisturbed(arm)
+    assert quiet.network is not None
+    if quiet.network.share_lost == 1:
+        return math.inf
+    cache = call_cache()
+    key = _mean_time_s, repr((quiet.network, arm.trace, arm.workers)), collective, size_bytes, tuple(members), draws
+    if key not in cache:
+        charges = [simulate_collective(quiet, collective, size_bytes, [*members], seed, 0.0) for seed in range(draws)]
+        cache[key] = np.mean([charge.time_s for charge in charges])
+    return float(cache[key])
 
 
 def gains_without_drawn(cluster: Settings, workers: int) -> bool:
@@ -312,7 +348,7 @@ def _undisturbed(arm: Arm) -> Arm:
     return arm.model_copy(update={"network": network, "faults": (), "restart": None, "topology": Complete()})
 
 
-def _fastest_collective(arm: Arm, size_bytes: int, one_hop: bool) -> Collective:
+def _fastest_collective(arm: Arm, size_bytes: int, one_hop: bool, draws: int) -> Collective:
     network = arm.network
     assert network is not None
     members = list(range(arm.workers))
@@ -324,7 +360,7 @@ def _fastest_collective(arm: Arm, size_bytes: int, one_hop: bool) -> Collective:
         collectives.append(HierarchicalCollective(group_size=first, events=events))
     if one_hop and any(each.name == "direct" for each in collectives):  # both use every pair of workers
         collectives.append(OneHop(events=events))
-    seconds = [simulate_collective(_undisturbed(arm), each, size_bytes, members, 0, 0.0).time_s for each in collectives]
+    seconds = [_mean_time_s(arm, each, size_bytes, members, draws) for each in collectives]
     return next(each for each, time_s in zip(collectives, seconds, strict=True) if time_s <= CLEAR_GAIN * min(seconds))
 
 
@@ -362,6 +398,15 @@ def stops_by_default(algorithm: Sections) -> bool:
 def can_drop_gradients(algorithm: Sections) -> bool:
     """Return whether the rounds of such an algorithm can close while a worker computes."""
     return stops_by_default(algorithm) and bool(algorithm.get("backup") or algorithm.get("timeout_s"))
+
+
+def parsed_algorithm(section: Any) -> Algorithm:
+    """Validate the section `algorithm` without a cluster. Raises InputError."""
+    try:
+        algorithm: Algorithm = TypeAdapter(AnyAlgorithm).validate_python(section)
+    except ValidationError as error:
+        raise InputError(error_line(error)) from None
+    return algorithm
 
 
 def _class_of(algorithm: Sections) -> type[Algorithm] | None:

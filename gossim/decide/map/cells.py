@@ -14,8 +14,9 @@ from typing import Any
 
 import pandas as pd
 
+from ...analysis.controls.timeouts import with_detector_of_arms
 from ...compat.controls import ControlRules05, ControlRules06
-from ...compat.map_entrants import earlier_entrants, entrants_of_0_10
+from ...compat.map_entrants import earlier_entrants, entrants_of_0_10, entrants_of_0_11
 from ...compat.sampling_0_8 import RELEASES, with_earlier_sampling
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible
@@ -110,8 +111,12 @@ def map_of_grid(
                 entrants = earlier_entrants(cluster, rules)
             elif any(get_path(search, "revision") is None for search in searches):
                 entrants = entrants_of_0_10(cluster)
+            elif any(get_path(search, "revision") == 1 for search in searches) and not cluster.heartbeat_timeout_s:
+                entrants = entrants_of_0_11(cluster)
             else:
+                cluster, notes = with_detector_of_arms(cluster, scenario)
                 entrants = entrants_of(cluster)
+                entrants.notes.extend(notes)
             contests[folder] = Contest(store, folder, cluster, entrants, seeds)
             places[folder], allowed = _checked(contests[folder], limits, jobs)
         except InputError as error:

@@ -8,6 +8,7 @@ from typing import NamedTuple
 import numpy as np
 
 from ...analysis.controls.arms import (
+    BASELINES,
     LOCAL_DELAYED,
     LOCAL_TIMED,
     SYNC_BACKUP,
@@ -17,12 +18,13 @@ from ...analysis.controls.arms import (
     WITHOUT_COMMUNICATION,
     ControlRules,
 )
-from ...analysis.controls.synchronous import round_timeout_s
+from ...analysis.controls.synchronous import round_of
+from ...analysis.controls.timeouts import HEARTBEAT, Timeouts, with_steady_links
 from ...analysis.final_average import average_over_links
 from ...cluster.topology import Complete
 from ...errors import InputError, error_summary
-from ...estimates.cost import mean_gradient_s
 from ...optimizers.sgd import SGDSettings
+from ...process.call_cache import one_call
 from ...scenario.arm import Arm
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
 from ...scenario.scenario import Scenario
@@ -65,7 +67,7 @@ MAX_INTERVAL = 10**6
 HALVINGS = 2
 """A period in seconds is at most this many halvings below its first value."""
 
-REVISION = 1
+REVISION = 2
 """Counts the changes to the entrants since gossim 0.10. A map records it, and keeps the entrants that it began with."""
 
 
@@ -116,40 +118,60 @@ class Builder:
         self.rate = float(np.mean(cluster.optimizer.learning_rate)) if cluster.optimizer else 0.0
         if not self.rate:
             raise InputError(f"{LEARNING_RATE}: must be above 0, because the rates to try are multiples of it")
-        self.step_s = mean_gradient_s(cluster, math.inf)
-        self.average_s = average_over_links(cluster).time_s
-        self.can_fail = bool(cluster.faults or (cluster.network and cluster.network.can_lose_messages))
+        self.timeouts = Timeouts(cluster)
+        self.step_s = self.timeouts.step_s
+        self.average_s = round_of(cluster, range(cluster.workers), rules.draws_for(cluster)).averaging_s
+        self.latency_s = latency_of_average_s(with_steady_links(cluster))
+
+    def detector(self, synchronous: Sections) -> Sections:
+        """Return the key with which an entrant detects a failure as quickly as a synchronous control does."""
+        timeout_s = get_path(synchronous, TIMEOUT)
+        return {HEARTBEAT: timeout_s} if timeout_s else {}
+
+    def asking(self, synchronous: Sections, interval: int) -> list[tuple[Sections, Axis]]:
+        """Return the algorithms that wait for a peer's reply, with a short timeout if that may be lost or late."""
+        pull: Sections = {"name": "gosgd_pull"}
+        pairwise: Sections = {"name": "adpsgd"}
+        if self.timeouts.has_unreliable_replies or synchronous.get("faults"):
+            pull["timeout_s"] = self.timeouts.idle_reply_s
+            pairwise["timeout_s"] = self.timeouts.overlapped_reply_s
+        return [
+            (pull, probability_axis("algorithm.pull_probability", interval)),
+            (pairwise, self._axis("algorithm.local_steps", interval, 1, has_timeout=False)),
+        ]
+
+    def rounds_need_timeout(self) -> bool:
+        """Return whether a round of gossip can miss a message that no failure detector accounts for."""
+        cluster = self.cluster
+        if cluster.heartbeat_timeout_s or (cluster.faults and not cluster.restart):
+            return cluster.loses_at_random
+        return bool(cluster.faults) or cluster.loses_messages
 
     def asynchronous(self, synchronous: Sections) -> dict[str, Entrant]:
         """Return gossip and local SGD on the workers of a synchronous control. Local SGD gets its collective too."""
-        cluster = self.cluster
         allreduce = {key: value for key, value in synchronous["algorithm"].items() if key != "stop"}
-        can_fail = self.can_fail or bool(synchronous.get("faults"))
-        interval = self._steps(self.average_s)
-        push_interval = self._steps(PUSH_LOAD * (self.average_s - _latency_of_average_s(cluster)))
+        interval = self._steps(self.timeouts.exchange_s)
+        push_interval = self._steps(PUSH_LOAD * (self.timeouts.exchange_s - self.latency_s))
+        period = max(2, self._steps(self.average_s))  # 1 is synchronous SGD
 
-        pull: Sections = {"name": "gosgd_pull"}
-        if can_fail:  # a peer replies while it computes, so the timeout need not cover a step
-            pull["timeout_s"] = round_timeout_s(max(self.average_s, self.step_s / 100))
-
-        pairwise = self._axis("algorithm.local_steps", interval, 1, can_fail)
-        periodic = self._axis("algorithm.period", max(2, interval), 2, "timeout_s" in allreduce)  # 1 is synchronous SGD
+        periodic = self._axis("algorithm.period", period, 2, "timeout_s" in allreduce)
         algorithms = [
-            (GOSSIP, {"name": "gosgd_push"}, _probability_axis("algorithm.push_probability", push_interval)),
-            (GOSSIP, pull, _probability_axis("algorithm.pull_probability", interval)),
-            (GOSSIP, {"name": "adpsgd"}, pairwise),
+            (GOSSIP, {"name": "gosgd_push"}, probability_axis("algorithm.push_probability", push_interval)),
+            *((GOSSIP, algorithm, axis) for algorithm, axis in self.asking(synchronous, interval)),
             (LOCAL, allreduce | {"name": "local_sgd"}, periodic),
         ]
         entrants = {}
         for family, algorithm, axis in algorithms:
-            arm = with_values(synchronous | {"algorithm": algorithm}, axis.points[axis.start])
+            arm = with_values(
+                synchronous | self.detector(synchronous) | {"algorithm": algorithm}, axis.points[axis.start]
+            )
             entrants[algorithm["name"]] = self._entrant(family, arm, [axis])
         return entrants
 
-    def for_non_iid_data(self) -> Entrant:
+    def for_non_iid_data(self, synchronous: Sections) -> Entrant:
         """Return gossip with quasi-global momentum, which replaces the momentum of SGD."""
         optimizer = self.cluster.optimizer
-        arm, axis = self._in_rounds("qg_dsgdm", self.average_s)
+        arm, axis = self._in_rounds("qg_dsgdm", self.average_s, synchronous)
         rate = QUASI_GLOBAL_RATE * self.rate
         if isinstance(optimizer, SGDSettings):
             arm["optimizer"] = {"momentum": 0.0, "nesterov": False}
@@ -164,15 +186,15 @@ class Builder:
             arm["algorithm"]["beta"] = self.cluster.optimizer.momentum
         return Entrant(GOSSIP, arm, grid._replace(passes=PASSES))
 
-    def overlapping(self) -> Entrant:
+    def overlapping(self, synchronous: Sections) -> Entrant:
         """Return gossip whose messages travel while the workers compute. One takes about half an average."""
-        arm, axis = self._in_rounds("osgp", self.average_s / 2)
+        arm, axis = self._in_rounds("osgp", self.average_s / 2, synchronous)
         return self._entrant(GOSSIP, arm, [axis])
 
-    def _in_rounds(self, name: str, round_s: float) -> tuple[Sections, Axis]:
+    def _in_rounds(self, name: str, round_s: float, synchronous: Sections) -> tuple[Sections, Axis]:
         """Return an arm that sends to every neighbour, and its local steps. It replaces a complete graph."""
-        axis = self._axis("algorithm.local_steps", self._steps(round_s), 1, self.can_fail)
-        arm = with_values({"algorithm": {"name": name}}, axis.points[axis.start])
+        axis = self._axis("algorithm.local_steps", self._steps(round_s), 1, self.rounds_need_timeout())
+        arm = with_values({"algorithm": {"name": name}} | self.detector(synchronous), axis.points[axis.start])
         if isinstance(self.cluster.topology, Complete):
             arm["topology"] = {"name": "one_peer_exponential"}
         return arm, axis
@@ -206,15 +228,15 @@ class Builder:
         intervals = _intervals(first, shortest)
         points: list[Sections] = [{key: steps} for steps in intervals]
         if has_timeout:
-            slow_step_s = self.step_s * _slowdown(self.cluster)
             for point in points:
-                point[TIMEOUT] = round_timeout_s(point[key] * slow_step_s + self.average_s)
+                point[TIMEOUT] = self.timeouts.of_round_s(point[key])
         return Axis(points, intervals.index(first))
 
     def _steps(self, duration_s: float) -> int:
         return max(1, math.ceil(min(duration_s / self.step_s, MAX_INTERVAL)))
 
 
+@one_call()
 def entrants_of(
     cluster: Scenario, rules: type[ControlRules] = ControlRules, builder_type: type[Builder] = Builder
 ) -> Entrants:
@@ -231,10 +253,12 @@ def entrants_of(
     if SYNC_WITHOUT_SLOW in controls.arms:
         without_slow = builder.asynchronous(controls.arms[SYNC_WITHOUT_SLOW])
         proposed |= {f"{name}{WITHOUT_SLOW}": entrant for name, entrant in without_slow.items()}
-    proposed["qg_dsgdm"] = builder.for_non_iid_data()
+    proposed["qg_dsgdm"] = builder.for_non_iid_data(controls.arms[SYNC_BEST])
     if builder.average_s > builder.step_s:  # on faster links, there is little to overlap
-        proposed["osgp"] = builder.overlapping()
+        proposed["osgp"] = builder.overlapping(controls.arms[SYNC_BEST])
     for name, sections in controls.arms.items():
+        if name in BASELINES:  # their timeouts grow with their rounds, whereas gossip keeps its detector
+            sections = sections | builder.detector(controls.arms[SYNC_BEST])
         proposed[name] = builder.control(name, sections)
 
     entrants = Entrants({}, builder.average_s, controls.notes)
@@ -247,7 +271,7 @@ def entrants_of(
     return entrants
 
 
-def _probability_axis(key: str, first_interval: int) -> Axis:
+def probability_axis(key: str, first_interval: int) -> Axis:
     """Return the probabilities of an exchange after a step, starting at one exchange in `first_interval` steps."""
     intervals = _intervals(first_interval, 1)
     return Axis([{key: 1 / steps} for steps in intervals], intervals.index(first_interval))
@@ -260,17 +284,7 @@ def _intervals(first: int, shortest: int) -> list[int]:
     return sorted({*halves, *doubles})
 
 
-def _slowdown(arm: Arm) -> float:
-    """Return the largest factor that a straggler rule gives to all its workers in every seed, and at least 1."""
-    slowdown = 1.0
-    for rule in arm.compute.stragglers:
-        factors = {profile.factor for profile in rule.profiles(arm.workers)}
-        if len(factors) == 1:
-            slowdown = max(slowdown, *factors)
-    return slowdown
-
-
-def _latency_of_average_s(arm: Arm) -> float:
+def latency_of_average_s(arm: Arm) -> float:
     """Return the duration of an average of one byte. Pushes need not wait for this part of an exchange."""
     assert arm.network is not None
     network = arm.network.model_copy(update={"message_bytes": 1})

@@ -20,13 +20,15 @@ from ...analysis.controls.arms import (
     ControlRules,
 )
 from ...analysis.controls.batches import ACCUMULATE
-from ...analysis.controls.synchronous import stops_by_default, with_timeout
+from ...analysis.controls.synchronous import parsed_algorithm, round_of, stops_by_default, with_timeout
+from ...analysis.controls.timeouts import HEARTBEAT, Timeouts
 from ...analysis.final_average import average_over_links
 from ...analysis.trivial_predictor import trivial_baseline
-from ...compat.controls import ControlRules010, ControlRules06, is_before_0_10
-from ...errors import error_summary
+from ...compat.controls import ControlRules010, ControlRules011, ControlRules06, is_before_0_10
+from ...errors import InputError, error_summary
 from ...formatting import round_significant
 from ...problems.scoring.metrics import of_mean_model
+from ...process.call_cache import cached_for_object
 from ...scenario.arm import Arm
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
 from ...scenario.scenario import Scenario
@@ -152,7 +154,9 @@ class Rules:
         """The rules for the controls with which the ranking began."""
         if is_before_0_10(self.version):
             return ControlRules06
-        return ControlRules010 if self.version.startswith("0.10.") else ControlRules
+        if self.version.startswith("0.10."):
+            return ControlRules010
+        return ControlRules011 if self.version.startswith("0.11.") else ControlRules
 
     def entries(self, benchmark: str, entrants: Mapping[str, Sections] | None) -> dict[str, Sections]:
         """Return the arms that run on a benchmark: its controls and the `entrants`, or by default the algorithms."""
@@ -227,7 +231,9 @@ class Rules:
         if stops_by_default(arm["algorithm"]):  # also without a timeout, because the search may add one
             arm["algorithm"] = self.control_rules.LATE_WORKERS | arm["algorithm"]
         if name not in self.controls[benchmark]:
-            if data.get("faults"):
+            if self.control_rules is ControlRules:
+                arm = self._for_unreliable_cluster(benchmark, arm)
+            elif data.get("faults"):
                 arm["algorithm"] = with_timeout(arm["algorithm"], self._timeout_s(benchmark))
             best = get_path(self.controls[benchmark], f"{SYNC_BEST}.algorithm") or {}
             for key in ("collective", "buckets"):
@@ -236,6 +242,30 @@ class Rules:
                     if not any(rejection(data | {"arms": {name: arm}}, fastest | each) for each in tuned or [{}]):
                         arm = with_values(arm, fastest)
         return {**data, "arms": {name: arm}}
+
+    def _for_unreliable_cluster(self, benchmark: str, arm: Sections) -> Sections:
+        """Give an entrant the failure detector of the controls, and the timeout that it needs besides."""
+        data = self.benchmarks[benchmark]
+        (cluster,) = cached_for_object(data, alone, lambda: alone(data)).arms.values()
+        timeouts = Timeouts(cluster)
+        if not timeouts.has_unreliable_replies:
+            return arm
+        try:
+            algorithm = parsed_algorithm(arm["algorithm"])
+        except InputError:  # the entrant is reported as rejected
+            return arm
+
+        of_control_s = get_path(self.controls[benchmark], f"{SYNC_BEST}.{TIMEOUT}")
+        if of_control_s and algorithm.sends_along_topology():
+            arm = arm | {HEARTBEAT: of_control_s}
+
+        timeout_s = timeouts.of_reply_s(algorithm)
+        if timeout_s is None and cluster.faults and not cluster.heartbeat_timeout_s:
+            timeout_s = self._timeout_s(benchmark)
+        elif timeout_s is None and rejection(data | {"arms": {"entrant": arm}}, {}):
+            is_collective = cluster.faults and groups_of(algorithm, cluster)
+            timeout_s = cluster.heartbeat_timeout_s if is_collective else timeouts.of_round_s()
+        return arm | {"algorithm": with_timeout(arm["algorithm"], timeout_s)} if timeout_s else arm
 
     def _is_for_sgd(self, benchmark: str, arm: Sections) -> bool:
         """Return whether the arm has settings for SGD, on a benchmark with another optimizer."""
@@ -287,11 +317,18 @@ class Rules:
         """Return whether an average of all workers takes longer than a step."""
         data = self.benchmarks[benchmark]
         (cluster,) = alone(data).arms.values()
-        return average_over_links(cluster).time_s > step_time_s(data)
+        draws = self.control_rules.draws_for(cluster)
+        if draws == 1:
+            return average_over_links(cluster).time_s > step_time_s(data)
+        return round_of(cluster, range(cluster.workers), draws).averaging_s > step_time_s(data)
 
     def _timeout_axes(self, benchmark: str, arm: Arm) -> list[Axis]:
         """Return the timeouts to try: if workers fail, and if a collective can go on without a late worker."""
+        if arm.faults and self.benchmarks[benchmark].get(HEARTBEAT):  # a shorter timeout would be a quicker detector
+            return []
         timeout_s = self._timeout_s(benchmark)
+        if self.control_rules is ControlRules and arm.faults:
+            timeout_s = Timeouts(arm).of_reply_s(arm.algorithm) or timeout_s
         if self.benchmarks[benchmark].get("faults") and "timeout_s" in type(arm.algorithm).model_fields:
             return [Axis.extended(TIMEOUT, [timeout_s / 2, timeout_s, 2 * timeout_s])]
         waits = any(not group.goes_on_without(arm) for group in groups_of(arm.algorithm, arm))
@@ -344,7 +381,7 @@ class Rules:
     def warnings(self) -> list[str]:
         """Return what the command says before it starts, and the page at its top."""
         warnings = [f"the benchmark {name} is left out: {reason}" for name, reason in self.left_out.items()]
-        if issubclass(rules := self.control_rules, ControlRules010):  # --force replaces scores, but keeps the rules
+        if issubclass(rules := self.control_rules, ControlRules011):  # --force replaces scores, but keeps the rules
             warnings.append(rules.CAVEAT.replace("--force or ", ""))
         return warnings
 

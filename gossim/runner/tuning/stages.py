@@ -10,9 +10,25 @@ from typing import cast
 
 import pandas as pd
 
-from ...analysis.controls.arms import CONDITIONS, CONTROLS, SYNC_ACCUMULATE, SYNC_NESTEROV, rate_grids, with_controls
+from ...analysis.controls.arms import (
+    CONDITIONS,
+    CONTROLS,
+    SYNC_ACCUMULATE,
+    SYNC_BALANCED,
+    SYNC_NESTEROV,
+    rate_grids,
+    with_controls,
+)
 from ...analysis.controls.batches import shortened_schedule
-from ...compat.controls import ControlRules010, ControlRules03, ControlRules05, ControlRules06, ControlRules09
+from ...analysis.controls.timeouts import HEARTBEAT
+from ...compat.controls import (
+    ControlRules010,
+    ControlRules011,
+    ControlRules03,
+    ControlRules05,
+    ControlRules06,
+    ControlRules09,
+)
 from ...compat.stored_form import first_stored_scenario, has_trials_up_to
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible, require_feasible_cluster
@@ -236,10 +252,10 @@ def with_feasible_controls(
     stored = None if out is None else first_stored_scenario(Path(out), f"{SCREENING}1", f"{LEADERS}1")
     if stored is None or _controls_in(stored) == _controls_in(controlled):
         return controlled, notes
-    before, now = (each.model_dump(mode="json", include=set(CONDITIONS)) for each in (stored, scenario))
+    before, now = (each.model_dump(mode="json", include={*CONDITIONS, HEARTBEAT}) for each in (stored, scenario))
     if before != now:  # the stored controls are for other conditions
         return controlled, notes
-    for rules in (ControlRules010, ControlRules09, ControlRules06, ControlRules05, ControlRules03):
+    for rules in (ControlRules011, ControlRules010, ControlRules09, ControlRules06, ControlRules05, ControlRules03):
         earlier, earlier_notes = with_controls(scenario, rules)
         if _controls_in(stored) == _controls_in(earlier):
             return earlier, [*earlier_notes, rules.CAVEAT]
@@ -252,7 +268,9 @@ def _controls_in(scenario: Scenario) -> dict[str, list[object]]:
     for trial, arm in scenario.arms.items():
         name = trial.partition(" ")[0]
         if name in CONTROLS:
-            controls[name] = [arm.algorithm, arm.workers]
+            controls[name] = [arm.algorithm, arm.workers, arm.heartbeat_timeout_s]
+            if name == SYNC_BALANCED:
+                controls[name].append(arm.batch_sizes)
             if name in (SYNC_ACCUMULATE, SYNC_NESTEROV):
                 controls[name] += [arm.until, shortened_schedule(arm, 1)]
     return controls

@@ -1,0 +1,127 @@
+"""The timeouts that gossim proposes for an unreliable cluster, and how quickly its rivals detect a failure.
+
+The controls, the map, the ranking and the hint for a rejected scenario all follow these rules.
+"""
+
+from __future__ import annotations
+
+import math
+from functools import cached_property
+
+from ...algorithms import Algorithm
+from ...algorithms._preview import preview
+from ...algorithms.allreduce import AllReduce
+from ...cluster.faults import Churn, Crash, Failures
+from ...estimates.cost import mean_gradient_s
+from ...formatting import round_significant
+from ...scenario.arm import Arm
+from ...scenario.scenario import Scenario
+from ..final_average import average_over_links
+from .synchronous import round_timeout_s
+
+HEARTBEAT = "heartbeat_timeout_s"
+
+
+class Timeouts:
+    """The timeouts that suit a cluster.
+
+    Attributes:
+        step_s: The mean time of a step.
+    """
+
+    def __init__(self, cluster: Arm):
+        self.cluster = cluster
+        self.step_s = mean_gradient_s(cluster, math.inf)
+
+    @cached_property
+    def exchange_s(self) -> float:
+        """The time of an average in which no message is late or lost. An exchange of two workers takes as long."""
+        return average_over_links(with_steady_links(self.cluster)).time_s
+
+    def of_round_s(self, steps: int = 1) -> float:
+        """Return a timeout that a slow worker can meet, if it takes this many steps in a round."""
+        slow_step_s = self.step_s * _slowdown(self.cluster)
+        return round_timeout_s(steps * slow_step_s + self.exchange_s)
+
+    @property
+    def has_unreliable_replies(self) -> bool:
+        """Whether a reply may be lost or late."""
+        network = self.cluster.network
+        return self.cluster.has_outages or (network is not None and network.has_random_delays)
+
+    @property
+    def idle_reply_s(self) -> float:
+        """The time to wait for a reply. It need not cover a step, because a peer replies while it computes."""
+        return round_timeout_s(max(self.exchange_s, self.step_s / 100))
+
+    @property
+    def overlapped_reply_s(self) -> float:
+        """The same for a worker that computes meanwhile. It need never idle, because a late reply still counts."""
+        return round_significant(self.step_s / 2, 2)
+
+    def of_reply_s(self, algorithm: Algorithm) -> float | None:
+        """Return the timeout of an algorithm that asks other workers, or None for any other algorithm."""
+        methods = preview(algorithm, self.cluster).methods
+        if algorithm.servers or not methods & {"ask", "pull"}:
+            return None
+        return self.overlapped_reply_s if "answered" in methods else self.idle_reply_s
+
+
+def with_steady_links(arm: Arm) -> Arm:
+    """Return the arm without jitter, loss and partitions."""
+    network = arm.network and arm.network.model_copy(update={"jitter_s": None, "loss": None, "partitions": ()})
+    return arm.model_copy(update={"network": network})
+
+
+def _slowdown(arm: Arm) -> float:
+    """Return the largest factor that a straggler rule gives to all its workers in every seed, and at least 1."""
+    slowdown = 1.0
+    for rule in arm.compute.stragglers:
+        factors = {profile.factor for profile in rule.profiles(arm.workers)}
+        if len(factors) == 1:
+            slowdown = max(slowdown, *factors)
+    return slowdown
+
+
+def with_detector_of_arms(cluster: Scenario, scenario: Scenario) -> tuple[Scenario, list[str]]:
+    """Let a cluster detect failures as quickly as the scenario's arms do, unless it has a detector of its own.
+
+    The delay is the shortest `heartbeat_timeout_s` of an arm, or `timeout_s` of an all-reduce.
+
+    Returns:
+        The cluster, and a note if it has changed.
+    """
+    if not cluster.faults or cluster.restart or cluster.heartbeat_timeout_s:
+        return cluster, []
+    delays = []
+    for name, arm in scenario.arms.items():
+        if arm.heartbeat_timeout_s:
+            delays.append((arm.heartbeat_timeout_s, name))
+        elif isinstance(arm.algorithm, AllReduce) and arm.algorithm.timeout_s:
+            delays.append((arm.algorithm.timeout_s, name))
+    if not delays:
+        return cluster, []
+
+    delay_s, name = min(delays)
+    note = (
+        f"the arms that gossim adds detect a failure after {delay_s:g} s, as the arm '{name}' does; to give this "
+        f"detector to all arms, set {HEARTBEAT}"
+    )
+    return cluster._with_sections({HEARTBEAT: delay_s}, "the controls", alone=False), [note]
+
+
+def undetected_failures(cluster: Arm) -> int:
+    """Estimate how many workers are down at once without having been detected. A backup worker hides each."""
+    delay_s = cluster.heartbeat_timeout_s or 0.0
+    crashed = 0
+    recurring = 0.0
+    for fault in cluster.faults:
+        count = fault.count(cluster.workers)
+        if isinstance(fault, Crash):
+            crashed = max(crashed, count)
+        elif isinstance(fault, Churn):
+            recurring += count * min(delay_s, fault.mean_down_s) / (fault.mean_up_s + fault.mean_down_s)
+        elif isinstance(fault, Failures):
+            up_s = fault.mean_time_to_failure_s / fault.machines_per_worker
+            recurring += count * min(delay_s, fault.repair_s) / (up_s + fault.repair_s)
+    return crashed + math.ceil(recurring)

@@ -1,0 +1,100 @@
+"""Find the `--set` options with which every arm of a rejected scenario runs on its unreliable cluster."""
+
+from __future__ import annotations
+
+import math
+import shlex
+from collections.abc import Mapping
+from typing import Any
+
+from ..algorithms import Algorithm
+from ..analysis.controls.synchronous import parsed_algorithm
+from ..analysis.controls.timeouts import HEARTBEAT, Timeouts
+from ..cluster.faults import Crash
+from ..errors import InputError, RunError
+from ..scenario.arm import Arm
+from ..scenario.overrides import Sections, get_path, plain_copy, set_path
+from ..scenario.scenario import Scenario
+from ..schema.violations import one_line
+
+
+def remedy(data: Mapping[str, Any]) -> str | None:
+    """Return a sentence and a line to paste, or None unless that line makes the scenario valid."""
+    try:
+        changes = _changes(data)
+        _parsed(data, changes)
+    except (InputError, RunError):
+        return None
+    options = " ".join(f"--set {shlex.quote(f'{key}={one_line(value)}')}" for key, value in changes.items())
+    return f"To run every arm on this cluster, add these options to your command:\n  {options}" if changes else None
+
+
+def _changes(data: Mapping[str, Any]) -> Sections:
+    """Return the values to set, by dotted key. Raises InputError if the scenario has another problem."""
+    names = data.get("arms")
+    if not isinstance(names, Mapping):
+        return {}
+    changes = _recovery_modes(data, "faults")
+    for name in names:
+        changes |= _recovery_modes(data, f"arms.{name}.faults")
+
+    # The clusters and the algorithms are each valid without the other.
+    clusters = _parsed(data, changes | {f"arms.{name}.algorithm": {"name": "sgd"} for name in names})
+    undetected = [arm for arm in clusters.arms.values() if arm.has_outages and not arm.heartbeat_timeout_s]
+    if undetected and not any(arm.restart for arm in clusters.arms.values()):
+        changes[HEARTBEAT] = max(Timeouts(arm).of_round_s() for arm in undetected)
+
+    for name, cluster in clusters.arms.items():
+        if _loses_all_workers(cluster, clusters.seeds) and cluster.workers < clusters.workers:
+            changes[f"arms.{name}.faults"] = []
+        elif cluster.has_outages or cluster.loses_messages:
+            detector = {HEARTBEAT: cluster.heartbeat_timeout_s or changes.get(HEARTBEAT)}
+            arm = cluster.model_copy(
+                update={"algorithm": parsed_algorithm(get_path(names[name], "algorithm")), **detector}
+            )
+            if timeout_s := _timeout_s(arm):
+                changes[f"arms.{name}.algorithm.timeout_s"] = timeout_s
+    return changes
+
+
+def _parsed(data: Mapping[str, Any], changes: Sections) -> Scenario:
+    changed = plain_copy(data)
+    for key, value in changes.items():
+        set_path(changed, key, value, "scenario")
+    return Scenario.parse(changed, alone=False)
+
+
+def _recovery_modes(data: Mapping[str, Any], path: str) -> Sections:
+    """Give a peer's parameters to the workers that recover without a stated mode."""
+    faults = get_path(data, path)
+    changes = {}
+    for number, fault in enumerate(faults if isinstance(faults, list) else ()):
+        recovers = get_path(fault, "back_after_s") or get_path(fault, "name") in ("churn", "availability")
+        if recovers and not get_path(fault, "parameters"):
+            changes[f"{path}.{number}.parameters"] = "fetched"
+    return changes
+
+
+def _loses_all_workers(arm: Arm, seeds: range) -> bool:
+    crashes = {number: fault for number, fault in enumerate(arm.faults) if isinstance(fault, Crash)}
+    permanent = {number: crash for number, crash in crashes.items() if crash.outage.up_s == math.inf}
+
+    def is_lost(worker: int, seed: int) -> bool:
+        return any(crash.applies_to(worker, arm.workers, seed, number) for number, crash in permanent.items())
+
+    return any(all(is_lost(worker, seed) for worker in range(arm.workers)) for seed in seeds)
+
+
+def _timeout_s(arm: Arm) -> float | None:
+    """Return a timeout for an arm that has none, if it waits for replies or would be rejected without."""
+    if getattr(arm.algorithm, "timeout_s", 0) is not None:
+        return None
+    timeouts = Timeouts(arm)
+    if reply_s := timeouts.of_reply_s(arm.algorithm):
+        return reply_s
+    return timeouts.of_round_s(_steps_in_round(arm.algorithm)) if arm.unfit() else None
+
+
+def _steps_in_round(algorithm: Algorithm) -> int:
+    counts = [getattr(algorithm, key, 1) for key in ("period", "local_steps")]
+    return max(count if isinstance(count, int) else 1 for count in counts)
