@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import hashlib
 import json
 import os
@@ -148,7 +149,11 @@ class RunDirectory:
                 resolved = path.resolve(strict=True)
             except FileNotFoundError:
                 return not path.is_symlink()
-            except RuntimeError:  # a symlink loop
+            except RuntimeError:  # a symlink loop, before Python 3.13
+                return False
+            except OSError as error:
+                if error.errno != errno.ELOOP:
+                    raise
                 return False
             return resolved.is_relative_to(self.path.resolve()) and stat.S_ISREG(resolved.stat().st_mode)
 
