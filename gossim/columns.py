@@ -472,5 +472,26 @@ SHARES = (
     ),
 )
 
-DERIVED = {"gradient_weights": GRADIENT_WEIGHTS, "gradient_weight_sums": GRADIENT_WEIGHT_SUMS, "shares": SHARES}
+DISTURBANCES = (
+    _ARM,
+    _SEED,
+    Column("kind", _ARM.dtype, "", "`slowdown`, `crash` or `partition`"),
+    Column("label", _ARM.dtype, "", "description of the disturbance, as in the figures"),
+    Column("start_s", "float64", "s", "scheduled start of the disturbance"),
+    Column("end_s", "float64", "s", "scheduled end of the disturbance; infinite if it lasts"),
+    Column("task_end_s", "float64", "s", "time of the last probe of this arm and seed"),
+    Column("steps_per_s_before", "float64", "1/s", "steps of all workers per second, since the previous change"),
+    Column("steps_per_s_during", "float64", "1/s", "steps of all workers per second during the disturbance"),
+    Column("start_probe_s", "float64", "s", "time of the probe that stands for the start"),
+    Column("end_probe_s", "float64", "s", "time of the probe that stands for the end; the last one if it lasts"),
+    Column("consensus_distance_at_start", "float64", "", "consensus distance at `start_probe_s`"),
+    Column("consensus_distance_at_end", "float64", "", "consensus distance at `end_probe_s`"),
+)
+
+DERIVED = {
+    "gradient_weights": GRADIENT_WEIGHTS,
+    "gradient_weight_sums": GRADIENT_WEIGHT_SUMS,
+    "shares": SHARES,
+    "disturbances": DISTURBANCES,
+}
 """Tables that are not stored with a run, but computed on demand."""

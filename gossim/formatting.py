@@ -109,6 +109,11 @@ def listed(names: Sequence[str], separator: str = ", ") -> str:
     return text
 
 
+def column_words(column: str) -> str:
+    """Return the name by which sentences, tables and figures refer to a measured column."""
+    return "mean squared error" if column == "mean_error" else column.replace("_", " ")
+
+
 def format_workers(workers: Iterable[int], kind: str = "") -> str:
     """Name some workers, as in `workers 2, 3`.
 

@@ -225,6 +225,17 @@ class Results(RunData):
 
         return speedups(RunComparison(self), arm)
 
+    @property
+    def disturbances(self) -> pd.DataFrame:
+        """The effect of each temporary slowdown, crash and partition, with one row per arm, seed and disturbance.
+
+        The table has the steps per second before and during the disturbance, and the consensus distance at its start
+        and at its end. It is computed from `probes`. A value that the probes do not resolve is NaN.
+        """
+        from .analysis.disturbances import disturbance_table
+
+        return disturbance_table(self)
+
     def diagnosis(self) -> pd.DataFrame:
         """Return what went wrong in each arm. The table of a healthy run is empty.
 

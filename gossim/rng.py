@@ -10,9 +10,11 @@ from __future__ import annotations
 import struct
 import zlib
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from enum import StrEnum
-from functools import cache
-from typing import Any
+from functools import cache, lru_cache, wraps
+from typing import Any, TypeVar, cast
 
 import numpy as np
 
@@ -67,7 +69,45 @@ class Purpose(StrEnum):
     SERVER = "server"
 
 
+Function = TypeVar("Function", bound=Callable[..., Any])
+
+_opened: ContextVar[set[str] | None] = ContextVar("opened", default=None)
+
+
+@contextmanager
+def opened_streams() -> Iterator[set[str]]:
+    """Collect the purposes of the streams that this thread opens in a `with` block."""
+    purposes: set[str] = set()
+    token = _opened.set(purposes)
+    try:
+        yield purposes
+    finally:
+        _opened.reset(token)
+
+
+def cached_draws(maxsize: int) -> Callable[[Function], Function]:
+    """Like `lru_cache`, for a function that draws. `opened_streams` also notices a call that the cache answers."""
+
+    def decorate(function: Function) -> Function:
+        cached = lru_cache(maxsize)(function)
+
+        @wraps(function)
+        def noted(*arguments: Any, **options: Any) -> Any:
+            _note_stream(function.__name__)
+            return cached(*arguments, **options)
+
+        return cast(Function, noted)
+
+    return decorate
+
+
+def _note_stream(purpose: str) -> None:
+    if (purposes := _opened.get()) is not None:
+        purposes.add(purpose)
+
+
 def _seed_sequence(seed: int, purpose: str, index: tuple[int, ...]) -> np.random.SeedSequence:
+    _note_stream(purpose)
     # Use a checksum of the purpose instead of its position, so that adding a purpose leaves other streams unchanged.
     return np.random.SeedSequence(seed, spawn_key=(zlib.crc32(purpose.encode()), *index))
 

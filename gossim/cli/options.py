@@ -37,6 +37,7 @@ ScenarioFile = Annotated[
 
 OptionalScenario = Annotated[Path | None, *get_args(ScenarioFile)[1:]]
 
+NoFigures = Annotated[bool, typer.Option("--no-figures", help="Write only the tables; `gossim plot` draws later.")]
 NoLimits = Annotated[
     bool,
     typer.Option("--no-limits", help="Run even if the estimated memory or run time exceeds the limits."),

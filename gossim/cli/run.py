@@ -24,6 +24,7 @@ from .options import (
     Cluster,
     Details,
     Jobs,
+    NoFigures,
     NoLimits,
     Quiet,
     ScenarioFile,
@@ -36,7 +37,7 @@ from .options import (
 )
 from .overrides import default_name, load_with_changes, reject_set_and_varied
 from .real import Patience, Real, TimesOf, Verify, preface, real_processes
-from .show_results import computed_on, show_answer, show_next_step, show_overview, write_files
+from .show_results import computed_on, show_answer, show_further_figures, show_next_step, show_overview, write_files
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -84,6 +85,7 @@ def run_command(
     report: Annotated[bool, typer.Option("--report", help=REPORT)] = False,
     log: Annotated[list[str], typer.Option("--log", metavar="TRACKER", help=LOG)] = [],  # noqa: B006
     profile: Annotated[bool, typer.Option("--profile", help="Show where the wall time went.")] = False,
+    no_figures: NoFigures = False,
     details: Details = False,
     quiet: Quiet = False,
     no_limits: NoLimits = False,
@@ -108,7 +110,7 @@ def run_command(
 
     # The command that is suggested at the end repeats these options.
     repeated: dict[str, Any] = {"--set": changes, "--out": out, "--device": device, "--jobs": jobs}
-    repeated |= {"--no-gradients": no_gradients, "--no-limits": no_limits}
+    repeated |= {"--no-gradients": no_gradients, "--no-limits": no_limits, "--no-figures": no_figures}
     processes = real_processes(context, verify, patience) if real else None
     announce_reading(scenario, quiet)
     stopwatch = Stopwatch() if profile else None
@@ -178,14 +180,16 @@ def run_command(
     if isinstance(failure, Terminated):  # exit promptly; `gossim plot` can draw the figures later
         raise typer.Exit(INTERRUPTED)
 
-    written, failure = _write(partial(write_files, results, store, jobs, report, log), failure, stopwatch, console)
     console.print()
-    is_unusual = report or log or failure or results.manifest.get("device") == "cuda"
+    on_overview = None if no_figures else partial(show_overview, console, store, details)
+    write = partial(write_files, results, store, jobs, report, log, on_overview)
+    written, failure = _write(write, failure, stopwatch, console)
+    is_unusual = no_figures or report or log or failure or results.manifest.get("device") == "cuda"
     if (details or is_unusual) and results.manifest.get("recorded", 1):
         device = computed_on([results.manifest])
         console.print(f"{device}{written}tables in {store.path}", highlight=False, markup=False, soft_wrap=True)
-    if written:
-        show_overview(console, store, details)
+    if written and not no_figures:
+        show_further_figures(console, store)
 
     if isinstance(failure, KeyboardInterrupt):
         raise typer.Exit(INTERRUPTED)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -29,7 +29,7 @@ def show_answer(console: Console, results: Results, details: bool) -> None:
     if results.is_empty or console.quiet:
         return
     show_warnings(late_warnings(results))
-    console.print(answer_text(results, console.width), highlight=False, markup=False, soft_wrap=True)
+    console.print(answer_text(results, console.width, details), highlight=False, markup=False, soft_wrap=True)
     if details:
         _show_details(console, results)
     if checks := [entry["verified"] for entry in results.manifest["runs"] if "verified" in entry]:
@@ -98,22 +98,37 @@ def show_overview(console: Console, store: RunDirectory, details: bool) -> None:
     if path.is_file():
         more = "" if details else "    More numbers: --details"
         console.print(f"Figure: {path}{more}", highlight=False, markup=False, soft_wrap=True)
-        for name, subject in FURTHER_FIGURES.items():
-            if (further := store.figures / name).is_file():
-                console.print(f"{subject}: {further}", highlight=False, markup=False, soft_wrap=True)
     elif any(store.figures.glob("*.png")):
         command = shell_line(["gossim", "plot", str(store.path)])
         console.print(f"To add figures/overview.png: {command}", highlight=False, markup=False, soft_wrap=True)
 
 
-def write_files(results: Results, store: RunDirectory, jobs: int | None, report: bool, trackers: list[str]) -> str:
-    """Write the figures and any requested report and logs, and describe their locations. Raises RunError."""
+def show_further_figures(console: Console, store: RunDirectory) -> None:
+    for name, subject in FURTHER_FIGURES.items():
+        if (path := store.figures / name).is_file():
+            console.print(f"{subject}: {path}", highlight=False, markup=False, soft_wrap=True)
+
+
+def write_files(
+    results: Results,
+    store: RunDirectory,
+    jobs: int | None,
+    report: bool,
+    trackers: list[str],
+    on_overview: Callable[[], None] | None,
+) -> str:
+    """Write the figures and any requested report and logs, and describe their locations. Raises RunError.
+
+    `on_overview` is called as soon as the overview exists. With None, no figures are drawn.
+    """
     from ..analysis.export.trackers import write_logs
     from ..estimates.machine import cores, under_torchrun
     from ..runner.figures import draw_run
 
-    draw_run(results, store, jobs or (1 if under_torchrun() else cores()))
-    where = f"figures in {store.figures}, "
+    where = ""
+    if on_overview:
+        draw_run(results, store, jobs or (1 if under_torchrun() else cores()), on_overview)
+        where = f"figures in {store.figures}, "
     if report and not results.is_empty:
         try:
             with store.reserved():

@@ -18,6 +18,7 @@ from .options import (
     Changes,
     Cluster,
     Jobs,
+    NoFigures,
     NoLimits,
     Quiet,
     ScenarioFile,
@@ -47,6 +48,7 @@ def sweep_command(
     ] = None,
     cluster: Cluster = None,
     force: Annotated[bool, typer.Option("--force", help="Run all points again, even finished ones.")] = False,
+    no_figures: NoFigures = False,
     quiet: Quiet = False,
     no_limits: NoLimits = False,
 ) -> None:
@@ -103,6 +105,7 @@ def sweep_command(
                 limits=not no_limits,
                 part=place,
                 cluster=backend,
+                figures=not no_figures,
             )
     except KeyboardInterrupt:
         notes.print(

@@ -32,7 +32,7 @@ from .options import (
 )
 from .overrides import default_name, load_with_changes
 from .run import Controls
-from .show_results import computed_on, show_answer, show_next_step, show_overview
+from .show_results import computed_on, show_answer, show_further_figures, show_next_step, show_overview
 
 if TYPE_CHECKING:
     from ..analysis.cells import View
@@ -198,6 +198,7 @@ def _show(tuning: Callable[..., Any], store: Path, quiet: bool, details: bool) -
         locations = f"tables and figures in {store}, all trials in {store / 'trials.parquet'}"
         console.print(computed_on([tuned.results.manifest]) + locations, highlight=False, markup=False, soft_wrap=True)
     show_overview(console, RunDirectory(store), details)
+    show_further_figures(console, RunDirectory(store))
     show_next_step(console, tuned.results, store, None)
     if errors := task_errors(tuned.results.manifest):
         raise RunError(errors, tuned.results)

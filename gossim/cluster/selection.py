@@ -6,12 +6,11 @@ import math
 from collections import Counter
 from collections.abc import Collection, Sequence
 from fractions import Fraction
-from functools import lru_cache
 from typing import Annotated, ClassVar
 
 from pydantic import model_validator
 
-from ..rng import Purpose, stream
+from ..rng import Purpose, cached_draws, stream
 from ..schema.bounds import Bounds
 from ..schema.fields import AS_INTEGER, AS_TUPLE, LARGEST, Frozen, Probability
 from ..schema.violations import broken_at, rule_error
@@ -80,7 +79,7 @@ class Chosen(Frozen):
         return worker in _draw_workers(self.fraction, workers, seed, self.purpose, number)
 
 
-@lru_cache(maxsize=8)
+@cached_draws(maxsize=8)
 def _draw_workers(fraction: float, workers: int, seed: int, purpose: Purpose, number: int) -> frozenset[int]:
     permutation = stream(seed, purpose, number).permutation(workers)
     return frozenset(permutation[: share(fraction, workers)].tolist())

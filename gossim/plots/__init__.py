@@ -80,9 +80,14 @@ SHARES_FIGURE = "gradient_weight_shares"
 
 
 def drawn_after_a_run(results: RunData) -> list[str]:
-    """Return the figures that a run draws by itself. The heat map loads seaborn, so it needs a study of consensus."""
+    """Return the figures that a run draws by itself, in the order of drawing.
+
+    The overview comes first. The heat map is slow because it loads seaborn, so it comes next, and only in a study of
+    consensus.
+    """
     is_wanted = any(shows_contraction(arm) or arm.probe.pairwise for arm in results.scenario.arms.values())
-    return [name for name in FIGURES if is_wanted or name != "worker_distances"]
+    names = sorted(FIGURES, key=lambda name: (name != "overview", name != "worker_distances"))
+    return [name for name in names if is_wanted or name != "worker_distances"]
 
 
 def draw(

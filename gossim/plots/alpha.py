@@ -15,6 +15,7 @@ from matplotlib.patches import Patch
 from ..analysis.slow_workers import slow_in_first_seed
 from ..tables.run_data import RunData
 from .drawing.layout import entries_of, finish_figure
+from .drawing.marks import mark_time_axis
 from .drawing.panels import bottom_panels, panels
 from .names import HIDDEN, as_text
 from .style import SHOWN_WORKERS, of_first_seed, points, title
@@ -69,7 +70,10 @@ def draw_weights_of_arm(results: RunData, arm: str, axes: Axes) -> None:
         edgecolor="white",
         step="post",
     )
-    axes.plot(probes["time_s"], probes["alpha_sum"], color="black", linewidth=points(3), label=SUM)
+    axes.plot(
+        probes["time_s"], probes["alpha_sum"], color="black", linewidth=points(3), label=SUM, drawstyle="steps-post"
+    )
+    mark_time_axis(results, axes, [arm])
     axes.set(title=as_text(arm), ylabel=r"weight $\alpha$", ylim=(0, 1.1))
     if probes["time_s"].max() > 0:
         axes.set_xlim(0, probes["time_s"].max())

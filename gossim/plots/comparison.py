@@ -16,6 +16,7 @@ from matplotlib.ticker import EngFormatter, MaxNLocator
 from ..analysis.cells import BUDGETS, Cell, View, probes_for
 from ..analysis.some_arms import SomeArms
 from ..analysis.target import is_higher_better
+from ..formatting import column_words
 from ..scenario.key_labels import key_words, value_label
 from ..settings import Target
 from ..tables.run_data import RunData
@@ -65,7 +66,7 @@ def draw_comparison(cells: Sequence[Cell], view: View, width: float | None = Non
         entries |= _target_entry([results.scenario.target for results in shown if results], metric)
         _scale_metric(panels[: len(cells)], first, metric)
         figure.supxlabel(BUDGET_LABELS.get(view.x, first.time_label), fontsize="medium")
-        figure.supylabel(as_text(metric.replace("_", " ") + unit_of(first.scenario, metric)), fontsize="medium")
+        figure.supylabel(as_text(column_words(metric) + unit_of(first.scenario, metric)), fontsize="medium")
         repeats = first.scenario.repeats
         if heading_text := title(first, f"Mean and {band_caption(str(repeats))}" if repeats > 1 else ""):
             figure.suptitle(heading_text)

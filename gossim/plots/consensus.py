@@ -9,7 +9,7 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..formatting import listed
+from ..formatting import column_words, listed
 from ..tables.run_data import RunData
 from .drawing.arm_styles import arm_colours, arm_look
 from .drawing.axes import log_scale
@@ -140,6 +140,18 @@ def draw_disagreement(results: RunData, apart: Disagreement, axes: Axes) -> None
     target = results.scenario.target
     if target and target.measure == apart.measure:
         axes.axhline(target.goal, color="0.35", linestyle=":", linewidth=points(2.5), label=f"target {target.goal:g}")
+    if apart.logarithmic is not None:
+        _draw_falls_to_zero(results, apart, axes)
+
+
+def _draw_falls_to_zero(results: RunData, apart: Disagreement, axes: Axes) -> None:
+    """Continue each curve that reaches exactly 0 to the lower edge, because it would otherwise look like the worst."""
+    assert apart.logarithmic is not None
+    for arm, time_s in apart.agreed_s.items():
+        means = apart.logarithmic[apart.logarithmic["arm"] == arm].groupby("time_s")[apart.measure].mean()
+        bottom, _ = axes.set_ylim(axes.get_ylim())  # the new line must not move the edge
+        look = arm_look(results, arm) | {"marker": "v", "markevery": [1], "clip_on": False}
+        axes.plot([means.index[-1], time_s], [means.iloc[-1], bottom], linewidth=points(2.5), **look)
 
 
 def _plot_disagreement(
@@ -153,7 +165,7 @@ def _plot_disagreement(
     figure, axes = single_panel()
     draw_disagreement(results, apart, axes)
     axes.set(xlabel="; ".join(filter(None, [results.time_label, band(apart.curves)])), ylabel=label)
-    axes.set_title(title(results, measure.replace("_", " ").capitalize()))
+    axes.set_title(title(results, column_words(measure).capitalize()))
 
     if measure == "consensus_distance" and (hidden := hidden_sawteeth(results, apart.curves)):
         note = f"the curve misses the zero after each average of {listed(hidden)}"

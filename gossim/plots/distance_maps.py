@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -15,10 +16,12 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter, MaxNLocator
 
 from ..analysis.contraction import rounding_floor
+from ..analysis.disturbances import disturbances_of
 from ..formatting import round_significant
 from ..tables.run_data import RunData
 from .drawing.axes import axis_number
 from .drawing.layout import finish_figure
+from .drawing.marks import mark_time_axis
 from .drawing.panels import panels
 from .names import as_text
 from .style import SLIDE_INCHES, fixed_width, inches, of_first_seed, points, title
@@ -55,6 +58,8 @@ def worker_distances(results: RunData) -> Figure | None:
             "extend": "min" if (cells < bottom).any(axis=None) else "neither",
         }
         _heat_map(axes, cells.clip(lower=bottom), (Normalize if is_linear else LogNorm)(bottom, top), colour_bar)
+        centres = np.arange(len(cells.columns)) + 0.5
+        mark_time_axis(results, axes, [name], partial(np.interp, xp=cells.columns, fp=centres))
         block = math.ceil(results.scenario.arms[name].workers / MAX_ROWS)
         axes.set(title=as_text(name), xlabel="", ylabel=f"worker, largest of {block}" if block > 1 else "worker")
     figure.suptitle(title(results, "Each worker's distance from the mean"))
@@ -86,7 +91,8 @@ def pairwise_distances(results: RunData) -> Figure | None:
     """Draw the distances between all pairs of workers, early in the run, in the middle and at the end.
 
     Each panel has its own colour scale, so that groups of workers show however close all of them are. A narrow figure
-    has only the last of these probes.
+    has only the last of these probes. If an arm has a disturbance, the maps show its start, the time during it at
+    which the workers are furthest apart, and the end of the run. They then share a colour scale.
     """
     count = 3 if (fixed_width() or SLIDE_INCHES) >= 9 else 1
     arms = results.scenario.arms
@@ -94,13 +100,16 @@ def pairwise_distances(results: RunData) -> Figure | None:
     if not shown:
         return None
 
+    is_disturbed = any(disturbances_of(arms[name]) for name in shown)
     columns = max(map(len, shown.values()))
     figure = Figure(figsize=inches(max(8, 5 * columns), 1.2 + (4 if columns > 1 else 5) * len(shown)))
     for row, (name, maps) in zip(figure.subplots(len(shown), columns, squeeze=False), shown.items(), strict=True):
+        disturbances = disturbances_of(arms[name])
         for axes, (time_s, cells) in zip(row, maps.items(), strict=False):
-            _heat_map(axes, cells, Normalize(0, np.nanmax(cells)), {})
+            _heat_map(axes, cells, Normalize(0, np.nanmax(list(maps.values()) if is_disturbed else cells)), {})
+            during = [each.label for each in disturbances if each.start_s < time_s <= each.end_s]
             axes.set(
-                title=as_text(f"{name}, {time_s:g} {results.scenario.time_unit}"),
+                title=as_text("\n".join([f"{name}, {time_s:g} {results.scenario.time_unit}", *during[:1]])),
                 xlabel="",
                 ylabel="worker" if axes is row[0] else "",
             )
@@ -109,13 +118,14 @@ def pairwise_distances(results: RunData) -> Figure | None:
 
     figure.suptitle(title(results, "Distances between workers"))
     absent = _absent_note(cells for maps in shown.values() for cells in maps.values())
-    notes = ["worker", r"colour: $\|x_m - x_n\|$, scaled per panel", f"seed {results.scenario.seed}"]
+    scaling = "scaled per row" if is_disturbed else "scaled per panel"
+    notes = ["worker", rf"colour: $\|x_m - x_n\|$, {scaling}", f"seed {results.scenario.seed}"]
     figure.supxlabel("; ".join([*notes, *absent]), fontsize="medium")
     return finish_figure(figure, {})
 
 
 def _snapshots(results: RunData, name: str, count: int) -> dict[float, pd.DataFrame]:
-    """Return the matrix of distances at up to `count` evenly spaced probes, by time."""
+    """Return the matrix of distances at up to `count` probes, by time."""
     arm = results.scenario.arms[name]
     probes = of_first_seed(results, "probes", name, ["time_s", "consensus_variance"])
     spread = np.sqrt(probes["consensus_variance"].to_numpy())
@@ -123,6 +133,13 @@ def _snapshots(results: RunData, name: str, count: int) -> dict[float, pd.DataFr
     if not apart.size:
         return {}
     times = np.unique(apart[np.linspace(len(apart) - 1, 0, count).round().astype(int)])
+    for first_change in disturbances_of(arm)[:1]:
+        before = apart[apart <= first_change.start_s]
+        during = probes[probes["time_s"].isin(apart[len(before) :]) & (probes["time_s"] <= first_change.end_s)]
+        if len(during):
+            widest_s = during["time_s"].iloc[during["consensus_variance"].argmax()]
+            times = np.array([widest_s, *before[-1:], apart[-1]][:count])
+
     pieces = results.pieces_of_run("pairwise", name, results.scenario.seed)
     maps = {}
     for time_s, rows in pd.concat(piece[piece["time_s"].isin(times)] for piece in pieces).groupby("time_s"):

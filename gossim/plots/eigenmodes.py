@@ -12,6 +12,7 @@ from ..tables.run_data import RunData
 from .drawing.arm_styles import PALETTE
 from .drawing.axes import log_scale
 from .drawing.layout import finish_figure
+from .drawing.marks import mark_time_axis
 from .drawing.panels import panels
 from .names import as_text
 from .style import of_first_seed, points, title
@@ -35,6 +36,7 @@ def eigenmodes(results: RunData) -> Figure | None:
     figure, grid = panels(len(shown), 12, 5.5 if len(shown) == 1 else 4.2)
     for axes, (name, curves) in zip(grid, shown.items(), strict=True):
         _draw_curves(axes, curves)
+        mark_time_axis(results, axes, [name])
         axes.set(title=as_text(name), xlabel="", ylabel=r"part of the mean of $\|x_m - \bar{x}\|^2$")
     figure.suptitle(title(results, "Consensus variance by eigenmode"))
     figure.supxlabel(f"{results.time_label}; seed {results.scenario.seed}", fontsize="medium")

@@ -9,6 +9,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from ..analysis.scored_model import scored_model
+from ..formatting import column_words
 from ..problems.scoring.metrics import SUBOPTIMALITY, of_mean_model, on_part, part_of
 from ..tables.run_data import RunData
 from .drawing.axes import log_scale
@@ -32,7 +33,7 @@ def metrics(results: RunData, columns: Sequence[str] = ()) -> Figure | None:
     figure, grid = panels(len(shown), 12, 5.5)
     for axes, (measure, curves) in zip(grid, shown.items(), strict=True):
         lines(results, curves, axes, "time_s", measure)
-        words = as_text(measure.replace("_", " "))
+        words = as_text(column_words(measure))
         if is_of_scored_model(results, measure):
             words += f" of the {scored_model(results)}"
         label_measure(results, axes, measure, words)

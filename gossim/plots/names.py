@@ -116,7 +116,13 @@ def _split_word(word: str, width: float, size: float) -> list[str]:
 @lru_cache(maxsize=10_000)
 def text_width(text: str, size: float) -> float:
     """Return the width of one line, in points."""
+    return _width_in_font(text, FontProperties(size=size))
+
+
+@lru_cache(maxsize=1024)
+def _width_in_font(text: str, font: FontProperties) -> float:
+    """Measure a line. The layout asks for the same ones repeatedly."""
     formula = "$" in text.replace(r"\$", "")
     shown = text if formula else text.replace(r"\$", "$")
-    measured = text_to_path.get_text_width_height_descent(shown, FontProperties(size=size), ismath=formula)
+    measured = text_to_path.get_text_width_height_descent(shown, font, ismath=formula)
     return float(measured[0]) * 1.03  # font hinting can make glyphs slightly wider

@@ -15,7 +15,7 @@ from ..analysis.scored_model import scored_model
 from ..analysis.varied import typical_arms
 from ..analysis.verdicts.order import ArmOrder
 from ..analysis.verdicts.paired import RunComparison
-from ..formatting import listed
+from ..formatting import column_words, listed
 from ..tables.run_data import RunData
 from .alpha import draw_weights_of_arm, weight_entries, weighted_arms
 from .consensus import Disagreement, disagreement, draw_disagreement, hidden_sawteeth
@@ -26,7 +26,7 @@ from .losses import shown_loss
 from .metrics import is_of_scored_model, label_measure
 from .names import as_label, as_text
 from .style import SHOWN_WORKERS, SIZES, SLIDE_INCHES, fixed_width, inches, of_first_seed, points, title
-from .timeline import activity_entries, draw_timeline_of_arm, shown_end_s
+from .timeline import activity_entries, draw_timeline_of_arm, window_of
 from .uniform import uniform_figures
 
 MAX_ARM_PANELS = 2
@@ -112,13 +112,12 @@ def _timelines(results: RunData, arms: list[str]) -> _Section | None:
     shown = available[:MAX_ARM_PANELS]
     if not shown:
         return None
-    intervals = results.timeline[results.timeline["arm"].isin(shown)]
-    end_s = shown_end_s(intervals)
+    window = window_of(results, shown)
 
     def draw(arm: str, axes: Axes) -> None:
-        draw_timeline_of_arm(results, arm, end_s, axes)
+        draw_timeline_of_arm(results, arm, window, axes)
         workers = results.scenario.arms[arm].workers
-        if workers > SHOWN_WORKERS:
+        if workers > SHOWN_WORKERS and arm not in window.unrecorded:
             axes.set_ylabel(f"{SHOWN_WORKERS} of {workers:,} workers")
 
     most = min(max(results.scenario.arms[arm].workers for arm in shown), SHOWN_WORKERS)
@@ -126,7 +125,7 @@ def _timelines(results: RunData, arms: list[str]) -> _Section | None:
         _heading("Timeline", _first_seed(results), _some_of(shown, available)),
         1.3 + 0.25 * max(most, 3),
         [partial(draw, arm) for arm in shown],
-        lambda _: activity_entries(intervals, end_s),
+        lambda _: activity_entries(results, shown, window),
     )
 
 
@@ -183,7 +182,7 @@ def _spans_magnitudes(apart: Disagreement) -> bool:
 
 
 def _name_of(measure: str) -> str:
-    return "mean squared error" if measure == "mean_error" else as_text(measure.replace("_", " "))
+    return as_text(column_words(measure))
 
 
 def _progress_measure(results: RunData) -> str:

@@ -86,6 +86,7 @@ def _draw_bars(axes: Axes, table: pd.DataFrame) -> None:
         look: dict[str, Any] = {
             "color": COLOURS["a slow worker"],
             "fontweight": "bold",
+            "fontfamily": "sans-serif",  # matplotlib complains about fallback fonts without a bold face
             "fontsize": "small",
             "ha": side,
         }

@@ -17,11 +17,12 @@ from ..analysis.significance import median
 from ..analysis.summary import TIME_TO_MODEL, TIME_TO_TARGET
 from ..analysis.varied import as_sweep
 from ..analysis.verdicts.sweeps import ENDED, about_final_average, main_measure, rows_by_point
+from ..formatting import column_words
 from ..scenario.key_labels import key_label, key_words, value_label
 from ..scenario.vary import abbreviated
 from ..tables.run_data import RunData
 from ..tables.sweep_data import SweepData
-from .drawing.arm_styles import arm_colours, arm_look
+from .drawing.arm_styles import arm_look
 from .drawing.axes import log_scale
 from .drawing.layout import entries_of, finish_figure
 from .names import as_label, as_text
@@ -35,6 +36,7 @@ from .sweep_panels import (
     rows_at,
     shown_values,
     spans_decade,
+    value_looks,
     values_left_out,
     with_note,
 )
@@ -107,11 +109,29 @@ def _draw_figure(results: SweepData, measure: str) -> Figure:
         table[key] = [positions[None if pd.isna(cell) else cell] for cell in table[key]]
 
     values = shown_values(results, other) if other else {None: ""}
+    looks = {arm: arm_look(results, arm) for arm in results.scenario.arms}
+    heading = None
+    omitted = values_left_out(results, other)
+    if other and len(looks) == 1:  # the values of the second key take the place of the arms, in one panel
+        names = [f"{other.rpartition('.')[2]} = {name}" for name in values.values()]
+        table = pd.concat(
+            rows_at(table, other, cell).assign(arm=name) for cell, name in zip(values, names, strict=True)
+        )
+        heading = as_text(next(iter(looks)))
+        looks = dict(zip(names, value_looks(len(names)), strict=True))
+        values = {None: ""}
+        other = None
+    if categories:
+        for look in looks.values():
+            look.pop("dashes", None)
+            look |= {"linestyle": "none", "markersize": points(14)}
+
     figure, grid = panel_rows(len(values))
+    _scale_measure(grid[0], table[table["status"] == "complete"], measure)
     for axes, (cell, name) in zip(grid, values.items(), strict=True):
         rows = rows_at(table, other, cell) if other else table
-        _draw_panel(results, _spread_out(rows, key) if categories else rows, axes, measure, key, bool(categories))
-        axes.set_title(as_text(f"{other.rpartition('.')[2]} = {name}") if other else title(results))
+        _draw_panel(results, _spread_out(rows, key) if categories else rows, axes, measure, key, looks)
+        axes.set_title(as_text(f"{other.rpartition('.')[2]} = {name}") if other else title(results) + omitted)
         axes.set(xlabel="", ylabel="")
 
     if categories:
@@ -119,14 +139,15 @@ def _draw_figure(results: SweepData, measure: str) -> Figure:
         grid[0].set_xlim(-0.5, len(categories) - 0.5)
     else:
         number_axis(grid[0], table[key])
-    _scale_measure(grid[0], table[table["status"] == "complete"], measure)
+    if measure in TIMES and grid[0].get_yscale() == "linear":
+        grid[0].set_ylim(0, 1.08 * grid[0].get_ylim()[1])
     label = key_words(key) if categories else key_label(key)
     explanation(f"{' '.join(_measure_label(results, measure).split())}, against {label}")  # only for a caption
     figure.supxlabel(with_note(as_text(label), _about_bars(results)), fontsize="medium")
     figure.supylabel(_measure_label(results, measure), fontsize="medium", multialignment="center")
     if other:
-        figure.suptitle(title(results) + values_left_out(results, other))
-    return finish_figure(figure, entries_of(grid))
+        figure.suptitle(title(results) + omitted)
+    return finish_figure(figure, entries_of(grid), heading)
 
 
 def _categories(results: SweepData, key: str) -> dict[Any, str]:
@@ -156,23 +177,24 @@ def _with_judged_times(results: SweepData) -> pd.DataFrame:
     return table
 
 
-def _draw_panel(results: SweepData, rows: pd.DataFrame, axes: Axes, measure: str, key: str, is_apart: bool) -> None:
+def _draw_panel(
+    results: SweepData, rows: pd.DataFrame, axes: Axes, measure: str, key: str, looks: dict[str, dict[str, Any]]
+) -> None:
     """Draw one line per arm through the medians over seeds, in which a miss or a divergence counts as infinity.
 
     A triangle marks the end of the runs that missed the target, and a cross marks seeds that diverged or failed. The
-    median at which the key is null is a dotted horizontal line. With `is_apart`, no line joins the medians.
+    median at which the key is null is a dotted horizontal line. `looks` has the style of each line.
     """
-    colours = arm_colours(results)
+    colours = {arm: look["color"] for arm, look in looks.items()}
     is_complete = rows["status"] == "complete"
     medians = _medians(rows, measure, key)
-    for arm in results.scenario.arms:
-        look = arm_look(results, arm)
-        if is_apart:
-            del look["dashes"]
-            look |= {"linestyle": "none", "markersize": points(14)}
+    zeros = medians[(medians["median"] == 0) & (axes.get_yscale() == "log")]
+    medians = medians.drop(zeros.index)
+    for arm, look in looks.items():
         line_with_bars(axes, medians[medians["arm"] == arm].set_index(key), "median", rows[key].dropna(), **look)
         axes.plot([], [], **look, label=as_label(arm))
     _at_null(rows_at(medians, key, None).set_index("arm")["median"].dropna(), axes, colours)
+    _mark_zeros(zeros, axes, key, colours)
     incomplete = rows[~is_complete]
     missed = rows[is_complete & rows[measure].isna() & (measure in TIMES)]
     cause = " or ".join(sorted({*incomplete["status"]}))
@@ -209,6 +231,14 @@ def _at_null(medians: pd.Series, axes: Axes, colours: dict[str, tuple[float, ...
         axes.plot([], [], color="0.3", linestyle=":", linewidth=points(3), label="at null")
 
 
+def _mark_zeros(zeros: pd.DataFrame, axes: Axes, key: str, colours: dict[str, tuple[float, ...]]) -> None:
+    """Mark the medians that a logarithmic axis cannot show at its lower edge."""
+    placed = zeros.dropna(subset=key)
+    crosses(axes, list(zip(placed[key], placed["arm"].map(colours), strict=True)), "exactly 0", marker="v")
+    for arm in rows_at(zeros, key, None)["arm"]:
+        axes.plot([], [], linestyle="none", label=as_label(f"{arm}, at null: exactly 0"))
+
+
 def _mark_missed_targets(missed: pd.DataFrame, axes: Axes, key: str, colours: dict[str, tuple[float, ...]]) -> None:
     ends = missed.groupby([key, "arm"])["time_s"].max().reset_index()
     # The size depends on the arm, so that triangles at the same position are nested.
@@ -238,12 +268,10 @@ def _mark_bounds(medians: pd.DataFrame, axes: Axes, key: str, colours: dict[str,
 
 
 def _scale_measure(axes: Axes, completed: pd.DataFrame, measure: str) -> None:
-    """Make the y-axis logarithmic if its values span a decade."""
-    shown = completed[[measure, "time_s"]] if measure in TIMES else completed[[measure]]
-    if spans_decade(shown.to_numpy(dtype=float)):
+    """Make the y-axis logarithmic if its values, apart from zeros, span a decade."""
+    shown = completed[[measure, "time_s"] if measure in TIMES else [measure]].to_numpy(dtype=float)
+    if spans_decade(shown[shown != 0]):
         log_scale(axes)
-    elif measure in TIMES:
-        axes.set_ylim(0, 1.08 * axes.get_ylim()[1])
 
 
 def _about_bars(results: SweepData) -> str:
@@ -267,4 +295,4 @@ def _measure_label(results: SweepData, measure: str) -> str:
     name = logged_name(measure)
     if name is not None:
         return f"{as_text(name)},\nmean of the nodes' last values"
-    return {"steps_per_s": "gradient steps per second"}.get(measure, f"{measure.replace('_', ' ')} at the end")
+    return {"steps_per_s": "gradient steps per second"}.get(measure, f"{column_words(measure)} at the end")

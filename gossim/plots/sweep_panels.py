@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 from collections import Counter
 from collections.abc import Iterable, Sequence
@@ -9,6 +10,7 @@ from typing import Any
 
 import numpy as np
 import pandas as pd
+from matplotlib import colormaps
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.ticker import FixedLocator, FuncFormatter, NullFormatter
@@ -47,6 +49,13 @@ def shown_values(results: SweepData, key: str) -> dict[Any, str]:
     return {cell: _value_label(value) for index, (cell, value) in enumerate(named.items()) if index in indices}
 
 
+def value_looks(count: int) -> list[dict[str, Any]]:
+    """Return the colour and the marker of the line for each of several values of a key."""
+    colours = colormaps["viridis_r"](np.linspace(0, 1, count + 2)[1:-1])
+    pairs = zip(colours, itertools.cycle("osDPXph"), strict=False)
+    return [{"color": tuple(colour[:3]), "marker": marker, "markersize": points(10)} for colour, marker in pairs]
+
+
 def spread(count: int) -> set[int]:
     """Return up to MAX_SHOWN evenly spaced indices in `range(count)`, including the first and the last."""
     return {round(index) for index in np.linspace(0, count - 1, min(count, MAX_SHOWN))}
@@ -81,10 +90,13 @@ def panel_rows(count: int) -> tuple[Figure, list[Axes]]:
 
 
 def number_axis(axes: Axes, values: Any) -> None:
-    """Put the x ticks at the key's values, and make the axis logarithmic if they span a decade."""
+    """Put the x ticks at the key's values, and make the axis logarithmic if they span a decade.
+
+    Positive values also get a logarithmic axis if the y-axis is one, so that proportional growth is a straight line.
+    """
     values = np.unique(np.asarray(values, dtype=float))
     values = values[~np.isnan(values)]
-    if spans_decade(values):
+    if spans_decade(values) or (axes.get_yscale() == "log" and len(values) > 2 and values[0] > 0):
         axes.set_xscale("log")
         axes.xaxis.set_minor_formatter(NullFormatter())
     if 0 < len(values) <= 8:
@@ -120,7 +132,7 @@ def line_with_bars(axes: Axes, values: pd.DataFrame, column: str, positions: Ite
         axes.vlines(bars.index, bars["lowest"], bars["highest"], colors=[look["color"]], zorder=look.get("zorder", 2))
 
 
-def crosses(axes: Axes, missing: Sequence[tuple[float, Any]], label: str) -> None:
+def crosses(axes: Axes, missing: Sequence[tuple[float, Any]], label: str, marker: str = "x") -> None:
     """Mark missing values with crosses on the x-axis. `missing` contains `(position, colour)` pairs.
 
     Crosses at the same position are stacked upwards.
@@ -130,7 +142,13 @@ def crosses(axes: Axes, missing: Sequence[tuple[float, Any]], label: str) -> Non
     counts = Counter(x for x, _ in missing)
     drawn = Counter[float]()
     distance = min(0.05, 0.4 / max(counts.values()))
-    look: dict[str, Any] = {"marker": "x", "s": points(10) ** 2, "linewidths": points(3), "clip_on": False, "zorder": 3}
+    look: dict[str, Any] = {
+        "marker": marker,
+        "s": points(10) ** 2,
+        "linewidths": points(3),
+        "clip_on": False,
+        "zorder": 3,
+    }
     for x, colour in missing:
         axes.scatter(x, distance * drawn[x], color=colour, transform=axes.get_xaxis_transform(), **look)
         axes.update_datalim([(x, 0)], updatey=False)

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Mapping
 from typing import Any
 
 import pandas as pd
-import seaborn as sns
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
@@ -27,6 +25,7 @@ from .sweep_panels import (
     rows_at,
     shown_values,
     spread,
+    value_looks,
     values_left_out,
     with_note,
 )
@@ -112,15 +111,14 @@ def _draw_panel(table: pd.DataFrame, axes: Axes, key: str, other: str | None, li
     ratios = _with_numbers(table)
     missing = []
     short_key = key.rpartition(".")[2]
-    for (cell, name), colour, marker in zip(
-        lines.items(), sns.color_palette("viridis_r", len(lines)), itertools.cycle("osDPXph"), strict=False
-    ):
+    for (cell, name), look in zip(lines.items(), value_looks(len(lines)), strict=True):
         line_ratios, line_rows = (rows_at(rows, other, cell) if other else rows for rows in (ratios, table))
-        look = {"color": colour if other else sns.color_palette()[0], "marker": marker, "markersize": points(10)}
+        if other is None:
+            look["color"] = "C0"
         by_position = line_ratios.set_index(key)
         positions = line_rows[key].dropna().unique()
         line_with_bars(axes, by_position, "speedup", positions, **look)
-        _mark_verdicts(axes, by_position[by_position.index.notna()], look["color"], marker)
+        _mark_verdicts(axes, by_position[by_position.index.notna()], look["color"], look["marker"])
         if other:
             axes.plot([], [], linewidth=points(3), label=as_label(name), **look)
         as_baseline = line_rows.loc[line_rows["arm"] == line_rows["baseline"], key].dropna().tolist()

@@ -1,8 +1,9 @@
-"""Plot the activity of each worker at the start of a run."""
+"""Plot the activity of each worker at the start of a run, or around its disturbances."""
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Sequence
+from typing import Any, NamedTuple
 
 import matplotlib as mpl
 import numpy as np
@@ -11,9 +12,12 @@ from matplotlib.axes import Axes
 from matplotlib.collections import PolyCollection
 from matplotlib.figure import Figure
 
+from ..analysis.disturbances import disturbances_of
 from ..analysis.varied import typical_arms
+from ..sim.core.timeline import TIMELINE_INTERVALS
 from ..tables.run_data import RunData
 from .drawing.layout import finish_figure
+from .drawing.marks import mark_time_axis
 from .drawing.panels import bottom_panels, panels
 from .names import as_text
 from .style import SHOWN_WORKERS, of_first_seed, points, title
@@ -26,9 +30,25 @@ MESSAGE = "#9a7400"
 MAX_SEPARATED = 100
 """With more intervals in a row, the white lines between them get thinner, because they would hide the colours."""
 
+MARGIN_SHARE = 0.2
+"""The time that is shown before and after the disturbances, relative to their span."""
+
+RATE_COLOURS = {"a worker": "#5b8db8", "a disturbed worker": "#a01c1c"}
+
+
+class Window(NamedTuple):
+    """The time that the timelines show. `unrecorded` has the arms whose recording ends too early, with that time."""
+
+    start_s: float
+    end_s: float
+    unrecorded: dict[str, float]
+
+    def of(self, intervals: pd.DataFrame) -> pd.DataFrame:
+        return intervals[(intervals["start_s"] < self.end_s) & (intervals["end_s"] > self.start_s)]
+
 
 def timeline(results: RunData) -> Figure | None:
-    """Draw the activity of each worker during the first few steps of the slowest worker.
+    """Draw the activity of each worker around the disturbances, or else during the first steps of the slowest worker.
 
     One time axis cannot suit all values of a varied key, so only one value is shown, unless arms were selected.
     """
@@ -38,49 +58,104 @@ def timeline(results: RunData) -> Figure | None:
     if intervals.empty:
         return None
     arms = [arm for arm in wanted if (intervals["arm"] == arm).any()]
-    end_s = shown_end_s(intervals)
+    window = window_of(results, arms)
     rows = [min(results.scenario.arms[arm].workers, SHOWN_WORKERS) for arm in arms]
     figure, grid = panels(len(arms), width=14, height=None, ratios=[max(count, 2) + 1.5 for count in rows])
     for axes, arm in zip(grid, arms, strict=True):
-        draw_timeline_of_arm(results, arm, end_s, axes)
+        draw_timeline_of_arm(results, arm, window, axes)
     for axes in bottom_panels(grid):
         axes.set_xlabel(results.time_label)
     count = len(results.scenario.arms)
     figure.suptitle(title(results, f"Timeline of {len(wanted)} of {count} arms" if len(wanted) < count else "Timeline"))
-    return finish_figure(figure, activity_entries(intervals, end_s))
+    return finish_figure(figure, activity_entries(results, arms, window))
 
 
-def draw_timeline_of_arm(results: RunData, arm: str, end_s: float, axes: Axes) -> None:
-    """Draw the activities of an arm's workers in the first seed, until `end_s`."""
+def draw_timeline_of_arm(results: RunData, arm: str, window: Window, axes: Axes) -> None:
+    """Draw the activities of an arm's workers in the first seed, or their speeds if the activities are unrecorded."""
     intervals = of_first_seed(results, "timeline", arm)
-    shown = shown_workers(intervals, results.scenario.arms[arm].workers)
-    _draw_intervals(axes, intervals[intervals["start_s"] < end_s], shown)
-    axes.set(title=as_text(arm), ylabel="worker", xlim=(0, end_s), yticks=range(len(shown)), yticklabels=shown)
+    settings = results.scenario.arms[arm]
+    disturbed = [worker for each in disturbances_of(settings) for worker in each.workers]
+    shown = shown_workers(intervals, settings.workers, disturbed)
+    mark_time_axis(results, axes, [arm])
+    axes.set_xlim(window.start_s, window.end_s)
+    if arm in window.unrecorded:
+        _draw_speeds(results, arm, shown, disturbed, axes)
+        end = results.scenario.format_time(window.unrecorded[arm])
+        axes.set(title=as_text(f"{arm}, from the probes; its timeline ends at {end}"), ylabel="steps per second")
+        return
+
+    _draw_intervals(axes, window.of(intervals), shown)
+    axes.set(title=as_text(arm), ylabel="worker", yticks=range(len(shown)), yticklabels=shown)
     axes.set_ylim(len(shown) - 0.4, -0.6)
     axes.grid(axis="y", visible=False)
 
 
-def activity_entries(intervals: pd.DataFrame, end_s: float) -> dict[str, Any]:
-    """Return the legend entries of the activities that begin before `end_s`."""
-    seen = set(intervals.loc[intervals["start_s"] < end_s, "activity"])
+def _draw_speeds(results: RunData, arm: str, shown: list[int], disturbed: list[int], axes: Axes) -> None:
+    """Draw each worker's steps per second between the probes."""
+    times_s = of_first_seed(results, "probes", arm, ["time_s"])["time_s"]
+    pieces = results.pieces_of_run("workers", arm, results.scenario.seed, ["time_s", "worker", "steps"])
+    rows = pd.concat(piece[piece["worker"].isin(shown) & piece["time_s"].isin(times_s)] for piece in pieces)
+    steps = rows.pivot(index="time_s", columns="worker", values="steps")
+    for worker in sorted(shown, key=disturbed.__contains__):
+        colour = RATE_COLOURS["a disturbed worker" if worker in disturbed else "a worker"]
+        speeds = np.diff(steps[worker]) / np.diff(steps.index)
+        axes.stairs(speeds, steps.index, baseline=None, color=colour, linewidth=points(1.5), zorder=2)
+    axes.set_ylim(bottom=0)
+
+
+def activity_entries(results: RunData, arms: list[str], window: Window) -> dict[str, Any]:
+    """Return the legend entries of what the panels of these arms show."""
+    intervals = window.of(results.timeline)
+    seen = set(intervals.loc[intervals["arm"].isin(set(arms) - window.unrecorded.keys()), "activity"])
     entries: dict[str, Any] = {
         name: mpl.patches.Patch(color=colour) for name, colour in ACTIVITIES.items() if name in seen
     }
     if "message" in seen:
         entries["message under way"] = mpl.lines.Line2D([], [], color=MESSAGE, linewidth=points(4))
+    if window.unrecorded:
+        entries |= {name: mpl.lines.Line2D([], [], color=colour) for name, colour in RATE_COLOURS.items()}
     return entries
 
 
-def shown_end_s(intervals: pd.DataFrame) -> float:
-    """Return the time at which the plotted timeline ends.
+def window_of(results: RunData, arms: list[str]) -> Window:
+    """Return the time around the disturbances of these arms, or else the start of the run."""
+    intervals = results.timeline[results.timeline["arm"].isin(arms)]
+    recorded_s = intervals.groupby("arm")["end_s"].max()
+    ends_s = {arm: of_first_seed(results, "probes", arm, ["time_s"])["time_s"].max() for arm in arms}
+    happened = [
+        each for arm in arms for each in disturbances_of(results.scenario.arms[arm]) if each.start_s < ends_s[arm]
+    ]
+    if not happened:
+        entries = [entry for entry in results.manifest["runs"] if entry["seed"] == results.scenario.seed]
+        complete = recorded_s[recorded_s.index.isin([e["arm"] for e in entries if e["status"] == "complete"])]
+        return Window(0.0, _end_of_opening_s(intervals, complete.min() if len(complete) else recorded_s.max()), {})
+
+    last_s = max(ends_s.values())
+    times_s = [min(time_s, last_s) for each in happened for time_s in each.times_s]
+    steps = intervals[intervals["activity"] == "computing"]
+    few_steps_s = 4 * max(steps["end_s"] - steps["start_s"], default=0.0)
+    margin_s = max(MARGIN_SHARE * (max(times_s) - min(times_s)), few_steps_s)
+
+    # A wait that a disturbance has caused is shown to its end. Without a recording, a few probes must be visible.
+    noticed_s = max(times_s) + few_steps_s
+    waits = intervals[(intervals["activity"] == "waiting") & (intervals["start_s"] < noticed_s)]
+    settled_s = max(*times_s, waits["end_s"].max())
+    full = recorded_s[intervals.groupby("arm").size() >= TIMELINE_INTERVALS]
+    unrecorded = {arm: end_s for arm, end_s in full.items() if end_s < min(settled_s + margin_s, ends_s[arm])}
+    for arm in unrecorded:
+        margin_s = max(margin_s, 4 * results.scenario.arms[arm].probe.grid.interval_s(settled_s))
+    margin_s = margin_s or last_s  # no worker computes
+    return Window(max(0.0, min(times_s) - margin_s), min(settled_s + margin_s, last_s), unrecorded)
+
+
+def _end_of_opening_s(intervals: pd.DataFrame, recorded_s: float) -> float:
+    """Return the time at which the timeline of a run without disturbances ends, at most `recorded_s`.
 
     The timeline covers four steps of the slowest worker plus two collectives. If workers fail, it covers that long
-    after the last failure or recovery. It never extends beyond the recording of any arm. If no worker computes, the
-    whole recording is shown.
+    after the last failure or recovery. If no worker computes, the whole recording is shown.
     """
     intervals = intervals.assign(length_s=intervals["end_s"] - intervals["start_s"])
     longest_s = intervals.groupby("activity")["length_s"].max()
-    recorded_s = intervals.groupby("arm")["end_s"].max().min()
     if "computing" not in longest_s:
         return float(recorded_s)
     shown_s = 4 * longest_s["computing"] + 2 * longest_s.get("sending", 0.0)
@@ -91,13 +166,13 @@ def shown_end_s(intervals: pd.DataFrame) -> float:
     return float(min(shown_s, recorded_s))
 
 
-def shown_workers(intervals: pd.DataFrame, workers: int) -> list[int]:
-    """Return the workers to show, sorted: all of them or, if there are too many, the slowest and the first others."""
+def shown_workers(intervals: pd.DataFrame, workers: int, disturbed: Sequence[int] = ()) -> list[int]:
+    """Return the workers to show, sorted. Of too many, these are the disturbed or slowest, and the first others."""
     if workers <= SHOWN_WORKERS:
         return list(range(workers))
     computing = intervals[intervals["activity"] == "computing"]
     mean_s = (computing["end_s"] - computing["start_s"]).groupby(computing["worker"]).mean()
-    slowest = set(mean_s.nlargest(SHOWN_WORKERS // 2).index)
+    slowest = set([*disturbed, *mean_s.nlargest(SHOWN_WORKERS // 2).index][: SHOWN_WORKERS // 2])
     others = [worker for worker in range(workers) if worker not in slowest]
     return sorted([*slowest, *others[: SHOWN_WORKERS - len(slowest)]])
 

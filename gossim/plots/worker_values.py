@@ -11,6 +11,7 @@ from ..analysis.worker_values import FirstCoordinates, first_coordinates
 from ..tables.run_data import RunData
 from .drawing.layout import entries_of, finish_figure
 from .drawing.lines import MAX_PLOTTED_VALUE
+from .drawing.marks import mark_time_axis
 from .drawing.panels import panels
 from .names import as_text
 from .style import points, title
@@ -33,6 +34,7 @@ def worker_values(results: RunData) -> Figure | None:
     is_scalar = all((problem := arms[name].problem) and problem.parameters() == 1 for name in shown)
     for axes, (name, first) in zip(grid, shown.items(), strict=True):
         _draw_panel(axes, first, most)
+        mark_time_axis(results, axes, [name])
         axes.set(title=as_text(name), ylabel="value" if is_scalar else "first coordinate")
     figure.suptitle(title(results, "Each worker's value"))
     notes = [results.time_label, f"seed {results.scenario.seed}"]

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import warnings
-from functools import lru_cache
 from typing import Annotated, Any, Literal, NamedTuple
 
 import numpy as np
@@ -14,7 +13,7 @@ from ..errors import InputError, nearest
 from ..files import trust
 from ..readers.from_file import FromFile, Reading
 from ..readers.matrices.vectors import read_vectors
-from ..rng import Purpose, stream
+from ..rng import Purpose, cached_draws, stream
 from ..schema.fields import AS_TUPLE, LARGEST_NUMBER, Bounds, FileName, Frozen, must
 from ..schema.violations import broken_at, rule_error
 
@@ -93,7 +92,7 @@ def _is_common(drawn: Drawn) -> bool:
     return drawn.distribution in COMMON and is_valid and all(abs(value) <= LARGEST_NUMBER for value in given.values())
 
 
-@lru_cache(maxsize=2)
+@cached_draws(maxsize=2)
 def _drawn_block(source: str, purpose: Purpose, seed: int, block: int, shape: tuple[int, int]) -> np.ndarray:
     drawn = Drawn.model_validate_json(source)
     given = drawn.__pydantic_extra__

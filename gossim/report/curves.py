@@ -13,11 +13,12 @@ import pandas as pd
 import plotly.graph_objects as go
 
 from ..analysis.summary import is_higher_better
-from ..formatting import byte_unit
+from ..formatting import byte_unit, column_words
 from ..plots.consensus import until_agreement
 from ..plots.custom import LATEST_MEAN, is_logarithmic, log_curves, measure_curves
 from ..plots.drawing.arm_styles import arm_colours
 from ..plots.drawing.lines import by_steps, by_time, diverged_arms
+from ..plots.drawing.marks import OPACITY, Mark, marks_of
 from ..plots.losses import shown_loss, unit_of
 from ..settings import AGREEMENT
 from ..tables.run_data import RunData
@@ -74,7 +75,7 @@ def target_chart(results: RunData) -> Chart | None:
     target = results.scenario.target
     if target is None or target.measure not in results.probes:
         return None
-    return _by_time(results, target.measure, f"{target.measure.replace('_', ' ').capitalize()} vs {results.time_words}")
+    return _by_time(results, target.measure, f"{column_words(target.measure).capitalize()} vs {results.time_words}")
 
 
 def animation_charts(results: RunData, end_s: float) -> list[Chart]:
@@ -127,7 +128,7 @@ def _candidate_charts(results: RunData) -> Iterator[Chart | None]:
         if name.startswith(("test_", "validation_", "own_test_", "worst_test_"))
         and name not in (measure, *results.scenario.custom_measures)
     ]:
-        yield _by_time(results, metric, f"{metric.replace('_', ' ').capitalize()} vs {results.time_words}")
+        yield _by_time(results, metric, f"{column_words(metric).capitalize()} vs {results.time_words}")
     yield _mean_error(results)
     yield _by_time(results, "consensus_distance", f"Consensus distance vs {results.time_words}")
     yield _by_time(results, "alpha_sum", "Total weight Σα, including messages in flight")
@@ -207,6 +208,8 @@ def _draw_figure(results: RunData, curves: pd.DataFrame, x: str, y: str) -> tupl
             _add_arm_line(results, figure, arm, index, rows, x)
     _value_axis(results, figure, y, (spread["min"].min(), spread["max"].max()), log)
     figure.update_layout(template="none", hovermode="x unified", showlegend=False)
+    if x == "time_s":
+        _mark_disturbances(figure, marks_of(results, list(spread["arm"].unique())))
     flat = [arm for arm in results.scenario.arms if arm in set(curves["arm"]) - set(shown["arm"])]
     named = {"Exactly 0 throughout": flat, "Diverged": diverged_arms(results)}
     notes = [f"{what}: {', '.join(arms)}." for what, arms in named.items() if arms]
@@ -215,6 +218,20 @@ def _draw_figure(results: RunData, curves: pd.DataFrame, x: str, y: str) -> tupl
     if y == "alpha_sum" and results.probes["alpha_lost"].max() > 0:
         notes.append("The remaining weight was lost with undelivered messages or failed workers.")
     return figure, " ".join(notes)
+
+
+def _mark_disturbances(figure: go.Figure, marks: list[Mark]) -> None:
+    labelled: dict[str, Mark] = {}
+    for mark in marks:
+        labelled.setdefault(mark.label, mark)
+        if mark.end_s > mark.start_s:
+            figure.add_vrect(mark.start_s, mark.end_s, fillcolor=mark.colour, opacity=OPACITY, line_width=0)
+        else:
+            figure.add_vline(mark.start_s, line_color=mark.colour, line_width=1.5, opacity=1)
+
+    for line, mark in enumerate(labelled.values()):
+        place = {"x": mark.start_s, "xanchor": "left", "y": 1, "yref": "paper", "yshift": -18 * line}
+        figure.add_annotation(text=html.escape(mark.label, quote=False), showarrow=False, **place)
 
 
 def _value_axis(results: RunData, figure: go.Figure, y: str, ends: tuple[float, float], log: bool) -> None:

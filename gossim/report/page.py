@@ -59,7 +59,7 @@ def page(results: RunData, lead: str = "", lead_charts: Sequence[Chart] = ()) ->
         "lead": lead,
         "about": html.escape(_run_info_line(results)),
         "table": html_table(shown_table(summarise(results), results.scenario)),
-        "answer": answer_html(results) + ("" if lead else _controls_hint(results)),
+        "answer": answer_html(results, details=True) + ("" if lead else _controls_hint(results)),
         "diagnosis": _diagnosis_section(results),
         "animation": asset("animation.html") if animation_data else "",
         "beside": chart_containers(side_charts),

@@ -14,7 +14,7 @@ from ..analysis.cells import Cell, Outcome, View, outcomes
 from ..analysis.export.latex import escape_text, format_number, format_row
 from ..analysis.significance import median
 from ..analysis.target import is_higher_better
-from ..formatting import byte_unit, counted, round_significant
+from ..formatting import byte_unit, column_words, counted, round_significant
 from ..scenario.key_labels import key_words, value_label
 from ..scenario.scenario import Scenario
 from ..tables.frames import escape_formulas
@@ -186,7 +186,7 @@ def result_table(cells: Sequence[Cell], view: View) -> Table:
         measure = _budget(scenarios, view.x, unit)
         caption = f"{measure}{_about_average(averages)}: median and quartiles of {seeds}."
     else:
-        measure = f"Final {view.metric(scenarios[0]).replace('_', ' ')}"
+        measure = f"Final {column_words(view.metric(scenarios[0]))}"
         caption = f"{measure}: mean ± standard error of {seeds}."
         if any(cell.results and cell.results.has_stopped_tasks for cell in cells):
             caption += " The runs stopped at the target, at different times."

@@ -108,6 +108,9 @@ def average(
     scenario = _parse(with_names(data))
     log_warnings(scenario.warnings)
     results = _run(scenario) if "latency_s" in (sections.get("network") or {}) else _run_in_rounds(scenario)
+    (arm,) = scenario.arms.values()
+    has_delays = arm.network and (arm.network.latency_s or arm.network.jitter_s or arm.network.is_rate_limited)
+    results.manifest["counts_rounds"] = not (has_delays or "compute" in sections)
     log_diagnosis(results)
     return results
 

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import multiprocessing
 import sys
+from collections.abc import Callable
 from concurrent.futures import BrokenExecutor
 from contextlib import suppress
+from functools import cache
 from typing import Any
 
 from ..errors import FiguresFailed, InputError
@@ -17,8 +19,12 @@ from ..tables.run_directory import RunDirectory
 from .backends.processes import Pool
 
 
-def draw_run(results: Results, directory: RunDirectory, jobs: int = 1) -> None:
+def draw_run(
+    results: Results, directory: RunDirectory, jobs: int = 1, on_overview: Callable[[], None] = lambda: None
+) -> None:
     """Write the figures of a run, `jobs` at a time, and record that in its manifest. Does nothing if they exist.
+
+    The overview is drawn first. `on_overview` is called as soon as it exists.
 
     Raises:
         FiguresFailed: If they cannot be written. If possible, the manifest records the failure and its cause.
@@ -26,10 +32,11 @@ def draw_run(results: Results, directory: RunDirectory, jobs: int = 1) -> None:
     manifest = results.manifest
     is_drawn = manifest.get("figures_drawn", any(directory.figures.glob("*.png")))  # earlier versions do not record it
     if is_drawn and not manifest.get("failed_in"):
+        on_overview()
         return
     with directory.reserved():
         try:
-            _draw_all(results, directory, jobs)
+            _draw_all(results, directory, jobs, cache(on_overview))  # it may draw twice, but announces once
             directory.write_manifest(_with_figures(directory.manifest()))
         except (OSError, InputError) as error:
             failure = FiguresFailed(error)
@@ -52,7 +59,7 @@ def _with_figures(manifest: dict[str, Any]) -> dict[str, Any]:
     return manifest
 
 
-def _draw_all(results: Results, directory: RunDirectory, jobs: int) -> None:
+def _draw_all(results: Results, directory: RunDirectory, jobs: int, on_overview: Callable[[], None]) -> None:
     """Draw in forked processes, which need no imports and do not use torch. If one dies, draw in this process."""
     from ..plots import drawn_after_a_run
     from ..plots.figure_files import FORMATS
@@ -65,12 +72,15 @@ def _draw_all(results: Results, directory: RunDirectory, jobs: int) -> None:
         pool = Pool(min(jobs, len(names)), multiprocessing.get_context("fork"), results)
         try:
             with suppress(BrokenExecutor):
-                for future in [pool.submit(_draw, None, directory, [name]) for name in reversed(names)]:
+                for future in [pool.submit(_draw, None, directory, [name]) for name in names]:
                     future.result()
+                    on_overview()
                 return
         finally:
             pool.cancel()
-    _draw(results, directory, names)
+    _draw(results, directory, names[:1])
+    on_overview()
+    _draw(results, directory, names[1:])
 
 
 def _draw(results: Results | None, directory: RunDirectory, names: list[str]) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from typing import Protocol
 
@@ -51,11 +52,18 @@ class NoProgress:
         log_warnings([message])
 
 
+def share_done(arm: Arm, limit: int | None, time_s: float, gradient_steps: int) -> float:
+    """Return how far a task has come towards the nearest of its limits on time, cost and steps."""
+    until_s = min(arm.until.time_s or math.inf, arm.budget_s())
+    return max(time_s / until_s, gradient_steps / limit if limit else 0.0)
+
+
 class PlainProgress(NoProgress):
     """Reports the totals of all tasks to `gossim.process.activity`. `tasks` is their number, if it is known."""
 
     def __init__(self, tasks: int = 0):
-        self.of_tasks = f" of {tasks:,}" if tasks else ""
+        self.tasks = tasks
+        self.shares: dict[object, float] = {}  # of each running task
         self.finished = 0
         self.total_steps = 0
         self.steps = Counter[object]()  # of each running task
@@ -63,12 +71,14 @@ class PlainProgress(NoProgress):
 
     def arm(self, name: str, seed: int, settings: Arm, gradient_steps: int | None) -> None:
         self.current = id(settings), seed  # the points of a sweep have arms of the same name
+        self.limits = settings, gradient_steps
         self._report()
 
     def advance(self, time_s: float, gradient_steps: int) -> None:
         added = max(0, gradient_steps - self.steps[self.current])  # a task may have restarted
         self.steps[self.current] += added
         self.total_steps += added
+        self.shares[self.current] = min(1.0, share_done(*self.limits, time_s, gradient_steps))
         self._report()
 
     def kept(self, name: str, seed: int) -> None:
@@ -78,10 +88,15 @@ class PlainProgress(NoProgress):
     def done(self, message: str | None) -> None:
         self.finished += 1
         del self.steps[self.current]
+        self.shares.pop(self.current, None)
         self._report()
 
     def _report(self) -> None:
-        report_activity(f"{self.finished:,}{self.of_tasks} tasks finished, {self.total_steps:,} steps so far")
+        tasks = f"{self.finished:,}"
+        if self.tasks:  # tasks that share a buffer all finish at the end
+            percent = int(100 * (self.finished + sum(self.shares.values())) / self.tasks)
+            tasks = f"{percent}% done, {tasks} of {self.tasks:,}"
+        report_activity(f"{tasks} tasks finished, {self.total_steps:,} steps so far")
 
 
 class SweepProgress(Protocol):

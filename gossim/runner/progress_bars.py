@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import time
 from collections import Counter
 from collections.abc import Mapping
@@ -18,6 +17,7 @@ from ..process.activity import LINE_EVERY_S, report_activity
 from ..scenario.arm import Arm
 from ..scenario.scenario import Scenario
 from ..scenario.sweep import Point
+from .progress import share_done
 
 MANY_TASKS = 10_000
 """From this number of tasks on, checking them all noticeably delays the start, so a notice is printed."""
@@ -138,6 +138,8 @@ class LiveProgress(_Bars):
             return
         self.line_due_s = now_s + LINE_EVERY_S
         line = f"{finished:,} of {counted(total, 'task')} finished"
+        if finished < total:  # tasks that share a buffer all finish at the end
+            line = f"{int(100 * max(self.shown, finished) / total)}% done, {line}"
         if self.stage:
             line = f"{self.stage}: {line}"
         if self.reused:
@@ -220,8 +222,7 @@ class _RunningTask:
     @property
     def share(self) -> float:
         """The fraction that is done. It exceeds 1 if the task stands for the trials of a race."""
-        until = min(self.arm.until.time_s or math.inf, self.arm.budget_s())
-        return max(self.time_s / until, self.steps / self.limit if self.limit else 0.0)
+        return share_done(self.arm, self.limit, self.time_s, self.steps)
 
 
 class SweepBar(_Bars):

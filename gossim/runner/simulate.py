@@ -24,6 +24,7 @@ from ..process.memory import is_out_of_memory, release_memory
 from ..profiling import NullStopwatch
 from ..program import Op
 from ..program.lanes import ByLane, ops_in_lane
+from ..rng import Purpose, opened_streams
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, parameter_bytes, steps_limit, window_size
 from ..scenario.inputs.loaded_files import LOADED
@@ -83,7 +84,11 @@ def simulate(
     path = restart_reason
 
     try:
-        path = (planes or partial(_run_planes, restart_reason=restart_reason))(task, resources, progress, record, entry)
+        run = planes or partial(_run_planes, restart_reason=restart_reason)
+        with opened_streams() as purposes:
+            path = run(task, resources, progress, record, entry)
+        if planes is None and _is_exact(task, purposes):
+            entry["is_exact"] = True
         entry |= {"status": "complete", **_further_results(task, record)}
     except (OutOfStep, SharedStateError) as error:
         return simulate(task, resources, progress, restart_reason=str(error))
@@ -107,6 +112,17 @@ def simulate(
         release_memory()
     with (resources.stopwatch or NullStopwatch()).share("writing"):
         return Outcome(entry | {LOADED: task.loaded()}, record.recorded(), raised, path)
+
+
+def _is_exact(task: Task, purposes: set[str]) -> bool:
+    """Return whether a task without training has used no random number, so that every seed gives the same result."""
+    arm = task.arm
+    if task.with_gradients and arm.problem and arm.problem.model.learns:
+        return False
+
+    if arm.topology.is_random or (arm.problem and arm.problem.data):  # these may have been drawn before the task
+        return False
+    return purposes <= {Purpose.GRADIENT_NOISE}  # averaging prepares this stream, but has no gradients
 
 
 def _delete_checkpoint(task: Task, resources: Resources) -> None:

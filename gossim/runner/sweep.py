@@ -60,6 +60,7 @@ def sweep(
     part: tuple[int, int] | None = None,
     cluster: AnyCluster = None,
     quiet: bool = False,
+    figures: bool = True,
 ) -> SweepResults:
     """Run a scenario at every point of a sweep.
 
@@ -81,6 +82,7 @@ def sweep(
         cluster: Where to run instead of on local processes: `auto`, the address of a Ray cluster, or a custom
             `Cluster`.
         quiet: Whether to suppress the scenario's warnings, and the lines of progress of a long sweep.
+        figures: Whether to write figures to `out`.
 
     Returns:
         The results. Their `table` has one row per point, arm and seed. Their `errors` say why any points failed.
@@ -112,12 +114,13 @@ def sweep(
             scenarios = [point.scenario for point in table.todo.values()]
             expect_work(lambda: Workload.of_runs(scenarios, f"sweep fewer values, or lower {SHORTER}"))
             shows_tasks = progress is None or isinstance(progress, SweepBar)  # a point may take hours
+            tasks = sum(len(each.arms) * each.repeats for each in scenarios)
             try:
-                run_tasks(table.stores(), backend, PlainProgress() if shows_tasks else NoProgress(), table.add)
+                run_tasks(table.stores(), backend, PlainProgress(tasks) if shows_tasks else NoProgress(), table.add)
             finally:
                 with signals_deferred():
                     results = directory.write(definition)
-            if out is not None and part is None:
+            if figures and out is not None and part is None:
                 directory.draw(results)
     if not (quiet or isinstance(progress, SweepBar)):  # the command prints them with its table
         log_warnings(list(sweep_warnings(results)))

@@ -14,6 +14,7 @@ from pydantic import (
 )
 
 from ..errors import nearest
+from ..formatting import column_words
 from ..problems.scoring.metrics import COLUMN, SUBOPTIMALITY, of_mean_model, on_part
 from ..rng import Purpose, stream
 from ..schema.bounds import Bounds
@@ -254,4 +255,4 @@ class Target(Frozen):
     @property
     def goal_words(self) -> str:
         """Like `words`, without the probes for which it must hold."""
-        return f"{self.measure.replace('_', ' ')} {self.goal:g}"
+        return f"{column_words(self.measure)} {self.goal:g}"

@@ -96,6 +96,7 @@ class TaskEntry(TypedDict, total=False):
     chosen_samples: bool
     stranded_weight: float
     shares: dict[str, Any]
+    is_exact: bool
     stopped_at_target_s: float
     constant_scores: dict[str, float]
     final_own_models: Mapping[str, float]

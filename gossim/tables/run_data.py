@@ -110,8 +110,15 @@ class RunData:
         return self.manifest.get("executor") == "real"
 
     @property
+    def counts_rounds(self) -> bool:
+        """Whether each simulated second stands for one round of `gossim.average`."""
+        return bool(self.manifest.get("counts_rounds"))
+
+    @property
     def time_label(self) -> str:
         """The label for a time axis, with its unit."""
+        if self.counts_rounds:
+            return "rounds"
         return self.time_words if self.time_words == "steps" else f"{self.time_words} [s]"
 
     @property

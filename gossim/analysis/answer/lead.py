@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from itertools import islice
 
 from ...formatting import counted, joined, joined_names
+from ...scenario.overrides import LEARNING_RATE, split_path
 from ..coarse_probes import coarse_probes
 from ..diagnosis import Finding, diagnose
 from ..samples import samples_at, why_uncounted
@@ -32,7 +33,7 @@ def lead(scores: Scores) -> list[str]:
         return [*lines, "No arm has a usable result.", *_diagnosis(scores, findings)]
     if pairs := _reported_pairs(scores):
         pair, *further = pairs
-        lines += [*_opening(scores, pair), *_coarse_probes(scores), *_doubts(scores, pair)]
+        lines += [*_opening(scores, pair), *_too_few_seeds(scores), *_coarse_probes(scores), *_doubts(scores, pair)]
         if not any(finding.arm in pair.names and finding.kind != "unfair_share" for finding in findings):
             lines += _reasons(scores, pair)
         lines += _other_arms(scores, pair)
@@ -147,8 +148,18 @@ def _verdict(scores: Scores, pair: Pair) -> str:
     if is_significant:
         side = "lower" if scores.comparison.sign(scores.final) > 0 else "higher"
         return f"{start}, {side} than {rival} ({other})."
-    caveat = "there are too few seeds for a test" if pair.verdict.seeds_needed else "the difference is not significant"
-    return f"{start}, against {other} for {rival}, but {caveat}."
+    if pair.verdict.seeds_needed:
+        return f"{start}, against {other} for {rival}."
+    return f"{start}, against {other} for {rival}, but the difference is not significant."
+
+
+def _too_few_seeds(scores: Scores) -> Iterator[str]:
+    """Ask for more seeds, unless these would repeat the same numbers."""
+    if all(entry.get("is_exact") for entry in scores.results.manifest["runs"]):
+        return
+    pairs = filter(None, map(scores.against_baseline, scores.arms))
+    if needed := max((pair.verdict.seeds_needed or 0 for pair in pairs), default=0):
+        yield f"There are too few seeds to test every difference: that needs repeats={needed}."
 
 
 def _coarse_probes(scores: Scores) -> Iterator[str]:
@@ -200,8 +211,10 @@ def _differences(scores: Scores, pair: Pair) -> Iterator[str]:
     variants = scores.scenario.variants
     if variants and variants[winner].arm == variants[loser].arm:  # their names show the difference
         return
-    if differing_settings(arms[winner], arms[loser], with_rate=False) and not is_with_control:
-        settings = differing_settings(arms[winner], arms[loser])
+    varied = [split_path(key, arms) for key in scores.scenario.edits.grid]
+    named = [path[2:] if path[0] == "arms" else path for path in varied]
+    if differing_settings(arms[winner], arms[loser], [*named, LEARNING_RATE.split(".")]) and not is_with_control:
+        settings = differing_settings(arms[winner], arms[loser], named)
         yield f"The arms {scores.quoted(winner)} and {scores.quoted(loser)} differ in {settings}."
 
 
@@ -287,9 +300,12 @@ def _reasons(scores: Scores, pair: Pair) -> Iterator[str]:
 
 
 def _diagnosis(scores: Scores, findings: list[Finding]) -> Iterator[str]:
-    """Yield each kind of finding once, with the details of the first arm that has it."""
+    """Yield each kind of finding once, with the details of the first arm that has it, or that lost most weight."""
     for kind in dict.fromkeys(finding.kind for finding in findings):
-        first, *others = (finding for finding in findings if finding.kind == kind)
+        of_kind = [finding for finding in findings if finding.kind == kind]
+        if kind == "lost_weight":
+            of_kind.sort(key=lambda finding: scores.weights.loc[finding.arm, "alpha_sum"].median())
+        first, *others = of_kind
         arms = scores.named(finding.arm for finding in others)
         likewise = f" The same kind of problem occurs in {arms}." if others else ""
         yield f"Diagnosis of {scores.quoted(first.arm)}: {first.text}.{likewise}"

@@ -10,9 +10,10 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...formatting import format_3_digits, joined_names
+from ...formatting import column_words, format_3_digits, joined_names
 from ...scenario.scenario import Scenario
 from ...tables.run_data import RunData
+from ..consensus_notes import weight_totals
 from ..controls.arms import controls_in
 from ..scored_model import arms_with_output
 from ..significance import median
@@ -41,6 +42,7 @@ class Scores(ArmOrder):
         self.results = results
         self.controls = controls_in(self.scenario)
         self.with_output = arms_with_output(results)
+        self.weights = weight_totals(results)
         self.pair = cache(self._pair)
         self.shares = {arm: (seed, shares) for arm, (seed, shares) in stored_shares(results).items() if shares.slow}
 
@@ -104,7 +106,7 @@ def why_no_time(scenario: Scenario, tasks: pd.DataFrame, time: str) -> str:
 
 
 def words(column: str) -> str:
-    return "gradient steps per second" if column == THROUGHPUT else column.replace("_", " ")
+    return "gradient steps per second" if column == THROUGHPUT else column_words(column)
 
 
 def number(value: float) -> str:

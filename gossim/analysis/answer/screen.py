@@ -11,6 +11,7 @@ from ...errors import printable
 from ...process.console import new_console, show_table
 from ...tables.run_data import RunData
 from ..shown_table import ShownTable, html_table, terminal_table
+from .disturbed import first_effects
 from .lead import lead
 from .scores import Scores
 from .table import table_of
@@ -21,19 +22,25 @@ UNBREAKABLE = re.compile(r"\d s\b|\b(?:[Ww]orker|seed) \d|‖x_m − x̄‖")
 """The phrases in which a line must not break: a time such as `4 s`, a name such as `worker 7`, and a formula."""
 
 
-def answer_text(results: RunData, width: int = WIDTH) -> str:
-    """Return who wins and why, the table of the arms, and its notes, in lines of at most `width` characters."""
+def answer_text(results: RunData, width: int = WIDTH, details: bool = False) -> str:
+    """Return who wins and why, the table of the arms, and its notes, in lines of at most `width` characters.
+
+    With `details`, the notes also have the further definitions, and repeat settings of the scenario.
+    """
     if results.is_empty:
         return results.scenario.shown_title
     scores = Scores(results)
     blocks = ["\n".join(wrapped(paragraph, width) for paragraph in lead(scores))]
-    if scores.arms and (table := table_of(scores, width)).headings:
+    if scores.arms and (table := table_of(scores, width, details)).headings:
         heading = [wrapped(results.scenario.shown_title, width)] if results.scenario.shown_title else []
         blocks += ["\n".join([*heading, table_text(table, width)]), wrapped(table.caption, width)]
+    if effects := first_effects(scores):
+        parts = [wrapped(effects.sentence, width), table_text(effects.table, width)]
+        blocks.append("\n".join([*parts, wrapped(effects.table.caption, width)]).rstrip())
     return "\n\n".join(blocks)
 
 
-def answer_html(results: RunData) -> str:
+def answer_html(results: RunData, details: bool = False) -> str:
     """Return the same answer as an HTML fragment."""
     title = f"<p>{html.escape(results.scenario.shown_title)}</p>"
     if results.is_empty:
@@ -42,8 +49,10 @@ def answer_html(results: RunData) -> str:
     text = f"<p>{'<br>'.join(map(html.escape, lead(scores)))}</p>"
     if not scores.arms:
         return text
-    table = table_of(scores, 2 * WIDTH)
-    return f"{text}{title}{html_table(table)}"
+    text += title + html_table(table_of(scores, 2 * WIDTH, details))
+    if effects := first_effects(scores):
+        text += f"<p>{html.escape(effects.sentence)}</p>{html_table(effects.table)}"
+    return text
 
 
 def wrapped(text: str, width: int) -> str:

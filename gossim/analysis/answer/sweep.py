@@ -6,9 +6,11 @@ import math
 from collections.abc import Iterator
 from contextlib import suppress
 from itertools import islice
+from typing import Any
 
 from ...errors import ScenarioError
 from ...formatting import listed
+from ...scenario.key_labels import value_label
 from ...scenario.sweep import Sweep
 from ...scenario.vary import affected_arms, format_values, short_keys
 from ...tables.sweep_data import SweepData
@@ -61,11 +63,17 @@ def _medians(results: SweepData, measure: str, subject: str, width: int) -> str:
     points = list(rows_by_point(results, table))
     rows = []
     for point in points[:MAX_SHOWN_POINTS]:
-        values = point.rows[list(keys)].rename(columns=keys).to_dict("records")[0]
+        (swept,) = point.rows[list(keys)].head(1).to_dict("records")
+        values = {keys[key]: _shown_value(key, value) for key, value in swept.items()}
         cells = [_cell(point, arm, measure) for arm in point.scenario.arms]
         rows.append((format_values(values).replace("NaN", "null"), cells))
     text = table_text(ShownTable("", list(results.scenario.arms), rows), width, "point")
     return f"Median {subject}, at {len(rows)} of {len(points)} points:\n{text}"
+
+
+def _shown_value(key: str, value: Any) -> Any:
+    """Give a large quantity its unit, so that the reader need not count zeros."""
+    return value_label(key, value) if isinstance(value, int | float) and value >= 1e5 else value
 
 
 def _cell(point: PointRows, arm: str, measure: str) -> str:

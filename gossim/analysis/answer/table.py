@@ -5,14 +5,13 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator
 
-from ...formatting import byte_unit, counted, format_percent, format_share
+from ...formatting import byte_unit, format_percent, format_share
 from ...optimizers.schedules import Scheduler
 from ...problems.scoring.metrics import of_mean_model
 from ...scenario.defaults import NO_CLUSTER_NOTE
 from ...scenario.overrides import get_path
 from ...schema.violations import short
 from ...settings import Target
-from ..consensus_notes import weight_totals
 from ..controls.arms import MEANINGS
 from ..logged import logged_name
 from ..shown_table import VISIBLE_CHARGE, ShownTable
@@ -43,7 +42,7 @@ LONG_SENDING = 0.25
 """From this share of a baseline's time on, its collective affects the conclusion."""
 
 
-def table_of(scores: Scores, width: int) -> ShownTable:
+def table_of(scores: Scores, width: int, details: bool) -> ShownTable:
     """Return the columns that carry the answer, and as many others as fit into `width` characters."""
     columns = {heading: cells for heading, cells in _main_columns(scores).items() if set(cells) - {BASELINE, "–"}}
     for heading, cells in _further_columns(scores).items():
@@ -51,7 +50,10 @@ def table_of(scores: Scores, width: int) -> ShownTable:
         if is_informative and _width({"arm": scores.arms, **columns, heading: cells}) <= width:
             columns[heading] = cells
     rows = [(arm, [cells[place] for cells in columns.values()]) for place, arm in enumerate(scores.arms)]
-    return ShownTable("\n".join(filter(None, _notes(scores, columns))), list(columns), rows)
+    notes = list(_notes(scores, columns))
+    if details:
+        notes.append(" ".join(_definitions(scores, columns)))
+    return ShownTable("\n".join(filter(None, notes)), list(columns), rows)
 
 
 def _width(columns: Columns) -> int:
@@ -80,6 +82,9 @@ def _main_columns(scores: Scores) -> Columns:
     columns[_heading(scores.final)] = _medians(scores, scores.final)
     # If slow workers have their own data, the trade-off is between waiting for them and neglecting them.
     columns |= _share_columns(scores) if scores.shares else _consensus_columns(scores)
+    if (scores.weights["alpha_lost"] > 0).any():
+        totals = scores.weights["alpha_sum"].groupby("arm").median()
+        columns["Σα"] = [number(totals.get(arm, math.nan)) for arm in scores.arms]
     if scores.scenario.target and not scores.is_timed:
         columns[_heading(scores.scenario.target.measure)] = _medians(scores, scores.scenario.target.measure)
     return columns
@@ -209,7 +214,7 @@ def _notes(scores: Scores, columns: Columns) -> Iterator[str]:
     if has_losses:
         yield _about_models(scores, columns)
     yield " ".join(_about_shares(scores, columns))
-    yield " ".join(_about_consensus(scores, columns))
+    yield from _about_consensus(scores, columns)
     yield " ".join(_about_late_workers(scores))
     if scores.controls:
         yield "gossim added these baselines:"
@@ -271,8 +276,8 @@ def _about_shares(scores: Scores, columns: Columns) -> Iterator[str]:
 
 def _about_consensus(scores: Scores, columns: Columns) -> Iterator[str]:
     if DISTANCE in columns:
-        yield "The consensus distance is the workers' average distance from their mean, ‖x_m − x̄‖."
-    weights = weight_totals(scores.results)
+        yield "The consensus distance is the workers' average distance ‖x_m − x̄‖."
+    weights = scores.weights
     is_diagnosed = any(finding.kind == "lost_weight" for finding in scores.comparison.findings)
     if len(weights) and weights["is_conserved"].all() and not is_diagnosed:
         error = weights["error"].max()
@@ -286,13 +291,25 @@ def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
     if len(scores.runs) < len(scenario.arms) * scenario.repeats:
         seeds = "medians of the finished seeds"
     time = scores.results.time_words
-    yield f"The table shows {seeds}. {NO_CLUSTER_NOTE}" if time == "steps" else f"The table shows {seeds}, in {time}."
-    pairs = filter(None, map(scores.against_baseline, scores.arms))
-    if needed := max((pair.verdict.seeds_needed or 0 for pair in pairs), default=0):
-        yield f"Testing every difference for significance needs {counted(needed, 'seed')} (repeats={needed})."
+    has_ties = any(cell.startswith("n.s.") for column in columns.values() for cell in column)
+    legend = ' ("n.s.": not significant)' if has_ties else ""
+    if time == "steps":
+        yield f"The table shows {seeds}{legend}. {NO_CLUSTER_NOTE}"
+    else:
+        yield f"The table shows {seeds}, in {time}{legend}."
+    if scores.is_timed and (scores.runs[scores.measure] > (1 + VISIBLE_CHARGE) * scores.runs[TIME_TO_TARGET]).any():
+        yield "In some arms, the workers need a final all-reduce to average their models."
+        yield "The time to target includes this all-reduce."
+
+
+def _definitions(scores: Scores, columns: Columns) -> Iterator[str]:
+    """Yield the sentences that are the same in every run, or that repeat what the user has written."""
+    scenario = scores.scenario
     cells = [cell for column in columns.values() for cell in column]
-    if any(cell.startswith("n.s.") for cell in cells):
-        yield '"n.s." means not significant.'
+    if OWN in columns:
+        yield '"Own models" is the average score of the workers\' individual models x_m.'
+    if scores.runs["train_loss"].count() and len(_learning_rates(scores)) > 1:
+        yield "The arms have different learning rates."
     if share := next((cell.split()[-1] for cell in cells if "/" in cell and cell[0].isdigit()), None):
         yield f"A fraction after a time, such as {share}, counts the seeds that reached the target."
     if missed := next((cell for cell in cells if cell.startswith("missed ")), None):
@@ -301,9 +318,6 @@ def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
     if scenario.target and scores.is_timed and scenario.target.hold_probes > 1:
         yield f"The target counts as reached only if {scenario.target.hold_probes} evaluations in a row meet it."
         yield _held_for(scores, scenario.target)
-    if scores.is_timed and (scores.runs[scores.measure] > (1 + VISIBLE_CHARGE) * scores.runs[TIME_TO_TARGET]).any():
-        yield "In some arms, the workers need a final all-reduce to average their models."
-        yield "The time to target includes this all-reduce."
 
 
 def _held_for(scores: Scores, target: Target) -> str:
@@ -320,9 +334,8 @@ def _held_for(scores: Scores, target: Target) -> str:
 def _about_models(scores: Scores, columns: Columns) -> str:
     target = scores.scenario.target
     is_plain_target = scores.is_timed and target and of_mean_model(target.measure) == target.measure
-    sentences = ["The scores are final values for the mean x̄ of the workers' models."]
-    if is_plain_target:
-        sentences.append("The target also applies to this mean model.")
+    subject = "The scores and the target" if is_plain_target else "The scores"
+    sentences = [f"{subject} apply to the mean x̄ of the workers' models."]
     if scores.with_output:
         arms = scores.named(scores.with_output)
         sentences.append(f"In {arms}, the server's model or the algorithm's output replaces x̄.")
@@ -330,23 +343,28 @@ def _about_models(scores: Scores, columns: Columns) -> str:
         counts = {arm: scores.own(arm, "workers") for arm in scores.arms}
         sizes = {(counts[arm], scores.scenario.arms[arm].workers) for arm in scores.arms}
         sampled = [(count, total) for count, total in sizes if count < total]
-        sentences.append('"Own models" is the average score of the workers\' individual models x_m.')
         if sampled:
             count, total = min(sampled)
             where = "Only" if len(sizes) == 1 else "In some arms, only"
-            sentences.append(f"{where} {int(count)} of the {total:,} models were evaluated.")
+            sentences.append(f"{where} {int(count)} of the {total:,} own models were evaluated.")
     return " ".join(sentences)
+
+
+def _learning_rates(scores: Scores) -> set[object]:
+    """Return the learning rates of the user's arms."""
+    arms = [arm for name, arm in scores.scenario.arms.items() if name not in scores.controls]
+    return {arm.optimizer.learning_rate for arm in arms if arm.optimizer}
 
 
 def _about_rates(scores: Scores) -> Iterator[str]:
     names = [name for name in scores.scenario.arms if name not in scores.controls]
     arms = [scores.scenario.arms[name] for name in names]
-    rates = {arm.optimizer.learning_rate for arm in arms if arm.optimizer}
-    if len(rates) > 1:
-        yield "The arms have different learning rates."
-    elif rates and set(names) <= set(scores.scenario.edits.tuned):
+    rates = _learning_rates(scores)
+    if len(rates) != 1:
+        return
+    if set(names) <= set(scores.scenario.edits.tuned):
         yield f"Tuning chose the learning rate {short(rates.pop())} for each arm."
-    elif rates and len({arm.algorithm.name for arm in arms}) > 1:
+    elif len({arm.algorithm.name for arm in arms}) > 1:
         subject = "Your arms" if scores.controls else "All arms"
         schedules = [arm.optimizer.schedule for arm in arms if arm.optimizer]
         shared = f"the learning rate {short(rates.pop())}"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 from typing import Any
 
@@ -10,7 +10,7 @@ import pandas as pd
 
 from ...formatting import format_share, format_workers, joined, round_significant
 from ...scenario.arm import Arm
-from ...scenario.overrides import merged_arm
+from ...scenario.overrides import get_path, merged_arm
 from ...tables.run_data import RunData
 from ..samples import rows_at
 from ..slow_workers import SLOW_FACTOR, slow_by_seed
@@ -91,7 +91,7 @@ def where_time_went(comparison: RunComparison, name: str, show: Callable[[str], 
     reference = "the fast worker" if len(slow) == len(slow_s) - 1 else "the fast workers"
     workers_named = format_workers(slow.index, "slowest")
     subject = workers_named[0].upper() + workers_named[1:]
-    return f"{text}. {subject} {verb} {factors}× as long per step as {reference}."
+    return f"{text}. {subject} {verb} {factors}× as long per step as {reference}, on average."
 
 
 def slow_single_worker(
@@ -142,16 +142,22 @@ def _format_factor(factor: float) -> str:
     return f"{round_significant(factor, 2):,g}"
 
 
-def differing_settings(first: Arm, second: Arm, with_rate: bool = True) -> str | None:
-    """Name the settings in which two arms differ. Parameters of algorithms count only if both have the same one."""
+def differing_settings(first: Arm, second: Arm, omitted: Sequence[Sequence[str]] = ()) -> str | None:
+    """Name the settings in which two arms differ, except those at the `omitted` paths.
+
+    Parameters of algorithms count only if both arms have the same one.
+    """
     ignored = IGNORED_SECTIONS if first.algorithm.name == second.algorithm.name else {*IGNORED_SECTIONS, "algorithm"}
     common = {"workers": min(first.workers, second.workers)}
     sections = []
     for arm in (first, second):  # rules for workers that one arm lacks are no further difference
         dumped = merged_arm(arm.model_dump(mode="json", exclude=ignored), common)
-        if dumped.get("optimizer") and not with_rate:
-            del dumped["optimizer"]["learning_rate"]
-        sections.append(dumped | {"workers": arm.workers})
+        dumped["workers"] = arm.workers
+        for *parents, key in omitted:
+            section = get_path(dumped, ".".join(parents)) if parents else dumped
+            if isinstance(section, dict):
+                section.pop(key, None)
+        sections.append(dumped)
 
     # With unequal numbers of workers, a list has been cut to the smaller cluster, and is not what the user wrote.
     differences = _differences("", sections[0], sections[1], shows_lists=first.workers == second.workers)

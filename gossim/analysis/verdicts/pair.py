@@ -8,7 +8,7 @@ from functools import cached_property
 
 import pandas as pd
 
-from ...formatting import counted
+from ...formatting import column_words, counted
 from ...settings import Target
 from ..diagnosis import UNTRAINED
 from ..shown_table import VISIBLE_CHARGE
@@ -130,14 +130,14 @@ class Pair:
         target = self.comparison.scenario.target if self.measure == self.comparison.time else None
         if unmeasured := self._unmeasured(target.measure if target else self.measure):
             return unmeasured
-        return self._times(target) if target else self._finals(self.measure.replace("_", " "))
+        return self._times(target) if target else self._finals(column_words(self.measure))
 
     def _unmeasured(self, measure: str) -> str | None:
         """Return a sentence if an arm completed but its problem does not define `measure`."""
         lacking = [name for name, runs in self.runs.items() if lacks(runs, measure)]
         if not lacking:
             return None
-        words = measure.replace("_", " ")
+        words = column_words(measure)
         reason = f"{lacking[0]} has no {words}" if len(lacking) == 1 else f"neither has a {words}"
         return f"{' and '.join(self.names)} cannot be compared: {reason}."
 

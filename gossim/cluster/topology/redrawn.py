@@ -5,11 +5,10 @@ from __future__ import annotations
 import math
 import random
 from collections.abc import Sequence
-from functools import lru_cache
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 from ...readers.matrices.entries import Entries
-from ...rng import Purpose, key
+from ...rng import Purpose, cached_draws, key
 from ...schema.fields import Count
 from .base import CACHED_ROUNDS, Topology, TopologySettings
 from .mixing import MIXING
@@ -77,7 +76,7 @@ class Redrawn(Topology):
         return 1 - math.sqrt((1 - degree / others) / (degree + 1)) if others else 1.0
 
 
-@lru_cache(maxsize=CACHED_ROUNDS)
+@cached_draws(maxsize=CACHED_ROUNDS)
 def regular_neighbours(nodes: int, degree: int, seed: int, round: int) -> tuple[tuple[int, ...], ...]:
     """Return the neighbours of each node in a round, in ascending order. A single node has none."""
     if nodes == 1:

@@ -24,6 +24,7 @@ from matplotlib.transforms import Bbox, ScaledTranslation
 
 from ..names import drawable, from_label, shorten_text, text_width, wrap_text
 from ..style import points, take_caption
+from .marks import label_marks
 
 NO_LAYOUT = {"figure.constrained_layout.use": False, "figure.autolayout": False}
 """rcParams that disable the layout engine. With the placeholder engine `none`, each save would draw twice."""
@@ -63,6 +64,7 @@ def finish_figure(figure: Figure, entries: Mapping[str, Any], heading: str | Non
         The same figure.
     """
     _prepare_layout(figure, entries)
+    label_marks(figure)
     legend_height = 0.0
     last = figure.axes[-1]
     if entries:
@@ -86,6 +88,7 @@ def finish_sections(figure: Figure, sections: Mapping[SubFigure, tuple[Mapping[s
         sections: The entries and the title of each subfigure's legend, from the top.
     """
     _prepare_layout(figure, {label: None for entries, _ in sections.values() for label in entries})
+    label_marks(figure)
     grid = next(iter(sections))._subplotspec.get_gridspec()  # type: ignore[attr-defined]
     ratios = np.array(grid.get_height_ratios())
     heights = figure.get_figheight() * ratios / ratios.sum()

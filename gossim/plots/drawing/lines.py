@@ -16,6 +16,7 @@ from ..names import as_label
 from ..style import current_look, explanation, points
 from .arm_styles import arm_look
 from .bands import band_caption, band_function
+from .marks import mark_time_axis
 
 HELD = "has held values"
 """The column of aligned curves that says whether some seed of the arm keeps its last value after it has stopped."""
@@ -88,6 +89,8 @@ def lines(results: RunData, curves: pd.DataFrame, axes: Axes, x: str, y: str) ->
         axes.plot([], [], **arm_look(results, arm), linewidth=points(2.5), label=as_label(arm + remarks[arm]))
     if curves[x].max() > 0:
         axes.set_xlim(0, curves[x].max())
+    if x == "time_s":
+        mark_time_axis(results, axes, [arm for arm in results.scenario.arms if arm in by_arm])
 
 
 def arm_remarks(results: RunData) -> dict[str, str]:

@@ -14,7 +14,7 @@ from ...analysis.coarse_probes import coarse_probes
 from ...analysis.diagnosis import Finding, diagnose
 from ...analysis.summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed
 from ...errors import InputError, nearest
-from ...formatting import counted, round_significant
+from ...formatting import column_words, counted, round_significant
 from ...problems.scoring.metrics import SUBOPTIMALITY, on_part, part_of
 from ...scenario.edits import Edits
 from ...scenario.overrides import LEARNING_RATE
@@ -296,7 +296,7 @@ class Search:
         """A description of the selection criterion."""
         target = self._first_trials.target
         if not (target and self._is_timed):
-            return f"final {self.measure.replace('_', ' ')}"
+            return f"final {column_words(self.measure)}"
         if self.metric == TIME_TO_MODEL:
             return f"time to {target.words}, with the final average"
         return f"time to {target.words}"

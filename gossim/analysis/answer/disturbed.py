@@ -1,0 +1,96 @@
+"""The part of the answer that names the disturbances, and says what the first one did to each arm."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Iterator
+from typing import NamedTuple
+
+import pandas as pd
+
+from ...formatting import joined
+from ..disturbances import Disturbance, arms_by_disturbance, disturbance_table, disturbances_of
+from ..shown_table import ShownTable
+from .scores import Scores, number
+
+MAX_NAMED = 3
+"""The number of further disturbances that each get a sentence. More are counted."""
+
+
+class Effects(NamedTuple):
+    """The `sentence` that names a disturbance, and the `table` of what it did, whose caption names the others."""
+
+    sentence: str
+    table: ShownTable
+
+
+def first_effects(scores: Scores) -> Effects | None:
+    """Describe each arm's first disturbance. Returns None if no task has lived to see one."""
+    scenario = scores.scenario
+    scheduled = arms_by_disturbance(scenario, scores.arms)
+    if not scheduled:
+        return None
+    table = disturbance_table(scores.results)
+    last_s = table.groupby("arm")["task_end_s"].max()
+    happened = {each: arms for each, arms in scheduled.items() if each.start_s < last_s.reindex(arms).max()}
+    firsts = {arm: found[0] for arm in last_s.index if (found := disturbances_of(scenario.arms[arm]))}
+    shown = [arm for arm in scores.arms if firsts.get(arm) in happened]
+    if not shown:
+        return None
+
+    # The arms have different first disturbances if, for example, its strength or its time is varied.
+    leading = sorted({firsts[arm] for arm in shown})
+    sentence = " ".join(_sentence(scores, each, happened[each]) for each in leading)
+    rows = table[table["arm"].isin(shown)].drop_duplicates(["arm", "seed"])
+    columns = _columns(scores, rows)
+    medians = rows.groupby("arm")[list(columns)].agg(lambda values: values.median(skipna=False))
+    cells = [(arm, [number(value) for value in medians.loc[arm]]) for arm in shown]
+
+    further = {each: arms for each, arms in happened.items() if each not in leading}
+    notes = [*_about_dashes(rows), *_about_further(scores, further)]
+    return Effects(sentence, ShownTable(" ".join(notes), list(columns.values()), cells))
+
+
+def _sentence(scores: Scores, disturbance: Disturbance, arms: list[str]) -> str:
+    start, *end = (f"{time_s:g} {scores.scenario.time_unit}" for time_s in disturbance.times_s)
+    period = f"From {start} to {end[0]}" if end else f"From {start} on"
+    spared = [arm for arm in scores.arms if arm not in arms]
+    if not spared:
+        return f"{period}, {disturbance.clause}."
+    place = f"in {scores.named(arms)}" if len(arms) <= len(spared) else f"(not in {scores.named(spared)})"
+    return f"{period}, {disturbance.clause} {place}."
+
+
+def _columns(scores: Scores, rows: pd.DataFrame) -> dict[str, str]:
+    """Return the heading of each column that is shown."""
+    rate = "steps per s" if scores.scenario.time_unit == "s" else "throughput"
+    columns = {"steps_per_s_before": f"{rate}\nbefore", "steps_per_s_during": "\nduring"}
+    if scores.comparison.has_gradients:
+        for edge, subject in (("start", "consensus distance"), ("end", "")):
+            times_s = rows[f"{edge}_probe_s"].dropna().unique()
+            time = f"{times_s[0]:g} {scores.scenario.time_unit}" if len(times_s) == 1 else f"the {edge}"
+            columns[f"consensus_distance_at_{edge}"] = f"{subject}\nat {time}"
+    return columns
+
+
+def _about_dashes(rows: pd.DataFrame) -> Iterator[str]:
+    needed_s = rows["end_s"].where(rows["end_s"] < math.inf, rows["start_s"])
+    has_ended = (rows["task_end_s"] < needed_s) | (rows["task_end_s"] <= rows["start_s"])
+    whole = rows[~has_ended]
+    lacks_before = whole["steps_per_s_before"].isna() & (whole["start_s"] > 0)
+    if lacks_before.any() or whole[["steps_per_s_during", "start_probe_s", "end_probe_s"]].isna().any(axis=None):
+        yield "The probes are too far apart for some values: lower probe.every_s."
+    if has_ended.any():
+        yield "Some runs ended too early to show all of it."
+
+
+def _about_further(scores: Scores, further: dict[Disturbance, list[str]]) -> Iterator[str]:
+    if len(further) > MAX_NAMED:
+        kinds = Counter(each.kind for each in further)
+        counts = joined([f"{kind} ({count})" for kind, count in kinds.items()])
+        yield f"Further disturbances: {counts}."
+    else:
+        yield from (_sentence(scores, each, arms) for each, arms in further.items())
+    if further:
+        yield "`results.disturbances` has the numbers for all of them."

@@ -1,0 +1,155 @@
+"""Disturbances: the slowdowns, crashes and partitions that a scenario schedules for stated times, and their effects.
+
+The screen, the figures and the report all use this list. Random events, such as churn, are not part of it.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Literal, NamedTuple
+
+import pandas as pd
+
+from ..cluster.compute.stragglers import Temporary
+from ..cluster.faults import Crash
+from ..cluster.selection import Chosen
+from ..columns import DISTURBANCES
+from ..formatting import counted, format_workers
+from ..scenario.arm import Arm
+from ..scenario.scenario import Scenario
+from ..tables.frames import with_types
+from ..tables.run_data import RunData
+
+NEARBY_SHARE = 0.1
+"""A probe stands for the start or the end of a disturbance if it is earlier by at most this share of the duration."""
+
+COVERED_SHARE = 0.5
+"""The probes give the throughput during a disturbance if they span at least this share of it."""
+
+DIGITS = 9
+"""Times are compared in whole nanoseconds, because multiples of a probe interval have rounding errors."""
+
+
+class Disturbance(NamedTuple):
+    """Something that happens to a cluster from `start_s` until `end_s`, which is infinite if it lasts.
+
+    Attributes:
+        label: A few words for a figure.
+        clause: The same in the past tense, for a sentence.
+        workers: The workers that it hits in every seed. A partition names none.
+    """
+
+    start_s: float
+    end_s: float
+    kind: Literal["slowdown", "crash", "partition"]
+    label: str
+    clause: str
+    workers: tuple[int, ...] = ()
+
+    @property
+    def is_permanent_crash(self) -> bool:
+        return self.kind == "crash" and self.end_s == math.inf
+
+    @property
+    def times_s(self) -> list[float]:
+        """Its start, and its end if it has one."""
+        return [self.start_s, self.end_s] if self.end_s < math.inf else [self.start_s]
+
+
+def disturbances_of(arm: Arm) -> list[Disturbance]:
+    """Return the disturbances that begin before an arm's time limit, in order."""
+    found = {*_slowdowns(arm), *_crashes(arm), *_partitions(arm)}
+    return sorted(each for each in found if each.start_s < (arm.until.time_s or math.inf))
+
+
+def arms_by_disturbance(scenario: Scenario, names: Iterable[str]) -> dict[Disturbance, list[str]]:
+    """Return the disturbances of some arms in order, each with the arms that have it."""
+    arms: dict[Disturbance, list[str]] = {}
+    for name in names:
+        for disturbance in disturbances_of(scenario.arms[name]):
+            arms.setdefault(disturbance, []).append(name)
+    return dict(sorted(arms.items()))
+
+
+def _slowdowns(arm: Arm) -> Iterator[Disturbance]:
+    for rule in arm.compute.stragglers:
+        if not isinstance(rule, Temporary) or rule.time_independent or rule.factor == 1 or not rule.count(arm.workers):
+            continue
+        state = f"{rule.factor:g}× slower" if rule.factor > 1 else f"{1 / rule.factor:.3g}× faster"
+        yield Disturbance(rule.from_s, rule.until_s or math.inf, "slowdown", *_described(rule, arm, state))
+
+
+def _crashes(arm: Arm) -> Iterator[Disturbance]:
+    for fault in arm.faults:
+        if isinstance(fault, Crash) and fault.count(arm.workers) and not fault.outage.is_absence:
+            yield Disturbance(fault.at_s, fault.outage.up_s, "crash", *_described(fault, arm, "down"))
+
+
+def _partitions(arm: Arm) -> Iterator[Disturbance]:
+    for partition in arm.network.partitions if arm.network else ():
+        groups = sum(any(node < arm.nodes for node in group) for group in partition.groups)
+        if groups > 1:
+            clause = f"the network was split into {'two' if groups == 2 else groups} groups"
+            yield Disturbance(partition.from_s, partition.until_s, "partition", "partition", clause)
+
+
+def _described(rule: Chosen, arm: Arm, state: str) -> tuple[str, str, tuple[int, ...]]:
+    """Return the label, the clause and the workers of a rule that puts its workers into a `state`."""
+    count = rule.count(arm.workers)
+    workers = tuple(sorted(rule.in_every_seed(arm.workers)))
+    subject = format_workers(workers) if workers else counted(count, "random worker")
+    present, past = ("is", "was") if count == 1 else ("are", "were")
+    return f"{subject} {present} {state}", f"{subject} {past} {state}", workers
+
+
+def disturbance_table(results: RunData) -> pd.DataFrame:
+    """Return the table `disturbances`, with one row per arm, seed and disturbance."""
+    by_arm = {name: disturbances_of(arm) for name, arm in results.scenario.arms.items()}
+    probes = pd.concat(results.pieces("probes", ["arm", "seed", "time_s", "gradient_steps", "consensus_distance"]))
+    rows = []
+    for (name, seed), of_task in probes.groupby(["arm", "seed"], sort=False):
+        by_time = of_task.set_index(of_task["time_s"].round(DIGITS))
+        for disturbance in by_arm[name]:
+            effects = _effects(by_time, disturbance, by_arm[name])
+            rows.append({"arm": name, "seed": seed, **disturbance._asdict(), **effects})
+    return with_types("disturbances", pd.DataFrame(rows, columns=[column.name for column in DISTURBANCES]))
+
+
+def _effects(probes: pd.DataFrame, disturbance: Disturbance, others: Sequence[Disturbance]) -> dict[str, float]:
+    """Return the columns that the probes of one task resolve."""
+    task_end_s = probes.index[-1]
+    start_s = round(disturbance.start_s, DIGITS)
+    end_s = min(round(disturbance.end_s, DIGITS), task_end_s)
+    effects = {"task_end_s": task_end_s}
+    if end_s <= start_s:
+        return effects
+
+    # The time before it begins at the last change, so that an earlier disturbance does not blur the comparison.
+    changes_s = [round(time_s, DIGITS) for other in others for time_s in other.times_s]
+    steady_s = max((time_s for time_s in changes_s if time_s < start_s), default=0.0)
+    effects["steps_per_s_before"] = _steps_per_s(probes, steady_s, start_s)
+    effects["steps_per_s_during"] = _steps_per_s(probes, start_s, end_s)
+
+    edges = {"start": start_s}
+    if disturbance.end_s == math.inf or round(disturbance.end_s, DIGITS) <= task_end_s:
+        edges["end"] = end_s
+    for edge, time_s in edges.items():
+        nearby = probes.loc[time_s - NEARBY_SHARE * (end_s - start_s) : time_s]
+        if time_s > 0:  # the workers' common start says nothing about a later time
+            nearby = nearby[nearby.index > 0]
+        if len(nearby):
+            effects[f"{edge}_probe_s"] = nearby.index[-1]
+            effects[f"consensus_distance_at_{edge}"] = nearby["consensus_distance"].iloc[-1]
+    return effects
+
+
+def _steps_per_s(probes: pd.DataFrame, start_s: float, end_s: float) -> float:
+    """Return the throughput between the first and the last probe of an interval, or NaN if they span too little."""
+    steps = probes.loc[start_s:end_s, "gradient_steps"]
+    if len(steps) < 2:
+        return math.nan
+    span_s = steps.index[-1] - steps.index[0]
+    if span_s < COVERED_SHARE * (end_s - start_s):
+        return math.nan
+    return float((steps.iloc[-1] - steps.iloc[0]) / span_s)

@@ -1,0 +1,128 @@
+"""Mark the scheduled disturbances on a time axis, and label each once per figure."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from typing import NamedTuple
+
+from matplotlib.axes import Axes
+from matplotlib.colors import to_rgba
+from matplotlib.figure import Figure
+from matplotlib.patches import Rectangle
+from matplotlib.ticker import MaxNLocator
+
+from ...analysis.disturbances import Disturbance, arms_by_disturbance
+from ...tables.run_data import RunData
+from ..names import as_text, drawable, shorten_text, text_width, wrap_text
+from ..style import points
+
+COLOURS = {"slowdown": "#9c5a00", "crash": "#a01c1c", "partition": "#4a4a68"}
+
+OPACITY = 0.12
+
+MAX_LABELLED = 4
+"""With more disturbances in a panel, only their kinds are labelled."""
+
+MAX_NAMED_ARMS = 3
+
+FONT_SIZE = 14
+LINE_HEIGHT = 1.3
+
+MAX_HEADROOM = 0.5
+"""The largest share of a panel's height that is kept free for labels."""
+
+
+class Mark(NamedTuple):
+    """The `label` of a disturbance, and its extent. A permanent crash has no width."""
+
+    label: str
+    start_s: float
+    end_s: float
+    colour: str
+
+
+class _Shade(Rectangle):
+    """The patch of a mark. `label_marks` adds its text when the panel has its final limits."""
+
+    mark: Mark
+
+
+def marks_of(results: RunData, arms: Collection[str]) -> list[Mark]:
+    """Return the marks of a panel with these arms. It has none if a label cannot say briefly which arms are hit."""
+    scheduled = arms_by_disturbance(results.scenario, arms)
+    if not scheduled:
+        return []
+    last_s = results.probes.loc[results.probes["arm"].isin(list(arms)), "time_s"].max()
+    places = {each: _place(hit, arms) for each, hit in scheduled.items() if each.start_s < last_s}
+    is_crowded = len(places) > MAX_LABELLED
+    if None in places.values() or (is_crowded and len(set(places.values())) > 1):
+        return []
+
+    def mark(each: Disturbance) -> Mark:
+        label = f"{each.kind if is_crowded else each.label}{places[each]}"
+        end_s = each.start_s if each.is_permanent_crash else min(each.end_s, last_s)
+        return Mark(label, each.start_s, end_s, COLOURS[each.kind])
+
+    return list(map(mark, places))
+
+
+def _place(hit: list[str], arms: Collection[str]) -> str | None:
+    spared = [arm for arm in arms if arm not in hit]
+    if not spared:
+        return ""
+    word, named = ("in", hit) if len(hit) <= len(spared) else ("not in", spared)
+    return f" ({word} {', '.join(named)})" if len(named) <= MAX_NAMED_ARMS else None
+
+
+def mark_time_axis(
+    results: RunData, axes: Axes, arms: Collection[str], position: Callable[[float], float] | None = None
+) -> None:
+    """Shade the disturbances of a panel's arms. `position` converts times, if the axis has another unit."""
+    if results.counts_rounds and position is None:
+        axes.xaxis.set_major_locator(MaxNLocator(integer=True, steps=[1, 2, 5, 10]))
+
+    for mark in marks_of(results, arms):
+        left, right = map(position or float, (mark.start_s, mark.end_s))
+        shade = _Shade((left, -0.1), right - left, 1.2, transform=axes.get_xaxis_transform(), zorder=1.8)
+        shade.mark = mark
+        shade.set(facecolor=to_rgba(mark.colour, OPACITY), edgecolor=mark.colour, in_layout=False)
+        shade.set_linewidth(points(2 if left == right else 0.7))
+        axes.add_artist(shade)  # unlike `axvspan`, this leaves the limits as they are
+
+
+def label_marks(figure: Figure) -> None:
+    """Write each label above the data of the first panel in which its mark is visible."""
+    written = set()
+    for axes in figure.axes:
+        left, right = axes.get_xlim()
+        shades = []
+        for shade in axes.patches:
+            if not isinstance(shade, _Shade) or shade.mark.label in written:
+                continue
+            if shade.get_x() < right and shade.get_x() + shade.get_width() >= left:
+                written.add(shade.mark.label)
+                shades.append(shade)
+        if shades:
+            _write_labels(axes, shades)
+
+
+def _write_labels(axes: Axes, shades: list[_Shade]) -> None:
+    """Give each label a line that starts at its mark, or further left if it would not fit."""
+    size = points(FONT_SIZE)
+    pad = size / 3
+    width, height = (pixels * 72 / axes.figure.dpi for pixels in axes.get_window_extent().size)
+    left, right = axes.get_xlim()
+    used = pad
+    for shade in shades:
+        text = wrap_text(drawable(shorten_text(as_text(shade.mark.label))), width - 2 * pad, size)
+        lines = text.split("\n")
+        latest = 1 - (max(text_width(line, size) for line in lines) + 2 * pad) / width
+        x = max(0, min((shade.get_x() - left) / (right - left), latest))
+        label = axes.annotate(text, (x, 1), (pad, -used), "axes fraction", "offset points", va="top")
+        label.set(size=size, color=shade.mark.colour, in_layout=False)
+        label.set_bbox({"facecolor": "white", "alpha": 0.7, "linewidth": 0, "pad": 0})
+        used += LINE_HEIGHT * size * len(lines)
+
+    top = 1 / (1 - min(used / height, MAX_HEADROOM))
+    bottom, _ = axes.get_ylim()
+    axes.set_ylim(bottom, (axes.transAxes + axes.transData.inverted()).transform((0, top))[1])
