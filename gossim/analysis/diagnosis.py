@@ -73,11 +73,12 @@ UNTRAINED = ("learned_nothing", "collapsed")
 
 
 class Symptom(NamedTuple):
-    """What is wrong in one task. `label` says it in a few words, and `text` in full."""
+    """What is wrong in one task. `label` says it in a few words, and `text` in full. `advice` may follow it."""
 
     kind: Kind
     label: str
     text: str
+    advice: str = ""
 
 
 class Finding(NamedTuple):
@@ -114,7 +115,7 @@ def diagnose(results: RunData) -> list[Finding]:
             *_stranded(entry),
             *_apart_after_recovery(entry, probes, results.scenario),
             *(
-                _weight(weights[task], _cause_of_loss(results, entry) + _detector_hint(results, entry))
+                _weight(weights[task], _cause_of_loss(results, entry), _detector_hint(results, entry))
                 if task in weights
                 else []
             ),
@@ -172,12 +173,12 @@ def log_diagnosis(results: RunData, prefix: str = "") -> None:
 
 
 def _finding(arm: str, by_seed: dict[int, Symptom], seeds: int) -> Finding:
-    seed, (kind, label, text) = next(iter(by_seed.items()))
+    seed, (kind, label, text, advice) = next(iter(by_seed.items()))
     if seeds > 1:
         text += f" (seed {seed}). gossim found this problem in {len(by_seed)} of {seeds} seeds"
     if len(by_seed) < seeds:
         label += f" in {len(by_seed)} of {seeds} seeds"
-    return Finding(arm, kind, tuple(by_seed), label, text)
+    return Finding(arm, kind, tuple(by_seed), label, f"{text}. {advice}" if advice else text)
 
 
 def _probes_by_task(results: RunData) -> dict[Any, pd.DataFrame]:
@@ -339,7 +340,7 @@ def _stranded(entry: TaskEntry) -> Iterator[Symptom]:
         yield Symptom("lost_weight", f"{format_share(share)} of the weight lost", text)
 
 
-def _weight(totals: Mapping[Any, float], cause: str) -> Iterator[Symptom]:
+def _weight(totals: Mapping[Any, float], cause: str, advice: str) -> Iterator[Symptom]:
     """Report mixing weight that was lost, and a sum of the weights that is wrong."""
     lost = totals["alpha_lost"]
     if totals["error"] == math.inf:
@@ -350,7 +351,7 @@ def _weight(totals: Mapping[Any, float], cause: str) -> Iterator[Symptom]:
     elif lost > 0:
         remaining = f"1 − {lost:.2g}" if lost < 0.001 else f"{totals['alpha_sum']:.3g}"
         text = f"the total mixing weight Σα fell from 1 to {remaining}, because {cause}"
-        yield Symptom("lost_weight", f"{format_share(lost)} of the weight lost", text)
+        yield Symptom("lost_weight", f"{format_share(lost)} of the weight lost", text, advice)
 
 
 def _cause_of_loss(results: RunData, entry: TaskEntry) -> str:
@@ -369,5 +370,5 @@ def _detector_hint(results: RunData, entry: TaskEntry) -> str:
     if observed is None or results.is_real or results.scenario.arms[entry["arm"]].heartbeat_timeout_s:
         return ""
     if 0 < observed.silent_peers < 2 * (entry.get("messages_lost") or 0):
-        return "; with heartbeat_timeout_s, workers stop sending to peers that they cannot reach"
+        return "With heartbeat_timeout_s, workers stop sending to peers that they cannot reach"
     return ""

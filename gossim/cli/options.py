@@ -68,13 +68,17 @@ def parse_set_option(changes: list[str], flag: str = "--set") -> dict[str, Any]:
         key, equals, value = map(str.strip, change.partition("="))
         if not equals or not all(key.split(".")):
             raise InputError(f"{flag} {_truncate(change)}: must be KEY=VALUE, as in {flag} workers=16")
-        for earlier in overrides:
-            if f"{earlier}.".startswith(f"{key}."):
-                raise InputError(f"{flag} {_truncate(change)}: overwrites the earlier {flag} {earlier}=…")
         try:
-            overrides[key] = yaml12.read(value)
+            parsed = yaml12.read(value)
         except yaml.YAMLError:
             raise InputError(f"{flag} {_truncate(change)}: the value is not valid YAML") from None
+
+        for earlier, old in overrides.items():
+            # A pasted hint may repeat a list under `up` and `down`. Nothing is lost then.
+            is_kept = earlier == key and parsed == {"up": old, "down": old}
+            if f"{earlier}.".startswith(f"{key}.") and not is_kept:
+                raise InputError(f"{flag} {_truncate(change)}: overwrites the earlier {flag} {earlier}=…")
+        overrides[key] = parsed
         _reject_comment(f"{flag} {_truncate(change)}", value)
         if not value or any(yaml12.empty_values(value)):
             raise InputError(

@@ -34,7 +34,7 @@ def _changes(data: Mapping[str, Any]) -> Sections:
     names = data.get("arms")
     if not isinstance(names, Mapping):
         return {}
-    changes = _recovery_modes(data, "faults")
+    changes = _links_by_worker(data) | _recovery_modes(data, "faults")
     for name in names:
         changes |= _recovery_modes(data, f"arms.{name}.faults")
 
@@ -62,6 +62,15 @@ def _parsed(data: Mapping[str, Any], changes: Sections) -> Scenario:
     for key, value in changes.items():
         set_path(changed, key, value, "scenario")
     return Scenario.parse(changed, alone=False)
+
+
+def _links_by_worker(data: Mapping[str, Any]) -> Sections:
+    """Apply a list with one bandwidth per worker to both directions."""
+    path = "network.bandwidth_bytes_per_s"
+    rates = get_path(data, path)
+    if isinstance(rates, list) and len(rates) == data.get("workers"):
+        return {path: {"up": list(rates), "down": list(rates)}}
+    return {}
 
 
 def _recovery_modes(data: Mapping[str, Any], path: str) -> Sections:

@@ -171,8 +171,7 @@ def _value_hint(kind: str, path: KeyPath, value: Any) -> str:
     if kind == NOT_A_NUMBER and isinstance(value, list) and path == ("seed",):
         return "; for several seeds, set `repeats`"
     if kind == NOT_A_NUMBER and isinstance(value, list) and path == ("network", "bandwidth_bytes_per_s"):
-        rates = one_line(value)
-        by_worker = f"for one value per worker, write `{{up: {rates}, down: {rates}}}`"
+        by_worker = "for one value per worker, write `{up: [...], down: [...]}`"
         return f"; {by_worker}; to compare several values, use --vary or `sweep`"
     if kind == NOT_A_NUMBER and isinstance(value, list) and path[0] in Arm.model_fields:
         return "; to compare several values, use --vary or `sweep`"

@@ -150,3 +150,31 @@ def test_workers_that_average_by_the_clock_end_their_schedule_together(algorithm
     optimizer = {"learning_rate": 0.01, "progress": "run", "schedule": {"name": "cosine", "over_steps": 30}}
     probes = run(until={"steps": 60}, optimizer=optimizer, arms={"arm": {"algorithm": algorithm}}).probes
     assert np.ptp(probes.loc[probes["gradient_steps"] > 4 * 35, "train_loss"]) < 1e-12
+
+
+class Normalizes(gossim.Algorithm):
+    """A client that divides by the norm of its gradient, and continues after its invitation has closed."""
+
+    servers = 1
+
+    def worker(self, w):
+        while True:
+            invitation = yield from w.invitation(3)
+            (start,) = invitation.vectors
+            w.x = start
+            for _ in range(3):
+                g = yield from w.compute_gradient()
+                assert (yield from w.read(g.norm())) > 0
+                w.step(g / g.norm())
+            invitation.reply(w.x - start)
+
+    def serve(self, server):
+        while True:
+            for weight, reply in (yield from server.invite(None, server.x, timeout_s=0.1)):
+                server.x += weight * reply.vectors[0]
+
+
+def test_a_late_client_gets_real_gradients():
+    results = run(arms=[Normalizes], until={"time_s": 4})
+    assert results.workers.query("worker == 3")["steps"].max() >= 3
+    assert results.probes["train_loss"].iloc[-1] < results.probes["train_loss"].iloc[0]

@@ -77,7 +77,18 @@ def drawn_with_accounts(random: np.random.Generator) -> dict[str, Any]:
         data["problem"]["data"] = data["problem"]["data"] | {"validation": 0.1}
         data["probe"] |= {"own_models": True, "every_s": max(0.4, data["probe"]["every_s"])}
         data["compute"]["time_s"] = {"fixed_s": 0.05, "per_sample_s": 0.01}
-    return _with_disagreement(random, data)
+    return _with_detector(_with_disagreement(random, data))
+
+
+def _with_detector(data: dict[str, Any]) -> dict[str, Any]:
+    """Sometimes add a failure detector, which may replace the algorithm's timeout."""
+    random = np.random.default_rng(data["seed"])
+    has_outages = data.get("faults") or data["network"].get("partitions")
+    if has_outages and "restart" not in data and random.random() < 0.5:
+        data["heartbeat_timeout_s"] = pick(random, (0.01, 0.2, 1.0))
+        if random.random() < 0.5:
+            data["arms"]["arm"]["algorithm"].pop("timeout_s", None)
+    return data
 
 
 VARIED: dict[str, list[Any]] = {

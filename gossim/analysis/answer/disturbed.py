@@ -48,7 +48,7 @@ def first_effects(scores: Scores) -> Effects | None:
     cells = [(arm, [number(value) for value in medians.loc[arm]]) for arm in shown]
 
     further = {each: arms for each, arms in happened.items() if each not in leading}
-    notes = [*_about_dashes(rows), *_about_further(scores, further)]
+    notes = [*_about_dashes(rows), *_about_instant_links(scores, rows), *_about_further(scores, further)]
     return Effects(sentence, ShownTable(" ".join(notes), list(columns.values()), cells))
 
 
@@ -83,6 +83,14 @@ def _about_dashes(rows: pd.DataFrame) -> Iterator[str]:
         yield "The probes are too far apart for some values: lower probe.every_s."
     if has_ended.any():
         yield "Some runs ended too early to show all of it."
+
+
+def _about_instant_links(scores: Scores, rows: pd.DataFrame) -> Iterator[str]:
+    """Warn if the workers can agree again at the very time of the probe that ends a partition."""
+    at_end = rows[(rows["kind"] == "partition") & (rows["end_probe_s"] == rows["end_s"])]
+    networks = [scores.scenario.arms[arm].network for arm in at_end["arm"].unique()]
+    if any(network and network.latency_s == 0 and network.bandwidth_bytes_per_s is None for network in networks):
+        yield "Messages take no time, so the last probe of the partition includes any exchange at its very end."
 
 
 def _about_further(scores: Scores, further: dict[Disturbance, list[str]]) -> Iterator[str]:

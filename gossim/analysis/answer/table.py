@@ -236,7 +236,10 @@ def _about_baselines(scores: Scores, columns: Columns) -> Iterator[str]:
         yield f"No other arm runs on the same cluster and task as {scores.named(others)}."
 
     for baseline in compared:
-        options = scores.scenario.arms[baseline].algorithm.model_dump()
+        settings = scores.scenario.arms[baseline]
+        if settings.network and settings.network.partitions:  # every collective stands still in them
+            continue
+        options = settings.algorithm.model_dump()
         is_plain_ring = get_path(options, "collective.name") == "ring" and not options.get("buckets")
         if not is_plain_ring or baseline in scores.controls or baseline not in scores.synchronous:
             continue

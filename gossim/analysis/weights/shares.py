@@ -22,7 +22,7 @@ from ...sim.inspection.effects import effects_of
 from ...tables.frames import with_types
 from ...tables.manifest import TaskEntry
 from ...tables.run_data import RunData
-from ..slow_workers import STANDARD_ERRORS, slow_workers
+from ..slow_workers import SLOW_FACTOR, STANDARD_ERRORS, slow_workers
 from .gradient_weights import Unrolled, replayed, unroll
 from .tape import NoWeights
 
@@ -103,8 +103,9 @@ def shares_entry(arm: Arm, seed: int, tables: Callable[[str], Iterable[pd.DataFr
         return {}
     workers = _last_rows(tables("workers"), arm.workers)
     steps = workers["steps"].tolist()
-    slow = slow_workers(arm, seed, steps, workers["busy_s"].tolist(), workers["time_s"].max())
-    behind = {*slow, *_with_few_steps(arm, steps, probe["messages_sent"].item())}
+    busy_s = workers["busy_s"].tolist()
+    slow = slow_workers(arm, seed, steps, busy_s, workers["time_s"].max())
+    behind = {*slow, *_with_few_steps(arm, steps, busy_s, probe["messages_sent"].item())}
     if not behind:
         return {}
 
@@ -121,14 +122,17 @@ def shares_entry(arm: Arm, seed: int, tables: Callable[[str], Iterable[pd.DataFr
     return {"shares": shares._asdict()} if is_repeated and (slow or shares.neglected) else {}
 
 
-def _with_few_steps(arm: Arm, steps: list[int], messages: int) -> list[int]:
+def _with_few_steps(arm: Arm, steps: list[int], busy_s: list[float], messages: int) -> list[int]:
     """Return the workers that took far fewer steps than the average, for example because their link is slow."""
     part = UNFAIR
     if arm.algorithm.training_at_once(arm.workers) < arm.workers:
         # The number of times that a client is drawn varies like a Poisson variable. Each time takes two messages.
         mean_draws = messages / 2 / arm.workers
         part = min(part, 1 - STANDARD_ERRORS / math.sqrt(mean_draws))
-    few: list[int] = np.flatnonzero(np.asarray(steps) < part * np.mean(steps)).tolist()
+
+    # A worker that computed all the time, and is not slow, has only drawn long steps by chance.
+    has_idled = np.asarray(busy_s) < SLOW_FACTOR * part * np.mean(busy_s)
+    few: list[int] = np.flatnonzero(has_idled & (np.asarray(steps) < part * np.mean(steps))).tolist()
     return few
 
 

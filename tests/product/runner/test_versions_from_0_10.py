@@ -62,12 +62,12 @@ def test_every_stored_row_and_column_is_read(release):
 
 @pytest.mark.sample("0.10-varied", "0.10-controls", "0.10-map", "0.11-sweep", "0.11-controls", "0.11-map")
 @pytest.mark.parametrize(("release", "out"), WORK)
-def test_finished_work_is_shown_without_running(release, out):
+def test_finished_work_is_shown_without_running(out):
     before = computed(out)
     assert before
     printed = repeat(out)
     assert computed(out) == before
-    assert ("its baselines are older" in printed) == (release == "0.10" and out in COMPARISONS)
+    assert ("its baselines are older" in printed) == (out in COMPARISONS)
 
 
 @pytest.mark.sample("0.10-varied", "0.10-tuned", "0.11-stopped", "0.11-controls")

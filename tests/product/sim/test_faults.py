@@ -324,7 +324,9 @@ def test_synchronous_workers_have_the_same_x_however_rounds_end(
 
 
 def test_a_blocked_run_stops_and_names_the_missing_worker() -> None:
-    message = r"at 0.6 s workers 0, 1, 3 wait for worker 2, permanently down: set the algorithm's timeout_s"
+    message = (
+        r"at 0.6 s workers 0, 1, 3 wait for worker 2, permanently down: set heartbeat_timeout_s or the algorithm's"
+    )
     with pytest.raises(RunError, match=message):
         steps_of(world_of(synchronous(faults=[crash(2, 0.55)])))
     # With a backup worker nobody need wait: first for worker 3, which takes 0.101 s, and then for worker 2.

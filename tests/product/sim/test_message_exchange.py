@@ -183,8 +183,8 @@ def test_messages_survive_loss_and_jitter(name: str) -> None:
     arm = only_arm(algorithm={"name": "allreduce", "collective": collective(name, events=True)}, network=network)
     check_executors(arm)
     assert ledger(arm, 0, True, 50) == ledger(arm, 0, False, 50)
-    with pytest.raises(ScenarioError, match="use ring_events, or one with events: true"):
-        only_arm(algorithm={"name": "allreduce", "collective": collective(name)}, network=network)
+    unstated = only_arm(algorithm={"name": "allreduce", "collective": collective(name)}, network=network)
+    assert ledger(unstated, 0, True, 50) == ledger(arm, 0, True, 50)
 
 
 def test_impossible_collectives_are_rejected() -> None:

@@ -10,9 +10,9 @@ import numpy as np
 import pytest
 
 from gossim.analysis.controls.arms import describe_control, with_controls
+from gossim.analysis.controls.timeouts import _slowdown
 from gossim.decide.advice.selection import CandidateSelector
 from gossim.decide.advice.short_runs import is_repeatable, is_steady
-from gossim.decide.map.entrants import _slowdown
 from gossim.estimates.cost import cost
 from gossim.interactive.controls import controls_of
 from gossim.interactive.scene import _slowdowns

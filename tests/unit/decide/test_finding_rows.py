@@ -27,3 +27,14 @@ def test_a_missed_target_leaves_the_throughput_empty(monkeypatch):
     baseline = score([4.0, 4.0, 4.0], [40, 40, 40])
     assert compared(score([2.0, 2.0, 2.0], [60, 60, 60]), baseline)["throughput"] == pytest.approx(3)
     assert isnan(compared(score([2.0, nan, nan], [60, nan, nan]), baseline)["throughput"])
+
+
+@pytest.mark.system
+def test_a_slow_link_keeps_the_rivals_that_drop_its_worker(monkeypatch, tmp_path):
+    monkeypatch.syspath_prepend(ROOT)
+    from tools.finding.study import Cluster
+
+    rates = [1e7] * 7 + [1e3]
+    small = {"problem.data.name": "digits", "problem.evaluate": {}}
+    cluster = Cluster(tmp_path, small | {"network.bandwidth_bytes_per_s": {"up": rates, "down": rates}})
+    assert {"sync_without_slow", "adpsgd_without_slow"} <= set(cluster.entrants)

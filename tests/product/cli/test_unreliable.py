@@ -1,0 +1,66 @@
+"""One edit makes the cluster of `straggler` unreliable. It then runs, at the latest after one line is pasted."""
+
+import json
+import shlex
+
+import pytest
+
+import gossim
+from support.commands import gossim_command
+
+SHORT = ["--set=repeats=1", "--set=until.time_s=10", "--jobs=1", "--out=out"]
+CRASH = "faults=[{name: crash, workers: [3], at_s: 1}]"
+EDITS = {
+    "loss": "network.loss=0.05",
+    "partition": "network.partitions=[{from_s: 1, until_s: 4, groups: [[0, 1, 2, 3], [4, 5, 6, 7]]}]",
+    "crash": CRASH,
+    "crash of the only worker": "faults=[{name: crash, workers: [0], at_s: 1}]",
+    "recovery": "faults=[{name: crash, workers: [3], at_s: 1, back_after_s: 2}]",
+    "churn": "faults=[{name: churn, mean_up_s: 10, mean_down_s: 1}]",
+    "slow link": "network.bandwidth_bytes_per_s=[1e8, 1e8, 1e8, 1e8, 1e8, 1e8, 1e8, 1e6]",
+}
+
+
+def with_pasted_line(folder, *arguments):
+    rejected = gossim_command(*arguments, *SHORT, cwd=folder)
+    assert rejected.returncode == 2
+    done = gossim_command(*arguments, *SHORT, *shlex.split(rejected.stderr.splitlines()[-1]), cwd=folder)
+    assert done.returncode == 0, rejected.stderr + done.stderr
+
+
+def assert_trains_to_the_end(run, arms=4):
+    steps = gossim.Results.open(run).probes.pivot(index="time_s", columns="arm", values="gradient_steps")
+    assert (steps.loc[10] > steps.loc[4]).sum() == arms
+
+
+@pytest.mark.parametrize("edit", EDITS)
+def test_every_arm_runs_with_the_pasted_line(edit, folder):
+    with_pasted_line(folder, "run", "straggler", "--set", EDITS[edit])
+    assert_trains_to_the_end(folder / "out")
+
+
+def test_jitter_needs_no_further_edit_and_names_a_better_collective(folder):
+    jitter = "--set=network.jitter_s={distribution: expon, scale: 0.01}"
+    done = gossim_command("run", "straggler", jitter, *SHORT, cwd=folder)
+    assert "`collective: tree`" in done.stderr
+    assert_trains_to_the_end(folder / "out")
+
+
+def test_the_line_suits_an_edited_file_and_varied_arms(folder):
+    data = gossim.load("straggler").written() | {"faults": [{"name": "crash", "workers": [3], "at_s": 1}]}
+    (folder / "mine.yaml").write_text(json.dumps(data))
+    with_pasted_line(folder, "run", "mine.yaml", "--vary=problem.batch_size=2,4")
+    assert_trains_to_the_end(folder / "out", arms=8)
+
+
+@pytest.mark.parametrize(
+    ("name", "values"), [("run", "--vary=network.loss=0,0.05"), ("sweep", "--set=sweep={network.loss: [0, 0.05]}")]
+)
+def test_the_line_suits_a_varied_loss(name, values, folder):
+    with_pasted_line(folder, name, "straggler", values)
+
+
+def test_no_line_is_offered_that_would_not_be_enough(folder):
+    done = gossim_command("run", "straggler", "--set", CRASH, "--set=optimizer.learning_rate=-1", cwd=folder)
+    assert done.returncode == 2
+    assert "To run every arm" not in done.stderr
