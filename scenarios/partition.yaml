@@ -5,7 +5,8 @@
 #
 # Look also at the total mixing weight Σα. Pull keeps it at 1, because a lost request carries no weight. Push loses
 # nearly all of it, yet trains well, because only the ratios of the weights matter. With a failure detector, push stops
-# sending across the partition after one second, and loses no more.
+# sending across the partition after one second, and loses no more. Of the learning rates 0.5, 1, 2, 4 and 8, each arm
+# has the one with the lowest final test loss on three separate seeds.
 title: In a partition, all-reduce stops; gossip continues, disagrees, and agrees again
 repeats: 5
 until: {time_s: 60}
@@ -14,7 +15,7 @@ problem:
   model: logistic
   data: {name: digits, partition: {name: shards, per_worker: 2}}
   batch_size: 8
-optimizer: {learning_rate: 0.2}
+optimizer: {learning_rate: 2}
 compute:
   time_s: {distribution: lognorm, s: 0.25, scale: 0.1}
 network:
@@ -26,4 +27,4 @@ arms:
   pull: {algorithm: {name: gosgd_pull, pull_probability: 0.5, timeout_s: 0.03}}
   push: {algorithm: {name: gosgd_push, push_probability: 0.5}}
   push_detecting: {algorithm: {name: gosgd_push, push_probability: 0.5}, heartbeat_timeout_s: 1}
-  allreduce: {algorithm: {name: allreduce, collective: {name: direct, events: true}}}
+  allreduce: {algorithm: {name: allreduce, collective: {name: direct, events: true}}, optimizer: {learning_rate: 4}}

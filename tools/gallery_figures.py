@@ -15,6 +15,7 @@ from matplotlib.ticker import LogLocator, NullFormatter, PercentFormatter, StrMe
 import gossim
 from gossim.analysis import per_seed
 from gossim.plots import arm_colours, style
+from gossim.plots.drawing.marks import label_marks, mark_time_axis
 
 WIDTH_INCHES = 9.0
 """On a page of 800 pixels, the text of a figure of this width is as large as the page's text."""
@@ -59,6 +60,7 @@ def curves(
         axes.plot(curve[curve > 0] if is_log else curve, color=colours[arm], linewidth=2, label=arm, zorder=zorder)
     axes.set(title=f"{MEASURES[measure][0]}, median".capitalize(), xlabel="simulated time [s]")
     axes.set_xlim(0, until_s or rows["time_s"].max())
+    mark_time_axis(results, axes, arms)
     if is_log:
         _log_scale(axes)
     if measure == "test_accuracy":
@@ -139,4 +141,5 @@ def panel_row(results: gossim.Results, panels: Sequence[Mapping[str, Any]], arms
             for axes in row[1:]:
                 axes.tick_params(labelleft=False)
         figure.draw_without_rendering()  # creates the ticks while the style is active
+        label_marks(figure)
     return figure

@@ -28,7 +28,7 @@ _MEASURES = {
     "test_loss": ("test\nloss", "{:.3f}", 1),
     "test_accuracy": ("accur.\n[%]", "{:.1f}", 100),
     "consensus_distance": ("consens.\ndistance", "{:.3g}", 1),
-    "mean_error": ("mean\nerror", "{:.3g}", 1),
+    "mean_error": ("mean\nsquared\nerror", "{:.3g}", 1),
 }
 """The heading, format string and scale factor of each column."""
 

@@ -71,6 +71,24 @@ def test_push_sum_under_message_loss(tmp_path: Path) -> None:
     assert f"all seeds reach the target, after a median of {resent.standings()['median'].item():.0f} s" in answers
 
 
+def test_a_partition(tmp_path: Path) -> None:
+    (results,), answers = exercise("A partition", tmp_path)
+    effects = results.disturbances.groupby("arm").median(numeric_only=True)
+    before, during = effects.loc["allreduce", ["steps_per_s_before", "steps_per_s_during"]]
+    assert f"from {before:.0f} steps per second to {during:g}." in answers
+
+    medians = results.probes.groupby(["arm", "time_s"]).median(numeric_only=True)
+    distance = medians.loc["pull", "consensus_distance"]
+    assert f"grows from {distance[20]:.2f} to {distance[40]:.2f}." in answers
+    assert distance[42] < distance[20]
+
+    total = medians["alpha_sum"]
+    assert total["pull", 60] == pytest.approx(1)
+    assert f"Σα falls to {total['push', 60]:.0e}." in answers
+    assert total["push_detecting", 21.5] == pytest.approx(total["push_detecting", 60])
+    assert f"at Σα = {total['push_detecting', 60]:.2f}." in answers
+
+
 def test_a_stuck_worker(tmp_path: Path) -> None:
     (mean, on_ring, complete), answers = exercise("A stuck worker", tmp_path)
     pinned = np.vstack([np.eye(8)[0], ring(8)[1:]])

@@ -48,13 +48,14 @@ latency: {network: {latency_s: 1, bandwidth_bytes_per_s: null}}
 slow links: {network: {latency_s: 0.01, bandwidth_bytes_per_s: 16, sharing: fair}}
 straggler: {compute: {time_s: {distribution: lognorm, s: 0.2, scale: 1}, stragglers: [{workers: [7], factor: 3}]}}
 crash: {topology: ring, faults: [{name: crash, workers: [2], at_s: 6.5}]}
+detected crash: {topology: ring, faults: [{name: crash, workers: [2], at_s: 6.5}], heartbeat_timeout_s: 5}
 crash and return: {faults: [{name: crash, workers: [2], at_s: 6.5, back_after_s: 50, parameters: kept}]}
 lost messages: {network: {latency_s: 0.01, bandwidth_bytes_per_s: null, loss: 0.1}}
 directed graph: {topology: static_exponential}
 changing graph: {topology: {name: base_k, degree: 1}, compute: {time_s: 1}}
 """)
 
-SHOWN = ("straggler", "crash", "lost messages", "directed graph", "changing graph")
+SHOWN = ("straggler", "crash", "detected crash", "lost messages", "directed graph", "changing graph")
 
 
 class Outcome(NamedTuple):
@@ -76,7 +77,7 @@ def example(name):
     return {key: min(value, 4) if "period" in key and type(value) is int else value for key, value in settings.items()}
 
 
-REMEDIES = {"timeout_s": 5, "collective": "ring_events"}
+REMEDIES = {"timeout_s": 5}
 
 
 @cache
@@ -108,7 +109,7 @@ def _run(algorithm, condition):
     is_complete = results.manifest["runs"][0]["status"] == "complete"
     return Outcome(
         trains=is_complete and last["train_loss"] < SOLVED and last["consensus_distance"] < 1,
-        is_warned=any("has no effect" not in warning for warning in scenario.warnings),
+        is_warned=any(not re.search("has no effect|simulated one by one", warning) for warning in scenario.warnings),
         ignores_graph=not scenario.arms["arm"].algorithm.sends_along_topology(),
         time_s=last["time_s"],
         findings=tuple(results.diagnosis()["kind"]),

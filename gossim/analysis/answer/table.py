@@ -29,6 +29,7 @@ DISTANCE = "consensus\ndistance"
 OWN = "own\nmodels"
 IDLE = "idle\n[%]"
 SHARE = "share\nof slow"
+WEIGHT = "Σα"
 LONGEST_REFERENCE = 18
 BASELINE = "baseline"
 OWN_BASELINE = "its baseline"
@@ -45,6 +46,8 @@ LONG_SENDING = 0.25
 def table_of(scores: Scores, width: int, details: bool) -> ShownTable:
     """Return the columns that carry the answer, and as many others as fit into `width` characters."""
     columns = {heading: cells for heading, cells in _main_columns(scores).items() if set(cells) - {BASELINE, "–"}}
+    if WEIGHT in columns and _width({"arm": scores.arms, **columns}) > width:  # rather than split the table
+        columns.pop(OWN, None)
     for heading, cells in _further_columns(scores).items():
         is_informative = len(set(cells)) > 1 or (len(cells) == 1 and cells != ["–"])
         if is_informative and _width({"arm": scores.arms, **columns, heading: cells}) <= width:
@@ -84,7 +87,7 @@ def _main_columns(scores: Scores) -> Columns:
     columns |= _share_columns(scores) if scores.shares else _consensus_columns(scores)
     if (scores.weights["alpha_lost"] > 0).any():
         totals = scores.weights["alpha_sum"].groupby("arm").median()
-        columns["Σα"] = [number(totals.get(arm, math.nan)) for arm in scores.arms]
+        columns[WEIGHT] = [number(totals.get(arm, math.nan)) for arm in scores.arms]
     if scores.scenario.target and not scores.is_timed:
         columns[_heading(scores.scenario.target.measure)] = _medians(scores, scores.scenario.target.measure)
     return columns

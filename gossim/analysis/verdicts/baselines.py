@@ -89,4 +89,9 @@ class Baselines:
         algorithm = self._arms[arm].algorithm
         twins = [other for other in self._baselines if self._arms[other].algorithm == algorithm]
         candidates = twins if twins and arm in self.ablations else self._baselines.values()
-        return min(candidates, key=lambda other: self._conditions.distance(arm, other), default=None)
+
+        def distance(other: str) -> tuple[list[int], bool]:
+            has_other_detector = self._arms[other].heartbeat_timeout_s != self._arms[arm].heartbeat_timeout_s
+            return self._conditions.distance(arm, other), has_other_detector
+
+        return min(candidates, key=distance, default=None)

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
+from ...cluster.faults import outages_of
 from ...errors import InputError, RunError
 from ...optimizers.sgd import LinearStandIn
 from ...scenario.arm import Arm
@@ -104,8 +105,9 @@ def shares_entry(arm: Arm, seed: int, tables: Callable[[str], Iterable[pd.DataFr
     workers = _last_rows(tables("workers"), arm.workers)
     steps = workers["steps"].tolist()
     busy_s = workers["busy_s"].tolist()
-    slow = slow_workers(arm, seed, steps, busy_s, workers["time_s"].max())
-    behind = {*slow, *_with_few_steps(arm, steps, busy_s, probe["messages_sent"].item())}
+    end_s = workers["time_s"].max()
+    slow = slow_workers(arm, seed, steps, busy_s, end_s)
+    behind = {*slow, *_with_few_steps(arm, steps, busy_s, probe["messages_sent"].item(), _uptimes(arm, seed, end_s))}
     if not behind:
         return {}
 
@@ -122,8 +124,17 @@ def shares_entry(arm: Arm, seed: int, tables: Callable[[str], Iterable[pd.DataFr
     return {"shares": shares._asdict()} if is_repeated and (slow or shares.neglected) else {}
 
 
-def _with_few_steps(arm: Arm, steps: list[int], busy_s: list[float], messages: int) -> list[int]:
-    """Return the workers that took far fewer steps than the average, for example because their link is slow."""
+def _uptimes(arm: Arm, seed: int, end_s: float) -> np.ndarray:
+    """Return the fraction of a task for which each worker was up."""
+    uptimes = np.ones(arm.workers)
+    for worker in range(arm.workers if arm.faults and end_s else 0):
+        for outage in outages_of(arm.faults, seed, worker, arm.workers, end_s):
+            uptimes[worker] -= (min(outage.up_s, end_s) - outage.down_s) / end_s
+    return uptimes
+
+
+def _with_few_steps(arm: Arm, steps: list[int], busy_s: list[float], messages: int, uptimes: np.ndarray) -> list[int]:
+    """Return the workers that took far fewer steps than the average while they were up, as with a slow link."""
     part = UNFAIR
     if arm.algorithm.training_at_once(arm.workers) < arm.workers:
         # The number of times that a client is drawn varies like a Poisson variable. Each time takes two messages.
@@ -132,7 +143,7 @@ def _with_few_steps(arm: Arm, steps: list[int], busy_s: list[float], messages: i
 
     # A worker that computed all the time, and is not slow, has only drawn long steps by chance.
     has_idled = np.asarray(busy_s) < SLOW_FACTOR * part * np.mean(busy_s)
-    few: list[int] = np.flatnonzero(has_idled & (np.asarray(steps) < part * np.mean(steps))).tolist()
+    few: list[int] = np.flatnonzero(has_idled & (np.asarray(steps) < part * uptimes * np.mean(steps))).tolist()
     return few
 
 

@@ -77,7 +77,7 @@ def _place(hit: list[str], arms: Collection[str]) -> str | None:
 def mark_time_axis(
     results: RunData, axes: Axes, arms: Collection[str], position: Callable[[float], float] | None = None
 ) -> None:
-    """Shade the disturbances of a panel's arms. `position` converts times, if the axis has another unit."""
+    """Shade the disturbances of a panel's arms. `position` converts times to the cells of a heat map."""
     if results.counts_rounds and position is None:
         axes.xaxis.set_major_locator(MaxNLocator(integer=True, steps=[1, 2, 5, 10]))
 
@@ -86,7 +86,8 @@ def mark_time_axis(
         shade = _Shade((left, -0.1), right - left, 1.2, transform=axes.get_xaxis_transform(), zorder=1.8)
         shade.mark = mark
         shade.set(facecolor=to_rgba(mark.colour, OPACITY), edgecolor=mark.colour, in_layout=False)
-        shade.set_linewidth(points(2 if left == right else 0.7))
+        shade.set_fill(position is None)  # a shade would falsify the colours of a heat map
+        shade.set_linewidth(points(2 if left == right or position else 0.7))
         axes.add_artist(shade)  # unlike `axvspan`, this leaves the limits as they are
 
 
