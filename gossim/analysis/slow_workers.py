@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from contextlib import suppress
+from itertools import product
 
 import numpy as np
 import pandas as pd
@@ -69,11 +70,12 @@ def slow_workers(arm: Arm, seed: int, steps: Sequence[int], busy_s: Sequence[flo
     if len(set(arm.batch_sizes)) > 1 and arm.work_s(0):
         works.append(np.array([arm.work_s(worker) for worker in range(len(steps))]))
 
-    slow = set()
-    for work in works:
+    # The fastest worker may have failed after too few steps for a test, so the fastest of the busier half is tried too.
+    slow: set[int] = set()
+    for work, least_steps in product(works, (1, np.median(counts))):
         unit_s = np.asarray(busy_s) / counts / work
-        fastest = int(np.argmin(np.where(steps, unit_s, np.inf)))
-        candidates = np.flatnonzero(unit_s > (SLOW_FACTOR - ROUNDING) * unit_s[fastest]).tolist()
+        fastest = int(np.argmin(np.where(np.asarray(steps) >= least_steps, unit_s, np.inf)))
+        candidates = set(np.flatnonzero(unit_s > (SLOW_FACTOR - ROUNDING) * unit_s[fastest]).tolist()) - slow
         if not candidates:
             continue
 

@@ -115,7 +115,7 @@ def _print_remedy(error: InputError) -> None:
         return
     from .unreliable import remedy  # imports the simulator
 
-    if text := remedy(error.data):
+    if text := remedy(error.data, sys.argv[1:]):
         print(printable(text), file=sys.stderr)
 
 

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import math
+import re
 import shlex
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ..algorithms import Algorithm
@@ -18,10 +19,11 @@ from ..scenario.scenario import Scenario
 from ..schema.violations import one_line
 
 
-def remedy(data: Mapping[str, Any]) -> str | None:
-    """Return a sentence and a line to paste, or None unless that line makes the scenario valid."""
+def remedy(data: Mapping[str, Any], arguments: Sequence[str]) -> str | None:
+    """Return a sentence and a line to add to a command's `arguments`, or None unless that makes the scenario valid."""
+    sets_detector = any(re.match(rf"(--\w+=)?{HEARTBEAT}=", argument) for argument in arguments)
     try:
-        changes = _changes(data)
+        changes = _changes(data, may_add_detector=not sets_detector)
         _parsed(data, changes)
     except (InputError, RunError):
         return None
@@ -29,7 +31,7 @@ def remedy(data: Mapping[str, Any]) -> str | None:
     return f"To run every arm on this cluster, add these options to your command:\n  {options}" if changes else None
 
 
-def _changes(data: Mapping[str, Any]) -> Sections:
+def _changes(data: Mapping[str, Any], may_add_detector: bool) -> Sections:
     """Return the values to set, by dotted key. Raises InputError if the scenario has another problem."""
     names = data.get("arms")
     if not isinstance(names, Mapping):
@@ -41,7 +43,7 @@ def _changes(data: Mapping[str, Any]) -> Sections:
     # The clusters and the algorithms are each valid without the other.
     clusters = _parsed(data, changes | {f"arms.{name}.algorithm": {"name": "sgd"} for name in names})
     undetected = [arm for arm in clusters.arms.values() if arm.has_outages and not arm.heartbeat_timeout_s]
-    if undetected and not any(arm.restart for arm in clusters.arms.values()):
+    if undetected and may_add_detector and not any(arm.restart for arm in clusters.arms.values()):
         changes[HEARTBEAT] = max(Timeouts(arm).of_round_s() for arm in undetected)
 
     for name, cluster in clusters.arms.items():

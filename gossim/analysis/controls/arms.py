@@ -182,9 +182,11 @@ class ControlRules:
             except (InputError, RunError) as error:
                 self.notes.append(f"the control {name} is left out: {error_summary(error)}")
 
-        if timeout_s := get_path(self.arms, f"{SYNC_BEST}.algorithm.timeout_s"):
+        timeouts_s = {name: get_path(sections, "algorithm.timeout_s") for name, sections in self.arms.items()}
+        if timeouts_s.get(SYNC_BEST):
+            delays = ", ".join(f"{delay_s:g} s ({name})" for name, delay_s in timeouts_s.items() if delay_s)
             self.notes.append(
-                f"{SYNC_BEST} detects a failure after only {timeout_s:g} s, which is a best case; to give all arms a "
+                f"the controls detect a failure after only {delays}, which is a best case; to give all arms one "
                 f"realistic delay, set {HEARTBEAT}"
             )
         if not self.cluster.is_iid:
@@ -209,7 +211,7 @@ class ControlRules:
         )
         count = self.backups_for_failures()
         if self.cluster.compute.stragglers or backup.gain >= WORTH_AN_ARM:
-            count = min(count + backup.workers, self.cluster.workers - 1)
+            count = max(count, backup.workers)  # a slow worker stands in for one that has failed
         if not (count or self.is_searched):
             return None
         return {"algorithm": self.allreduce(self.cluster, backup=max(1, count))}

@@ -91,13 +91,13 @@ def with_detector_of_arms(cluster: Scenario, scenario: Scenario) -> tuple[Scenar
     Returns:
         The cluster, and a note if it has changed.
     """
-    if not cluster.faults or cluster.restart or cluster.heartbeat_timeout_s:
+    if not cluster.has_outages or cluster.restart or cluster.heartbeat_timeout_s:
         return cluster, []
     delays = []
     for name, arm in scenario.arms.items():
-        if arm.heartbeat_timeout_s:
+        if arm.has_outages and arm.heartbeat_timeout_s:
             delays.append((arm.heartbeat_timeout_s, name))
-        elif isinstance(arm.algorithm, AllReduce) and arm.algorithm.timeout_s:
+        elif arm.faults and isinstance(arm.algorithm, AllReduce) and arm.algorithm.timeout_s:
             delays.append((arm.algorithm.timeout_s, name))
     if not delays:
         return cluster, []
@@ -118,7 +118,10 @@ def undetected_failures(cluster: Arm) -> int:
     for fault in cluster.faults:
         count = fault.count(cluster.workers)
         if isinstance(fault, Crash):
-            crashed = max(crashed, count)
+            # Backups drop gradients throughout the run, which may cost more than one wait.
+            wait_s = 0.0 if fault.outage.is_absence else min(delay_s, fault.back_after_s or math.inf)
+            if wait_s / (cluster.until.time_s or math.inf) > count / max(1, cluster.workers - count):
+                crashed = max(crashed, count)
         elif isinstance(fault, Churn):
             recurring += count * min(delay_s, fault.mean_down_s) / (fault.mean_up_s + fault.mean_down_s)
         elif isinstance(fault, Failures):

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple, Self
 from ..._version import __version__
 from ...algorithms import ALGORITHMS
 from ...algorithms._base import groups_of
+from ...algorithms._preview import preview
 from ...analysis.controls.arms import (
     BASELINES,
     LOCAL_DELAYED,
@@ -263,8 +264,8 @@ class Rules:
         if timeout_s is None and cluster.faults and not cluster.heartbeat_timeout_s:
             timeout_s = self._timeout_s(benchmark)
         elif timeout_s is None and rejection(data | {"arms": {"entrant": arm}}, {}):
-            is_collective = cluster.faults and groups_of(algorithm, cluster)
-            timeout_s = cluster.heartbeat_timeout_s if is_collective else timeouts.of_round_s()
+            has_barrier = groups_of(algorithm, cluster) or "invite" in preview(algorithm, cluster).methods
+            timeout_s = cluster.heartbeat_timeout_s if cluster.faults and has_barrier else timeouts.of_round_s()
         return arm | {"algorithm": with_timeout(arm["algorithm"], timeout_s)} if timeout_s else arm
 
     def _is_for_sgd(self, benchmark: str, arm: Sections) -> bool:

@@ -60,6 +60,11 @@ def test_the_line_suits_a_varied_loss(name, values, folder):
     with_pasted_line(folder, name, "straggler", values)
 
 
+def test_the_line_leaves_a_varied_detector_alone(folder):
+    with_pasted_line(folder, "run", "straggler", "--set", CRASH, "--vary", "heartbeat_timeout_s=1,2")
+    assert_trains_to_the_end(folder / "out", arms=8)
+
+
 def test_no_line_is_offered_that_would_not_be_enough(folder):
     done = gossim_command("run", "straggler", "--set", CRASH, "--set=optimizer.learning_rate=-1", cwd=folder)
     assert done.returncode == 2

@@ -56,6 +56,19 @@ def test_without_a_stated_delay_the_controls_give_theirs_and_gossip_entrants_sha
     assert {entrant.arm[HEARTBEAT] for entrant in entrants.values() if entrant.family == GOSSIP} == {delay_s}
 
 
+def test_an_arm_without_failures_does_not_set_the_detector():
+    healthy = {"algorithm": {"name": "allreduce", "timeout_s": 0.05}, "faults": []}
+    scenario, _ = controlled(faults=CRASH, arms={"mine": {"algorithm": "allreduce", HEARTBEAT: 5}, "healthy": healthy})
+    assert scenario.arms["sync_best"].heartbeat_timeout_s == 5
+
+
+@pytest.mark.parametrize(("delay_s", "backup"), [(1, 1), (15, 2)])
+def test_backups_hide_a_crash_only_if_the_wait_would_cost_more(delay_s, backup):
+    faults = [CRASH[0] | {"workers": [0, 1]}]
+    scenario, _ = controlled(faults=faults, compute={"time_s": 0.1, "stragglers": SLOW}, heartbeat_timeout_s=delay_s)
+    assert scenario.arms["sync_backup"].algorithm.backup == backup
+
+
 def test_a_control_does_not_wait_for_the_workers_that_it_leaves_out():
     problem = CLUSTER["problem"] | {"data": {"name": "digits", "partition": {"name": "shards", "per_worker": 2}}}
     compute = {"time_s": 0.1, "stragglers": SLOW}
@@ -102,3 +115,6 @@ def test_the_entrants_of_a_ranking_share_the_detector_of_its_controls(delay_s, m
     )
     assert push.heartbeat_timeout_s == pairwise.heartbeat_timeout_s == (delay_s or best.algorithm.timeout_s)
     assert (best.algorithm.timeout_s is None) == bool(delay_s)
+    if delay_s:  # the server's rounds have a barrier too
+        scaffold = rules.scenario("failures", "scaffold", entries["scaffold"])["arms"]["scaffold"]
+        assert scaffold["algorithm"]["timeout_s"] == delay_s
