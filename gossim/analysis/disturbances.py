@@ -6,6 +6,7 @@ The screen, the figures and the report all use this list. Random events, such as
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal, NamedTuple
 
@@ -26,6 +27,8 @@ NEARBY_SHARE = 0.1
 
 COVERED_SHARE = 0.5
 """The probes give the throughput during a disturbance if they span at least this share of it."""
+
+FACTOR = re.compile(r"\S+× ")
 
 DIGITS = 9
 """Times are compared in whole nanoseconds, because multiples of a probe interval have rounding errors."""
@@ -64,12 +67,19 @@ def disturbances_of(arm: Arm) -> list[Disturbance]:
 
 
 def arms_by_disturbance(scenario: Scenario, names: Iterable[str]) -> dict[Disturbance, list[str]]:
-    """Return the disturbances of some arms in order, each with the arms that have it."""
-    arms: dict[Disturbance, list[str]] = {}
+    """Return the disturbances of some arms in order, each with the arms that have it.
+
+    Slowdowns that differ only in their factor count as one, whose description has no factor.
+    """
+    variants: dict[Disturbance, set[Disturbance]] = {}
+    arms: dict[Disturbance, dict[str, None]] = {}
     for name in names:
-        for disturbance in disturbances_of(scenario.arms[name]):
-            arms.setdefault(disturbance, []).append(name)
-    return dict(sorted(arms.items()))
+        for each in disturbances_of(scenario.arms[name]):
+            general = each._replace(label=FACTOR.sub("", each.label), clause=FACTOR.sub("", each.clause))
+            variants.setdefault(general, set()).add(each)
+            arms.setdefault(general, {})[name] = None
+    described = {general if len(found) > 1 else min(found): list(arms[general]) for general, found in variants.items()}
+    return dict(sorted(described.items()))
 
 
 def _slowdowns(arm: Arm) -> Iterator[Disturbance]:
@@ -122,17 +132,18 @@ def _effects(probes: pd.DataFrame, disturbance: Disturbance, others: Sequence[Di
     start_s = round(disturbance.start_s, DIGITS)
     end_s = min(round(disturbance.end_s, DIGITS), task_end_s)
     effects = {"task_end_s": task_end_s}
-    if end_s <= start_s:
-        return effects
 
     # The time before it begins at the last change, so that an earlier disturbance does not blur the comparison.
     changes_s = [round(time_s, DIGITS) for other in others for time_s in other.times_s]
     steady_s = max((time_s for time_s in changes_s if time_s < start_s), default=0.0)
     effects["steps_per_s_before"] = _steps_per_s(probes, steady_s, start_s)
+    if end_s < start_s:
+        return effects
     effects["steps_per_s_during"] = _steps_per_s(probes, start_s, end_s)
 
     edges = {"start": start_s}
-    if disturbance.end_s == math.inf or round(disturbance.end_s, DIGITS) <= task_end_s:
+    is_whole = disturbance.end_s == math.inf or round(disturbance.end_s, DIGITS) <= task_end_s
+    if is_whole and end_s > start_s:
         edges["end"] = end_s
     for edge, time_s in edges.items():
         nearby = probes.loc[time_s - NEARBY_SHARE * (end_s - start_s) : time_s]

@@ -174,7 +174,7 @@ def run_command(
         results, failure = _run_with_bars(plan, store, sources, notes)
 
     console = new_console(quiet=quiet)
-    show_answer(console, results, details)
+    show_answer(console, results, details, errors_follow=isinstance(failure, RunError))
     if controls and plan.identity.with_gradients:
         console.print(ONLY_CONTROLS_TUNED)
     if isinstance(failure, Terminated):  # exit promptly; `gossim plot` can draw the figures later
@@ -216,7 +216,7 @@ def _run_with_bars(
     """Run with progress bars. Returns what was recorded, and the exception that stopped the run, if any."""
     from ..runner.progress_bars import LiveProgress
 
-    bars = LiveProgress(plan.scenario, notes, plan.identity.real)
+    bars = LiveProgress(plan.scenario, notes, plan.identity.real, errors_follow=True)
     failure = None
     try:
         with bars:

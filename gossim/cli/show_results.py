@@ -21,7 +21,7 @@ FURTHER_FIGURES = {"sweep.png": "The result against the varied values", "shares.
 """The figures that only some runs have, and that answer the question of such a run."""
 
 
-def show_answer(console: Console, results: Results, details: bool) -> None:
+def show_answer(console: Console, results: Results, details: bool, errors_follow: bool = False) -> None:
     """Print the answer of a run and, with `details`, all that it leaves out."""
     from ..analysis.answer.screen import answer_text
     from ..analysis.diagnosis import late_warnings
@@ -29,7 +29,8 @@ def show_answer(console: Console, results: Results, details: bool) -> None:
     if results.is_empty or console.quiet:
         return
     show_warnings(late_warnings(results))
-    console.print(answer_text(results, console.width, details), highlight=False, markup=False, soft_wrap=True)
+    text = answer_text(results, console.width, details, errors_follow)
+    console.print(text, highlight=False, markup=False, soft_wrap=True)
     if details:
         _show_details(console, results)
     if checks := [entry["verified"] for entry in results.manifest["runs"] if "verified" in entry]:

@@ -85,7 +85,9 @@ def draw_timeline_of_arm(results: RunData, arm: str, window: Window, axes: Axes)
         return
 
     _draw_intervals(axes, window.of(intervals), shown)
-    axes.set(title=as_text(arm), ylabel="worker", yticks=range(len(shown)), yticklabels=shown)
+    status = next((entry["status"] for entry in results.manifest["runs"] if entry["arm"] == arm), None)
+    name = f"{arm} ({status})" if status in ("failed", "diverged") else arm
+    axes.set(title=as_text(name), ylabel="worker", yticks=range(len(shown)), yticklabels=shown)
     axes.set_ylim(len(shown) - 0.4, -0.6)
     axes.grid(axis="y", visible=False)
 
@@ -99,7 +101,8 @@ def _draw_speeds(results: RunData, arm: str, shown: list[int], disturbed: list[i
     for worker in sorted(shown, key=disturbed.__contains__):
         colour = RATE_COLOURS["a disturbed worker" if worker in disturbed else "a worker"]
         speeds = np.diff(steps[worker]) / np.diff(steps.index)
-        axes.stairs(speeds, steps.index, baseline=None, color=colour, linewidth=points(1.5), zorder=2)
+        width = points(1.5 if worker in disturbed else 4)  # the others remain visible if all are equally slow
+        axes.stairs(speeds, steps.index, baseline=None, color=colour, linewidth=width, zorder=2)
     axes.set_ylim(bottom=0)
 
 

@@ -25,6 +25,7 @@ MANY_TASKS = 10_000
 SHOWN_EVERY_S = 0.1
 """Seconds of wall time between updates of the bars."""
 
+ERROR_DELAY_S = 30.0
 
 MEASURED_SHARE = 0.1
 MEASURED_S = 300.0
@@ -59,6 +60,8 @@ class LiveProgress(_Bars):
             position, counts as False.
         jobs: Ignored; accepted for scripts written for gossim 0.1.0.
         estimated_s: Ignored, like `jobs`.
+        errors_follow: Whether the caller prints the errors at the end. They are then printed here only if the run
+            continues for long.
     """
 
     def __init__(
@@ -68,6 +71,7 @@ class LiveProgress(_Bars):
         real: bool | Mapping[str, float] = False,
         jobs: int | None = None,
         estimated_s: Mapping[str, float] | None = None,
+        errors_follow: bool = False,
     ):
         self.unit = "s" if real is True else "s simulated"
         self.console = console
@@ -87,6 +91,8 @@ class LiveProgress(_Bars):
         self.total_steps = 0
         self.shown = 0.0  # the position of the overall bar
         self.said: set[str] = set()
+        self.error_delay_s = ERROR_DELAY_S if errors_follow else 0.0
+        self.errors: list[tuple[float, str]] = []  # each with the wall time at which it is due
         self.first_report: tuple[float, float] | None = None  # its wall time, and the tasks that had run by then
         if runs >= MANY_TASKS:
             console.print(f"preparing {runs:,} runs: every arm with every seed", highlight=False)
@@ -118,6 +124,7 @@ class LiveProgress(_Bars):
         self.now.time_s = max(self.now.time_s, time_s)  # a task may have restarted
         self.now.steps = max(self.now.steps, gradient_steps)
         if time.perf_counter() >= self.due_s:
+            self._print_errors()
             self._print_line(self._show())
 
     def done(self, message: str | None) -> None:
@@ -125,8 +132,14 @@ class LiveProgress(_Bars):
         self.finished[now.name] += 1
         left = self._show()
         if message and self._is_new(message):
-            self.console.print(message, style="bold red", highlight=False, markup=False)
+            self.errors.append((time.perf_counter() + self.error_delay_s, message))
+        self._print_errors()
         self._print_line(left)
+
+    def _print_errors(self) -> None:
+        while self.errors and self.errors[0][0] <= time.perf_counter():
+            _, message = self.errors.pop(0)
+            self.console.print(message, style="bold red", highlight=False, markup=False)
 
     def _print_line(self, left: str) -> None:
         """Print how many tasks have finished, if all have or a line is due. A terminal gets it only after reuse."""

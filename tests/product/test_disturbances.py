@@ -1,5 +1,6 @@
 """The table, the screen and the figures show what a scheduled disturbance did."""
 
+import json
 import math
 import re
 
@@ -112,6 +113,33 @@ def test_a_permanent_crash_is_a_line_and_its_label_names_the_arm():
     figure = results.plot("consensus_distance")
     assert shades_in(figure.axes[0]) == [(8, 8)]
     assert "worker 1 is down (in hit)" in labels_in(figure)
+
+
+def test_a_slowdown_with_a_varied_factor_is_named_once():
+    data = BASE | {"compute": {"time_s": 0.25, "stragglers": [SLOWDOWN]}}
+    results = gossim.run(data, vary={"compute.stragglers.0.factor": [2, 4]}, quiet=True, jobs=1)
+    assert re.findall(r"From 8 s.*?\.", screen(results)) == ["From 8 s to 16 s, worker 3 was slower."]
+    assert results.disturbances["steps_per_s_during"].tolist() == [14, 13, 8, 4]
+    assert shades_in(results.plot("loss").axes[0]) == [(8, 16)]
+
+
+@pytest.mark.parametrize(("at_s", "side"), [(8, "has just returned"), (8.01, "just before the return")])
+def test_the_screen_says_whether_the_distance_includes_a_returning_worker(at_s, side):
+    crash = {"name": "crash", "workers": [1], "at_s": at_s, "back_after_s": 8, "parameters": "reset"}
+    assert side in screen(run(faults=[crash], arms={"push": PUSH}))
+
+
+def test_a_crash_that_ends_an_arm_is_said_once_and_shown(folder):
+    data = BASE | {"repeats": 2, "faults": [{"name": "crash", "workers": [1], "at_s": 8}]}
+    (folder / "crash.yaml").write_text(json.dumps(data))
+    done = gossim_command("run", "crash.yaml", "--out=out", "--jobs=1", cwd=folder)
+    assert (done.returncode, (done.stdout + done.stderr).count("permanently")) == (1, 1)
+
+    results = gossim.Results.open(folder / "out")
+    assert results.disturbances["steps_per_s_before"].notna().all()
+    failed = results.plot("timeline").axes[1]
+    assert (failed.get_title(), shades_in(failed)) == ("allreduce (failed)", [(8, 8)])
+    assert failed.get_xlim()[1] > 8.5
 
 
 def test_the_timeline_and_the_pairwise_maps_show_the_disturbance(split):

@@ -10,12 +10,15 @@ from typing import NamedTuple
 import pandas as pd
 
 from ...formatting import joined
-from ..disturbances import Disturbance, arms_by_disturbance, disturbance_table, disturbances_of
+from ..disturbances import DIGITS, Disturbance, arms_by_disturbance, disturbance_table
 from ..shown_table import ShownTable
 from .scores import Scores, number
 
 MAX_NAMED = 3
 """The number of further disturbances that each get a sentence. More are counted."""
+
+LONG_NAME = 28
+"""Beside a longer name of an arm, the full headings do not fit into a terminal."""
 
 
 class Effects(NamedTuple):
@@ -34,12 +37,12 @@ def first_effects(scores: Scores) -> Effects | None:
     table = disturbance_table(scores.results)
     last_s = table.groupby("arm")["task_end_s"].max()
     happened = {each: arms for each, arms in scheduled.items() if each.start_s < last_s.reindex(arms).max()}
-    firsts = {arm: found[0] for arm in last_s.index if (found := disturbances_of(scenario.arms[arm]))}
+    firsts = {arm: each for each, arms in reversed(scheduled.items()) for arm in arms if arm in last_s.index}
     shown = [arm for arm in scores.arms if firsts.get(arm) in happened]
     if not shown:
         return None
 
-    # The arms have different first disturbances if, for example, its strength or its time is varied.
+    # The arms have different first disturbances if, for example, its time is varied.
     leading = sorted({firsts[arm] for arm in shown})
     sentence = " ".join(_sentence(scores, each, happened[each]) for each in leading)
     rows = table[table["arm"].isin(shown)].drop_duplicates(["arm", "seed"])
@@ -48,7 +51,12 @@ def first_effects(scores: Scores) -> Effects | None:
     cells = [(arm, [number(value) for value in medians.loc[arm]]) for arm in shown]
 
     further = {each: arms for each, arms in happened.items() if each not in leading}
-    notes = [*_about_dashes(rows), *_about_instant_links(scores, rows), *_about_further(scores, further)]
+    notes = [
+        *_about_dashes(rows),
+        *_about_instant_links(scores, rows),
+        *_about_returns(rows),
+        *_about_further(scores, further),
+    ]
     return Effects(sentence, ShownTable(" ".join(notes), list(columns.values()), cells))
 
 
@@ -67,7 +75,8 @@ def _columns(scores: Scores, rows: pd.DataFrame) -> dict[str, str]:
     rate = "steps per s" if scores.scenario.time_unit == "s" else "throughput"
     columns = {"steps_per_s_before": f"{rate}\nbefore", "steps_per_s_during": "\nduring"}
     if scores.comparison.has_gradients:
-        for edge, subject in (("start", "consensus distance"), ("end", "")):
+        name = "consensus distance" if rows["arm"].str.len().max() <= LONG_NAME else "distance"
+        for edge, subject in (("start", name), ("end", "")):
             times_s = rows[f"{edge}_probe_s"].dropna().unique()
             time = f"{times_s[0]:g} {scores.scenario.time_unit}" if len(times_s) == 1 else f"the {edge}"
             columns[f"consensus_distance_at_{edge}"] = f"{subject}\nat {time}"
@@ -91,6 +100,15 @@ def _about_instant_links(scores: Scores, rows: pd.DataFrame) -> Iterator[str]:
     networks = [scores.scenario.arms[arm].network for arm in at_end["arm"].unique()]
     if any(network and network.latency_s == 0 and network.bandwidth_bytes_per_s is None for network in networks):
         yield "Messages take no time, so the last probe of the partition includes any exchange at its very end."
+
+
+def _about_returns(rows: pd.DataFrame) -> Iterator[str]:
+    """Say on which side of a worker's return the last distance lies, because the distance may jump there."""
+    ended = rows[(rows["kind"] == "crash") & (rows["end_s"] < math.inf) & (rows["consensus_distance_at_end"] > 0)]
+    if (ended["end_probe_s"] == ended["end_s"].round(DIGITS)).any():
+        yield "The last distance includes any worker that has just returned with old or reset parameters."
+    elif len(ended):
+        yield "The last distance is that of the other workers, just before the return."
 
 
 def _about_further(scores: Scores, further: dict[Disturbance, list[str]]) -> Iterator[str]:

@@ -25,9 +25,11 @@ UNEQUAL_SAMPLES = 1.3
 """Final scores get a note if one arm has trained on more than this many times the samples of the other."""
 
 
-def lead(scores: Scores) -> list[str]:
-    """Return the paragraphs above the table."""
+def lead(scores: Scores, errors_follow: bool = False) -> list[str]:
+    """Return the paragraphs above the table. With `errors_follow`, they do not quote the errors of failed tasks."""
     findings = diagnose(scores.results)
+    if errors_follow:
+        findings = [each._replace(text="see the error below") if each.kind == "failed" else each for each in findings]
     lines = list(_premises(scores))
     if not scores.order or not math.isfinite(scores.median(scores.order[0], scores.measure)):
         return [*lines, "No arm has a usable result.", *_diagnosis(scores, findings)]

@@ -22,15 +22,16 @@ UNBREAKABLE = re.compile(r"\d s\b|\b(?:[Ww]orker|seed) \d|‖x_m − x̄‖")
 """The phrases in which a line must not break: a time such as `4 s`, a name such as `worker 7`, and a formula."""
 
 
-def answer_text(results: RunData, width: int = WIDTH, details: bool = False) -> str:
+def answer_text(results: RunData, width: int = WIDTH, details: bool = False, errors_follow: bool = False) -> str:
     """Return who wins and why, the table of the arms, and its notes, in lines of at most `width` characters.
 
-    With `details`, the notes also have the further definitions, and repeat settings of the scenario.
+    With `details`, the notes also have the further definitions, and repeat settings of the scenario. With
+    `errors_follow`, the caller prints the errors of failed tasks.
     """
     if results.is_empty:
         return results.scenario.shown_title
     scores = Scores(results)
-    blocks = ["\n".join(wrapped(paragraph, width) for paragraph in lead(scores))]
+    blocks = ["\n".join(wrapped(paragraph, width) for paragraph in lead(scores, errors_follow))]
     if scores.arms and (table := table_of(scores, width, details)).headings:
         heading = [wrapped(results.scenario.shown_title, width)] if results.scenario.shown_title else []
         blocks += ["\n".join([*heading, table_text(table, width)]), wrapped(table.caption, width)]

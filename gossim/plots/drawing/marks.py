@@ -12,6 +12,7 @@ from matplotlib.patches import Rectangle
 from matplotlib.ticker import MaxNLocator
 
 from ...analysis.disturbances import Disturbance, arms_by_disturbance
+from ...analysis.verdicts.conditions import base_name
 from ...tables.run_data import RunData
 from ..names import as_text, drawable, shorten_text, text_width, wrap_text
 from ..style import points
@@ -23,7 +24,7 @@ OPACITY = 0.12
 MAX_LABELLED = 4
 """With more disturbances in a panel, only their kinds are labelled."""
 
-MAX_NAMED_ARMS = 3
+MAX_NAMES_LENGTH = 36
 
 FONT_SIZE = 14
 LINE_HEIGHT = 1.3
@@ -52,7 +53,7 @@ def marks_of(results: RunData, arms: Collection[str]) -> list[Mark]:
     scheduled = arms_by_disturbance(results.scenario, arms)
     if not scheduled:
         return []
-    last_s = results.probes.loc[results.probes["arm"].isin(list(arms)), "time_s"].max()
+    last_s = results.probes["time_s"].max()  # of all arms, because the disturbance may have ended these
     places = {each: _place(hit, arms) for each, hit in scheduled.items() if each.start_s < last_s}
     is_crowded = len(places) > MAX_LABELLED
     if None in places.values() or (is_crowded and len(set(places.values())) > 1):
@@ -71,7 +72,10 @@ def _place(hit: list[str], arms: Collection[str]) -> str | None:
     if not spared:
         return ""
     word, named = ("in", hit) if len(hit) <= len(spared) else ("not in", spared)
-    return f" ({word} {', '.join(named)})" if len(named) <= MAX_NAMED_ARMS else None
+    if set(map(base_name, hit)).isdisjoint(map(base_name, spared)):  # a varied value makes no difference
+        named = list(dict.fromkeys(map(base_name, named)))
+    names = ", ".join(named)
+    return f" ({word} {names})" if len(names) <= MAX_NAMES_LENGTH else None
 
 
 def mark_time_axis(
