@@ -12,7 +12,6 @@ from typing import Literal, NamedTuple
 
 import pandas as pd
 
-from ..cluster.compute.stragglers import Temporary
 from ..cluster.faults import Crash
 from ..cluster.selection import Chosen
 from ..columns import DISTURBANCES
@@ -84,10 +83,12 @@ def arms_by_disturbance(scenario: Scenario, names: Iterable[str]) -> dict[Distur
 
 def _slowdowns(arm: Arm) -> Iterator[Disturbance]:
     for rule in arm.compute.stragglers:
-        if not isinstance(rule, Temporary) or rule.time_independent or rule.factor == 1 or not rule.count(arm.workers):
+        profile = rule.profile(0)
+        is_scheduled = profile.from_s > 0 or profile.until_s < math.inf
+        if not is_scheduled or profile.factor == 1 or not rule.count(arm.workers):
             continue
-        state = f"{rule.factor:g}× slower" if rule.factor > 1 else f"{1 / rule.factor:.3g}× faster"
-        yield Disturbance(rule.from_s, rule.until_s or math.inf, "slowdown", *_described(rule, arm, state))
+        state = f"{profile.factor:g}× slower" if profile.factor > 1 else f"{1 / profile.factor:.3g}× faster"
+        yield Disturbance(profile.from_s, profile.until_s, "slowdown", *_described(rule, arm, state))
 
 
 def _crashes(arm: Arm) -> Iterator[Disturbance]:

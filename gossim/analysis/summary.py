@@ -187,7 +187,7 @@ def per_seed_with_notes(results: RunData) -> tuple[pd.DataFrame, dict[str, str]]
     for (arm, seed), last in last_probes.items():
         row = {"arm": arm, "seed": seed, **{name: last[name] for name in final}}
         row["steps_per_s"] = last["gradient_steps"] / last["time_s"] if last["time_s"] else math.nan
-        row["idle_share"] = idle[arm, seed]
+        row["idle_share"] = idle.get((arm, seed), math.nan)
 
         charge = Charge(math.nan, math.nan, math.nan, math.nan)
         if target and (probe := arrivals[arm, seed].probe):

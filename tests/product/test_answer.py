@@ -51,7 +51,7 @@ def test_the_first_sentence_has_the_ratio_of_the_medians_and_controls_keep_it():
     medians_s = plain.standings()["median"]
     factor = re.match(r'The arm "pull" reaches test loss 1.7 in .*, (.*)× faster than allreduce\.', lead(plain))[1]
     assert float(factor) == pytest.approx(medians_s["allreduce"] / medians_s["pull"], abs=0.05)
-    assert "final values for the mean x̄ of the workers' models" in str(plain)
+    assert "apply to the mean x̄ of the workers' models" in str(plain)
     assert "Σα stayed 1" in " ".join(str(plain).split())
     assert run(controls=True).standings().loc["allreduce", "outcome"] == "worse"
 
@@ -226,7 +226,7 @@ def test_after_a_crash_the_report_has_the_same_answer_and_no_error_is_repeated_p
     arms = {"push": {"name": "gosgd_push", "push_probability": 0.5}, "allreduce": "allreduce"}
     (tmp_path / "s.yaml").write_text(yaml.safe_dump(SCENARIO | {"faults": faults, "arms": arms}))
     done = gossim_command("run", "s.yaml", "--report", "--jobs", "1", cwd=tmp_path)
-    assert done.stderr.count("timeout_s") == 2
+    assert done.stderr.count("heartbeat_timeout_s") == 1
     assert "likewise in 2 more seeds" in done.stderr
     page = (tmp_path / "runs/s/report.html").read_text(encoding="utf-8")
     assert "allreduce failed in 3 of 3 seeds" in done.stdout.splitlines()[0]

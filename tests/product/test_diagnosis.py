@@ -157,7 +157,7 @@ def test_a_divergence_comes_with_the_lost_weight_that_caused_it():
 )
 def test_lost_weight_is_not_blamed_on_what_did_not_happen(probability, sections, cause):
     found = findings({"name": "gosgd_push", "push_probability": probability}, **sections)
-    assert found["lost_weight"].endswith(f"because {cause}")
+    assert found["lost_weight"].split(". ")[0].endswith(f"because {cause}")
 
 
 SLOW = {"time_s": 1, "stragglers": [{"workers": [3], "factor": 4}]}

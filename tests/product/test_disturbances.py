@@ -60,6 +60,12 @@ def test_the_throughput_follows_from_the_step_times():
     assert rows.groupby("arm")["steps_per_s_during"].agg(set).to_dict() == {"push": {3 * 4 + 1}, "allreduce": {4}}
 
 
+def test_a_temporary_slowdown_is_not_called_constant():
+    compute = {"time_s": 0.25, "stragglers": [SLOWDOWN | {"from_s": 2, "until_s": 36}]}
+    results = gossim.run(BASE | {"compute": compute}, gradients=False, quiet=True)
+    assert "as long per step as the fast workers, on average." in screen(results)
+
+
 def test_each_half_reaches_its_own_optimum_while_all_reduce_stands_still(split):
     rows = split.disturbances.set_index("arm")
     assert rows["consensus_distance_at_end"].to_dict() == pytest.approx({"push": 1, "allreduce": 0})

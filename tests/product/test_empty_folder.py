@@ -83,7 +83,8 @@ def test_a_run_notes_a_shared_learning_rate(folder):
         done = gossim_command(
             "run", "s.yaml", "--jobs=1", f"--set=arms.ring.optimizer.learning_rate={rate}", cwd=folder
         )
-        assert (done.returncode, "All arms have the learning rate 0.05" in done.stdout) == (0, rate == 0.05)
+        printed = " ".join(done.stdout.split())
+        assert (done.returncode, "All arms have the learning rate 0.05" in printed) == (0, rate == 0.05)
 
 
 def test_tuning_a_dictionary_shows_progress_and_names_the_untuned_arms(capsys):

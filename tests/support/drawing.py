@@ -63,7 +63,7 @@ def layout() -> Iterator[None]:
 def drawn() -> Iterator[None]:
     """Let runs and sweeps draw their figures, in this process."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(figures, "_draw_all", lambda results, directory, jobs: DRAW_RUN(results, directory, 1))
+        patch.setattr(figures, "_draw_all", lambda results, out, jobs, announce: DRAW_RUN(results, out, 1, announce))
         patch.setattr(SweepDirectory, "draw", DRAW_SWEEP)
         yield
 

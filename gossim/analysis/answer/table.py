@@ -297,12 +297,19 @@ def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
     if len(scores.runs) < len(scenario.arms) * scenario.repeats:
         seeds = "medians of the finished seeds"
     time = scores.results.time_words
-    has_ties = any(cell.startswith("n.s.") for column in columns.values() for cell in column)
+    cells = [cell for column in columns.values() for cell in column]
+    has_ties = any(cell.startswith("n.s.") for cell in cells)
     legend = ' ("n.s.": not significant)' if has_ties else ""
     if time == "steps":
         yield f"The table shows {seeds}{legend}. {NO_CLUSTER_NOTE}"
     else:
         yield f"The table shows {seeds}, in {time}{legend}."
+
+    if share := next((cell.split()[-1] for cell in cells if "/" in cell and cell[0].isdigit()), None):
+        yield f"A fraction after a time, such as {share}, counts the seeds that reached the target."
+    if missed := next((cell for cell in cells if cell.startswith("missed ")), None):
+        count, total = missed.split()[-1].split("/")
+        yield f'"{missed}" means that {count} of {total} seeds did not reach the target.'
     if scores.is_timed and (scores.runs[scores.measure] > (1 + VISIBLE_CHARGE) * scores.runs[TIME_TO_TARGET]).any():
         yield "In some arms, the workers need a final all-reduce to average their models."
         yield "The time to target includes this all-reduce."
@@ -311,16 +318,10 @@ def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:
 def _definitions(scores: Scores, columns: Columns) -> Iterator[str]:
     """Yield the sentences that are the same in every run, or that repeat what the user has written."""
     scenario = scores.scenario
-    cells = [cell for column in columns.values() for cell in column]
     if OWN in columns:
         yield '"Own models" is the average score of the workers\' individual models x_m.'
     if scores.runs["train_loss"].count() and len(_learning_rates(scores)) > 1:
         yield "The arms have different learning rates."
-    if share := next((cell.split()[-1] for cell in cells if "/" in cell and cell[0].isdigit()), None):
-        yield f"A fraction after a time, such as {share}, counts the seeds that reached the target."
-    if missed := next((cell for cell in cells if cell.startswith("missed ")), None):
-        count, total = missed.split()[-1].split("/")
-        yield f'"{missed}" means that {count} of {total} seeds did not reach the target.'
     if scenario.target and scores.is_timed and scenario.target.hold_probes > 1:
         yield f"The target counts as reached only if {scenario.target.hold_probes} evaluations in a row meet it."
         yield _held_for(scores, scenario.target)

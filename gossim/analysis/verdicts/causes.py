@@ -91,7 +91,10 @@ def where_time_went(comparison: RunComparison, name: str, show: Callable[[str], 
     reference = "the fast worker" if len(slow) == len(slow_s) - 1 else "the fast workers"
     workers_named = format_workers(slow.index, "slowest")
     subject = workers_named[0].upper() + workers_named[1:]
-    return f"{text}. {subject} {verb} {factors}× as long per step as {reference}, on average."
+    rules = results.scenario.arms[name].compute.stragglers
+    is_constant = rules and all(rule.profile(0).is_constant for rule in rules)
+    qualifier = "" if is_constant else ", on average"
+    return f"{text}. {subject} {verb} {factors}× as long per step as {reference}{qualifier}."
 
 
 def slow_single_worker(

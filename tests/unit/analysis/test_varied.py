@@ -121,7 +121,7 @@ def test_a_time_within_few_probes_is_marked_as_a_bound_and_claims_no_final_avera
     results = gossim.sweep(AVERAGING | {"topology": "ring"}, {"probe.every_s": [1, 20]}, quiet=True)
     figure = results.plot()["sweep"]
     assert "upper bound: the probes\nare too coarse" in named_in(figure)[1]
-    assert figure.get_supylabel() == "simulated seconds to mean squared error 0.01"
+    assert " ".join(figure.get_supylabel().split()) == "simulated seconds to mean squared error 0.01"
     assert [line.split()[-1] for line in list(sweep_answer(results, 80))[-1].splitlines()[-2:]] == ["6", "≤20"]
 
 

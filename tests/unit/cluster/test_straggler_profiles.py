@@ -4,19 +4,18 @@ from __future__ import annotations
 
 import math
 import re
-from types import SimpleNamespace
 
 import numpy as np
 import pytest
 
 from gossim.analysis.controls.arms import describe_control, with_controls
 from gossim.analysis.controls.timeouts import _slowdown
+from gossim.analysis.disturbances import disturbances_of
 from gossim.decide.advice.selection import CandidateSelector
 from gossim.decide.advice.short_runs import is_repeatable, is_steady
 from gossim.estimates.cost import cost
 from gossim.interactive.controls import controls_of
 from gossim.interactive.scene import _slowdowns
-from gossim.plots.alpha import _stragglers
 from support.commands import ROOT
 from support.registry import STRAGGLERS
 from support.scenarios import scenario
@@ -81,7 +80,7 @@ def conclusions(rule, folder):
         "short runs": (is_steady(arm), is_repeatable(arm)),
         "map": _slowdown(arm),
         "cost": cost(arm),
-        "figure": _stragglers(SimpleNamespace(scenario=task), "arm"),
+        "disturbances": disturbances_of(arm),
         "playground": (list(_slowdowns(arm, 0)), controls_of(arm)),
     }
 

@@ -99,9 +99,10 @@ def test_a_map_has_the_baselines_of_the_controls_and_survives_a_crash():
     entrants = entrants_of(cluster)
     controls = with_controls(cluster)[0].written()["arms"]
 
-    assert entrants.by_name["sync_best"].arm == controls["sync_best"]
+    detector = {"heartbeat_timeout_s": controls["sync_best"]["algorithm"]["timeout_s"]}
+    assert entrants.by_name["sync_best"].arm == controls["sync_best"] | detector
     assert controls["sync_best"]["algorithm"].items() >= {"collective": "one_hop", "stop": False}.items()
-    assert entrants.by_name["local_delayed"].arm == controls["local_delayed"]
+    assert entrants.by_name["local_delayed"].arm == controls["local_delayed"] | detector
     assert entrants.of(LOCAL) == ["local_sgd", "local_delayed"]
     assert entrants.by_name["gosgd_pull"].arm["algorithm"]["timeout_s"] > 2 * 0.3
 

@@ -44,7 +44,7 @@ def test_a_long_call_reports_reading_running_and_slow_probes(quiet, monkeypatch,
     monkeypatch.setattr(activity, "LONG_RUN_S", 0)
     problem = SMALL["problem"] | {"data": (SlowFiles(), SlowFiles())}
     gossim.run(SMALL | {"problem": problem, "probe": {"measures": [slow_measure]}}, quiet=quiet)
-    expected = {"checking the train set", "0 of 1 tasks finished, 0 steps so far"}
+    expected = {"checking the train set", "0% done, 0 of 1 tasks finished, 0 steps so far"}
     assert not shown if quiet else expected <= shown
     assert caplog.messages.count(activity.SLOW_PROBES) == (0 if quiet else 1)
 
@@ -64,5 +64,8 @@ def test_the_remaining_time_leaves_out_the_start(monkeypatch):
     for steps in (1, 50, 400):
         now_s = 60 + steps
         progress.advance(0, steps)
-    lines = [line.removeprefix("0 of 1 task finished; ") for line in console.export_text().splitlines()]
-    assert lines == ["1 steps so far", "50 steps so far", "400 steps so far, about 0:10:00 left in total"]
+    assert console.export_text().splitlines() == [
+        "0% done, 0 of 1 task finished; 1 steps so far",
+        "5% done, 0 of 1 task finished; 50 steps so far",
+        "40% done, 0 of 1 task finished; 400 steps so far, about 0:10:00 left in total",
+    ]

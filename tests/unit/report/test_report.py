@@ -17,6 +17,7 @@ import yaml
 
 import gossim
 from gossim import InputError, Results
+from gossim.analysis.answer.screen import answer_html
 from gossim.report import animation as animations
 from gossim.report.animation import node_layout
 from gossim.report.curves import tick_marks
@@ -40,7 +41,7 @@ def text(results: Results) -> str:
 
 
 def test_answer_table_and_scenario_are_in_the_page(results: Results, text: str) -> None:
-    assert text.index(results._repr_html_()) < text.index("Final results")
+    assert text.index(answer_html(results, details=True)) < text.index("Final results")
     assert re.search(r"Final results</h2>\s*<details><summary>[^<]*means", text)
     for steps in results.summary()["gradient_steps"]:
         assert f"<td>{steps:,.0f}" in text
