@@ -51,7 +51,7 @@ def speedup_of(comparison: RunComparison, arm: str, other: str) -> Speedup:
 
     speedup, at_least, at_most = time_ratio(comparison, arm, other)
     found = found._replace(speedup=speedup, at_least=at_least, at_most=at_most)
-    if not any(0 < ratio < math.inf for ratio in (speedup, at_least, at_most)):  # there is none, or an arm has diverged
+    if not any(0 < ratio < math.inf for ratio in (speedup, at_least, at_most)):  # no speedup, or an arm has diverged
         return found
 
     needed, per_s = _work(comparison, arm, runs, found.unit)
