@@ -11,7 +11,7 @@ from tempfile import TemporaryDirectory
 
 import numpy as np
 
-TURNS = 5
+TURNS = 3
 
 SCRIPTS = {"straggler": "straggler_script.py", "course.yaml": "course_script.py"}
 """The scenarios of the first run and of the first exercise, each with the script that does the same."""

@@ -5,6 +5,8 @@ import pandas as pd
 from support.commands import ROOT
 
 FINDINGS = ROOT / "docs" / "findings"
+JITTER = "erratic message delays"
+UNRELIABLE = [JITTER, "churn"]
 
 
 def test_the_page_has_the_speedup_of_every_check():
@@ -12,6 +14,7 @@ def test_the_page_has_the_speedup_of_every_check():
     rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines if line.startswith("| ")]
     shown = pd.DataFrame(rows[1:], columns=rows[0]).set_index("cluster")
     checks = pd.read_csv(FINDINGS / "gallery" / "finding_checks.csv").query("baseline == 'synchronous'")
+    checks = checks[~checks["cluster"].isin(UNRELIABLE)]
     assert (shown != "").sum().sum() == len(checks)
     for check in checks.itertuples():
         expected = f"{check.speedup:.2f} ({check.speedup_low:.2f}–{check.speedup_high:.2f})"
@@ -20,11 +23,21 @@ def test_the_page_has_the_speedup_of_every_check():
         assert shown.loc[check.cluster, check.study] == expected
 
 
-def test_no_gossip_method_leads_every_baseline():
+def test_the_page_has_every_check_of_the_unreliable_clusters():
+    page = (FINDINGS / "when_gossip_wins.md").read_text(encoding="utf-8")
+    checks = pd.read_csv(FINDINGS / "gallery" / "finding_checks.csv")
+    checks = checks[checks["cluster"].isin(UNRELIABLE)]
+    for check in checks.itertuples():
+        assert f"{check.speedup:.2f} ({check.speedup_low:.2f}–{check.speedup_high:.2f})" in page
+    assert checks.groupby(["study", "cluster"])["speedup"].min().between(1 / 1.3, 1.3).tolist() == [True] * 4
+
+
+def test_gossip_leads_every_baseline_only_with_erratic_delays():
     published = pd.read_csv(FINDINGS / "gallery" / "finding.csv")
     least = published.groupby(["method", "cluster"])["speedup"].min()
-    assert len(least) == 3 * 7
+    assert len(least) == 3 * 9
     assert len(published) == 3 * len(least)
-    assert least.max() < 1.3
-    gosgd = least.drop("gossip")
+    assert least["gosgd_push", JITTER] > 2
+    assert least.drop(JITTER, level="cluster").max() < 1.3
+    gosgd = least.drop("gossip").drop(UNRELIABLE, level="cluster")
     assert list(gosgd[gosgd > 1 / 1.4].index) == [("gosgd_push", "high latency")]

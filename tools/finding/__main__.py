@@ -17,7 +17,7 @@ from gossim.scenario.key_labels import PARTITION
 from gossim.scenario.overrides import Sections
 
 from .figure import draw_finding
-from .study import ACCUMULATING, EAGER, HUB, PLAIN, RENNALA, Cluster, compared
+from .study import ACCUMULATING, ACCUMULATING_RENNALA, EAGER, HUB, PLAIN, RENNALA, Cluster, compared
 
 ERRATIC = "erratic step times"
 BANDWIDTH = "low bandwidth"
@@ -78,7 +78,7 @@ CHECKS = [
     Study("mnist5k to 90%", OTHER_SEEDS | MNIST, RELIABLE),
     Study("32 workers", OTHER_SEEDS | {"workers": 32}, (ERRATIC,), (SYNC, LOCAL)),
     Study("32 workers to 84%", OTHER_SEEDS | {"workers": 32} | STRICTER, (ERRATIC,), (SYNC, LOCAL)),
-    Study("finding", {"repeats": 12}, UNRELIABLE, (RENNALA, HUB)),
+    Study("finding", {"repeats": 12}, UNRELIABLE, (RENNALA, ACCUMULATING_RENNALA, HUB)),
     Study("milder jitter", OTHER_SEEDS | MILDER_JITTER, (JITTER,), (SYNC, LOCAL)),
     Study("detection in 0.1 s", OTHER_SEEDS | {"heartbeat_timeout_s": 0.1}, (CHURN,), (SYNC, LOCAL)),
 ]

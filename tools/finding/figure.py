@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import textwrap
 from typing import Any
 
 import pandas as pd
@@ -32,12 +33,17 @@ TICKS = (0.25, 1, 4, 16)
 def draw_finding(table: pd.DataFrame) -> Figure:
     clusters = list(dict.fromkeys(table["cluster"]))
     with style():
-        figure = Figure(figsize=(11, 10), layout="constrained")
-        panels = figure.subplots(1, len(PANELS), sharey=True, width_ratios=[1.3, 1.15, 0.95])
+        figure = Figure(figsize=(11, 1.3 + 1.2 * len(clusters)), layout="constrained")
+        panels = figure.subplots(1, len(PANELS), sharey=True, width_ratios=[1.25, 1.15, 1.05])
         for axes, (baseline, heading) in zip(panels, PANELS.items(), strict=True):
             _draw_panel(axes, table[table["baseline"] == baseline], clusters)
-            axes.set_title(heading, fontsize="medium", fontweight="normal" if baseline == PLAIN else "bold")
-        panels[0].set_yticks(range(len(clusters)), [name.replace(", ", ",\n") for name in clusters], fontsize="medium")
+            weight = "normal" if baseline == PLAIN else "bold"
+            axes.set_title(heading, fontsize="medium", fontweight=weight, fontfamily="sans-serif")
+        panels[0].set_yticks(
+            range(len(clusters)),
+            [textwrap.fill(name, 16, break_on_hyphens=False) for name in clusters],
+            fontsize="medium",
+        )
         panels[0].set_ylim(len(clusters) - 0.5, -0.5)
         figure.legend(
             *panels[0].get_legend_handles_labels(),
@@ -78,5 +84,5 @@ def _draw_panel(axes: Axes, table: pd.DataFrame, clusters: list[str]) -> None:
     axes.set_xticks(TICKS, [f"{tick:g}×" for tick in TICKS])
     axes.xaxis.set_minor_locator(NullLocator())
     lowest = round(table["speedup"].min(), 1)
-    axes.set_xlim(lowest / 3.3, 2.9 * table["speedup"].max())
+    axes.set_xlim(lowest / 3.3, 3.3 * table["speedup"].max())
     axes.grid(False)

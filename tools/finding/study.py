@@ -35,8 +35,12 @@ EAGER = {"eager_sgd, solo": "solo", "eager_sgd, majority": "majority"}
 """The triggers need different momenta, so each is searched separately."""
 
 RENNALA = "rennala"
+ACCUMULATING_RENNALA = "accumulating rennala"
 HUB = "server without waiting"
 ACCUMULATING = "accumulating all-reduce"
+
+WAITS: list[Sections] = [{"algorithm.stop": False}, {"algorithm.stop": True, "algorithm.timeout_s": 0.001}]
+"""The workers of `rennala` wait for the server's reply, or compute on until it broadcasts new parameters."""
 
 HALF_LIFE_SAMPLES = 640
 MAX_SAMPLES = 80_000
@@ -106,6 +110,10 @@ def _further_baselines(best: Entrant, cluster: Arm) -> dict[str, Entrant]:
     arms_and_axes: dict[str, tuple[Sections, list[Axis]]] = {
         PLAIN: ({"algorithm": {"name": "allreduce"}}, []),
         RENNALA: ({"algorithm": rennala}, [Axis.extended("algorithm.batch_gradients", [16])]),
+        ACCUMULATING_RENNALA: (
+            with_values({"algorithm": rennala | {"batch_gradients": 4}}, accumulation.points[2]),
+            [Axis.extended("algorithm.batch_gradients", [4]), Axis(accumulation.points[1:], 1), Axis(WAITS, 0)],
+        ),
         HUB: ({"algorithm": {"name": "tools.finding.hub:Hub"}}, [Axis.extended("algorithm.local_steps", [1])]),
         ACCUMULATING: (with_values(best.arm, accumulation.points[2]), [Axis(accumulation.points[1:], 1)]),
     }

@@ -51,13 +51,16 @@ def test_synchronous_sgd_overlaps_with_the_best_collective():
 @pytest.mark.parametrize(
     ("sections", "arms"),
     [
-        ({"faults": [{"name": "crash", "workers": [1], "at_s": 1}]}, ALL),
-        ({"network": BASE["network"] | {"loss": 0.05}}, ALL),
+        ({"faults": [{"name": "crash", "workers": [1], "at_s": 1}]}, [*ALL, "local_timed"]),
+        ({"network": BASE["network"] | {"loss": 0.05}}, [*ALL, "local_delayed", "local_timed"]),
         ({"network": BASE["network"] | {"loss": 1}}, PLAIN[:3]),
-        ({"network": {"places": {"us": 2, "asia": 2}, "message_bytes": 10**6}, "topology": "ring"}, ALL),
+        (
+            {"network": {"places": {"us": 2, "asia": 2}, "message_bytes": 10**6}, "topology": "ring"},
+            [*ALL, "local_timed"],
+        ),
         (
             {"compute": {"time_s": 0.1, "stragglers": [{"name": "random_slowdown", "probability": 0.1, "factor": 9}]}},
-            ALL[:5],
+            [*ALL[:5], "local_timed"],
         ),
         ({"optimizer": {"learning_rate": [0.1, 0.2, 0.1, 0.2]}, "prices": {"worker_per_hour": [1, 2, 3, 4]}}, ALL),
     ],

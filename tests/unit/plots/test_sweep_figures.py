@@ -280,8 +280,9 @@ def test_the_figures_have_median_times_and_say_whether_the_final_average_is_know
 def test_a_point_of_a_sweep_has_the_verdict_of_its_run() -> None:
     data = {key: value for key, value in SWEPT.items() if key != "sweep"} | {"repeats": 4, "target": {"test_loss": 1.5}}
     found, _ = median_speedups(gossim.sweep(data, {LATENCY: [0.05]}, jobs=1)).itertuples()
-    standing = gossim.run(gossim.load(data).override({LATENCY: 0.05})).standings().loc["together"]
-    assert (found.speedup, found.resolved) == (standing["estimate"], standing["outcome"] != "unresolved")
+    results = gossim.run(gossim.load(data).override({LATENCY: 0.05}))
+    assert found.speedup == results.speedups(found.arm).loc["together", "speedup"]
+    assert found.resolved == (results.standings().loc["together", "outcome"] != "unresolved")
 
 
 def test_a_run_that_diverged_after_it_met_the_target_has_no_speedup() -> None:
