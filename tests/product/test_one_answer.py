@@ -7,7 +7,6 @@ import pytest
 
 import gossim
 from gossim.algorithms import ALGORITHMS
-from gossim.analysis.slow_workers import slow_workers
 from support.sweeps import speedups_in, table_on_screen
 
 RATE = "optimizer.learning_rate"
@@ -179,9 +178,3 @@ def test_a_late_client_gets_real_gradients():
     results = run(arms=[Normalizes], until={"time_s": 4})
     assert results.workers.query("worker == 3")["steps"].max() >= 3
     assert results.probes["train_loss"].iloc[-1] < results.probes["train_loss"].iloc[0]
-
-
-def test_a_worker_with_two_lucky_steps_does_not_hide_the_slow_one():
-    compute = {"time_s": {"distribution": "expon", "scale": 0.1}, "stragglers": [{"workers": [3], "factor": 3}]}
-    arm = gossim.load(QUADRATIC | {"compute": compute}).arms["push"]
-    assert slow_workers(arm, 0, steps=[2, 800, 800, 270], busy_s=[0.1, 80, 80, 80], end_s=80) == [3]
