@@ -7,9 +7,10 @@ from typing import ClassVar
 from ..decide.advice.advisor import Advisor
 from ..decide.advice.selection import CandidateSelector
 from ..scenario.overrides import Sections
+from .advice_0_11 import Selector011
 
 
-class Selector09(CandidateSelector):
+class Selector09(Selector011):
     """Lets late workers abandon their steps, and keeps a schedule's steps when it accumulates gradients."""
 
     LATE_WORKERS: ClassVar[Sections] = {}

@@ -11,6 +11,7 @@ from ...compat.advice_0_3 import Advisor03
 from ...compat.advice_0_5 import Advisor05
 from ...compat.advice_0_8 import Advisor08
 from ...compat.advice_0_9 import Advisor09
+from ...compat.advice_0_11 import Advisor011
 from ...process.console import new_console
 from ...runner.progress_bars import StageProgress
 from .advisor import SEEDS, Advisor
@@ -27,6 +28,8 @@ EARLIER_RULES: dict[str, type[Advisor]] = {
     "0.7": Advisor08,
     "0.8": Advisor08,
     "0.9": Advisor09,
+    "0.10": Advisor011,
+    "0.11": Advisor011,
 }
 """The releases whose advice has other runs than today's. Advice that one of them began keeps its runs."""
 

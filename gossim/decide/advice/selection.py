@@ -64,6 +64,9 @@ SHORT_PERIOD = 32
 OUTER = {"name": "sgd", "learning_rate": 0.7, "momentum": 0.9, "nesterov": True}
 """The outer optimizer of DiLoCo, as in arXiv:2311.08105."""
 
+TIMED_ROUNDS = 10
+"""The fewest rounds over which all-reduce without overlap is timed."""
+
 COMPARED_ROUNDS = 20
 """The steps per worker that choose the synchronous method for this momentum."""
 
@@ -100,6 +103,7 @@ class CandidateSelector:
 
     Attributes:
         notes: Sentences on candidates that are omitted or inexact.
+        draws: The number of times that a collective is timed. It exceeds 1 if delays are random.
         round_s: The seconds per step of all-reduce without overlap.
         averaging_s: The part of `round_s` that its collective takes.
         algorithms: The candidates that are the same for all versions of the cluster.
@@ -118,7 +122,8 @@ class CandidateSelector:
         self.notes: list[str] = []
         self.is_iid = get_path(sections, "problem.data.partition") in (None, "iid", {"name": "iid"})
         self.step_s = mean_gradient_s(self.cluster, math.inf)
-        usual = _usual_allreduce(sections, self.cluster.network.has_jitter_or_loss)
+        self.draws = self._count_draws()
+        usual = _usual_allreduce(sections, self.cluster.network.has_jitter_or_loss, max(TIMED_ROUNDS, self.draws))
         self.round_s = usual.round_s
         self.averaging_s = usual.averaging_s
         if usual.ring_s > self.round_s:
@@ -127,6 +132,9 @@ class CandidateSelector:
                 f"do, a step without overlap takes about {format_3_digits(usual.ring_s)} s."
             )
         self.algorithms = self._runnable(sections, dict(self._algorithms(usual.collective)))
+
+    def _count_draws(self) -> int:
+        return synchronous.draws_for(self.cluster)
 
     @property
     def interval(self) -> int:
@@ -189,7 +197,7 @@ class CandidateSelector:
             return
         synchronous_arms = {name: one for name, one in candidates.items() if one.change == Change.NONE}
         synchronous_arms.pop(ALONE, None)
-        speeds = steps_per_s(sections | {"unused": "warn"}, arms_of(synchronous_arms), COMPARED_ROUNDS)
+        speeds = steps_per_s(sections | {"unused": "warn"}, arms_of(synchronous_arms), max(COMPARED_ROUNDS, self.draws))
         fastest = BASELINE if CLEAR_GAIN * speeds[BASELINE] >= speeds.max() else str(speeds.idxmax())
         for name in (fastest, ALONE, POWERSGD):
             if name in candidates:
@@ -221,13 +229,15 @@ class CandidateSelector:
 
     def _best(self, cluster: Arm, overlap: bool = True, **fixed: Any) -> Sections:
         """Return the fastest all-reduce on a cluster. It gets its timeout later, by the rule of all candidates."""
-        best = synchronous.best_allreduce(cluster, overlap, reduction_s_per_byte=self.reduction_s_per_byte, **fixed)
+        best = synchronous.best_allreduce(
+            cluster, overlap, draws=self.draws, reduction_s_per_byte=self.reduction_s_per_byte, **fixed
+        )
         return {key: value for key, value in best.items() if key not in ("timeout_s", "reduction_s_per_byte")}
 
     def _overlapping(self, accumulated: int) -> Named:
         """Yield the baseline, the same with smaller buckets if those help, and with gradient accumulation."""
         best = self._best(self.cluster)
-        baseline, gain = _with_default_buckets(self.cluster, best)
+        baseline, gain = _with_default_buckets(self.cluster, best, self.draws)
         self.notes.append(self._baseline_note(baseline))
         yield BASELINE, Candidate({"algorithm": dict(baseline)}, "DDP")
         if gain >= MIN_GAIN:
@@ -285,7 +295,9 @@ class CandidateSelector:
         """Yield all-reduce with the best number of backup workers. Of two workers, one is a backup only if it helps."""
         if cluster.workers == 2 and is_periodic(cluster, self.algorithms[ALLREDUCE].arm):
             return  # the same worker would be first in every round, which is the candidate `alone`
-        backup = synchronous.best_backup(cluster, reduction_s_per_byte=self.reduction_s_per_byte, **self.LATE_WORKERS)
+        backup = synchronous.best_backup(
+            cluster, draws=self.draws, reduction_s_per_byte=self.reduction_s_per_byte, **self.LATE_WORKERS
+        )
         if cluster.workers > 2 or backup.gain > 1:
             dropped = "slowest gradient" if backup.workers == 1 else f"{backup.workers} slowest gradients"
             arm = {"algorithm": self._best(cluster, backup=backup.workers)}
@@ -329,7 +341,7 @@ class CandidateSelector:
 
     def _with_fast_links(self, cluster: Arm) -> Part | None:
         fast = sorted(synchronous.known_fast_workers(cluster))
-        members = synchronous.with_fast_links(cluster, fast)
+        members = synchronous.with_fast_links(cluster, fast, self.draws)
         if members == fast:
             return None
         slow = sorted(set(range(cluster.workers)) - set(members))
@@ -406,22 +418,22 @@ class _UsualAllReduce(NamedTuple):
     ring_s: float
 
 
-def _usual_allreduce(sections: Sections, per_message: bool) -> _UsualAllReduce:
+def _usual_allreduce(sections: Sections, per_message: bool, rounds: int) -> _UsualAllReduce:
     """Time the arm `allreduce`. It stands for an untuned library, and is not one of the best synchronous baselines."""
     names = ("ring", "direct" if sections["workers"] <= 64 else "rabenseifner")
     collectives = {name: {"name": name, "events": True} if per_message else name for name in names}
     arms = {
         name: {"algorithm": {"name": "allreduce", "collective": collective}} for name, collective in collectives.items()
     }
-    results = run(timing_scenario(sections | {"faults": []}, arms, 10), gradients=False, quiet=True)
-    round_s = results.summary()["time_s"] / 10
-    sending_s = results.activities.groupby("arm")["sending_s"].mean() / 10
+    results = run(timing_scenario(sections | {"faults": []}, arms, rounds), gradients=False, quiet=True)
+    round_s = results.summary()["time_s"] / rounds
+    sending_s = results.activities.groupby("arm")["sending_s"].mean() / rounds
     # Prefer the ring, which libraries implement, unless the alternative is clearly faster.
     best = names[1] if round_s[names[1]] < 0.9 * round_s["ring"] else "ring"
     return _UsualAllReduce(collectives[best], round_s[best], sending_s[best], round_s["ring"])
 
 
-def _with_default_buckets(cluster: Arm, best: Sections) -> tuple[Sections, float]:
+def _with_default_buckets(cluster: Arm, best: Sections, draws: int) -> tuple[Sections, float]:
     """Return the `best` all-reduce with PyTorch's default buckets, and the factor by which that is slower.
 
     The best buckets are kept if there would be too many default ones, or these would be slower than no overlap.
@@ -429,7 +441,7 @@ def _with_default_buckets(cluster: Arm, best: Sections) -> tuple[Sections, float
     if not isinstance(best.get("buckets"), int) or message_bytes(cluster) > max(synchronous.BUCKET_COUNTS) * DDP_BYTES:
         return best, 1.0
     with_default = best | {"buckets": "ddp"}
-    steps = 2 * cluster.workers
+    steps = max(2, draws) * cluster.workers
     best_speed = synchronous.allreduce_steps_per_s(cluster, best, steps)
     default_speed = synchronous.allreduce_steps_per_s(cluster, with_default, steps)
     speed_without_overlap = synchronous.allreduce_steps_per_s(cluster, best | {"buckets": None}, steps)
