@@ -22,14 +22,15 @@ from ...runner.tuning.search import trial_criteria
 from ...scenario.arm import Arm
 from ...scenario.default_probes import median_step_s
 from ...scenario.inputs.loaded_files import own_packages
-from ...scenario.overrides import Sections
+from ...scenario.overrides import LEARNING_RATE, Sections
 from ...scenario.scenario import Scenario
+from ..study.axes import MOMENTUM, NESTEROV
 from ..study.candidate import Candidate
 from ..study.score import SCORE, SCREENING, TUNING, Score, search_key, search_order
 from ..study.search import expected_runs
 from ..study.store import Entry, Request, Store
 from .decision import column_of, decided_row, looks
-from .entrants import FAMILIES, LEFT_OUT, WITHOUT_SLOW, Entrants
+from .entrants import FAMILIES, LEFT_OUT, REVISION, WITHOUT_SLOW, Entrants
 
 TUNED = 2
 """The number of entrants of each family that are tuned in full."""
@@ -137,11 +138,11 @@ class Contest:
     def notes(self) -> list[str]:
         """Return the warnings about a decided cell."""
         notes = list(self.entrants.notes)
+        for name in self.entrants.by_name:  # a control that cannot run would otherwise seem to be merely slow
+            screening = self._result(name, SCREENING)
+            if not screening.spent:
+                notes.append(f"{name}: no setting works: {screening.notes[0]}")
         for family in self.families:
-            for name in self.entrants.of(family):
-                screening = self._result(name, SCREENING)
-                if not screening.spent:
-                    notes.append(f"{name}: no setting works: {screening.notes[0]}")
             for note in self._score(family).notes if self._score(family).spent else ():
                 is_shared = all(note in self._score(other).notes for other in self.families)
                 notes.append(note if is_shared else f"{family}: {note}")
@@ -194,7 +195,19 @@ class Contest:
         data = cluster.written() | {"repeats": seeds, "arms": {name: entrant.arm}}
         data["until"] = self._until(entrant.family)
         data["probe"] = data["probe"] | {"every_s": cluster.probe.every_s}  # a score needs numbers without units
-        return Candidate(data, entrant.grid, cluster.seed + TRIAL_OFFSET, self.entrants.trial_seeds)
+        grid = entrant.grid
+        if entrant.family in self.controls and self.entrants.revision == REVISION:
+            grid = grid._replace(borrowed=self._leading_optimizer())
+        return Candidate(data, grid, cluster.seed + TRIAL_OFFSET, self.entrants.trial_seeds)
+
+    def _leading_optimizer(self) -> Sections:
+        """Return the learning rate and the momentum of the best family in the trials.
+
+        The controls try these values. Otherwise, a luckier search would pass for a gain from communication.
+        """
+        leader = self._best_first(list(map(self._finalist, self.families)), TUNING)[0]
+        chosen = self._result(leader, TUNING).chosen or {}
+        return {key: chosen[key] for key in (MOMENTUM, NESTEROV, LEARNING_RATE) if key in chosen}
 
     def _until(self, family: str) -> Sections:
         """Return the end of a run. A control ends early, unless its learning rate may depend on the length of a run."""

@@ -59,12 +59,14 @@ class Grid(NamedTuple):
         screened: The axes of both the screening and the full search.
         others: The axes that only the full search moves along.
         passes: How often the full search passes over all axes.
+        borrowed: Values that another arm's search has chosen, with a learning rate. The screening tries them too.
     """
 
     rate: float
     screened: list[Axis]
     others: list[Axis]
     passes: int = 1
+    borrowed: Sections | None = None
 
 
 def backup_axis(workers: int, first: int) -> Axis:

@@ -36,14 +36,20 @@ def screen(trials: Trials, grid: Grid) -> Score:
     for axis in (*grid.screened, *grid.others):
         candidates = [axis.points[axis.start], *axis.points]
         point |= next((each for each in candidates if not rejection(trials.data, point | each)), {})
-    return _Search(trials, point, grid.rate, SCREENING_RATE_STEP).run(grid.screened)
+    result = _Search(trials, point, grid.rate, SCREENING_RATE_STEP).run(grid.screened)
+    if grid.borrowed and trials.race([point | grid.borrowed]) is not None:
+        return _search_from(trials, point | grid.borrowed, SCREENING_RATE_STEP).run(grid.screened)
+    return result
 
 
 def tune(trials: Trials, grid: Grid, start: Sections) -> Score:
     """Tune an arm in full, from the values `start` that its screening chose. Returns the result of its best trial."""
+    return _search_from(trials, start, RATE_STEP).run([*grid.screened, *grid.others] * grid.passes)
+
+
+def _search_from(trials: Trials, start: Sections, step: float) -> _Search:
     point = {key: value for key, value in start.items() if key != LEARNING_RATE}
-    search = _Search(trials, point, start[LEARNING_RATE] / _shrink(point), RATE_STEP)
-    return search.run([*grid.screened, *grid.others] * grid.passes)
+    return _Search(trials, point, start[LEARNING_RATE] / _shrink(point), step)
 
 
 def _shrink(point: Sections) -> float:
