@@ -271,14 +271,20 @@ def _variant_name(name: str, point: Mapping[str, Any]) -> str:
     whole = f"{name} ({format_values(point)})"
     if is_valid_arm_name(whole):
         return whole
-    return f"{name} ({format_values({key: abbreviated(value) for key, value in point.items()})})"
+    return f"{name} ({format_values({key: _within_name(value) for key, value in point.items()})})"
+
+
+def _within_name(value: Any) -> Any:
+    return abbreviated(value) if is_valid_arm_name(format_values({"": value})) else _digest_of(value)
 
 
 def abbreviated(value: Any) -> Any:
     """Return a short value unchanged. A long one, such as a graph, becomes its `name` and a digest."""
     text = format_values({"": value})
-    if len(text) <= MAX_VALUE_LENGTH and is_valid_arm_name(text):
-        return value
+    return value if len(text) <= MAX_VALUE_LENGTH else _digest_of(value)
+
+
+def _digest_of(value: Any) -> str:
     kind = value.get("name", "") if isinstance(value, Mapping) else ""
     digest = hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()
     return f"{kind[-MAX_VALUE_LENGTH:]} #{digest[:6]}".lstrip()
