@@ -12,7 +12,7 @@ from ...algorithms import Algorithm
 from ...algorithms._preview import preview
 from ...algorithms.allreduce import AllReduce
 from ...cluster.faults import Churn, Crash, Failures
-from ...estimates.cost import mean_gradient_s
+from ...estimates.cost import mean_gradient_s, run_length
 from ...formatting import round_significant
 from ...scenario.arm import Arm
 from ...scenario.scenario import Scenario
@@ -113,6 +113,7 @@ def with_detector_of_arms(cluster: Scenario, scenario: Scenario) -> tuple[Scenar
 def undetected_failures(cluster: Arm) -> int:
     """Estimate how many workers are down at once without having been detected. A backup worker hides each."""
     delay_s = cluster.heartbeat_timeout_s or 0.0
+    _, run_s = run_length(cluster, size_bytes=0)
     crashed = 0
     recurring = 0.0
     for fault in cluster.faults:
@@ -120,7 +121,7 @@ def undetected_failures(cluster: Arm) -> int:
         if isinstance(fault, Crash):
             # Backups drop gradients throughout the run, which may cost more than one wait.
             wait_s = 0.0 if fault.outage.is_absence else min(delay_s, fault.back_after_s or math.inf)
-            if wait_s / (cluster.until.time_s or math.inf) > count / max(1, cluster.workers - count):
+            if wait_s > run_s * count / max(1, cluster.workers - count):
                 crashed = max(crashed, count)
         elif isinstance(fault, Churn):
             recurring += count * min(delay_s, fault.mean_down_s) / (fault.mean_up_s + fault.mean_down_s)

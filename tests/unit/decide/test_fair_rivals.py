@@ -63,9 +63,11 @@ def test_an_arm_without_failures_does_not_set_the_detector():
 
 
 @pytest.mark.parametrize(("delay_s", "backup"), [(1, 1), (15, 2)])
-def test_backups_hide_a_crash_only_if_the_wait_would_cost_more(delay_s, backup):
+@pytest.mark.parametrize("until", [{"time_s": 20}, {"gradient_steps": 1200}])
+def test_backups_hide_a_crash_only_if_the_wait_would_cost_more(delay_s, backup, until):
     faults = [CRASH[0] | {"workers": [0, 1]}]
-    scenario, _ = controlled(faults=faults, compute={"time_s": 0.1, "stragglers": SLOW}, heartbeat_timeout_s=delay_s)
+    compute = {"time_s": 0.1, "stragglers": SLOW}
+    scenario, _ = controlled(faults=faults, compute=compute, heartbeat_timeout_s=delay_s, until=until)
     assert scenario.arms["sync_backup"].algorithm.backup == backup
 
 
