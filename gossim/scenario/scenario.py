@@ -43,7 +43,7 @@ from .quoted_numbers import with_numbers
 from .shared import ARM_RULE, Shared, is_valid_arm_name
 from .unused import unused_settings
 from .user_objects import with_names
-from .warnings import scenario_warnings
+from .warnings import merged_over_variants, scenario_warnings
 from .yaml_file import read_scenario
 
 
@@ -99,8 +99,9 @@ class Scenario(Compared):
     @property
     def warnings(self) -> list[str]:
         """Warnings about settings that are valid but probably unintended, each as `path = value: consequence`."""
+        originals = {name: variant.arm for name, variant in self.variants.items()}
         with trusting(self._trust):
-            return [str(warning) for warning in scenario_warnings(self)]
+            return merged_over_variants(scenario_warnings(self), originals)
 
     @classmethod
     def parse(cls, data: Any, source: str = "scenario", alone: bool = True) -> Scenario:

@@ -83,6 +83,24 @@ def scenario_warnings(scenario: Compared) -> list[Violation]:
     return list(unique.values())
 
 
+def merged_over_variants(warnings: list[Violation], originals: Mapping[str, str]) -> list[str]:
+    """Format the warnings. One that applies to all variants of an arm appears once, under the original arm's name."""
+    found = set(map(str, warnings))
+
+    def for_arm(warning: Violation, name: str) -> str:
+        return str(warning._replace(path=("arms", name, *warning.path[2:])))
+
+    def text_of(warning: Violation) -> str:
+        match warning.path:
+            case ("arms", name, *_) if name in originals:
+                variants = [other for other, original in originals.items() if original == originals[name]]
+                if all(for_arm(warning, variant) in found for variant in variants):
+                    return for_arm(warning, originals[name])
+        return str(warning)
+
+    return list(dict.fromkeys(map(text_of, warnings)))
+
+
 def log_warnings(warnings: list[str]) -> None:
     """Log warnings to the `gossim` logger. By default, Python prints them on the standard error stream."""
     for warning in warnings:
