@@ -124,7 +124,8 @@ def window_of(results: RunData, arms: list[str]) -> Window:
     """Return the time around the disturbances of these arms, or else the start of the run."""
     intervals = results.timeline[results.timeline["arm"].isin(arms)]
     recorded_s = intervals.groupby("arm")["end_s"].max()
-    ends_s = {arm: of_first_seed(results, "probes", arm, ["time_s"])["time_s"].max() for arm in arms}
+    probed_s = {arm: of_first_seed(results, "probes", arm, ["time_s"])["time_s"].max() for arm in arms}
+    ends_s = {arm: max(probed_s[arm], recorded_s.get(arm, 0.0)) for arm in arms}  # a task can fail between probes
     happened = [
         each for arm in arms for each in disturbances_of(results.scenario.arms[arm]) if each.start_s < ends_s[arm]
     ]

@@ -148,6 +148,13 @@ def test_a_crash_that_ends_an_arm_is_said_once_and_shown(folder):
     assert failed.get_xlim()[1] > 8.5
 
 
+def test_the_timeline_shows_a_crash_that_ends_the_only_arm_between_two_probes(folder):
+    data = BASE | {"faults": [{"name": "crash", "workers": [1], "at_s": 8.1}], "arms": {"allreduce": "allreduce"}}
+    (folder / "crash.yaml").write_text(json.dumps(data))
+    assert gossim_command("run", "crash.yaml", "--out=out", "--jobs=1", cwd=folder).returncode == 1
+    assert labels_in(gossim.Results.open(folder / "out").plot("timeline")) == ["worker 1 is down"]
+
+
 def test_the_timeline_and_the_pairwise_maps_show_the_disturbance(split):
     left, right = split.plot("timeline").axes[0].get_xlim()
     assert 0 < left < 8 < 16 < right < 24
@@ -188,3 +195,17 @@ def test_no_figures_writes_only_the_tables(command, folder):
     assert list(folder.rglob("probes.parquet"))
     assert not list(folder.rglob("*.png"))
     assert ".png" not in done.stdout + done.stderr
+
+
+@pytest.mark.parametrize(
+    ("vary", "arm"),
+    [
+        ({"optimizer.learning_rate": [0.1, 0.2]}, "allreduce"),
+        ({"network.loss": [0, 0.1]}, "allreduce (loss=0.1)"),
+    ],
+)
+def test_a_warning_names_a_variant_only_if_another_lacks_it(vary, arm):
+    data = BASE | {"until": {"time_s": 1}, "network": NETWORK | {"latency_s": 0.001, "loss": 0.1}}
+    results = gossim.run(data, vary=vary, quiet=True, jobs=1)
+    (warning,) = (text for text in results.scenario.warnings if "one by one" in text)
+    assert warning.startswith(f"arms.{arm}.algorithm")

@@ -53,7 +53,8 @@ def marks_of(results: RunData, arms: Collection[str]) -> list[Mark]:
     scheduled = arms_by_disturbance(results.scenario, arms)
     if not scheduled:
         return []
-    last_s = results.probes["time_s"].max()  # of all arms, because the disturbance may have ended these
+    # All arms count, because the disturbance may have ended these. A failed task's timeline outlasts its probes.
+    last_s = max(results.probes["time_s"].max(), results.timeline["end_s"].max())
     places = {each: _place(hit, arms) for each, hit in scheduled.items() if each.start_s < last_s}
     is_crowded = len(places) > MAX_LABELLED
     if None in places.values() or (is_crowded and len(set(places.values())) > 1):
