@@ -1,12 +1,9 @@
-# From 20 s to 40 s, the network is split into two halves, and each worker has the images of only about two digits. Look
-# at the consensus distance. All-reduce keeps its workers equal, but stands still. Under gossip, each half continues on
-# its own data, so the halves drift apart, and they agree again soon after the partition. A real system can let a
-# majority of its workers continue, but two equal halves have no majority.
-#
-# Look also at the total mixing weight Σα. Pull keeps it at 1, because a lost request carries no weight. Push loses
-# nearly all of it, yet trains well, because only the ratios of the weights matter. With a failure detector, push stops
-# sending across the partition after one second, and loses no more. Of the learning rates 0.5, 1, 2, 4 and 8, each arm
-# has the one with the lowest final test loss on three separate seeds.
+# From 20 s to 40 s, the network is split into two halves, and each worker has the images of only about two digits.
+# Look at the consensus distance. All-reduce stands still: a real system can let a majority continue, but two equal
+# halves have none. Under gossip, the halves drift apart, and agree again afterwards. Pull keeps the total mixing weight
+# Σα at 1, because a lost request carries no weight. Push loses nearly all of it, yet trains well, because only the
+# ratios of the weights matter. Of the learning rates 0.5, 1, 2, 4 and 8, each arm has the one with the lowest final
+# test loss on three separate seeds.
 title: In a partition, all-reduce stops; gossip continues, disagrees, and agrees again
 repeats: 5
 until: {time_s: 60}
