@@ -16,7 +16,7 @@ from ..problems.scoring.metrics import SUBOPTIMALITY, on_part, part_of
 from ..scenario.scenario import Scenario
 from ..scenario.vary import format_values, short_keys
 from ..tables.run_data import RunData
-from .controls.arms import controls_in
+from .controls.names import controls_in
 from .samples import samples_at, why_uncounted
 from .significance import Times, by_median, compare_times, fewest_seeds, median
 from .summary import SPENT, TIME_TO_MODEL, final_columns, time_to_target

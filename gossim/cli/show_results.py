@@ -41,7 +41,8 @@ def show_answer(console: Console, results: Results, details: bool, errors_follow
 
 def _show_details(console: Console, results: Results) -> None:
     from ..analysis.consensus_notes import distance_note, weight_note
-    from ..analysis.controls.arms import controls_in, describe_control
+    from ..analysis.controls.arms import describe_control
+    from ..analysis.controls.names import controls_in
     from ..analysis.shown_table import shown_table, terminal_table
     from ..analysis.verdicts.paired import RunComparison
     from ..analysis.verdicts.sentences import paragraphs

@@ -13,7 +13,8 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ..analysis.controls.arms import WITHOUT_COMMUNICATION, describe_control
+from ..analysis.controls.arms import describe_control
+from ..analysis.controls.names import WITHOUT_COMMUNICATION
 from ..analysis.significance import Times, by_median, median
 from ..analysis.summary import TIME_TO_MODEL
 from ..analysis.verdicts.paired import RunComparison

@@ -12,7 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from ..analysis.controls.arms import CONDITIONS
+from ..analysis.controls.fairness import CONDITIONS
 from ..errors import InputError
 from ..files.json_files import read_mapping
 from ..files.trust import Trust, trusting

@@ -12,7 +12,8 @@ from typing import Any
 import numpy as np
 
 import gossim
-from gossim.analysis.controls.arms import SYNC_BEST, describe_control
+from gossim.analysis.controls.arms import describe_control
+from gossim.analysis.controls.names import SYNC_BEST
 from gossim.analysis.controls.timeouts import Timeouts
 from gossim.analysis.significance import compare_times, median, verdict
 from gossim.decide.map.contest import TRIAL_OFFSET, TUNED

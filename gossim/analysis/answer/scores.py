@@ -14,7 +14,7 @@ from ...formatting import column_words, format_3_digits, joined_names
 from ...scenario.scenario import Scenario
 from ...tables.run_data import RunData
 from ..consensus_notes import weight_totals
-from ..controls.arms import controls_in
+from ..controls.names import controls_in
 from ..scored_model import arms_with_output
 from ..significance import median
 from ..summary import TIME_TO_TARGET

@@ -12,7 +12,7 @@ from ...scenario.defaults import NO_CLUSTER_NOTE
 from ...scenario.overrides import get_path
 from ...schema.violations import short
 from ...settings import Target
-from ..controls.arms import MEANINGS
+from ..controls.names import MEANINGS
 from ..logged import logged_name
 from ..shown_table import VISIBLE_CHARGE, ShownTable
 from ..summary import TIME_TO_TARGET

@@ -13,18 +13,33 @@ from typing import Any, ClassVar, NamedTuple
 import numpy as np
 
 from ...cluster.faults import Crash, Fault
-from ...cluster.topology import Complete
 from ...errors import InputError, RunError, error_summary
 from ...files.trust import trusting
 from ...formatting import round_significant
 from ...optimizers.sgd import SGDSettings
 from ...process.call_cache import one_call
 from ...scenario.arm import Arm
-from ...scenario.compared import unlike
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy, set_path
 from ...scenario.scenario import Scenario
 from ...settings import Settings
 from .batches import accumulating, accumulation_for, balanced_batches, proportional_times, schedule_caveat
+from .fairness import fairness_notes, require_same_objective
+from .names import (
+    BASELINES,
+    CONTROLS,
+    LOCAL_DELAYED,
+    LOCAL_TIMED,
+    NO_COMMUNICATION,
+    ONE_WORKER,
+    REPLACEABLE,
+    SYNC_ACCUMULATE,
+    SYNC_BACKUP,
+    SYNC_BALANCED,
+    SYNC_BEST,
+    SYNC_NESTEROV,
+    SYNC_WITHOUT_SLOW,
+    SYNCHRONOUS,
+)
 from .subcluster import drawn_speeds, drawn_stragglers, fast_subcluster, relative_step_times, renumbered_stragglers
 from .synchronous import (
     FINISH_STEP,
@@ -45,39 +60,6 @@ from .synchronous import (
 )
 from .timeouts import HEARTBEAT, undetected_failures, with_detector_of_arms
 
-NO_COMMUNICATION = "no_communication"
-ONE_WORKER = "one_worker"
-SYNC_BEST = "sync_best"
-SYNC_BACKUP = "sync_backup"
-SYNC_WITHOUT_SLOW = "sync_without_slow"
-SYNC_BALANCED = "sync_balanced"
-SYNC_ACCUMULATE = "sync_accumulate"
-SYNC_NESTEROV = "sync_nesterov"
-LOCAL_DELAYED = "local_delayed"
-LOCAL_TIMED = "local_timed"
-
-WITHOUT_COMMUNICATION = (NO_COMMUNICATION, ONE_WORKER)
-SYNCHRONOUS = (SYNC_BEST, SYNC_BACKUP, SYNC_WITHOUT_SLOW, SYNC_BALANCED, SYNC_ACCUMULATE, SYNC_NESTEROV)
-BASELINES = (*SYNCHRONOUS, LOCAL_DELAYED, LOCAL_TIMED)
-CONTROLS = (*WITHOUT_COMMUNICATION, *BASELINES)
-
-MEANINGS = {
-    NO_COMMUNICATION: "averages the models only once, at the end",
-    ONE_WORKER: "trains alone",
-    SYNC_BEST: "waits for all workers, but uses an optimized all-reduce",
-    SYNC_BACKUP: "drops late gradients",
-    SYNC_WITHOUT_SLOW: "leaves out the slow workers",
-    SYNC_BALANCED: "gives faster workers larger batches",
-    SYNC_ACCUMULATE: "accumulates gradients",
-    SYNC_NESTEROV: "adds Nesterov momentum",
-    LOCAL_DELAYED: "is local SGD that computes while it averages",
-    LOCAL_TIMED: "is local SGD that averages at fixed time intervals",
-}
-"""What each control does, as a phrase that follows its name."""
-
-REPLACEABLE = (SYNC_BALANCED, SYNC_ACCUMULATE, SYNC_NESTEROV, LOCAL_DELAYED, LOCAL_TIMED)
-"""The controls that give way to a user's arm of the same name, because earlier releases allowed these names."""
-
 ALONE: Sections = {"algorithm": {"name": "sgd"}}
 
 MOMENTUM_NAMES = ("beta", "beta1", "beta_1", "mu")
@@ -97,9 +79,6 @@ It is also the largest share of its period that averaging by the clock gives to 
 
 MAX_BATCH_FACTOR = 16
 """With balanced batches, a worker is left out if the fastest one is more than this many times as fast."""
-
-CONDITIONS = ("workers", "compute", "network", "faults", "byzantine", "problem", "optimizer", "until")
-"""The sections that must be equal for a fair comparison with the controls, apart from the learning rate."""
 
 
 class Controls(NamedTuple):
@@ -139,7 +118,7 @@ class ControlRules:
         reduction = max(getattr(arm.algorithm, "reduction_s_per_byte", 0) for arm in scenario.arms.values())
         self.fixed: Sections = {"reduction_s_per_byte": reduction} if reduction else {}
         self.arms: dict[str, Sections] = {}
-        self.notes = [*_fairness_notes(scenario), *detector_notes]
+        self.notes = [*fairness_notes(scenario), *detector_notes]
 
     @staticmethod
     def require_applicable(scenario: Scenario) -> None:
@@ -427,13 +406,6 @@ def _has_more_momentum(arm: Arm, shared: float) -> bool:
     return any(value and ("momentum" in key or key in MOMENTUM_NAMES) for key, value in parameters.items())
 
 
-def require_same_objective(cluster: Settings, control: Settings) -> None:
-    """Raise InputError if a control would be scored on another objective than the whole cluster."""
-    mismatch = unlike("train_loss", [("the cluster", cluster), ("this arm", control)])
-    if mismatch:
-        raise InputError(f"it would minimize another loss ({mismatch})")
-
-
 def with_controls(scenario: Scenario, rules: type[ControlRules] = ControlRules) -> tuple[Scenario, list[str]]:
     """Return the scenario with its controls as further arms, and the notes on them. Raises InputError."""
     if taken := [name for name in scenario.arms if name in CONTROLS and name not in REPLACEABLE]:
@@ -441,13 +413,6 @@ def with_controls(scenario: Scenario, rules: type[ControlRules] = ControlRules) 
     arms, notes = rules(scenario).controls()
     arms = {name: sections for name, sections in arms.items() if name not in scenario.arms}
     return scenario._with_sections({"arms": scenario.written()["arms"] | arms}, "the scenario with its controls"), notes
-
-
-def controls_in(scenario: Scenario) -> list[str]:
-    """Return the arms that were added as controls. They follow the user's arms."""
-    names = list(scenario.arms)
-    first = names.index(NO_COMMUNICATION) if NO_COMMUNICATION in names else len(names)
-    return [name for name in names[first:] if name in CONTROLS]
 
 
 def reject_with_controls(**options: object) -> None:
@@ -514,16 +479,6 @@ def _is_absence(fault: Fault) -> bool:
     return isinstance(fault, Crash) and fault.outage.is_absence
 
 
-def unequal_sections(arm: Settings, other: Settings) -> list[str]:
-    """Return the `CONDITIONS` in which two arms differ."""
-
-    def condition(settings: Settings, name: str) -> object:
-        section = getattr(settings, name)
-        return section.model_dump(exclude={"learning_rate"}) if section and name == "optimizer" else section
-
-    return [name for name in CONDITIONS if condition(arm, name) != condition(other, name)]
-
-
 def _parsed(scenario: Scenario, sections: Sections) -> Arm:
     return scenario._with_sections({"arms": {"control": sections}}, "the controls", alone=False).arms["control"]
 
@@ -534,21 +489,6 @@ def _one_rate(cluster: Settings, control: Sections) -> Sections:
         return {}
     rates = cluster.optimizer.learning_rate if cluster.optimizer else None
     return {"optimizer": {"learning_rate": float(np.mean(rates))}} if isinstance(rates, tuple) else {}
-
-
-def _fairness_notes(scenario: Scenario) -> Iterable[str]:
-    """Yield a note for each way in which the controls do not face the same conditions as the arms."""
-    unequal = {name: unequal_sections(arm, scenario) for name, arm in scenario.arms.items() if arm.workers > 1}
-    for section in CONDITIONS:
-        if others := [name for name, sections in unequal.items() if section in sections]:
-            yield f"the controls use the shared `{section}`, which differs in {', '.join(others)}"
-
-    delay_s = scenario.heartbeat_timeout_s
-    others = [name for name, arm in scenario.arms.items() if arm.has_outages and arm.heartbeat_timeout_s != delay_s]
-    if delay_s and others:
-        yield f"the controls use the shared `{HEARTBEAT}`, which differs in {', '.join(others)}"
-    if not isinstance(scenario.topology, Complete):
-        yield f"the controls ignore the topology '{scenario.topology.name}', and send between any two workers"
 
 
 def _one_fast_worker(cluster: Settings, notes: list[str]) -> Sections:

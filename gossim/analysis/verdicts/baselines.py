@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 from ...scenario.scenario import Scenario
-from ..controls.arms import WITHOUT_COMMUNICATION, controls_in
+from ..controls.names import WITHOUT_COMMUNICATION, controls_in
 from .causes import MAX_SETTINGS
 from .conditions import Conditions, base_name
 

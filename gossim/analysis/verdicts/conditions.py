@@ -8,7 +8,7 @@ from typing import Any
 from ...scenario.arm import Arm
 from ...scenario.overrides import merged_arm
 from ...scenario.scenario import Scenario
-from ..controls.arms import controls_in
+from ..controls.names import controls_in
 
 ENVIRONMENT = ("compute", "network", "trace", "faults", "byzantine", "problem.data", "problem.model")
 """The cluster and the task. Arms that differ in one of these sections do not compete with each other."""

@@ -11,7 +11,8 @@ from ...formatting import shell_line
 from ...process.copies import SUFFIX
 from ...scenario.scenario import Scenario
 from ...tables.run_data import RunData
-from ..controls.arms import CONTROLS, ControlRules
+from ..controls.arms import ControlRules
+from ..controls.names import CONTROLS
 from ..diagnosis import Finding
 from .causes import time_shares
 from .order import ArmOrder

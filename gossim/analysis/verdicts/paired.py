@@ -16,7 +16,7 @@ from ...sim.core.summary import Observed
 from ...tables.run_data import RunData
 from ...tables.sweep_data import Conduct
 from ..comparison import finished_tasks
-from ..controls.arms import WITHOUT_COMMUNICATION, controls_in
+from ..controls.names import WITHOUT_COMMUNICATION, controls_in
 from ..diagnosis import Finding, unraised, untrained_arms
 from ..significance import Times, Verdict, compare_finals, compare_times, ended_early, median
 from ..summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed_with_notes

@@ -8,12 +8,8 @@ from ...formatting import counted, joined, listed
 from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...sim.core.summary import Observed
 from ...tables.run_data import RunData
-from ..controls.arms import (
-    CONTROLS,
-    NO_COMMUNICATION,
-    SYNC_NESTEROV,
-    unequal_sections,
-)
+from ..controls.fairness import unequal_sections
+from ..controls.names import CONTROLS, NO_COMMUNICATION, SYNC_NESTEROV
 from ..significance import Verdict
 from .factors import speedup_of
 from .order import ArmOrder

@@ -9,7 +9,7 @@ from functools import cached_property
 
 import numpy as np
 
-from ...analysis.controls.arms import NO_COMMUNICATION
+from ...analysis.controls.names import NO_COMMUNICATION
 from ...analysis.significance import Times, Verdict, by_median, compare_times, median
 from ...analysis.target import missed_until_s, resolution_s
 from ...analysis.verdicts.communication import against_controls

@@ -10,8 +10,9 @@ from typing import Any, ClassVar, NamedTuple
 
 from ...algorithms import ALGORITHMS
 from ...analysis.controls import synchronous
-from ...analysis.controls.arms import NESTEROV, NO_COMMUNICATION
+from ...analysis.controls.arms import NESTEROV
 from ...analysis.controls.batches import accumulation_for, balanced_batches, schedule_caveat, shortened_schedule
+from ...analysis.controls.names import NO_COMMUNICATION
 from ...analysis.controls.subcluster import (
     drawn_speeds,
     drawn_stragglers,

@@ -7,7 +7,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...analysis.controls.arms import (
+from ...analysis.controls.arms import ControlRules
+from ...analysis.controls.names import (
     BASELINES,
     LOCAL_DELAYED,
     LOCAL_TIMED,
@@ -16,7 +17,6 @@ from ...analysis.controls.arms import (
     SYNC_WITHOUT_SLOW,
     SYNCHRONOUS,
     WITHOUT_COMMUNICATION,
-    ControlRules,
 )
 from ...analysis.controls.synchronous import round_of
 from ...analysis.controls.timeouts import HEARTBEAT, Timeouts, with_steady_links

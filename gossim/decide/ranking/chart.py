@@ -13,7 +13,7 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Patch
 
 from ...algorithms import ALGORITHMS
-from ...analysis.controls.arms import CONTROLS, NO_COMMUNICATION, SYNCHRONOUS
+from ...analysis.controls.names import CONTROLS, NO_COMMUNICATION, SYNCHRONOUS
 from ...analysis.significance import median
 from ...formatting import format_3_digits
 from ...plots.drawing.layout import finish_figure

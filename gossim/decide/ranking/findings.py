@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 import numpy as np
 
 from ...algorithms import ALGORITHMS
-from ...analysis.controls.arms import BASELINES, WITHOUT_COMMUNICATION
+from ...analysis.controls.names import BASELINES, WITHOUT_COMMUNICATION
 from ...analysis.significance import MAX_SEEDS, Standing, Verdict, compare_times, median, seeds_range, spread
 from ...analysis.verdicts.communication import against_controls
 from ...formatting import format_3_digits, round_significant

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...analysis.controls.arms import BASELINES, CONTROLS
+from ...analysis.controls.names import BASELINES, CONTROLS
 from ...analysis.significance import Verdict, compare_times, median, verdict
 from ..study.score import Score, Scores, order
 

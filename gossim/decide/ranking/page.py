@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from string import Template
 
-from ...analysis.controls.arms import CONTROLS
+from ...analysis.controls.names import CONTROLS
 from ...analysis.significance import Standing, Verdict, median
 from ...files import yaml12
 from ...files.atomic import atomic_path, write_text

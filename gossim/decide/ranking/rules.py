@@ -11,16 +11,9 @@ from ..._version import __version__
 from ...algorithms import ALGORITHMS
 from ...algorithms._base import groups_of
 from ...algorithms._preview import preview
-from ...analysis.controls.arms import (
-    BASELINES,
-    LOCAL_DELAYED,
-    LOCAL_TIMED,
-    SYNC_BACKUP,
-    SYNC_BEST,
-    SYNCHRONOUS,
-    ControlRules,
-)
+from ...analysis.controls.arms import ControlRules
 from ...analysis.controls.batches import ACCUMULATE
+from ...analysis.controls.names import BASELINES, LOCAL_DELAYED, LOCAL_TIMED, SYNC_BACKUP, SYNC_BEST, SYNCHRONOUS
 from ...analysis.controls.synchronous import parsed_algorithm, round_of, stops_by_default, with_timeout
 from ...analysis.controls.timeouts import HEARTBEAT, Timeouts
 from ...analysis.final_average import average_over_links

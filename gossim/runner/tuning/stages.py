@@ -10,16 +10,10 @@ from typing import cast
 
 import pandas as pd
 
-from ...analysis.controls.arms import (
-    CONDITIONS,
-    CONTROLS,
-    SYNC_ACCUMULATE,
-    SYNC_BALANCED,
-    SYNC_NESTEROV,
-    rate_grids,
-    with_controls,
-)
+from ...analysis.controls.arms import rate_grids, with_controls
 from ...analysis.controls.batches import shortened_schedule
+from ...analysis.controls.fairness import CONDITIONS
+from ...analysis.controls.names import CONTROLS, SYNC_ACCUMULATE, SYNC_BALANCED, SYNC_NESTEROV
 from ...analysis.controls.timeouts import HEARTBEAT
 from ...compat.controls import (
     ControlRules010,

@@ -3,7 +3,8 @@
 import pytest
 
 import gossim
-from gossim.analysis.controls.arms import BASELINES, with_controls
+from gossim.analysis.controls.arms import with_controls
+from gossim.analysis.controls.names import BASELINES
 from gossim.analysis.disturbances import disturbances_of
 from gossim.decide.map.entrants import GOSSIP, entrants_of
 from gossim.decide.map.grid import cluster_of
