@@ -427,8 +427,10 @@ def _usual_allreduce(sections: Sections, per_message: bool, rounds: int) -> _Usu
         name: {"algorithm": {"name": "allreduce", "collective": collective}} for name, collective in collectives.items()
     }
     results = run(timing_scenario(sections | {"faults": []}, arms, rounds), gradients=False, quiet=True)
-    round_s = results.summary()["time_s"] / rounds
-    sending_s = results.activities.groupby("arm")["sending_s"].mean() / rounds
+    summary = results.summary()
+    completed = (summary["gradient_steps"] // sections["workers"]).clip(1, rounds)  # a replayed log may end earlier
+    round_s = summary["time_s"] / completed
+    sending_s = results.activities.groupby("arm")["sending_s"].mean() / completed
     # Prefer the ring, which libraries implement, unless the alternative is clearly faster.
     best = names[1] if round_s[names[1]] < 0.9 * round_s["ring"] else "ring"
     return _UsualAllReduce(collectives[best], round_s[best], sending_s[best], round_s["ring"])

@@ -102,3 +102,15 @@ def test_under_erratic_delays_the_collective_is_chosen_from_many_draws():
     speeds = steps_per_s(sections | {"seed": 100}, arms, 300)
     assert speeds["many"] > 1.1 * speeds["one"]
     assert "one draw" in " ".join(earlier.notes)
+
+
+def test_a_log_that_ends_early_gives_the_time_of_a_whole_step(tmp_path):
+    log = tmp_path / "steps.csv"
+    log.write_text("worker,time_s\n" + "0,0.1\n1,0.1\n" * 6)
+    sections = {
+        "workers": 2,
+        "problem": "none",
+        "compute": {"time_s": {"replay": str(log), "at_end": "stop"}},
+        "network": {"latency_s": 0.01, "bandwidth_bytes_per_s": None, "message_bytes": 8},
+    }
+    assert CandidateSelector(sections).round_s == pytest.approx(0.1 + 2 * 0.01)
