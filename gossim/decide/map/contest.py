@@ -24,7 +24,7 @@ from ...scenario.default_probes import median_step_s
 from ...scenario.inputs.loaded_files import own_packages
 from ...scenario.overrides import LEARNING_RATE, Sections
 from ...scenario.scenario import Scenario
-from ..study.axes import MOMENTUM, NESTEROV
+from ..study.axes import BETA, MOMENTUM, Grid
 from ..study.candidate import Candidate
 from ..study.score import SCORE, SCREENING, TUNING, Score, search_key, search_order
 from ..study.search import expected_runs
@@ -197,17 +197,21 @@ class Contest:
         data["probe"] = data["probe"] | {"every_s": cluster.probe.every_s}  # a score needs numbers without units
         grid = entrant.grid
         if entrant.family in self.controls and self.entrants.revision == REVISION:
-            grid = grid._replace(borrowed=self._leading_optimizer())
+            grid = grid._replace(borrowed=self._leading_optimizer(grid))
         return Candidate(data, grid, cluster.seed + TRIAL_OFFSET, self.entrants.trial_seeds)
 
-    def _leading_optimizer(self) -> Sections:
-        """Return the learning rate and the momentum of the best family in the trials.
+    def _leading_optimizer(self, grid: Grid) -> Sections | None:
+        """Return the learning rate and the momentum of the best family in the trials, as values of a control's `grid`.
 
         The controls try these values. Otherwise, a luckier search would pass for a gain from communication.
         """
         leader = self._best_first(list(map(self._finalist, self.families)), TUNING)[0]
-        chosen = self._result(leader, TUNING).chosen or {}
-        return {key: chosen[key] for key in (MOMENTUM, NESTEROV, LEARNING_RATE) if key in chosen}
+        chosen = self._result(leader, TUNING).chosen
+        if chosen is None:
+            return None
+        momentum = chosen.get(MOMENTUM, chosen.get(BETA))  # `qg_dsgdm` has its own
+        points = (point for axis in grid.others for point in axis.points if point[MOMENTUM] == momentum)
+        return next(points, {}) | {LEARNING_RATE: chosen[LEARNING_RATE]}
 
     def _until(self, family: str) -> Sections:
         """Return the end of a run. A control ends early, unless its learning rate may depend on the length of a run."""

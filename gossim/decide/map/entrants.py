@@ -28,7 +28,7 @@ from ...process.call_cache import one_call
 from ...scenario.arm import Arm
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy
 from ...scenario.scenario import Scenario
-from ..study.axes import BACKUP, MOMENTUM, NESTEROV, TIMEOUT, Axis, Grid, accumulation_axis, backup_axis
+from ..study.axes import BACKUP, BETA, MOMENTUM, NESTEROV, TIMEOUT, Axis, Grid, accumulation_axis, backup_axis
 from ..study.trials import rejection, with_values
 from .grid import ALONE
 
@@ -181,7 +181,7 @@ class Builder:
     def _with_own_momentum(self, arm: Sections, grid: Grid) -> Entrant:
         """Give `qg_dsgdm` the momentum of the other entrants: the same values to try, or the stated one."""
         if self.tunes_momentum:
-            grid.others.append(Axis([{"algorithm.beta": value} for value in MOMENTA], MOMENTA.index(FIRST_MOMENTUM)))
+            grid.others.append(Axis([{BETA: value} for value in MOMENTA], MOMENTA.index(FIRST_MOMENTUM)))
         elif isinstance(self.cluster.optimizer, SGDSettings):
             arm["algorithm"]["beta"] = self.cluster.optimizer.momentum
         return Entrant(GOSSIP, arm, grid._replace(passes=PASSES))

@@ -19,6 +19,7 @@ BACKUP_SHARES = (1 / 32, 1 / 16, 1 / 8, 1 / 4, 3 / 8, 1 / 2, 5 / 8, 3 / 4)
 
 MOMENTUM = "optimizer.momentum"
 NESTEROV = "optimizer.nesterov"
+BETA = "algorithm.beta"
 TIMEOUT = "algorithm.timeout_s"
 BACKUP = "algorithm.backup"
 
