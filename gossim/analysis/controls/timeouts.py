@@ -113,7 +113,6 @@ def with_detector_of_arms(cluster: Scenario, scenario: Scenario) -> tuple[Scenar
 def undetected_failures(cluster: Arm) -> int:
     """Estimate how many workers are down at once without having been detected. A backup worker hides each."""
     delay_s = cluster.heartbeat_timeout_s or 0.0
-    _, run_s = run_length(cluster, size_bytes=0)
     crashed = 0
     recurring = 0.0
     for fault in cluster.faults:
@@ -121,7 +120,7 @@ def undetected_failures(cluster: Arm) -> int:
         if isinstance(fault, Crash):
             # Backups drop gradients throughout the run, which may cost more than one wait.
             wait_s = 0.0 if fault.outage.is_absence else min(delay_s, fault.back_after_s or math.inf)
-            if wait_s > run_s * count / max(1, cluster.workers - count):
+            if wait_s and wait_s > _synchronous_run_s(cluster) * count / max(1, cluster.workers - count):
                 crashed = max(crashed, count)
         elif isinstance(fault, Churn):
             recurring += count * min(delay_s, fault.mean_down_s) / (fault.mean_up_s + fault.mean_down_s)
@@ -129,3 +128,10 @@ def undetected_failures(cluster: Arm) -> int:
             up_s = fault.mean_time_to_failure_s / fault.machines_per_worker
             recurring += count * min(delay_s, fault.repair_s) / (up_s + fault.repair_s)
     return crashed + math.ceil(recurring)
+
+
+def _synchronous_run_s(cluster: Arm) -> float:
+    """Estimate the duration of a run that averages after each step."""
+    steps, _ = run_length(cluster, size_bytes=0)
+    times = Timeouts(cluster)
+    return min(cluster.until.time_s or math.inf, steps / cluster.workers * (times.step_s + times.exchange_s))

@@ -72,6 +72,13 @@ def test_backups_hide_a_crash_only_if_the_wait_would_cost_more(delay_s, backup, 
     assert scenario.arms["sync_backup"].algorithm.backup == backup
 
 
+def test_slow_links_lengthen_the_run_against_which_a_wait_is_weighed():
+    network = NETWORK | {"message_bytes": 1_000_000}
+    faults = [CRASH[0] | {"workers": [0, 1]}]
+    scenario, _ = controlled(faults=faults, network=network, heartbeat_timeout_s=15, until={"gradient_steps": 1200})
+    assert scenario.arms["sync_backup"].algorithm.backup == 1
+
+
 def test_a_control_does_not_wait_for_the_workers_that_it_leaves_out():
     problem = CLUSTER["problem"] | {"data": {"name": "digits", "partition": {"name": "shards", "per_worker": 2}}}
     compute = {"time_s": 0.1, "stragglers": SLOW}
