@@ -114,6 +114,14 @@ def _described(rule: Chosen, arm: Arm, state: str) -> tuple[str, str, tuple[int,
     return f"{subject} {present} {state}", f"{subject} {past} {state}", workers
 
 
+def failure_times_s(results: RunData) -> dict[str, float]:
+    """Return the end of the timeline of each arm whose recorded task failed. It may lie after the last probe."""
+    entries = [entry for entry in results.manifest["runs"] if entry["seed"] == results.scenario.seed]
+    failed = [entry["arm"] for entry in entries if entry["status"] == "failed"]
+    intervals = results.timeline[results.timeline["arm"].isin(failed)]
+    return {str(arm): end_s for arm, end_s in intervals.groupby("arm")["end_s"].max().items()}
+
+
 def disturbance_table(results: RunData) -> pd.DataFrame:
     """Return the table `disturbances`, with one row per arm, seed and disturbance."""
     by_arm = {name: disturbances_of(arm) for name, arm in results.scenario.arms.items()}

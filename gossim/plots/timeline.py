@@ -12,7 +12,7 @@ from matplotlib.axes import Axes
 from matplotlib.collections import PolyCollection
 from matplotlib.figure import Figure
 
-from ..analysis.disturbances import disturbances_of
+from ..analysis.disturbances import disturbances_of, failure_times_s
 from ..analysis.varied import typical_arms
 from ..sim.core.timeline import TIMELINE_INTERVALS
 from ..tables.run_data import RunData
@@ -125,7 +125,8 @@ def window_of(results: RunData, arms: list[str]) -> Window:
     intervals = results.timeline[results.timeline["arm"].isin(arms)]
     recorded_s = intervals.groupby("arm")["end_s"].max()
     probed_s = {arm: of_first_seed(results, "probes", arm, ["time_s"])["time_s"].max() for arm in arms}
-    ends_s = {arm: max(probed_s[arm], recorded_s.get(arm, 0.0)) for arm in arms}  # a task can fail between probes
+    failed_s = failure_times_s(results)
+    ends_s = {arm: max(probed_s[arm], failed_s.get(arm, 0.0)) for arm in arms}
     happened = [
         each for arm in arms for each in disturbances_of(results.scenario.arms[arm]) if each.start_s < ends_s[arm]
     ]

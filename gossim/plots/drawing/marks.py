@@ -11,7 +11,7 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Rectangle
 from matplotlib.ticker import MaxNLocator
 
-from ...analysis.disturbances import Disturbance, arms_by_disturbance
+from ...analysis.disturbances import Disturbance, arms_by_disturbance, failure_times_s
 from ...analysis.verdicts.conditions import base_name
 from ...tables.run_data import RunData
 from ..names import as_text, drawable, shorten_text, text_width, wrap_text
@@ -53,8 +53,8 @@ def marks_of(results: RunData, arms: Collection[str]) -> list[Mark]:
     scheduled = arms_by_disturbance(results.scenario, arms)
     if not scheduled:
         return []
-    # All arms count, because the disturbance may have ended these. A failed task's timeline outlasts its probes.
-    last_s = max(results.probes["time_s"].max(), results.timeline["end_s"].max())
+    # All arms count, because the disturbance may have ended these.
+    last_s = max([results.probes["time_s"].max(), *failure_times_s(results).values()])
     places = {each: _place(hit, arms) for each, hit in scheduled.items() if each.start_s < last_s}
     is_crowded = len(places) > MAX_LABELLED
     if None in places.values() or (is_crowded and len(set(places.values())) > 1):
