@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import math
+from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
@@ -85,20 +86,20 @@ def scenario_warnings(scenario: Compared) -> list[Violation]:
 
 def merged_over_variants(warnings: list[Violation], originals: Mapping[str, str]) -> list[str]:
     """Format the warnings. One that applies to all variants of an arm appears once, under the original arm's name."""
-    found = set(map(str, warnings))
-
-    def for_arm(warning: Violation, name: str) -> str:
-        return str(warning._replace(path=("arms", name, *warning.path[2:])))
-
-    def text_of(warning: Violation) -> str:
+    variants = Counter(originals.values())
+    groups: dict[tuple[str, int], list[Violation]] = {}
+    for warning in warnings:
         match warning.path:
-            case ("arms", name, *_) if name in originals:
-                variants = [other for other, original in originals.items() if original == originals[name]]
-                if all(for_arm(warning, variant) in found for variant in variants):
-                    return for_arm(warning, originals[name])
-        return str(warning)
+            case ("arms", name, *keys) if name in originals:
+                general = warning._replace(path=("arms", originals[name], *keys))
+                groups.setdefault((str(general), variants[originals[name]]), []).append(warning)
+            case _:
+                groups[str(warning), 1] = [warning]
 
-    return list(dict.fromkeys(map(text_of, warnings)))
+    texts: list[str] = []
+    for (text, count), group in groups.items():
+        texts.extend([text] if len(group) == count else map(str, group))
+    return texts
 
 
 def log_warnings(warnings: list[str]) -> None:
