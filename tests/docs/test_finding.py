@@ -28,8 +28,13 @@ def test_the_page_has_every_check_of_the_unreliable_clusters():
     checks = pd.read_csv(FINDINGS / "gallery" / "finding_checks.csv")
     checks = checks[checks["cluster"].isin(UNRELIABLE)]
     for check in checks.itertuples():
-        assert f"{check.speedup:.2f} ({check.speedup_low:.2f}–{check.speedup_high:.2f})" in page
-    assert checks.groupby(["study", "cluster"])["speedup"].min().between(1 / 1.3, 1.3).tolist() == [True] * 4
+        interval = "no interval" if pd.isna(check.speedup_low) else f"{check.speedup_low:.2f}–{check.speedup_high:.2f})"
+        assert f"{check.speedup:.2f} ({interval}" in page
+
+    least = checks.groupby(["study", "cluster"])["speedup"].min()
+    wins = ["32 workers", "to 84%"]
+    assert least[wins].min() > 2
+    assert least.drop(wins).between(1 / 1.3, 1.3).tolist() == [True] * 5
 
 
 def test_gossip_leads_every_baseline_only_with_erratic_delays():

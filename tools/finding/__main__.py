@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 import pandas as pd
 import typer
 
-from gossim.analysis.controls.arms import WITHOUT_COMMUNICATION
+from gossim.analysis.controls.names import WITHOUT_COMMUNICATION
 from gossim.decide.map.entrants import GOSSIP, LOCAL, SYNC
 from gossim.decide.study.score import SCORE
 from gossim.files.atomic import write_text
@@ -26,6 +26,8 @@ NON_IID = "high latency, non-IID"
 JITTER = "erratic message delays"
 CHURN = "churn"
 
+TWO_CLASSES = {PARTITION: {"name": "shards", "per_worker": 2}}
+
 
 def clusters(workers: int) -> dict[str, Sections]:
     """Return how each cluster differs from equal workers on fast links, by dotted key."""
@@ -37,7 +39,7 @@ def clusters(workers: int) -> dict[str, Sections]:
         ERRATIC: {"compute.time_s.s": 1.0},
         BANDWIDTH: {"network.bandwidth_bytes_per_s": 339000},
         LATENCY: {"network.latency_s": 0.29},
-        NON_IID: {"network.latency_s": 0.29, PARTITION: {"name": "shards", "per_worker": 2}},
+        NON_IID: {"network.latency_s": 0.29, **TWO_CLASSES},
         JITTER: {"network.jitter_s": {"distribution": "lognorm", "s": 2, "scale": 0.01}},
         CHURN: {
             "faults": [{"name": "churn", "mean_up_s": 30, "mean_down_s": 5, "parameters": "fetched"}],
@@ -73,12 +75,16 @@ MNIST = {
 }
 STRICTER = {"target.averaged_test_accuracy": 0.84}
 MILDER_JITTER = {"network.jitter_s": {"distribution": "lognorm", "s": 1, "scale": 0.02}}
+SERVERS = (RENNALA, ACCUMULATING_RENNALA, HUB)
 CHECKS = [
-    Study("finding", {"repeats": 12}, (ERRATIC,), (*EAGER, RENNALA, ACCUMULATING, *WITHOUT_COMMUNICATION)),
+    Study("finding", {"repeats": 12}, (ERRATIC,), (*EAGER, *SERVERS, ACCUMULATING, *WITHOUT_COMMUNICATION)),
     Study("mnist5k to 90%", OTHER_SEEDS | MNIST, RELIABLE),
     Study("32 workers", OTHER_SEEDS | {"workers": 32}, (ERRATIC,), (SYNC, LOCAL)),
     Study("32 workers to 84%", OTHER_SEEDS | {"workers": 32} | STRICTER, (ERRATIC,), (SYNC, LOCAL)),
-    Study("finding", {"repeats": 12}, UNRELIABLE, (RENNALA, ACCUMULATING_RENNALA, HUB)),
+    Study("finding", {"repeats": 12}, UNRELIABLE, SERVERS),
+    Study("non-IID", OTHER_SEEDS | TWO_CLASSES, (JITTER,), (SYNC, LOCAL)),
+    Study("to 84%", OTHER_SEEDS | STRICTER, (JITTER,), (SYNC, LOCAL)),
+    Study("32 workers", OTHER_SEEDS | {"workers": 32}, (JITTER,), (SYNC, LOCAL)),
     Study("milder jitter", OTHER_SEEDS | MILDER_JITTER, (JITTER,), (SYNC, LOCAL)),
     Study("detection in 0.1 s", OTHER_SEEDS | {"heartbeat_timeout_s": 0.1}, (CHURN,), (SYNC, LOCAL)),
 ]
