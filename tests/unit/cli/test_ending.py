@@ -62,6 +62,14 @@ lock, say = partial(libc.pthread_mutex_lock, ctypes.create_string_buffer(64)), p
 """
 
 
+def wait_for_status(process, line):
+    deadline = time.monotonic() + LONGEST_S
+    while line not in Path(f"/proc/{process.pid}/status").read_text():
+        assert process.poll() is None, process.stderr.read()
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
+
+
 @pytest.mark.system
 @pytest.mark.skipif(sys.platform != "linux", reason="asks /proc whether a signal has arrived")
 @pytest.mark.parametrize("how", HANGS)
@@ -72,9 +80,10 @@ def test_a_second_ctrl_c_ends_a_command_whatever_hangs(how, tmp_path):
     with started([*GOSSIM, "run", "s.yaml", "--jobs", "1"], tmp_path) as process:
         for _ in range(2):
             assert process.stdout.readline() == "\n"
+            # Since Python 3.14, ctypes runs audit hooks before each call, and these would handle an earlier signal.
+            wait_for_status(process, "State:\tS")
             process.send_signal(signal.SIGINT)
-            while f"ShdPnd:\t{0:016}" not in Path(f"/proc/{process.pid}/status").read_text():
-                time.sleep(0.01)
+            wait_for_status(process, f"ShdPnd:\t{0:016}")
         assert process.wait(LONGEST_S) == status
 
 
