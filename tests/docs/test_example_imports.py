@@ -34,6 +34,7 @@ COMMITS = {
     "0.9": "d2d92821",
     "0.10": "d3c79a8d",
     "0.11": "2ef90f5e",
+    "0.12": "a0fc1807",
 }
 RELEASES = tuple(COMMITS)
 EXAMPLES = ("README.md", "docs/*.md", "analysis/*.ipynb", "analysis/*.py", "scenarios/**/*.py")

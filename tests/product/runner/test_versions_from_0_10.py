@@ -12,7 +12,7 @@ from support.stored import assert_read_completely, entries_in, in_later_version,
 
 pytestmark = pytest.mark.system
 
-RELEASES = ["0.10", "0.11"]
+RELEASES = ["0.10", "0.11", "0.12"]
 COMPARISONS = ["controls", "tuned", "map", "ranking"]
 
 
@@ -60,17 +60,17 @@ def test_every_stored_row_and_column_is_read(release):
         assert_read_completely(unpacked(release) / run)
 
 
-@pytest.mark.sample("0.10-varied", "0.10-controls", "0.10-map", "0.11-sweep", "0.11-controls", "0.11-map")
+@pytest.mark.sample("0.10-varied", "0.10-map", "0.11-controls", "0.11-map", "0.12-sweep", "0.12-controls", "0.12-map")
 @pytest.mark.parametrize(("release", "out"), WORK)
-def test_finished_work_is_shown_without_running(out):
+def test_finished_work_is_shown_without_running(release, out):
     before = computed(out)
     assert before
     printed = repeat(out)
     assert computed(out) == before
-    assert ("its baselines are older" in printed) == (out in COMPARISONS)
+    assert ("its baselines are older" in printed) == (out in COMPARISONS and release != "0.12")
 
 
-@pytest.mark.sample("0.10-varied", "0.10-tuned", "0.11-stopped", "0.11-controls")
+@pytest.mark.sample("0.10-varied", "0.10-tuned", "0.11-stopped", "0.11-controls", "0.12-detected", "0.12-sweep")
 @pytest.mark.parametrize(("release", "name"), WORK)
 def test_unfinished_work_ends_as_it_would_have(name):
     out = f"unfinished_{name}"
