@@ -25,6 +25,9 @@ _ARM = Column("arm", "str", "", "name of the arm")
 _SEED = Column("seed", "int64", "", "random seed; arms with the same seed use the same random numbers")
 _TIME = Column("time_s", "float64", "s", "simulated time")
 
+MEAN_DISTANCE = "mean_consensus_distance"
+"""In `probes`, the mean consensus distance since the previous probe. In a summary, that of the whole run."""
+
 PROBES = (
     _ARM,
     _SEED,
@@ -94,6 +97,14 @@ PROBES = (
         "parameters squared",
         "mean squared distance of the workers from the mean of their initial values; empty unless the task is plain "
         "averaging",
+        needs_parameters=True,
+    ),
+    Column(
+        MEAN_DISTANCE,
+        "float64",
+        "parameters",
+        "mean of consensus_distance at up to four irregular times since the previous probe; empty if there were none, "
+        "as in plain averaging, tuning trials and real runs",
         needs_parameters=True,
     ),
 )
@@ -384,7 +395,7 @@ SCORED = ("probes", "own_models")
 def columns_of(name: str, present: Iterable[str]) -> tuple[Column, ...]:
     """Return the fixed columns of the table `name`, followed by the metric columns among `present`.
 
-    In `probes`, any other column may be a custom measure. `frames.with_metrics` compares them with the scenario.
+    In `probes`, any other column may be a custom measure.
     """
     columns = TABLES[name]
     if name not in SCORED:

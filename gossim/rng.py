@@ -67,6 +67,7 @@ class Purpose(StrEnum):
     PROJECTION = "projection"
     DRAWS = "draws"
     SERVER = "server"
+    DISTANCE_SAMPLES = "distance_samples"
 
 
 Function = TypeVar("Function", bound=Callable[..., Any])

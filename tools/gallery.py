@@ -40,8 +40,13 @@ FRONT_PAGE = "front_page"
 TRAINED_ACCURACY = 0.9
 """The test accuracy on digits from which a model counts as trained."""
 
-NUMBERS = {"loss": "test_loss", "time": "time_s", "distance": "consensus_distance"}
-"""The placeholders for final values, each with its column. `placeholders` adds `own` and `accuracy`."""
+NUMBERS = {
+    "loss": "test_loss",
+    "time": "time_s",
+    "distance": "consensus_distance",
+    "mean_distance": "mean_consensus_distance",
+}
+"""The placeholders for the values of whole runs, each with its column. `placeholders` adds `own` and `accuracy`."""
 
 
 @dataclass(frozen=True)

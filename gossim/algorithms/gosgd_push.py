@@ -22,6 +22,10 @@ class GoSGDPush(Algorithm):
 
     Workers never wait. With `local_steps: H`, they send and merge only after every H-th step.
 
+    Weight in flight takes no gradient steps. Even on free links, a message waits until its receiver has finished the
+    current step. If a share f of the weight is in messages, the mean model moves as if the learning rate were 1 − f
+    times as high. A larger p can therefore end at a higher loss, unless you tune the learning rate for each p.
+
     Invariant: the mixing weights α sum to 1, and communication preserves Σ α_m x_m. Both sums include messages in
     flight. With `compression`, Σ α_m x_m is preserved only in expectation.
     Cost per step: on average p parameter vectors.

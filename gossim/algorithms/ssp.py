@@ -71,7 +71,9 @@ class SSP(Algorithm):
             yield from w.local_steps()
         compress = w.compressor(self.compression, self.error_feedback)
         while True:
-            asked = w.ask(w.server(), "step", compress((yield from w.compute_gradient(counts=False))))
+            asked = w.ask(
+                w.server(), "step", compress((yield from w.compute_gradient(counts=False))), version=w.version
+            )
             w.accept((yield asked))  # follows any late replies to requests from before a failure
 
     def step(self, server: Server, message: Message, reply: Reply) -> None:

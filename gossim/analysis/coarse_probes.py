@@ -8,10 +8,10 @@ from collections.abc import Iterable
 import pandas as pd
 
 from ..formatting import round_significant
-from ..scenario.default_probes import EVERY, PROBE_KEYS, THIN_AFTER
-from ..scenario.defaults import derived_values
+from ..scenario.default_probes import EVERY, THIN_AFTER
 from ..scenario.scenario import Scenario
 from ..settings import Settings
+from .probe_hints import probe_settings
 from .significance import ROUNDING, median
 from .summary import TIME_TO_TARGET
 
@@ -49,14 +49,11 @@ def coarse_time(scenario: Scenario, arm: Settings, time_s: float, step_s: float)
     if not 0 < time_s <= FEWEST_INTERVALS * interval_s * (1 + ROUNDING) or interval_s < MIN_STEPS * step_s:
         return None
 
-    # A stated interval switches off the defaults that limit the scored samples, so they are repeated.
     every_s = max(step_s, (time_s - interval_s) / SUGGESTED_PROBES) or interval_s / SUGGESTED_PROBES
-    values = derived_values(arm) | {EVERY: round_significant(every_s, 1), THIN_AFTER: SUGGESTED_PROBES}
-    keys = ", ".join(f"{key}={values[key]:.10g}" for key in PROBE_KEYS if values.get(key))
-    where = "" if arm.probe.grid == scenario.probe.grid else " in every arm"
+    remedy = probe_settings(scenario, arm, {EVERY: round_significant(every_s, 1), THIN_AFTER: SUGGESTED_PROBES})
     every = scenario.format_time(interval_s)
     return (
         f"The times are rounded up to the next evaluation, which can add {every}. "
         "This is too coarse for such short times. "
-        f"To evaluate the model more often, use these settings{where}: {keys}."
+        f"To evaluate the model more often, {remedy}."
     )

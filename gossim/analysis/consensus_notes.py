@@ -9,6 +9,7 @@ import pandas as pd
 
 from ..formatting import listed
 from ..tables.run_data import RunData
+from .sampled_distance import mean_over_time
 
 ROUNDING_ERROR = 1e-9
 """A sum of weights that is further from 1 is not explained by rounding."""
@@ -51,6 +52,12 @@ def weight_totals(results: RunData) -> pd.DataFrame:
         return NO_WEIGHTS
     by_task = parts[0] if len(parts) == 1 else pd.concat(parts).groupby(["arm", "seed"]).agg(totals)
     return by_task.assign(is_conserved=by_task["error"] <= ROUNDING_ERROR)
+
+
+def weight_in_flight(results: RunData) -> pd.Series:
+    """Return the weight α in unmerged messages, averaged over time and seeds, for each arm that has weights."""
+    probes = pd.concat(results.pieces("probes", ["arm", "seed", "time_s", "alpha_in_flight"]), ignore_index=True)
+    return mean_over_time(probes, "alpha_in_flight").groupby("arm").mean().dropna()
 
 
 def distance_note(results: RunData, summary: pd.DataFrame) -> str | None:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 import pandas as pd
 
+from ..columns import MEAN_DISTANCE
 from ..errors import printable
 from ..formatting import byte_unit
 from ..problems.scoring.metrics import of_mean_model, on_part, part_of
@@ -28,6 +29,7 @@ _MEASURES = {
     "test_loss": ("test\nloss", "{:.3f}", 1),
     "test_accuracy": ("accur.\n[%]", "{:.1f}", 100),
     "consensus_distance": ("consens.\ndistance", "{:.3g}", 1),
+    MEAN_DISTANCE: ("distance,\nmean\nof run", "{:.3g}", 1),
     "mean_error": ("mean\nsquared\nerror", "{:.3g}", 1),
 }
 """The heading, format string and scale factor of each column."""

@@ -18,6 +18,7 @@ from ..settings import Target
 from ..tables.run_data import RunData
 from .final_average import Charge, UnknownCharge, stored_charge
 from .logged import last_logged
+from .sampled_distance import mean_distances
 from .significance import median
 from .target import TargetDetector
 from .target import is_higher_better as is_higher_better
@@ -145,6 +146,8 @@ def per_seed(results: RunData) -> pd.DataFrame:
         - `time_to_model_s`, `bytes_to_model`, `cost_to_model` and `energy_to_model_kwh`: the same totals, plus the
           all-reduce that combines the workers' models, if one is needed. These columns are NaN if an old run lacks the
           information for this all-reduce. `Results.sentences` then says why.
+        - `mean_consensus_distance`: the consensus distance, averaged over the time of the run. This column exists only
+            if every task has sampled the distance.
         - `logged_<name>_last` for each name of `w.log`: the mean, over the nodes that logged it, of their last values.
         - Each key of `vary`, such as `compute.stragglers.0.factor`, with the values that a sweep's table would have. It
             is empty for an arm that the key does not affect.
@@ -203,6 +206,9 @@ def per_seed_with_notes(results: RunData) -> tuple[pd.DataFrame, dict[str, str]]
         rows.append(row)
 
     frame = pd.DataFrame(rows, columns=["arm", "seed", *final, "steps_per_s", "idle_share", *spent_columns(scenario)])
+    distances = mean_distances(results)
+    if len(distances) and distances.notna().all():
+        frame = frame.join(distances, on=["arm", "seed"])
     if any(len(piece) for piece in results.pieces("logs", ["seed"])):
         frame = frame.join(last_logged(results), on=["arm", "seed"])
     order = {name: position for position, name in enumerate(scenario.arms)}

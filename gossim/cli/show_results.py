@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
+from statistics import fmean
 from typing import TYPE_CHECKING, Any
 
 from ..errors import InputError, RunError
@@ -58,11 +59,19 @@ def _show_details(console: Console, results: Results) -> None:
         *(f"{name}: {describe_control(scenario.arms[name], is_trained)}" for name in controls_in(scenario)),
         *(f"Diagnosis of {finding.sentence}" for finding in comparison.findings),
         *paragraphs(comparison),
+        *_about_staleness(results),
         *filter(None, [weight_note(results), distance_note(results, summary)]),
     ]
     console.print()
     show_table(console, terminal_table(shown_table(summary, scenario)))
     console.print("\n".join(lines), highlight=False, markup=False)
+
+
+def _about_staleness(results: Results) -> Iterator[str]:
+    for arm in results.scenario.arms:
+        stored = (entry.get("gradient_staleness") for entry in results.manifest["runs"] if entry["arm"] == arm)
+        if ages := [age for age in stored if age is not None]:
+            yield f"Staleness in {arm}: the server used gradients that were {fmean(ages):.3g} updates old on average."
 
 
 def show_next_step(console: Console, results: Results, directory: Path, with_controls: str | None) -> None:

@@ -10,11 +10,13 @@ import torch
 from ..errors import Diverged, RunError, error_line
 from ..process.memory import is_out_of_memory
 from ..program import Op, Probe
+from ..sim.state.probe_stats import Population
 from ..tables.probe_rows import Measurements
 from .arrays import Rows
 from .executor import Executor, ExecutorFactory
 from .partitioning import Division, Transfer
 from .recorder import Recorder
+from .spread import consensus_distance
 
 
 class RowExchange(Protocol):
@@ -37,13 +39,13 @@ class WindowResult(NamedTuple):
     """The results of one process for one window.
 
     Attributes:
-        probes: The measurements of each probe that the process evaluated, by index in the window. An entry is None if
-            the run had diverged.
+        probes: The measurements of each probe that the process evaluated, by index in the window. A sample has only its
+            consensus distance. An entry is None if the run had diverged.
         failure: The message of the error that stopped the process, if any.
         out_of_memory: Whether that error was an out-of-memory error.
     """
 
-    probes: dict[int, Measurements | None]
+    probes: dict[int, Measurements | float | None]
     failure: str | None
     out_of_memory: bool = False
 
@@ -73,7 +75,7 @@ class Divided(Executor):
         self.division = Division(workers, exchange.ranks)
         self.windows = 0
         self._probes: list[Probe] = []
-        self._measured: dict[int, Measurements | None] = {}
+        self._measured: dict[int, Measurements | float | None] = {}
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
         """Run this process's part of a window.
@@ -169,8 +171,12 @@ class Divided(Executor):
             self.exchange.send(transfer.receiver, rows)
 
     def _measure(self, rows: Rows, number: int) -> None:
+        stats = self._probes[number].stats
+        if isinstance(stats, Population):
+            self._measured[number] = consensus_distance(rows, stats)
+            return
         try:
-            self._measured[number] = self.recorder.measured_alone(rows, self._probes[number].stats)
+            self._measured[number] = self.recorder.measured_alone(rows, stats)
         except Diverged:
             self._measured[number] = None
 
@@ -183,7 +189,11 @@ class Divided(Executor):
             numbers = measured[number]
             if numbers is None:
                 raise Diverged(probe.stats.time_s, probe.stats.gradient_steps)
-            if self.exchange.rank == 0:
+            if self.exchange.rank != 0:
+                continue
+            if isinstance(numbers, float):
+                self.recorder.observed.samples.append(numbers)
+            else:
                 self.recorder.observed.add(probe.stats, self.recorder.with_average(numbers, probe.stats))
         failure = next((result.failure for result in results if result.failure is not None), None)
         if not failure:

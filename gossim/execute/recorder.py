@@ -16,12 +16,12 @@ from ..problems.scoring.metrics import SUBOPTIMALITY, Measure
 from ..process.activity import ProbeTimer
 from ..rng import Purpose, stream
 from ..settings import ProbeSettings, Settings
-from ..sim.state.probe_stats import ProbeStats
+from ..sim.state.probe_stats import Population, ProbeStats
 from ..tables.probe_rows import Measurements, Observations
 from ..tables.running_average import RunningAverage
 from .arrays import Array, Rows, to_numpy
 from .arrays import stacked as stacked
-from .spread import Extras, Modes, spread
+from .spread import Extras, Modes, consensus_distance, spread
 
 if TYPE_CHECKING:  # these import torch
     from ..problems.problem import Problem
@@ -100,8 +100,12 @@ class Recorder:
         gap = gap_of(arm, seed)
         return cls(problem, observed, arm.probe, scored, arm.own_measures, arm.save_models, modes, functions, gap, seed)
 
-    def measure(self, rows: Rows, stats: ProbeStats) -> None:
-        """Record a probe of `rows`. Raises Diverged, and records nothing, if the measurements are not finite."""
+    def measure(self, rows: Rows, stats: ProbeStats | Population) -> None:
+        """Record a probe or a sample of `rows`. A probe that is not finite raises Diverged, and is not recorded."""
+        if isinstance(stats, Population):
+            self.observed.samples.append(consensus_distance(rows, stats))
+            return
+
         with ProbeTimer.current().timing():
             average = self.observed.running_average
             measured = self.measured(rows, stats)
@@ -144,7 +148,7 @@ class Recorder:
         present = stats.participants
         server = rows[-1] if stats.served else None
         rows = rows[: len(stats.by_worker.steps)]
-        mean, distances, layers, squared_bias, pairwise, modes = spread(rows, stats, self.extras)
+        mean, distances, layers, squared_bias, pairwise, modes = spread(rows, stats.population, self.extras)
 
         model = mean if server is None else server
         problem = self._problem_at(stats)

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import itertools
+import math
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
 
 from ..cluster.topology.mixing import ROUNDING
-from ..sim.state.probe_stats import ProbeStats
+from ..sim.state.probe_stats import Population
 from ..tables.probe_rows import Columns
 from .arrays import Array, Rows, is_on_gpu, library_of, one_thread_for, pair_distances, to_numpy
 
@@ -78,19 +79,28 @@ class Spread(NamedTuple):
     modes: Columns | None
 
 
-def spread(rows: Rows, stats: ProbeStats, extras: Extras) -> Spread:
+def consensus_distance(rows: Rows, population: Population) -> float:
+    """Return the mean distance of the participants from their mean. It is not finite if they have diverged."""
+    if isinstance(rows, Sequence) and all(row is rows[0] for row in rows):  # equal large rows share their memory
+        return 0.0
+    distances = spread(rows, population, Extras({})).distances
+    present = population.participants
+    return math.fsum(distances[worker] / len(present) for worker in present)
+
+
+def spread(rows: Rows, population: Population, extras: Extras) -> Spread:
     """Measure the parameters of the workers, `(workers, dim)`."""
     has_extras = extras.layers or extras.true_mean is not None or extras.pairwise or extras.modes is not None
     if not has_extras and _are_equal(rows):
         return Spread(rows[0] + 0.0, [0.0] * len(rows), {}, None, None, None)  # like any mean, it has no −0.0
 
-    present = stats.participants
+    present = population.participants
     xp = library_of(rows[0])
     mean = xp.empty_like(rows[0])
     wide = {"dtype": xp.float64, "device": mean.device}
     count = len(rows)
     dim = len(rows[0])
-    shares = None if stats.counts_for is None else xp.asarray(stats.shares, **wide)
+    shares = None if population.counts_for is None else xp.asarray(population.shares, **wide)
 
     # Sums are taken in float64. A tile of columns at a time avoids such a copy of all parameters.
     tile = TILE_ELEMENTS * (64 if is_on_gpu(mean) else 1)

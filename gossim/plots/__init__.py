@@ -13,6 +13,7 @@ import pandas as pd
 from matplotlib.figure import Figure
 
 from ..analysis.contraction import shows_contraction
+from ..analysis.sampled_distance import in_step_remark
 from ..analysis.side_by_side import SideBySide
 from ..analysis.weights.gradient_weights import GradientWeights
 from ..errors import InputError, nearest
@@ -69,6 +70,9 @@ FIGURES: dict[str, Callable[[RunData], Figure | None]] = {
     "overview": overview,
 }
 """The figures of a run, by name."""
+
+OF_DIFFERENCES = ("gradient_gap", "worker_distances", "pairwise_distances", "eigenmodes")
+"""The figures that are empty if the workers agree at every probe."""
 
 WEIGHT_FIGURES: dict[str, Callable[[RunData, Mapping[str, GradientWeights]], Figure | None]] = {
     "gradient_weight_sums": weight_sums,
@@ -135,7 +139,8 @@ def draw_one(results: RunData, name: str, theory: bool, width_inches: float | No
         else:
             figure = _draw_named(name, results, thinned) if name in FIGURES else metrics(thinned, [name])
     if figure is None:
-        raise InputError(f"{name!r}: this run has recorded nothing for it")
+        remark = in_step_remark(results) if name in OF_DIFFERENCES else ""
+        raise InputError("; ".join(filter(None, [f"{name!r}: this run has recorded nothing for it", remark])))
     vars(figure)["_repr_png_"] = partial(_as_png, figure)  # a notebook shows it even if pyplot was never used
     return figure
 

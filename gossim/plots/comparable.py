@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ..analysis.sampled_distance import arms_in_step
 from ..analysis.side_by_side import SideBySide
 from ..files.trust import Trust, trusting
 from ..problems.models import ModelSpec
@@ -34,8 +35,8 @@ def left_out(pair: SideBySide) -> dict[str, str]:
         models = f"{_join_descriptions(_describe_models(first))}; {_join_descriptions(_describe_models(second))}"
         distance = f"distances between parameters of different models ({models}) are not comparable"
         reasons["consensus_distance"] = reasons["gradient_gap"] = distance
-    elif not (pair.probes["consensus_distance"] > 0).any():
-        reasons["consensus_distance"] = "in both runs it is 0 throughout, or was not measured"
+    elif not (pair.probes["consensus_distance"] > 0).any() and not arms_in_step(pair):
+        reasons["consensus_distance"] = "in both runs it is 0 at every probe, or was not measured"
     for figure, table, cause in (
         ("gradient_gap", "gaps", "ran without probe.gradient_gap"),
         ("time_shares", "activities", "did not record it"),

@@ -7,21 +7,21 @@ import textwrap
 from collections.abc import Sequence
 from typing import Any
 
-import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.ticker import EngFormatter, MaxNLocator
 
 from ..analysis.cells import BUDGETS, Cell, View, probes_for
+from ..analysis.sampled_distance import arms_in_step, depends_on_phase, in_step_remark, with_sampled_distances
 from ..analysis.some_arms import SomeArms
 from ..analysis.target import is_higher_better
-from ..formatting import column_words
+from ..formatting import column_words, listed
 from ..scenario.key_labels import key_words, value_label
 from ..settings import Target
 from ..tables.run_data import RunData
 from .drawing.arm_styles import arm_look
-from .drawing.axes import log_scale
+from .drawing.axes import is_positive, log_scale
 from .drawing.bands import band_caption
 from .drawing.layout import finish_figure
 from .drawing.lines import arm_remarks, by_steps, by_time, lines
@@ -104,7 +104,8 @@ def _draw_panel(axes: Axes, results: RunData | None, metric: str, x: str) -> dic
         axes.text(0.5, 0.5, "no results", transform=axes.transAxes, ha="center", va="center")
         axes.set_xticks([])
         return {}
-    probes = probes_for(results, x)
+    sampled = arms_in_step(results) if metric == "consensus_distance" else []
+    probes = with_sampled_distances(probes_for(results, x), sampled)
     curves = by_time(results, probes, metric) if x == "time" else by_steps(results, probes, metric, BUDGETS[x])
     lines(results, curves, axes, BUDGETS[x], metric)
     axes.xaxis.set_major_locator(MaxNLocator(4, steps=[1, 2, 5, 10]))
@@ -112,6 +113,10 @@ def _draw_panel(axes: Axes, results: RunData | None, metric: str, x: str) -> dic
         axes.xaxis.set_major_formatter(EngFormatter(sep=""))
     axes.tick_params(pad=points(4))
     remarks = [textwrap.fill(f"{arm}{remark}", REMARK_WIDTH) for arm, remark in arm_remarks(results).items() if remark]
+    if sampled:
+        remarks.append(textwrap.fill(f"{listed(sampled)}: mean between probes", REMARK_WIDTH))
+    if depends_on_phase(results.scenario, metric) and (remark := in_step_remark(results)):
+        remarks.append(textwrap.fill(remark, REMARK_WIDTH))
     if remarks:
         place: dict[str, Any] = {"transform": axes.transAxes, "ha": "right", "va": "top", "clip_on": True}
         axes.text(0.98, 0.98, as_text("\n".join(remarks)), fontsize=points(13), in_layout=False, **place)
@@ -136,7 +141,6 @@ def _target_entry(targets: Sequence[Target | None], metric: str) -> dict[str, Li
 
 def _scale_metric(panels: Sequence[Axes], results: RunData, metric: str) -> None:
     """Make the shared axis logarithmic if lower values are better, and all are positive."""
-    values = [np.asarray(line.get_ydata(), dtype=float) for axes in panels for line in axes.get_lines()]
-    if not is_higher_better(results.scenario, metric) and not any((each <= 0).any() for each in values):
+    if not is_higher_better(results.scenario, metric) and is_positive(panels[0]):
         for axes in panels:
             log_scale(axes)

@@ -9,22 +9,22 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from ..analysis.sampled_distance import arms_in_step, in_step_remark, with_sampled_distances
 from ..formatting import column_words, listed
+from ..scenario.vary import short_names
 from ..tables.run_data import RunData
-from .drawing.arm_styles import arm_colours, arm_look
+from .drawing.arm_panels import arms_by_panel, curve_look, curve_panels, draw_curves, finish_curves, has_arm_panels
 from .drawing.axes import log_scale
-from .drawing.layout import entries_of, finish_figure
-from .drawing.lines import band, by_time, lines
-from .drawing.panels import single_panel
+from .drawing.lines import band, by_time, with_remark
 from .names import HIDDEN, as_label, as_text
-from .style import explanation, points, title
+from .style import points
 
 
 def consensus(results: RunData, theory: bool = False) -> Figure | None:
     """Plot the consensus distance, the mean of ‖x_m − x̄‖ over workers, against simulated time.
 
-    Each arm is drawn as its mean over seeds, with an error band. Call this function inside `style()` to get gossim's
-    figure style.
+    Each arm is drawn as its mean over seeds, with an error band. If an arm's probes are in step with its rounds, the
+    samples between them are drawn instead. Call this function inside `style()` to get gossim's figure style.
 
     Args:
         results: The results of a run.
@@ -32,13 +32,25 @@ def consensus(results: RunData, theory: bool = False) -> Figure | None:
             This root mean square is an upper bound on the expected distance.
 
     Returns:
-        The figure, or None if the distance was not measured or is 0 throughout in every arm.
+        The figure, or None if the distance was not measured or is always 0.
 
     Raises:
         InputError: If `theory` is set and an arm's custom algorithm was not imported.
     """
     label = r"consensus distance, mean of $\|x_m - \bar{x}\|$"
-    return _plot_disagreement(results, results.probes, "consensus_distance", label, theory)
+    sampled = arms_in_step(results)
+    probes = with_sampled_distances(results.probes, sampled)
+    remarks = []
+    if sampled:
+        remarks.append(f"mean between probes for {named(results, sampled)}")
+    if hidden := hidden_sawteeth(results, probes[~probes["arm"].isin(sampled)]):
+        remarks.append(f"the curve misses the zero after each average of {named(results, hidden)}")
+    return _plot_disagreement(results, probes, "consensus_distance", label, "; ".join(remarks), theory)
+
+
+def named(results: RunData, arms: list[str]) -> str:
+    """Return the unescaped names of some arms, for a remark."""
+    return listed(short_names(results.scenario, arms))
 
 
 def mean_error(results: RunData) -> Figure | None:
@@ -55,7 +67,7 @@ def gradient_gap(results: RunData) -> Figure | None:
         return None
     means = results.gaps.groupby(["arm", "seed", "time_s"], sort=False)["gradient_gap"].mean().reset_index()
     label = r"gradient gap, mean of $\|\nabla L^m(x_m) - \nabla L^m(\bar{x})\|$"
-    return _plot_disagreement(results, means, "gradient_gap", label)
+    return _plot_disagreement(results, means, "gradient_gap", label, in_step_remark(results, set(means["arm"])))
 
 
 def log_scale_rows(curves: pd.DataFrame, measure: str) -> pd.DataFrame | None:
@@ -104,7 +116,7 @@ class Disagreement(NamedTuple):
         measure: The column of `curves` to draw.
         curves: The aligned curves of the arms whose workers differ.
         logarithmic: Those of their rows that suit a logarithmic axis, or None if the axis must be linear.
-        agreeing: The arms in which the measure is 0 throughout.
+        agreeing: The arms in which the measure is 0 at every probe.
         agreed_s: For each arm whose curve ends early, the time at which the measure reaches 0.
         end_s: The time of the last probe of any arm.
     """
@@ -118,7 +130,7 @@ class Disagreement(NamedTuple):
 
 
 def disagreement(results: RunData, frame: pd.DataFrame, measure: str) -> Disagreement | None:
-    """Return the curves of a column of `frame`, or None if it was not measured or is 0 throughout in every arm."""
+    """Return the curves of a column of `frame`, or None if it was not measured or is always 0."""
     largest = frame.groupby("arm")[measure].max().dropna()
     all_curves = by_time(results, frame, measure)
     measured = set(all_curves["arm"].unique())
@@ -130,63 +142,77 @@ def disagreement(results: RunData, frame: pd.DataFrame, measure: str) -> Disagre
     return Disagreement(measure, curves, logarithmic, agreeing, agreed_s, all_curves["time_s"].max())
 
 
-def draw_disagreement(results: RunData, apart: Disagreement, axes: Axes) -> None:
-    """Draw the curves, and the target if it refers to their measure."""
-    lines(results, apart.curves if apart.logarithmic is None else apart.logarithmic, axes, "time_s", apart.measure)
+def draw_disagreement(results: RunData, apart: Disagreement, grid: list[Axes]) -> None:
+    """Draw the curves into the panels of `arms_by_panel`, and the target if it refers to their measure."""
+    draw_curves(
+        results, apart.curves if apart.logarithmic is None else apart.logarithmic, grid, "time_s", apart.measure
+    )
     if apart.end_s > 0:
-        axes.set_xlim(0, apart.end_s)
+        grid[0].set_xlim(0, apart.end_s)
     if apart.logarithmic is not None:
-        log_scale(axes)
+        log_scale(grid[0])
+
     target = results.scenario.target
     if target and target.measure == apart.measure:
-        axes.axhline(target.goal, color="0.35", linestyle=":", linewidth=points(2.5), label=f"target {target.goal:g}")
+        label = f"target {target.goal:g}"
+        for axes in grid:
+            axes.axhline(target.goal, color="0.35", linestyle=":", linewidth=points(2.5), label=label)
     if apart.logarithmic is not None:
-        _draw_falls_to_zero(results, apart, axes)
+        _draw_falls_to_zero(results, apart, _panel_by_arm(results, apart, grid))
 
 
-def _draw_falls_to_zero(results: RunData, apart: Disagreement, axes: Axes) -> None:
+def _panel_by_arm(results: RunData, apart: Disagreement, grid: list[Axes]) -> dict[str, Axes]:
+    groups = arms_by_panel(results, apart.curves).values()
+    return {arm: axes for axes, arms in zip(grid, groups, strict=True) for arm in arms}
+
+
+def _draw_falls_to_zero(results: RunData, apart: Disagreement, panels: dict[str, Axes]) -> None:
     """Continue each curve that reaches exactly 0 to the lower edge, because it would otherwise look like the worst."""
     assert apart.logarithmic is not None
     for arm, time_s in apart.agreed_s.items():
+        axes = panels[arm]
         means = apart.logarithmic[apart.logarithmic["arm"] == arm].groupby("time_s")[apart.measure].mean()
         bottom, _ = axes.set_ylim(axes.get_ylim())  # the new line must not move the edge
-        look = arm_look(results, arm) | {"marker": "v", "markevery": [1], "clip_on": False}
+        look = curve_look(results, arm) | {"marker": "v", "markevery": [1], "clip_on": False}
         axes.plot([means.index[-1], time_s], [means.iloc[-1], bottom], linewidth=points(2.5), **look)
 
 
 def _plot_disagreement(
-    results: RunData, frame: pd.DataFrame, measure: str, label: str, theory: bool = False
+    results: RunData, frame: pd.DataFrame, measure: str, label: str, remark: str = "", theory: bool = False
 ) -> Figure | None:
-    """Plot `measure`, which is 0 if all workers agree. Arms for which it is always 0 appear only in the legend."""
+    """Plot `measure`, which is 0 if all workers agree. Arms for which it is always 0 are only named."""
     apart = disagreement(results, frame, measure)
     if apart is None:
         return None
 
-    figure, axes = single_panel()
-    draw_disagreement(results, apart, axes)
-    axes.set(xlabel="; ".join(filter(None, [results.time_label, band(apart.curves)])), ylabel=label)
-    axes.set_title(title(results, column_words(measure).capitalize()))
-
-    if measure == "consensus_distance" and (hidden := hidden_sawteeth(results, apart.curves)):
-        note = f"the curve misses the zero after each average of {listed(hidden)}"
-        axes.set_xlabel(f"{axes.get_xlabel()}\n{as_text(explanation(note))}".strip())
+    figure, grid = curve_panels(results, apart.curves)
+    draw_disagreement(results, apart, grid)
+    grid[0].set_ylabel(label)
     if theory:
-        _draw_predictions(results, axes, set(frame.loc[frame[measure] > 0, "arm"].unique()))
+        _draw_predictions(results, _panel_by_arm(results, apart, grid))
+    _name_zeros(results, apart, grid[-1])
 
-    # A logarithmic axis cannot show 0, so the legend reports it.
+    x_label = with_remark("; ".join(filter(None, [results.time_label, band(apart.curves)])), remark)
+    return finish_curves(results, figure, grid, column_words(measure).capitalize(), x_label)
+
+
+def _name_zeros(results: RunData, apart: Disagreement, axes: Axes) -> None:
+    """Report zeros in the legend, because a logarithmic axis cannot show them."""
     subject = "a seed " if results.scenario.repeats > 1 else ""
+    if apart.agreed_s and has_arm_panels(results):
+        axes.plot([], [], color="0.3", linestyle="none", marker="v", label=f"{subject}reaches 0")
     for line in axes.get_lines():
         for arm, time_s in apart.agreed_s.items():
             if line.get_label() == as_label(arm):
                 line.set_label(as_label(f"{arm}: {subject}reaches 0 at {time_s:g} {results.scenario.time_unit}"))
                 break
-    for arm in apart.agreeing:
-        axes.plot([], [], **arm_look(results, arm), label=as_label(f"{arm}: exactly 0 throughout"))
-    return finish_figure(figure, entries_of([axes]))
+    if apart.agreeing:
+        axes.plot([], [], linestyle="none", label=as_label(f"{named(results, apart.agreeing)}: 0 at every probe"))
 
 
-def hidden_sawteeth(results: RunData, curves: pd.DataFrame) -> list[str]:
+def hidden_sawteeth(results: RunData, probes: pd.DataFrame) -> list[str]:
     """Return the arms whose workers agree after each round, although their mean curve never returns to 0."""
+    curves = by_time(results, probes, "consensus_distance")
     means = curves[curves["time_s"] > 0].groupby(["arm", "time_s"])["consensus_distance"].mean()
     lowest = means.groupby(level="arm").min()
     communicating = set(results.probes.loc[results.probes["messages_sent"] > 0, "arm"].unique())
@@ -197,16 +223,17 @@ def hidden_sawteeth(results: RunData, curves: pd.DataFrame) -> list[str]:
     ]
 
 
-def _draw_predictions(results: RunData, axes: Axes, arms: set[str]) -> None:
+def _draw_predictions(results: RunData, panels: dict[str, Axes]) -> None:
     from .predicted import Formula, predictions
 
-    drawn = {arm: prediction for arm, prediction in predictions(results)[0].items() if arm in arms}
+    drawn = {arm: prediction for arm, prediction in predictions(results)[0].items() if arm in panels}
     dashed: dict[str, Any] = {"linestyle": "--", "linewidth": points(2.5), "zorder": 3}
     arms_by_assumption: dict[str, list[str]] = {}
     for arm, prediction in drawn.items():
+        axes = panels[arm]
         shown = (prediction.distance > 0) | (axes.get_yscale() == "linear")
         distance = np.where(shown, prediction.distance, np.nan)
-        darker = [0.55 * part for part in arm_colours(results)[arm]]
+        darker = [0.55 * part for part in curve_look(results, arm)["color"]]
         axes.plot(prediction.time_s, distance, color=darker, label=f"{HIDDEN}theory of {as_text(arm)}", **dashed)
         arms_by_assumption.setdefault(prediction.assumed or "", []).append(arm)
     if not drawn:

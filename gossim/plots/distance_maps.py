@@ -21,6 +21,7 @@ from ..formatting import round_significant
 from ..tables.run_data import RunData
 from .drawing.axes import axis_number
 from .drawing.layout import finish_figure
+from .drawing.lines import with_phase_remark
 from .drawing.marks import mark_time_axis
 from .drawing.panels import panels
 from .names import as_text
@@ -47,12 +48,15 @@ def worker_distances(results: RunData) -> Figure | None:
     maps = {name: cells for name in results.scenario.arms if (cells := _by_worker_and_time(results, name)) is not None}
     if not maps:
         return None
+
+    # All panels have one scale, so that the darker arm is the one whose workers are further apart.
+    positive = np.concatenate([cells.to_numpy()[cells > 0] for cells in maps.values()])
+    top = positive.max()
+    is_linear = np.quantile(positive, 0.1) * LINEAR_RANGE > top
+    bottom = 0.0 if is_linear else max(positive.min(), top / 10**MAX_DECADES)
+
     figure, grid = panels(len(maps), 12, 4.5 if len(maps) == 1 else 3.4, sharex=False)
     for axes, (name, cells) in zip(grid, maps.items(), strict=True):
-        positive = cells.to_numpy()[cells > 0]
-        top = positive.max()
-        is_linear = np.quantile(positive, 0.1) * LINEAR_RANGE > positive.max()
-        bottom = 0.0 if is_linear else max(positive.min(), top / 10**MAX_DECADES)
         colour_bar = {
             "label": r"$\|x_m - \bar{x}\|$",
             "extend": "min" if (cells < bottom).any(axis=None) else "neither",
@@ -63,11 +67,8 @@ def worker_distances(results: RunData) -> Figure | None:
         block = math.ceil(results.scenario.arms[name].workers / MAX_ROWS)
         axes.set(title=as_text(name), xlabel="", ylabel=f"worker, largest of {block}" if block > 1 else "worker")
     figure.suptitle(title(results, "Each worker's distance from the mean"))
-    notes = [results.time_label]
-    if len(maps) > 1:
-        notes.append("scaled per panel")
-    notes.append(f"seed {results.scenario.seed}")
-    figure.supxlabel("; ".join([*notes, *_absent_note(maps.values())]), fontsize="medium")
+    notes = [results.time_label, f"seed {results.scenario.seed}", *_absent_note(maps.values())]
+    figure.supxlabel(with_phase_remark(results, "; ".join(notes)), fontsize="medium")
     return finish_figure(figure, {})
 
 
@@ -120,7 +121,8 @@ def pairwise_distances(results: RunData) -> Figure | None:
     absent = _absent_note(cells for maps in shown.values() for cells in maps.values())
     scaling = "scaled per row" if is_disturbed else "scaled per panel"
     notes = ["worker", rf"colour: $\|x_m - x_n\|$, {scaling}", f"seed {results.scenario.seed}"]
-    figure.supxlabel("; ".join([*notes, *absent]), fontsize="medium")
+    recorded = [name for name in arms if arms[name].probe.pairwise]
+    figure.supxlabel(with_phase_remark(results, "; ".join([*notes, *absent]), recorded), fontsize="medium")
     return finish_figure(figure, {})
 
 

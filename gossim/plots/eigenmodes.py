@@ -12,6 +12,7 @@ from ..tables.run_data import RunData
 from .drawing.arm_styles import PALETTE
 from .drawing.axes import log_scale
 from .drawing.layout import finish_figure
+from .drawing.lines import with_phase_remark
 from .drawing.marks import mark_time_axis
 from .drawing.panels import panels
 from .names import as_text
@@ -39,7 +40,10 @@ def eigenmodes(results: RunData) -> Figure | None:
         mark_time_axis(results, axes, [name])
         axes.set(title=as_text(name), xlabel="", ylabel=r"part of the mean of $\|x_m - \bar{x}\|^2$")
     figure.suptitle(title(results, "Consensus variance by eigenmode"))
-    figure.supxlabel(f"{results.time_label}; seed {results.scenario.seed}", fontsize="medium")
+    label = f"{results.time_label}; seed {results.scenario.seed}"
+    figure.supxlabel(
+        with_phase_remark(results, label, [name for name in arms if arms[name].probe.modes]), fontsize="medium"
+    )
     return finish_figure(figure, {})
 
 

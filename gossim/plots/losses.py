@@ -13,7 +13,8 @@ from ..analysis.scored_model import scored_model
 from ..problems.scoring.metrics import SUBOPTIMALITY
 from ..scenario.scenario import Scenario
 from ..tables.run_data import RunData
-from .drawing.axes import log_scale
+from .drawing.arm_panels import curve_panels, draw_curves, finish_curves, has_arm_panels
+from .drawing.axes import is_positive, log_scale
 from .drawing.layout import entries_of, finish_figure
 from .drawing.lines import band, by_steps, by_time, lines
 from .drawing.panels import panel_row, single_panel
@@ -32,15 +33,18 @@ def loss(results: RunData) -> Figure | None:
     curves = by_time(results, results.probes, measure)
     if curves.empty:
         return None
-    has_room = "validation_loss" in results.probes and not current_look().captioned
+    has_room = "validation_loss" in results.probes and not (current_look().captioned or has_arm_panels(results))
     if has_room and len(validation := by_time(results, results.probes, "validation_loss")):
         return _beside_validation(results, {"validation_loss": validation, measure: curves})
-    figure, axes = single_panel()
-    lines(results, curves, axes, "time_s", measure)
-    _format_loss_axis(results, axes, measure)
-    axes.set_xlabel("; ".join(filter(None, [results.time_label, band(curves)])))
-    axes.set_title(title(results, "Loss against time"))
-    return finish_figure(figure, entries_of([axes]))
+    return _against(results, curves, "time_s", measure, "Loss against time", results.time_label)
+
+
+def _against(results: RunData, curves: pd.DataFrame, x: str, measure: str, subject: str, label: str) -> Figure:
+    figure, grid = curve_panels(results, curves)
+    draw_curves(results, curves, grid, x, measure)
+    for axes in grid:
+        _format_loss_axis(results, axes, measure)
+    return finish_curves(results, figure, grid, subject, "; ".join(filter(None, [label, band(curves)])))
 
 
 def _beside_validation(results: RunData, curves: dict[str, pd.DataFrame]) -> Figure:
@@ -59,7 +63,8 @@ def loss_by_steps(results: RunData) -> Figure | None:
 
     The total over all M workers measures the work done. Steps per worker correspond to the rounds of a synchronous
     algorithm, the "iterations" by which methods are often compared. If all arms have the same number of workers, the
-    figure has one panel with two x-axes; otherwise it has two panels.
+    figure has one panel with two x-axes; otherwise it has two panels. Many variants get one panel per arm, with the
+    total alone.
     """
     measure = shown_loss(results)
     if measure is None:
@@ -67,6 +72,8 @@ def loss_by_steps(results: RunData) -> Figure | None:
     curves = by_steps(results, results.probes, measure)
     if curves.empty:
         return None
+    if has_arm_panels(results):
+        return _against(results, curves, "gradient_steps", measure, "Loss against gradient steps", ALL_WORKERS)
 
     workers = curves["arm"].map({arm: settings.workers for arm, settings in results.scenario.arms.items()})
     curves["steps_per_worker"] = curves["gradient_steps"] / workers
@@ -138,9 +145,7 @@ def _format_loss_axis(results: RunData, axes: Axes, measure: str) -> None:
     """Label the loss axis, make it logarithmic if all values are positive, and draw the target."""
     unit = as_text(unit_of(results.scenario, measure))
     axes.set(ylabel=f"{measure.replace('_', ' ')} of the {scored_model(results)}{unit}")
-    if measure == SUBOPTIMALITY or not any(
-        (np.asarray(line.get_ydata(), dtype=float) <= 0).any() for line in axes.get_lines()
-    ):
+    if measure == SUBOPTIMALITY or is_positive(axes):
         log_scale(axes)
     target = results.scenario.target
     goal = target.goal if target and target.measure == measure else None

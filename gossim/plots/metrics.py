@@ -4,17 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from ..analysis.sampled_distance import depends_on_phase
 from ..analysis.scored_model import scored_model
 from ..formatting import column_words
 from ..problems.scoring.metrics import SUBOPTIMALITY, of_mean_model, on_part, part_of
 from ..tables.run_data import RunData
-from .drawing.axes import log_scale
+from .drawing.arm_panels import curve_panels, draw_curves, finish_curves, has_arm_panels
+from .drawing.axes import is_positive, log_scale
 from .drawing.layout import entries_of, finish_figure
-from .drawing.lines import band, by_time, lines
+from .drawing.lines import band, by_time, lines, with_phase_remark
 from .drawing.panels import panels
 from .losses import unit_of
 from .names import as_text
@@ -30,18 +31,34 @@ def metrics(results: RunData, columns: Sequence[str] = ()) -> Figure | None:
     shown = {name: curves for name, curves in shown.items() if not curves.empty}
     if not shown:
         return None
+
+    bands = dict.fromkeys(filter(None, map(band, shown.values())))
+    x_label = "; ".join([results.time_label, *bands])
+    if any(depends_on_phase(results.scenario, measure) for measure in shown):
+        x_label = with_phase_remark(results, x_label)
+    subject = _words(results, columns[-1]).capitalize() if columns else "Metrics against time"
+
+    if len(shown) == 1 and has_arm_panels(results):
+        ((measure, curves),) = shown.items()
+        figure, grid = curve_panels(results, curves)
+        draw_curves(results, curves, grid, "time_s", measure)
+        for axes in grid:
+            label_measure(results, axes, measure, _words(results, measure))
+        return finish_curves(results, figure, grid, subject, x_label)
+
     figure, grid = panels(len(shown), 12, 5.5)
     for axes, (measure, curves) in zip(grid, shown.items(), strict=True):
         lines(results, curves, axes, "time_s", measure)
-        words = as_text(column_words(measure))
-        if is_of_scored_model(results, measure):
-            words += f" of the {scored_model(results)}"
-        label_measure(results, axes, measure, words)
+        label_measure(results, axes, measure, _words(results, measure))
         axes.set_xlabel("")
-    figure.suptitle(title(results, words.capitalize() if columns else "Metrics against time"))
-    bands = dict.fromkeys(filter(None, map(band, shown.values())))
-    figure.supxlabel("; ".join([results.time_label, *bands]), fontsize="medium")
+    figure.suptitle(title(results, subject))
+    figure.supxlabel(x_label, fontsize="medium")
     return finish_figure(figure, entries_of(grid))
+
+
+def _words(results: RunData, measure: str) -> str:
+    words = as_text(column_words(measure))
+    return f"{words} of the {scored_model(results)}" if is_of_scored_model(results, measure) else words
 
 
 def requested_metrics(results: RunData) -> list[str]:
@@ -69,8 +86,7 @@ def label_measure(results: RunData, axes: Axes, measure: str, label: str) -> Non
     axes.set(ylabel=f"{label}{as_text(unit_of(scenario, measure))}")
     if better is not None:
         axes.set_ylabel(f"{axes.get_ylabel()}\n({better} is better)")
-    values = [np.asarray(line.get_ydata(), dtype=float) for line in axes.get_lines()]
-    if better == "lower" and (measure == SUBOPTIMALITY or not any((series <= 0).any() for series in values)):
+    if better == "lower" and (measure == SUBOPTIMALITY or is_positive(axes)):
         log_scale(axes)
     if scenario.target is not None and scenario.target.measure == measure:
         goal = scenario.target.goal

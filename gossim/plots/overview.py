@@ -11,29 +11,34 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from ..analysis.sampled_distance import arms_in_step, with_sampled_distances
 from ..analysis.scored_model import scored_model
 from ..analysis.varied import typical_arms
 from ..analysis.verdicts.order import ArmOrder
 from ..analysis.verdicts.paired import RunComparison
-from ..formatting import column_words, listed
+from ..formatting import column_words
 from ..tables.run_data import RunData
 from .alpha import draw_weights_of_arm, weight_entries, weighted_arms
-from .consensus import Disagreement, disagreement, draw_disagreement, hidden_sawteeth
+from .consensus import Disagreement, disagreement, draw_disagreement, hidden_sawteeth, named
+from .drawing.arm_panels import arms_by_panel, draw_curves, has_arm_panels
 from .drawing.arm_styles import arm_look
 from .drawing.layout import entries_of, finish_sections
-from .drawing.lines import arm_remarks, band, by_time, lines
+from .drawing.lines import arm_remarks, band, by_time
 from .losses import shown_loss
 from .metrics import is_of_scored_model, label_measure
 from .names import as_label, as_text
 from .style import SHOWN_WORKERS, SIZES, SLIDE_INCHES, fixed_width, inches, of_first_seed, points, title
 from .timeline import activity_entries, draw_timeline_of_arm, window_of
-from .uniform import uniform_figures
+from .uniform import only_computes, uniform_figures
 
 MAX_ARM_PANELS = 2
 """The number of arms whose timelines, and whose weights, are shown."""
 
 MAX_CURVES = 16
 """The maximum number of arms whose curves are shown."""
+
+MAX_CURVE_PANELS = 4
+"""The maximum number of arms that are shown if each has a panel for its variants."""
 
 MAX_LINEAR_RANGE = 100
 """Consensus distances that differ by more than this factor get a logarithmic axis."""
@@ -51,16 +56,22 @@ class _Section(NamedTuple):
     Attributes:
         heading: What the panels show.
         height: The height of a panel, in inches at slide size.
-        panels: For each panel, the function that draws it.
+        plots: The functions that draw into the panels.
         entries: Returns the legend, given the panels that were drawn.
         note: A remark above the legend.
+        panels_per_plot: The number of panels that each of the `plots` gets. Several panels share their axes.
     """
 
     heading: str
     height: float
-    panels: Sequence[Callable[[Axes], None]]
+    plots: Sequence[Callable[[list[Axes]], None]]
     entries: Callable[[list[Axes]], dict[str, Any]]
     note: str = ""
+    panels_per_plot: int = 1
+
+    @property
+    def panels(self) -> int:
+        return len(self.plots) * self.panels_per_plot
 
 
 def overview(results: RunData) -> Figure | None:
@@ -73,9 +84,11 @@ def overview(results: RunData) -> Figure | None:
     baseline = ArmOrder(RunComparison(results)).baselines.of(first)
     arms = list(dict.fromkeys([first, baseline or first, *others, *results.scenario.arms]))
     uniform = uniform_figures(results)
+    if results.scenario.time_unit == "steps" and only_computes(results):
+        uniform.add("timeline")
     candidates = [
         None if "timeline" in uniform else _timelines(results, arms),
-        _curves(results, arms),
+        *_curves(results, arms),
         None if "alpha" in uniform else _weights(results, arms),
     ]
     sections = [section for section in candidates if section]
@@ -89,7 +102,7 @@ def overview(results: RunData) -> Figure | None:
 
 def _draw_sections(results: RunData, sections: list[_Section]) -> Figure:
     is_narrow = (fixed_width() or SLIDE_INCHES) < MIN_TWO_COLUMNS_INCHES
-    rows = [len(section.panels) if is_narrow else 1 for section in sections]
+    rows = [section.panels if is_narrow else 1 for section in sections]
     heights = [count * section.height + 0.4 for count, section in zip(rows, sections, strict=True)]
     figure = Figure(figsize=inches(SLIDE_INCHES, sum(heights) + 0.5))
     figure.suptitle(title(results))
@@ -98,10 +111,16 @@ def _draw_sections(results: RunData, sections: list[_Section]) -> Figure:
     for index, (count, section) in enumerate(zip(rows, sections, strict=True)):
         part = figure.add_subfigure(grid[index])
         part.suptitle(section.heading, fontsize=points(16), fontweight="bold", fontfamily="sans-serif")
-        panels = list(part.subplots(count, len(section.panels) // count, squeeze=False).flat)
-        for draw, axes in zip(section.panels, panels, strict=True):
+        size = section.panels_per_plot
+        panels = list(
+            part.subplots(count, section.panels // count, squeeze=False, sharex=size > 1, sharey=size > 1).flat
+        )
+        for axes in panels:
             axes.set_xlabel(results.time_label)
-            draw(axes)
+        for number, draw in enumerate(section.plots):
+            draw(panels[number * size : (number + 1) * size])
+        for axes in panels if size > 1 else ():
+            axes.label_outer()
         legends[part] = (section.entries(panels), section.note)
     return finish_sections(figure, legends)
 
@@ -114,7 +133,8 @@ def _timelines(results: RunData, arms: list[str]) -> _Section | None:
         return None
     window = window_of(results, shown)
 
-    def draw(arm: str, axes: Axes) -> None:
+    def draw(arm: str, grid: list[Axes]) -> None:
+        (axes,) = grid
         draw_timeline_of_arm(results, arm, window, axes)
         workers = results.scenario.arms[arm].workers
         if workers > SHOWN_WORKERS and arm not in window.unrecorded:
@@ -134,46 +154,78 @@ def _weights(results: RunData, arms: list[str]) -> _Section | None:
     shown = [arm for arm in arms if arm in weighted][:MAX_ARM_PANELS]
     if not shown:
         return None
+
+    def draw(arm: str, grid: list[Axes]) -> None:
+        draw_weights_of_arm(results, arm, grid[0])
+
     return _Section(
         _heading("Mixing weights α", _first_seed(results), _some_of(shown, weighted)),
         2.9,
-        [partial(draw_weights_of_arm, results, arm) for arm in shown],
+        [partial(draw, arm) for arm in shown],
         lambda _: weight_entries(results, shown),
     )
 
 
-def _curves(results: RunData, arms: list[str]) -> _Section | None:
-    """Return the section with the progress of the arms, and with their consensus distance if their workers differ."""
-    shown = [arm for arm in results.scenario.arms if arm in arms[:MAX_CURVES]]
+class _Plot(NamedTuple):
+    """The curves of one measure, with the function that draws them."""
+
+    subject: str
+    curves: pd.DataFrame
+    draw: Callable[[list[Axes]], None]
+    note: str = ""
+
+
+def _curves(results: RunData, arms: list[str]) -> list[_Section]:
+    """Return the sections with the progress of the arms, and with their consensus distance if their workers differ."""
+    shown = _arms_with_curves(results, arms)
     probes = results.probes[results.probes["arm"].isin(shown)]
     measure = _progress_measure(results)
     curves = by_time(results, probes, measure)
     if curves.empty:
+        return []
+
+    distance = _distance_plot(results, probes)
+    plots = [distance] if distance else []
+    if measure != "gradient_steps" or not distance:
+        plots.insert(0, _progress_plot(results, curves, measure))
+    notes = [band(curves), _some_of(shown, arms)]
+
+    if has_arm_panels(results):
+        sections = []
+        for plot in plots:
+            panels = len(arms_by_panel(results, plot.curves))
+            sections.append(_Section(_heading(plot.subject, *notes), 3.4, [plot.draw], entries_of, plot.note, panels))
+        return sections
+
+    drawn = {*curves["arm"], *plots[-1].curves["arm"]}
+    heading = _heading(" and ".join(plot.subject for plot in plots), *notes)
+    entries = partial(_arm_entries, results, shown, drawn)
+    return [_Section(heading, 3.9, [plot.draw for plot in plots], entries, plots[-1].note)]
+
+
+def _arms_with_curves(results: RunData, arms: list[str]) -> list[str]:
+    """Return the first of `arms` for which there is room, in the order of the scenario."""
+    if not has_arm_panels(results):
+        return [arm for arm in results.scenario.arms if arm in arms[:MAX_CURVES]]
+    variants = results.scenario.variants
+    originals = list(dict.fromkeys(variants[arm].arm for arm in arms))[:MAX_CURVE_PANELS]
+    return [arm for arm, variant in variants.items() if variant.arm in originals]
+
+
+def _distance_plot(results: RunData, probes: pd.DataFrame) -> _Plot | None:
+    sampled = arms_in_step(results, set(probes["arm"]))
+    probes = with_sampled_distances(probes, sampled)
+    apart = disagreement(results, probes, "consensus_distance")
+    if apart is None:
         return None
 
-    panels: list[Callable[[Axes], None]] = []
-    subjects = []
-    apart = disagreement(results, probes, "consensus_distance")
-    if apart and not _spans_magnitudes(apart):
-        apart = apart._replace(
-            curves=by_time(results, probes, apart.measure), logarithmic=None, agreeing=[], agreed_s={}
-        )
+    if not _spans_magnitudes(apart):
+        apart = apart._replace(logarithmic=None, agreed_s={})
+        if not has_arm_panels(results):  # a linear axis can show 0, but that is not worth a panel
+            apart = apart._replace(curves=by_time(results, probes, apart.measure), agreeing=[])
 
-    if measure != "gradient_steps" or not apart:
-        panels.append(partial(_draw_progress, results, curves, measure))
-        subjects.append(_name_of(measure))
-
-    drawn = set(curves["arm"])
-    note = ""
-    if apart:
-        drawn |= set(apart.curves["arm"])
-        note = _about_zeros(results, apart)
-        panels.append(partial(_draw_distance, results, apart))
-        subjects.append("consensus distance")
-
-    subject = " and ".join(subjects)
-    heading = _heading(subject[0].upper() + subject[1:], band(curves), _some_of(shown, arms))
-    return _Section(heading, 3.9, panels, partial(_arm_entries, results, shown, drawn), note)
+    draw = partial(_draw_disagreement, results, apart, r"distance, mean of $\|x_m - \bar{x}\|$")
+    return _Plot("consensus distance", apart.curves, draw, _about_distance(results, apart, sampled))
 
 
 def _spans_magnitudes(apart: Disagreement) -> bool:
@@ -194,33 +246,39 @@ def _progress_measure(results: RunData) -> str:
     return next((name for name in columns if probes[name].notna().any()), "gradient_steps")
 
 
-def _draw_progress(results: RunData, curves: pd.DataFrame, measure: str, axes: Axes) -> None:
-    """Draw one measure of the arms, with the target. An error of averaging is drawn like a distance."""
+def _progress_plot(results: RunData, curves: pd.DataFrame, measure: str) -> _Plot:
+    """Return the plot of one measure of the arms, with the target. An error of averaging is drawn like a distance."""
     words = _name_of(measure)
     if measure in ("mean_error", "consensus_variance") and (errors := disagreement(results, curves, measure)):
-        draw_disagreement(results, errors, axes)
-        axes.set_ylabel(words)
-        return
+        return _Plot(words, errors.curves, partial(_draw_disagreement, results, errors, words))
+    return _Plot(words, curves, partial(_draw_progress, results, curves, measure))
+
+
+def _draw_progress(results: RunData, curves: pd.DataFrame, measure: str, grid: list[Axes]) -> None:
+    words = "gradient steps of all workers" if measure == "gradient_steps" else _name_of(measure)
     if is_of_scored_model(results, measure):
         words += f", {scored_model(results)}"
-    lines(results, curves, axes, "time_s", measure)
-    label_measure(results, axes, measure, "gradient steps of all workers" if measure == "gradient_steps" else words)
+    draw_curves(results, curves, grid, "time_s", measure)
+    for axes in grid:
+        label_measure(results, axes, measure, words)
 
 
-def _draw_distance(results: RunData, apart: Disagreement, axes: Axes) -> None:
-    draw_disagreement(results, apart, axes)
-    axes.set_ylabel(r"distance, mean of $\|x_m - \bar{x}\|$")
+def _draw_disagreement(results: RunData, apart: Disagreement, label: str, grid: list[Axes]) -> None:
+    draw_disagreement(results, apart, grid)
+    grid[0].set_ylabel(label)
 
 
-def _about_zeros(results: RunData, apart: Disagreement) -> str:
-    """Name the arms whose consensus distance is 0 at times that their curves do not show."""
+def _about_distance(results: RunData, apart: Disagreement, sampled: list[str]) -> str:
+    """Name the arms whose curves show samples, and those whose distance is 0 at times that their curves do not show."""
     seed = " a seed of" if results.scenario.repeats > 1 else ""
+    probed = apart.curves[~apart.curves["arm"].isin(sampled)]
     cases = {
-        "is 0 throughout in": apart.agreeing,
+        "is the mean between probes in": sampled,
+        "is 0 at every probe in": apart.agreeing,
         f"reaches 0 in{seed}": list(apart.agreed_s),
-        "is 0 after each average, which the curve misses, in": hidden_sawteeth(results, apart.curves),
+        "is 0 after each average, which the curve misses, in": hidden_sawteeth(results, probed),
     }
-    clauses = [f"{words} {as_text(listed(arms))}" for words, arms in cases.items() if arms]
+    clauses = [f"{words} {as_text(named(results, arms))}" for words, arms in cases.items() if arms]
     if apart.logarithmic is not None and apart.logarithmic["time_s"].min() > 0:
         clauses.insert(0, "starts at 0, which the logarithmic axis cannot show")
     return f"The consensus distance {'; it '.join(clauses)}." if clauses else ""
@@ -245,6 +303,7 @@ def _arm_entries(results: RunData, shown: list[str], drawn: set[str], panels: li
 
 
 def _heading(subject: str, *notes: str) -> str:
+    subject = subject[0].upper() + subject[1:]
     details = "; ".join(filter(None, notes))
     return f"{subject} ({details})" if details else subject
 

@@ -7,7 +7,7 @@ from matplotlib.figure import Figure
 from ..tables.run_data import RunData
 from .drawing.arm_styles import arm_look
 from .drawing.layout import entries_of, finish_figure
-from .drawing.lines import by_time, lines
+from .drawing.lines import by_time, lines, with_phase_remark
 from .drawing.panels import panels
 from .metrics import label_measure
 from .style import title
@@ -53,7 +53,6 @@ def own_models(results: RunData) -> Figure | None:
     sampled = {count for arm in arms if (count := arm.probe.own_models_sample) and count < arm.workers}
     population = f"a sample of {' or '.join(map(str, sorted(sampled)))} workers" if sampled else "the workers"
     figure.suptitle(title(results, "Each worker's own model"))
-    figure.supxlabel(
-        f"{results.time_label}; band: from the mean of {population} to their worst tenth", fontsize="medium"
-    )
+    label = f"{results.time_label}; band: from the mean of {population} to their worst tenth"
+    figure.supxlabel(with_phase_remark(results, label, set(curves["own_test_loss"]["arm"])), fontsize="medium")
     return finish_figure(figure, entries_of(grid))

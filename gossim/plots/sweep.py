@@ -17,26 +17,27 @@ from ..analysis.significance import median
 from ..analysis.summary import TIME_TO_MODEL, TIME_TO_TARGET
 from ..analysis.varied import as_sweep
 from ..analysis.verdicts.sweeps import ENDED, about_final_average, main_measure, rows_by_point
+from ..columns import MEAN_DISTANCE
 from ..formatting import column_words
-from ..scenario.key_labels import key_label, key_words, value_label
+from ..scenario.key_labels import key_words, value_label
 from ..scenario.vary import abbreviated
 from ..tables.run_data import RunData
 from ..tables.sweep_data import SweepData
-from .drawing.arm_styles import arm_look
+from .drawing.arm_styles import arm_look, value_looks
 from .drawing.axes import log_scale
 from .drawing.layout import entries_of, finish_figure
+from .drawing.panels import panel_rows
 from .names import as_label, as_text
 from .style import Look, explanation, points, style, title
 from .sweep_panels import (
     axis_key,
+    axis_label,
     crosses,
     line_with_bars,
     number_axis,
-    panel_rows,
     rows_at,
     shown_values,
     spans_decade,
-    value_looks,
     values_left_out,
     with_note,
 )
@@ -138,10 +139,10 @@ def _draw_figure(results: SweepData, measure: str) -> Figure:
         grid[0].set_xticks(range(len(categories)), [as_text(label) for label in categories.values()])
         grid[0].set_xlim(-0.5, len(categories) - 0.5)
     else:
-        number_axis(grid[0], table[key])
+        number_axis(grid[0], key, table[key])
     if measure in TIMES and grid[0].get_yscale() == "linear":
         grid[0].set_ylim(0, 1.08 * grid[0].get_ylim()[1])
-    label = key_words(key) if categories else key_label(key)
+    label = key_words(key) if categories else axis_label(results, key)
     explanation(f"{' '.join(_measure_label(results, measure).split())}, against {label}")  # only for a caption
     figure.supxlabel(with_note(as_text(label), _about_bars(results)), fontsize="medium")
     figure.supylabel(_measure_label(results, measure), fontsize="medium", multialignment="center")
@@ -295,4 +296,5 @@ def _measure_label(results: SweepData, measure: str) -> str:
     name = logged_name(measure)
     if name is not None:
         return f"{as_text(name)},\nmean of the nodes' last values"
-    return {"steps_per_s": "gradient steps per second"}.get(measure, f"{column_words(measure)} at the end")
+    of_whole_run = {"steps_per_s": "gradient steps per second", MEAN_DISTANCE: "consensus distance, mean over time"}
+    return of_whole_run.get(measure, f"{column_words(measure)} at the end")

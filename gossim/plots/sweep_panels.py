@@ -2,31 +2,21 @@
 
 from __future__ import annotations
 
-import itertools
-import math
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Any
 
 import numpy as np
 import pandas as pd
-from matplotlib import colormaps
 from matplotlib.axes import Axes
-from matplotlib.figure import Figure
 from matplotlib.ticker import FixedLocator, FuncFormatter, NullFormatter
 
+from ..scenario.key_labels import key_label, key_words, needs_prefix, value_label
 from ..scenario.vary import abbreviated
 from ..schema.violations import short
 from ..tables.sweep_data import SweepData
-from .drawing.panels import first_panels
 from .names import as_text
-from .style import fixed_width, inches, points
-
-MAX_COLUMNS = 3
-"""The maximum number of panels in a row."""
-
-MIN_PANEL_INCHES = 2.5
-"""The minimum panel width in inches, if the figure width is fixed."""
+from .style import points
 
 MAX_SHOWN = 12
 """The maximum number of panels per figure and lines per panel. With more values, an evenly spaced subset is shown."""
@@ -46,14 +36,7 @@ def shown_values(results: SweepData, key: str) -> dict[Any, str]:
     """Map at most MAX_SHOWN values of `key`, as stored in the sweep table, to their unescaped labels."""
     named = dict(zip(results.sweep.cells(key), [point.values[key] for point in results.sweep.points], strict=True))
     indices = spread(len(named))
-    return {cell: _value_label(value) for index, (cell, value) in enumerate(named.items()) if index in indices}
-
-
-def value_looks(count: int) -> list[dict[str, Any]]:
-    """Return the colour and the marker of the line for each of several values of a key."""
-    colours = colormaps["viridis_r"](np.linspace(0, 1, count + 2)[1:-1])
-    pairs = zip(colours, itertools.cycle("osDPXph"), strict=False)
-    return [{"color": tuple(colour[:3]), "marker": marker, "markersize": points(10)} for colour, marker in pairs]
+    return {cell: _value_label(key, value) for index, (cell, value) in enumerate(named.items()) if index in indices}
 
 
 def spread(count: int) -> set[int]:
@@ -79,17 +62,13 @@ def rows_at(frame: pd.DataFrame, key: str, cell: Any) -> pd.DataFrame:
     return frame[frame[key].isna() if cell is None else frame[key].eq(cell)]
 
 
-def panel_rows(count: int) -> tuple[Figure, list[Axes]]:
-    """Create a grid of panels with shared axes and at most MAX_COLUMNS panels per row."""
-    columns = min(count, MAX_COLUMNS, max(1, int((fixed_width() or 100) / MIN_PANEL_INCHES)))
-    rows = math.ceil(count / columns)
-    width = 12 if columns == 1 else 5.6 * columns + 1
-    height = 6.75 if rows == 1 else 5 * rows + 1
-    figure = Figure(figsize=inches(width, height))
-    return figure, first_panels(count, figure.subplots(rows, columns, squeeze=False, sharex=True, sharey=True))
+def axis_label(results: SweepData, key: str) -> str:
+    """Return the unescaped label of a key. It has no unit if the values are shown with theirs."""
+    has_units = any(needs_prefix(key, cell) for cell in results.sweep.cells(key))
+    return key_words(key) if has_units else key_label(key)
 
 
-def number_axis(axes: Axes, values: Any) -> None:
+def number_axis(axes: Axes, key: str, values: Any) -> None:
     """Put the x ticks at the key's values, and make the axis logarithmic if they span a decade.
 
     Positive values also get a logarithmic axis if the y-axis is one, so that proportional growth is a straight line.
@@ -101,7 +80,9 @@ def number_axis(axes: Axes, values: Any) -> None:
         axes.xaxis.set_minor_formatter(NullFormatter())
     if 0 < len(values) <= 8:
         axes.xaxis.set_major_locator(FixedLocator(list(values)))
-    axes.xaxis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:g}"))
+    has_units = any(needs_prefix(key, value) for value in values)
+    labels = FuncFormatter(lambda value, _: value_label(key, float(value)) if has_units else f"{value:g}")
+    axes.xaxis.set_major_formatter(labels)
 
 
 def spans_decade(values: Any) -> bool:
@@ -110,7 +91,9 @@ def spans_decade(values: Any) -> bool:
     return bool(present.size and present.min() > 0 and present.max() >= DECADE * present.min())
 
 
-def _value_label(value: Any) -> str:
+def _value_label(key: str, value: Any) -> str:
+    if needs_prefix(key, value):
+        return value_label(key, value)
     return f"{value:g}" if isinstance(value, int | float) and not isinstance(value, bool) else short(abbreviated(value))
 
 

@@ -11,21 +11,21 @@ from matplotlib.figure import Figure
 
 from ..analysis.summary import TIME_TO_TARGET
 from ..analysis.verdicts.sweeps import SPEEDUPS, about_final_average, median_speedups
-from ..scenario.key_labels import key_label
 from ..tables.sweep_data import SweepData
+from .drawing.arm_styles import value_looks
 from .drawing.axes import log_scale
 from .drawing.layout import entries_of, finish_figure
+from .drawing.panels import panel_rows
 from .names import as_label, as_text
 from .style import explanation, points, title
 from .sweep_panels import (
+    axis_label,
     crosses,
     line_with_bars,
     number_axis,
-    panel_rows,
     rows_at,
     shown_values,
     spread,
-    value_looks,
     values_left_out,
     with_note,
 )
@@ -91,15 +91,15 @@ def draw_speedup(results: SweepData, key: str, other: str | None) -> Figure | No
         rival = baselines[0] if len(baselines) == 1 else f"each point's baseline ({' or '.join(baselines)})"
         axes.set(title=as_text(f"{arm} against {rival}"), xlabel="", ylabel="")
     log_scale(grid[0])  # for all panels
-    number_axis(grid[0], results.table[key])
+    number_axis(grid[0], key, results.table[key])
     repeats = results.scenario.repeats
     seeds = explanation(f"bars: lowest to highest of {repeats} seeds") if repeats > 1 else ""
-    figure.supxlabel(with_note(as_text(key_label(key)), seeds), fontsize="medium")
+    figure.supxlabel(with_note(as_text(axis_label(results, key)), seeds), fontsize="medium")
     measure = ",\n".join(filter(None, ["speedup in median time (below 1: slower)", about_final_average(results.table)]))
     figure.supylabel(measure, fontsize="medium", multialignment="center")
     subset_note = f"\n{len(arms)} of {len(others)} arms" if len(arms) < len(others) else ""
     figure.suptitle(title(results) + values_left_out(results, other) + subset_note)
-    return finish_figure(figure, entries_of(grid), heading=as_text(key_label(other)) if other else None)
+    return finish_figure(figure, entries_of(grid), heading=as_text(axis_label(results, other)) if other else None)
 
 
 def _with_numbers(ratios: pd.DataFrame) -> pd.DataFrame:
@@ -129,7 +129,7 @@ def _draw_panel(table: pd.DataFrame, axes: Axes, key: str, other: str | None, li
         at_null = rows_at(line_ratios, key, None).dropna(subset="speedup")
         if len(at_null):
             axes.axhline(at_null["speedup"].item(), color=look["color"], linestyle="--", linewidth=points(3))
-            label = f"at {short_key} = null{'' if at_null['resolved'].item() else ', not significant'}"
+            label = ", ".join(filter(None, [f"at {short_key} = null", _why_unresolved(at_null)]))
             dashes: dict[str, Any] = {"color": look["color"], "linestyle": "--", "linewidth": points(3)}
             axes.plot([], [], label=as_label(f"{name} {label}".strip()), **dashes)
         elif line_rows[key].isna().any():
@@ -152,11 +152,18 @@ def _mark_verdicts(axes: Axes, ratios: pd.DataFrame, colour: Any, marker: str) -
             axes.scatter(bounds.index, bounds[column], marker=triangle, s=points(13) ** 2, facecolors=faces, **look)
 
 
+def _why_unresolved(ratios: pd.DataFrame) -> str:
+    """Say why some of these speedups show no difference, or return an empty string if all do."""
+    are_tested = ratios.loc[~ratios["resolved"], "tested"]
+    reasons = {"not significant" if is_tested else "too few seeds to test" for is_tested in are_tested}
+    return ", or ".join(sorted(reasons))
+
+
 def _explain_marks(axes: Axes, ratios: pd.DataFrame) -> None:
     """Add legend entries for the marks of `_mark_verdicts` that a panel has."""
     look: dict[str, Any] = {"color": "0.3", "linestyle": "none", "markersize": points(10), "markeredgewidth": points(2)}
-    if not ratios["resolved"].all():
-        axes.plot([], [], marker="o", markerfacecolor="white", label="hollow: not significant", **look)
+    if reason := _why_unresolved(ratios):
+        axes.plot([], [], marker="o", markerfacecolor="white", label=f"hollow: {reason}", **look)
     for column, (triangle, label) in BOUNDS.items():
         if ratios[column].notna().any():
             axes.plot([], [], marker=triangle, label=label, **look)

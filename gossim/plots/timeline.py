@@ -33,6 +33,9 @@ MAX_SEPARATED = 100
 MARGIN_SHARE = 0.2
 """The time that is shown before and after the disturbances, relative to their span."""
 
+VISIBLE_SHARE = 0.02
+"""The timeline is not extended for an activity that takes less than this share of the time."""
+
 RATE_COLOURS = {"a worker": "#5b8db8", "a disturbed worker": "#a01c1c"}
 
 
@@ -156,19 +159,37 @@ def window_of(results: RunData, arms: list[str]) -> Window:
 def _end_of_opening_s(intervals: pd.DataFrame, recorded_s: float) -> float:
     """Return the time at which the timeline of a run without disturbances ends, at most `recorded_s`.
 
-    The timeline covers four steps of the slowest worker plus two collectives. If workers fail, it covers that long
-    after the last failure or recovery. If no worker computes, the whole recording is shown.
+    The timeline covers four steps of the slowest worker plus two collectives, and at least the first round of each
+    arm. If workers fail, it covers that long after the last failure or recovery. If no worker computes, the whole
+    recording is shown.
     """
     intervals = intervals.assign(length_s=intervals["end_s"] - intervals["start_s"])
     longest_s = intervals.groupby("activity")["length_s"].max()
     if "computing" not in longest_s:
         return float(recorded_s)
     shown_s = 4 * longest_s["computing"] + 2 * longest_s.get("sending", 0.0)
+    shown_s = max(shown_s, (1 + MARGIN_SHARE / 2) * _end_of_first_rounds_s(intervals))
     down = intervals[intervals["activity"] == "down"]
     if not down.empty:
         back_s = down.loc[down["end_s"] < recorded_s, "end_s"].max()
         shown_s += max(down["start_s"].max(), 0.0 if pd.isna(back_s) else back_s)
     return float(min(shown_s, recorded_s))
+
+
+def _end_of_first_rounds_s(intervals: pd.DataFrame) -> float:
+    """Return the time by which each arm has finished a typical wait and a typical collective, if it has any."""
+    ends_s = [0.0]
+    for _, of_arm in intervals[intervals["activity"] != "message"].groupby("arm"):
+        for activity in ("waiting", "sending"):
+            pauses = of_arm[of_arm["activity"] == activity]
+            lengths_s = pauses["length_s"]
+            if lengths_s.sum() <= VISIBLE_SHARE * of_arm["length_s"].sum():
+                continue
+
+            # Each pause is weighted by its length, so that many brief ones do not hide those at the end of a round.
+            typical_s = np.quantile(lengths_s, 0.5, weights=lengths_s, method="inverted_cdf")
+            ends_s.append(pauses.loc[lengths_s >= typical_s / 2, "end_s"].min())
+    return max(ends_s)
 
 
 def shown_workers(intervals: pd.DataFrame, workers: int, disturbed: Sequence[int] = ()) -> list[int]:

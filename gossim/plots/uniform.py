@@ -5,12 +5,17 @@ from __future__ import annotations
 from ..tables.run_data import RunData
 
 
+def only_computes(results: RunData) -> bool:
+    """Return whether no worker ever waited, sent or was down."""
+    return not results.activities[["waiting_s", "sending_s", "down_s"]].to_numpy().any()
+
+
 def uniform_figures(results: RunData) -> set[str]:
     """Return the figures that would be uniform, in a run of plain averaging."""
     if not all(arm.measures("mean_error") for arm in results.scenario.arms.values()):
         return set()
     omitted = set()
-    if not results.activities[["waiting_s", "sending_s", "down_s"]].to_numpy().any():
+    if only_computes(results):
         omitted.add("time_shares")
     timeline = results.timeline
     lengths_s = (timeline["end_s"] - timeline["start_s"]).round(9)

@@ -12,6 +12,7 @@ import numpy as np
 import pandas as pd
 import plotly.graph_objects as go
 
+from ..analysis.sampled_distance import arms_in_step, depends_on_phase, in_step_remark, with_sampled_distances
 from ..analysis.summary import is_higher_better
 from ..formatting import byte_unit, column_words
 from ..plots.consensus import until_agreement
@@ -156,11 +157,17 @@ def _mean_error(results: RunData) -> Chart | None:
 def _by_time(results: RunData, measure: str | None, heading: str) -> Chart | None:
     if measure is None:
         return None
-    curves = by_time(results, results.probes, measure)
+    sampled = arms_in_step(results) if measure == "consensus_distance" else []
+    curves = by_time(results, with_sampled_distances(results.probes, sampled), measure)
     drawn = _draw_figure(results, curves, "time_s", measure)
     if drawn is None:
         return None
+
     figure, note = drawn
+    if sampled:
+        note = f"Mean between probes: {', '.join(sampled)}. {note}".strip()
+    if depends_on_phase(results.scenario, measure) and (remark := in_step_remark(results, set(curves["arm"]))):
+        note = f"Note: {remark}. {note}".strip()
     figure.update_xaxes(title=results.time_label, rangemode="tozero")
     return Chart(f"{measure}_by_time", heading, figure, note)
 
@@ -211,7 +218,7 @@ def _draw_figure(results: RunData, curves: pd.DataFrame, x: str, y: str) -> tupl
     if x == "time_s":
         _mark_disturbances(figure, marks_of(results, list(spread["arm"].unique())))
     flat = [arm for arm in results.scenario.arms if arm in set(curves["arm"]) - set(shown["arm"])]
-    named = {"Exactly 0 throughout": flat, "Diverged": diverged_arms(results)}
+    named = {"0 at every probe": flat, "Diverged": diverged_arms(results)}
     notes = [f"{what}: {', '.join(arms)}." for what, arms in named.items() if arms]
     seed = "A seed of " if results.scenario.repeats > 1 else ""
     notes += [f"{seed}{arm} reaches 0 at {time_s:g} {results.scenario.time_unit}." for arm, time_s in agreed_s.items()]

@@ -30,7 +30,7 @@ def write_report(results: RunData, path: Path, lead: str = "", lead_charts: Sequ
     Args:
         results: The results of the run.
         path: The output file.
-        lead: HTML to insert at the top of the report. It is not escaped.
+        lead: HTML that replaces the comparison at the top of the report. It is not escaped.
         lead_charts: The charts whose containers are in `lead`.
 
     Raises:
@@ -56,10 +56,9 @@ def page(results: RunData, lead: str = "", lead_charts: Sequence[Chart] = ()) ->
     name = results.scenario.shown_title or ", ".join(results.scenario.arms)
     parts = {
         "title": html.escape(name),
-        "lead": lead,
+        "lead": lead or _comparison_section(results),
         "about": html.escape(_run_info_line(results)),
         "table": html_table(shown_table(summarise(results), results.scenario)),
-        "answer": answer_html(results, details=True) + ("" if lead else _controls_hint(results)),
         "diagnosis": _diagnosis_section(results),
         "animation": asset("animation.html") if animation_data else "",
         "beside": chart_containers(side_charts),
@@ -107,6 +106,14 @@ def film_page(results: RunData) -> str:
 def asset(name: str) -> str:
     """Return the contents of an HTML, CSS or JavaScript file of this package."""
     return (files(__package__) / name).read_text(encoding="utf-8")
+
+
+def _comparison_section(results: RunData) -> str:
+    answer = answer_html(results, details=True) + _controls_hint(results)
+    return (
+        '<h2 id="answer-name">Comparison</h2>\n'
+        f'<section class="wide" tabindex="0" aria-labelledby="answer-name">{answer}</section>'
+    )
 
 
 def _controls_hint(results: RunData) -> str:

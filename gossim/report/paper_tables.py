@@ -12,8 +12,10 @@ import pandas as pd
 
 from ..analysis.cells import Cell, Outcome, View, outcomes
 from ..analysis.export.latex import escape_text, format_number, format_row
+from ..analysis.sampled_distance import mean_distances
 from ..analysis.significance import median
 from ..analysis.target import is_higher_better
+from ..columns import MEAN_DISTANCE
 from ..formatting import byte_unit, column_words, counted, round_significant
 from ..scenario.key_labels import key_words, value_label
 from ..scenario.scenario import Scenario
@@ -155,6 +157,8 @@ def arms_of(cells: Sequence[Cell]) -> list[str]:
 def result_table(cells: Sequence[Cell], view: View) -> Table:
     """Return the budget with which each arm reaches the target, or its final metric. Some cell must have results."""
     scenarios = [cell.results.scenario for cell in cells if cell.results]
+    if view.y is None and view.metric(scenarios[0]) == "consensus_distance" and _are_sampled(cells):
+        view = view._replace(y=MEAN_DISTANCE)
     found = [outcomes(cell.results, view) if cell.results else ({}, True) for cell in cells]
     is_to_target = view.is_to_target(scenarios[0])
     unit = ""
@@ -186,11 +190,16 @@ def result_table(cells: Sequence[Cell], view: View) -> Table:
         measure = _budget(scenarios, view.x, unit)
         caption = f"{measure}{_about_average(averages)}: median and quartiles of {seeds}."
     else:
-        measure = f"Final {column_words(view.metric(scenarios[0]))}"
+        words = column_words(view.metric(scenarios[0]))
+        measure = words.capitalize() if view.y == MEAN_DISTANCE else f"Final {words}"
         caption = f"{measure}: mean ± standard error of {seeds}."
         if any(cell.results and cell.results.has_stopped_tasks for cell in cells):
             caption += " The runs stopped at the target, at different times."
     return Table(caption, cells, ("arm",), rows, measure)
+
+
+def _are_sampled(cells: Sequence[Cell]) -> bool:
+    return all(mean_distances(cell.results).notna().all() for cell in cells if cell.results)
 
 
 def _standing(arm: str, by_arm: Mapping[str, Outcome], is_to_target: bool, prefers_higher: bool) -> list[Mark]:

@@ -33,6 +33,7 @@ from ..sim.core.timeline import TIMELINE_INTERVALS
 from ..sim.inspection.capabilities import Capability
 from ..sim.inspection.watch import SharedStateError
 from ..sim.network.transport import Machines
+from ..sim.state.distance_samples import SampleTimes
 from ..sim.world import World
 from ..tables.manifest import TaskEntry, WarningKind, add_warnings
 from ..tables.parts import Part
@@ -372,8 +373,17 @@ def new_world(
         with_gradients=task.with_gradients,
         machines=machines,
     )
+    if _takes_samples(task):
+        world.sample_times = SampleTimes(task.seed, arm.workers)
     note_task(task.name, task.seed, arm.algorithm, world.context.algorithm)
     return world
+
+
+def _takes_samples(task: Task) -> bool:
+    """Return whether to sample the consensus distance. In plain averaging, nothing drives the workers apart."""
+    problem = task.arm.problem
+    trains = task.with_gradients and problem is not None and problem.model.learns
+    return trains and task.arm.workers > 1 and not (task.is_trial or task.identity.real)
 
 
 def _recording(task: Task, resources: Resources) -> Recording:
@@ -440,6 +450,8 @@ def add_totals(summary: Summary, entry: TaskEntry) -> None:
     add_warnings(entry, WarningKind.OVERLOAD, overload_warnings(summary))
     add_warnings(entry, WarningKind.MISTAKE, summary.mistakes)
     entry["observed"] = summary.observed
+    if summary.gradient_staleness is not None:
+        entry["gradient_staleness"] = summary.gradient_staleness
     if summary.cautions:
         entry["cautions"] = summary.cautions
     if summary.discarded:

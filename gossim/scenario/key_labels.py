@@ -91,6 +91,11 @@ def value_label(key: str, value: Any) -> str:
     return readable_time(value) if unit == "s" else with_prefix(value, unit)
 
 
+def needs_prefix(key: str, value: Any) -> bool:
+    """Return whether a value is a quantity so large that, without `value_label`, a reader would count zeros."""
+    return isinstance(value, int | float) and value >= 1e5 and unit_of_key(key) is not None
+
+
 def _entry_words(key: str, value: Any) -> str:
     name = key.rpartition(".")[2]
     return value_label(key, value) if name in ("name", "distribution") else f"{name} = {value_label(key, value)}"

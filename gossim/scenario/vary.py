@@ -249,6 +249,29 @@ def _variant_arm(scenario: Scenario, variant: Variant, base: Mapping[str, Any], 
     return {"algorithm": arm.pop("algorithm"), **difference(arm, base)}
 
 
+def short_names(scenario: Scenario, arms: Sequence[str]) -> list[str]:
+    """Name some arms briefly: all variants of an arm by its original name, and some of them by their values."""
+    origins = scenario.variants
+    if not origins:
+        return list(arms)
+
+    names = []
+    for original in dict.fromkeys(origins[arm].arm for arm in arms):
+        siblings = [name for name, variant in scenario.edits.variants.items() if variant.arm == original]
+        named = [arm for arm in siblings if arm in arms]
+        if named == siblings:
+            names.append(original)
+        else:
+            names.append(f"{original} ({'; '.join(varied_values(scenario, arm) for arm in named)})")
+    return names
+
+
+def varied_values(scenario: Scenario, arm: str) -> str:
+    """Return the values in the name of a variant, such as `period=4`, or "" for an arm that was not varied."""
+    original = scenario.edits.variants[arm].arm
+    return arm.removeprefix(original).removeprefix(" (").removesuffix(")")
+
+
 def short_keys(keys: Sequence[str]) -> dict[str, str]:
     """Map each dotted key to its shortest suffix that is unique among `keys` and is not just a number."""
     short = {}

@@ -5,6 +5,9 @@ from __future__ import annotations
 import math
 from typing import NamedTuple
 
+GOLDEN = (math.sqrt(5) - 1) / 2
+"""The fractional parts of its multiples are spread evenly, so they fall into step with no period."""
+
 
 class ProbeGrid(NamedTuple):
     """Probes at multiples of `every_s`, numbered from 0.

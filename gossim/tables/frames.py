@@ -11,7 +11,6 @@ import numpy as np
 import pandas as pd
 
 from ..columns import DERIVED, SCORED, TABLES, Column, columns_of
-from ..errors import InputError
 from ..files.atomic import atomic_path
 from ..files.guards import path_errors
 from .probe_rows import Columns
@@ -46,18 +45,9 @@ def _empty_frame(name: str) -> pd.DataFrame:
 
 
 def with_metrics(probes: pd.DataFrame, metrics: Sequence[str], name: str = "probes") -> pd.DataFrame:
-    """Return one of the `SCORED` tables with its fixed columns followed by exactly these `metrics`.
-
-    Metrics that the table lacks are added as empty columns.
-
-    Raises:
-        InputError: If the table has any other column.
-    """
-    fixed = [column.name for column in TABLES[name]]
-    for column in probes.columns:
-        if column not in fixed and column not in metrics:
-            raise InputError(f"{name}.parquet does not match scenario.yaml: it has the unexpected column '{column}'")
-    return probes.reindex(columns=[*fixed, *metrics])
+    """Return a table with its fixed columns followed by exactly these `metrics`. Those that it lacks are empty."""
+    columns = [*(column.name for column in TABLES[name]), *metrics]
+    return probes if list(probes) == columns else probes.reindex(columns=columns)
 
 
 def stack_columns(name: str, parts: Sequence[Columns]) -> pd.DataFrame:

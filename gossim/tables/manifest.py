@@ -84,6 +84,7 @@ class TaskEntry(TypedDict, total=False):
     error: str
     staleness_steps: float | None
     staleness_s: float | None
+    gradient_staleness: float
     messages_lost: int
     messages_per_step: float | None
     spectral_factor: float
@@ -116,6 +117,7 @@ class Entry(Frozen):
     error: str | None = None
     staleness_steps: Number | None = None
     staleness_s: Number | None = None
+    gradient_staleness: Number | None = None
     messages_lost: Number | None = None
     messages_per_step: Number | None = None
     spectral_factor: Number | None = None

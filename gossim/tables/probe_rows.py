@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from ..columns import MEAN_DISTANCE
 from ..sim.core.summary import Summary
 from ..sim.state.probe_stats import ProbeStats
 from .model_files import Models
@@ -93,6 +94,7 @@ class Observations:
         self.with_values = with_values
         self.seen: list[ProbeRows] = []
         self.rows_seen = 0
+        self.samples: list[float] = []  # the consensus distances that were sampled since the last probe
         self.running_average: RunningAverage | None = None
         self.models: Models | None = None
 
@@ -125,9 +127,12 @@ class Observations:
             parameters = label | _parameter_columns(measured.parameters)
             self.rows_seen += len(measured.parameters) + measured.parameters.nbytes // ROW_BYTES
 
+        sampled = {MEAN_DISTANCE: self._sampled_mean(stats) if measured else None}
+        self.samples = []
+
         self.seen.append(
             ProbeRows(
-                probes=[label | _probe_row(stats, measured)],
+                probes=[label | sampled | _probe_row(stats, measured)],
                 workers=label | _worker_columns(stats, measured),
                 gaps=[label | _gradient_gap_row(worker, *gap) for worker, gap in gaps],
                 layers=[label | {"layer": layer, "consensus_distance": distance} for layer, distance in layers],
@@ -137,6 +142,13 @@ class Observations:
                 parameters=parameters,
             )
         )
+
+    def _sampled_mean(self, stats: ProbeStats) -> float | None:
+        if len(stats.by_worker.steps) == 1 and stats.time_s > 0:  # a single worker needs no samples
+            return 0.0
+        if not self.samples:
+            return None
+        return math.fsum(distance / len(self.samples) for distance in self.samples)
 
     def forget(self) -> None:
         """Discard all rows, after they have been stored elsewhere."""

@@ -432,11 +432,12 @@ class RunDirectory:
 
 
 def _with_metrics(probes: pd.DataFrame | StoredTable, metrics: Sequence[str]) -> pd.DataFrame | StoredTable:
-    """Return `probes` with exactly these metrics. A long table stays on disk if it already has them."""
-    if isinstance(probes, pd.DataFrame):
-        return with_metrics(probes, metrics)
-    first = next(probes.pieces())
-    return probes if list(with_metrics(first, metrics)) == list(first) else with_metrics(probes.frame(), metrics)
+    """Return `probes` with these metrics, and then any columns of later versions. A long table may stay on disk."""
+    first = probes if isinstance(probes, pd.DataFrame) else next(probes.pieces())
+    further = list(dict.fromkeys([*metrics, *first.columns[len(TABLES["probes"]) :]]))
+    if list(with_metrics(first, further)) == list(first):
+        return probes
+    return with_metrics(probes if isinstance(probes, pd.DataFrame) else probes.frame(), further)
 
 
 def _manifest_json(manifest: Mapping[str, Any]) -> str:

@@ -11,7 +11,7 @@ from typing import get_args
 import numpy as np
 import pandas as pd
 
-from ..columns import LATER, TABLES, columns_of
+from ..columns import LATER, SCORED, TABLES
 from ..errors import InputError
 from ..sim.core.timeline import ActivityKind
 from .pieces import PIECE_ROWS
@@ -68,6 +68,8 @@ class StoredTable:
         wanted = None if columns is None else list(dict.fromkeys([*keys, *columns]))
         try:
             file = pq.ParquetFile(self._file)
+            if wanted and not set(wanted) <= set(file.schema_arrow.names):  # an earlier version wrote fewer columns
+                wanted = None
             arms = (file.metadata.row_group(group).column(0).statistics for group in range(file.num_row_groups))
             groups = [
                 n
@@ -104,16 +106,21 @@ def rows_of_runs(frame: pd.DataFrame, runs: Collection[tuple[str, int]]) -> pd.D
 def with_all_columns(name: str, frame: pd.DataFrame) -> pd.DataFrame:
     """Validate rows of the table `name`, and add empty columns for those that earlier versions lack.
 
+    Numeric columns that a later version has added follow the others.
+
     Raises:
         InputError: If the columns, types or values are invalid for this table.
     """
-    columns = columns_of(name, frame.columns)
-    later = LATER.get(name, set())
-    missing = {column.name: column.dtype for column in columns if column.name in later - set(frame.columns)}
-    if missing and list(frame.columns) == [column.name for column in columns if column.name not in missing]:
-        frame = frame.assign(**dict.fromkeys(missing)).astype(missing)[[column.name for column in columns]]
-    if list(frame.columns) != [column.name for column in columns]:
+    known = {column.name: column.dtype for column in TABLES[name]}
+    missing = {label: dtype for label, dtype in known.items() if label not in frame}
+    further = [label for label in frame if label not in known]
+    are_numeric = all(pd.api.types.is_numeric_dtype(frame[label]) for label in further)
+    is_other_table = missing and further and name not in SCORED
+    if not missing.keys() <= LATER.get(name, set()) or not are_numeric or is_other_table:
         raise InputError(f"{name}.parquet does not have the columns that this version of gossim writes")
+
+    if list(frame.columns) != [*known, *further]:
+        frame = frame.assign(**dict.fromkeys(missing)).astype(missing)[[*known, *further]]
     for problem in _invalid_values(name, frame):
         raise InputError(f"{name}.parquet is damaged: {problem}")
     return frame
@@ -128,13 +135,11 @@ def _dtype_name(values: pd.Series, expected: str) -> str:
 
 
 def _invalid_values(name: str, frame: pd.DataFrame) -> Iterator[str]:
-    for column in columns_of(name, frame.columns):
+    for column in TABLES[name]:
         values = frame[column.name]
         dtype = _dtype_name(values, column.dtype)
         if dtype != column.dtype:
             yield f"{column.name} is of type {dtype}, but must be {column.dtype}"
-        elif column not in TABLES[name]:  # a custom measure may have the name of another table's column
-            continue
         elif column.dtype in ("str", "bytes") and values.isna().any():
             yield f"{column.name} is empty in some rows"
         elif column.name in MEASURED and not (np.abs(values.to_numpy()) <= MAX_MEASURED).all():

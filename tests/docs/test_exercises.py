@@ -22,7 +22,8 @@ PAGE = (ROOT / "docs" / "guides" / "teaching.md").read_text(encoding="utf-8")
 
 def exercise(title: str, folder: Path) -> tuple[list[gossim.Results], str]:
     """Return the results of the commands of an exercise, and its answers in one line."""
-    (folder / "course.yaml").write_text(PAGE.split("```yaml\n")[1].split("```")[0], encoding="utf-8")
+    for name, content in re.findall(r"```yaml\n# (\S+)\n(.*?)```", PAGE, re.DOTALL):
+        (folder / name).write_text(content, encoding="utf-8")
     found = re.search(rf"## {title}\n.*?```sh\n(.*?)```(.*?)</details>", PAGE, re.DOTALL)
     assert found
     results = []
@@ -37,6 +38,24 @@ def errors(matrix: np.ndarray, measured: slice = slice(None)) -> np.ndarray:
     start = np.linspace(0, 70, len(matrix))
     values = np.array([np.linalg.matrix_power(matrix, rounds) @ start for rounds in range(121)])
     return ((values[:, measured] - start[measured].mean()) ** 2).mean(axis=1)
+
+
+def test_the_period_of_local_sgd(tmp_path: Path) -> None:
+    (results,), answers = exercise("The period of local SGD", tmp_path)
+    summary = results.summary()
+    means = summary["mean_consensus_distance"]
+    assert f"rises from {means.iloc[0]:.3f} to {means.iloc[-1]:.3f}." in answers
+    assert list(summary["consensus_distance"] == 0) == list(1000 % summary["arms.local.algorithm.period"] == 0)
+    assert all(f"stays near {loss:.2f}," in answers for loss in summary["test_loss"])
+
+
+@pytest.mark.slow
+def test_weight_in_flight(tmp_path: Path) -> None:
+    results, answers = exercise("Weight in flight", tmp_path)
+    rare, frequent, faster = (run.summary()["test_loss"].item() for run in results)
+    assert f"from {rare:.3f} to {frequent:.3f}." in answers
+    assert f"{results[1].probes['alpha_in_flight'][1:].mean():.0%} of the weight" in answers
+    assert f"the loss is {faster:.3f}." in answers
 
 
 def test_the_spectral_gap(tmp_path: Path) -> None:

@@ -6,6 +6,7 @@ import math
 from collections.abc import Iterator
 from itertools import islice
 
+from ...columns import MEAN_DISTANCE
 from ...formatting import counted, joined, joined_names
 from ...scenario.overrides import LEARNING_RATE, split_path
 from ..coarse_probes import coarse_probes
@@ -119,6 +120,8 @@ def _result(scores: Scores, arm: str) -> str:
         return f"{name} reaches {scores.scenario.target.goal_words} in {scores.scenario.format_time(value)}"
     if scores.final == THROUGHPUT:
         return f"{name} takes {number(value)} {words(THROUGHPUT)}"
+    if scores.final == MEAN_DISTANCE:
+        return f"{name} has a {words(MEAN_DISTANCE)} of {number(value)}"
     if scores.scenario.target and number(value) == number(scores.scenario.target.goal):  # it would seem to be reached
         return f"{name} ends at {words(scores.final)} {value:.6g}"
     return f"{name} ends at {words(scores.final)} {number(value)}"
@@ -243,12 +246,26 @@ def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:
             yield slow
             break
 
-    silent = (arm for arm in others if arm not in pair.names and scores.median(arm, "bytes_sent") == 0)
+    # With non-IID data, a single worker shows nothing about the need to communicate.
+    pooled = _with_all_data(scores)
+    if pooled:
+        yield f"In {scores.named(pooled)}, one worker has all the data, and not a non-IID part."
+
+    unnamed = (arm for arm in others if arm not in (*pair.names, *pooled))
+    silent = (arm for arm in unnamed if scores.median(arm, "bytes_sent") == 0)
     for arm in () if scores.controls or scores.final == THROUGHPUT else silent:
         against = scores.pair(winner, arm)
         if against and against.verdict.outcome == "unresolved" and not against.verdict.seeds_needed:
             yield f"{scores.quoted(winner)} has no significant lead over {scores.quoted(arm)}, which sends nothing."
             return
+
+
+def _with_all_data(scores: Scores) -> list[str]:
+    """Return the arms with a single worker, if they are compared with a cluster that trains on non-IID data."""
+    arms = {name: scores.scenario.arms[name] for name in scores.order}
+    if scores.final == THROUGHPUT or all(arm.workers == 1 or arm.is_iid for arm in arms.values()):
+        return []
+    return [name for name, arm in arms.items() if arm.workers == 1]
 
 
 def _unequal_samples(scores: Scores, pair: Pair) -> Iterator[str]:

@@ -10,8 +10,9 @@ import textwrap
 from ...errors import printable
 from ...process.console import new_console, show_table
 from ...tables.run_data import RunData
+from ..sampled_distance import in_step_warning
 from ..shown_table import ShownTable, html_table, terminal_table
-from .disturbed import first_effects
+from .disturbed import Effects, first_effects
 from .lead import lead
 from .scores import Scores
 from .table import table_of
@@ -38,7 +39,13 @@ def answer_text(results: RunData, width: int = WIDTH, details: bool = False, err
     if effects := first_effects(scores):
         parts = [wrapped(effects.sentence, width), table_text(effects.table, width)]
         blocks.append("\n".join([*parts, wrapped(effects.table.caption, width)]).rstrip())
+    if warning := _about_phases(results, effects):
+        blocks.append(wrapped(warning, width))
     return "\n\n".join(blocks)
+
+
+def _about_phases(results: RunData, effects: Effects | None) -> str:
+    return in_step_warning(results, [arm for arm, _ in effects.table.rows] if effects else [])
 
 
 def answer_html(results: RunData, details: bool = False) -> str:
@@ -53,6 +60,8 @@ def answer_html(results: RunData, details: bool = False) -> str:
     text += title + html_table(table_of(scores, 2 * WIDTH, details))
     if effects := first_effects(scores):
         text += f"<p>{html.escape(effects.sentence)}</p>{html_table(effects.table)}"
+    if warning := _about_phases(results, effects):
+        text += f"<p>{html.escape(warning)}</p>"
     return text
 
 

@@ -6,11 +6,11 @@ import math
 from collections.abc import Iterator
 from contextlib import suppress
 from itertools import islice
-from typing import Any
 
+from ...columns import MEAN_DISTANCE
 from ...errors import ScenarioError
 from ...formatting import listed
-from ...scenario.key_labels import value_label
+from ...scenario.key_labels import needs_prefix, value_label
 from ...scenario.sweep import Sweep
 from ...scenario.vary import affected_arms, format_values, short_keys
 from ...tables.sweep_data import SweepData
@@ -22,7 +22,7 @@ from ..verdicts.order import THROUGHPUT
 from ..verdicts.sweeps import PointRows, main_measure, measures_target, rows_by_point
 from .scores import error_of, number, why_no_time, words
 from .screen import table_text, wrapped
-from .table import STOPPED
+from .table import STOPPED, about_batches
 
 MAX_SHOWN_POINTS = 24
 
@@ -39,7 +39,8 @@ def sweep_answer(results: SweepData, width: int) -> Iterator[str]:
     if measure in (TIME_TO_MODEL, TIME_TO_TARGET):
         yield _medians(results, measure, f"time to the target [{unit}]", width)
     else:
-        yield _medians(results, measure, words(measure), width)
+        subject = "of the mean consensus distance" if measure == MEAN_DISTANCE else words(measure)
+        yield _medians(results, measure, subject, width)
         durations = set(map(number, table.loc[table["status"] == "complete", "time_s"]))
         if measure != THROUGHPUT and len(durations) > 1:
             yield _medians(results, "time_s", f"duration of the runs [{unit}]", width)
@@ -51,6 +52,7 @@ def sweep_warnings(results: SweepData) -> Iterator[str]:
     coarse = (coarse_probes(point.scenario, point.rows) for point in rows_by_point(results, by_time))
     yield from islice(filter(None, coarse), 1)  # the keys for the fastest point serve all
     yield from _unused_values(results.sweep)
+    yield from about_batches([point.scenario for point in results.sweep.points])
     if any(point.scenario.stops_at_target for point in results.sweep.points) and by_time[TIME_TO_TARGET].count():
         yield STOPPED
 
@@ -64,16 +66,13 @@ def _medians(results: SweepData, measure: str, subject: str, width: int) -> str:
     rows = []
     for point in points[:MAX_SHOWN_POINTS]:
         (swept,) = point.rows[list(keys)].head(1).to_dict("records")
-        values = {keys[key]: _shown_value(key, value) for key, value in swept.items()}
+        values = {
+            keys[key]: value_label(key, value) if needs_prefix(key, value) else value for key, value in swept.items()
+        }
         cells = [_cell(point, arm, measure) for arm in point.scenario.arms]
         rows.append((format_values(values).replace("NaN", "null"), cells))
     text = table_text(ShownTable("", list(results.scenario.arms), rows), width, "point")
     return f"Median {subject}, at {len(rows)} of {len(points)} points:\n{text}"
-
-
-def _shown_value(key: str, value: Any) -> Any:
-    """Give a large quantity its unit, so that the reader need not count zeros."""
-    return value_label(key, value) if isinstance(value, int | float) and value >= 1e5 else value
 
 
 def _cell(point: PointRows, arm: str, measure: str) -> str:

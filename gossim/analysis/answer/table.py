@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
+from ...cluster.compute.work_time import WorkTime
+from ...columns import MEAN_DISTANCE
 from ...formatting import byte_unit, format_percent, format_share
 from ...optimizers.schedules import Scheduler
 from ...problems.scoring.metrics import of_mean_model
 from ...scenario.defaults import NO_CLUSTER_NOTE
 from ...scenario.overrides import get_path
+from ...scenario.scenario import Scenario
 from ...schema.violations import short
 from ...settings import Target
-from ..controls.names import MEANINGS
+from ..consensus_notes import weight_in_flight
+from ..controls.names import MEANINGS, controls_in
 from ..logged import logged_name
 from ..shown_table import VISIBLE_CHARGE, ShownTable
 from ..summary import TIME_TO_TARGET
@@ -26,6 +30,8 @@ Columns = dict[str, list[str]]
 """The cells of each column, by heading."""
 
 DISTANCE = "consensus\ndistance"
+MEAN = "distance\nmean"
+FINAL = "\nfinal"
 OWN = "own\nmodels"
 IDLE = "idle\n[%]"
 SHARE = "share\nof slow"
@@ -42,13 +48,20 @@ STOPPED = (
 LONG_SENDING = 0.25
 """From this share of a baseline's time on, its collective affects the conclusion."""
 
+MUCH_IN_FLIGHT = 0.15
+"""If more than this share of the mixing weight is in messages on average, the mean model learns noticeably slower."""
+
 
 def table_of(scores: Scores, width: int, details: bool) -> ShownTable:
     """Return the columns that carry the answer, and as many others as fit into `width` characters."""
     columns = {heading: cells for heading, cells in _main_columns(scores).items() if set(cells) - {BASELINE, "–"}}
-    if WEIGHT in columns and _width({"arm": scores.arms, **columns}) > width:  # rather than split the table
+    if _width({"arm": scores.arms, **columns}) > width:  # rather than split the table
         columns.pop(OWN, None)
+    if _width({"arm": scores.arms, **columns}) > width:  # the split may part the two distances
+        columns = {"distance\nfinal" if heading == FINAL else heading: cells for heading, cells in columns.items()}
     for heading, cells in _further_columns(scores).items():
+        if heading == FINAL and MEAN not in columns:  # the two share a heading
+            continue
         is_informative = len(set(cells)) > 1 or (len(cells) == 1 and cells != ["–"])
         if is_informative and _width({"arm": scores.arms, **columns, heading: cells}) <= width:
             columns[heading] = cells
@@ -69,7 +82,8 @@ def _medians(scores: Scores, column: str, scale: float = 1) -> list[str]:
 
 def _heading(column: str) -> str:
     """Break the name of a column before its last word."""
-    return "steps\nper s" if column == THROUGHPUT else "\n".join(words(column).rsplit(" ", 1))
+    short_headings = {THROUGHPUT: "steps\nper s", MEAN_DISTANCE: MEAN}
+    return short_headings.get(column) or "\n".join(words(column).rsplit(" ", 1))
 
 
 def _main_columns(scores: Scores) -> Columns:
@@ -82,14 +96,15 @@ def _main_columns(scores: Scores) -> Columns:
         _versus(scores, arm) for arm in scores.arms
     ]
 
+    if target := scores.scenario.target:
+        columns[_heading(target.measure)] = _medians(scores, target.measure)
     columns[_heading(scores.final)] = _medians(scores, scores.final)
+
     # If slow workers have their own data, the trade-off is between waiting for them and neglecting them.
     columns |= _share_columns(scores) if scores.shares else _consensus_columns(scores)
     if (scores.weights["alpha_lost"] > 0).any():
         totals = scores.weights["alpha_sum"].groupby("arm").median()
         columns[WEIGHT] = [number(totals.get(arm, math.nan)) for arm in scores.arms]
-    if scores.scenario.target and not scores.is_timed:
-        columns[_heading(scores.scenario.target.measure)] = _medians(scores, scores.scenario.target.measure)
     return columns
 
 
@@ -109,7 +124,11 @@ def _consensus_columns(scores: Scores) -> Columns:
             columns[OWN] = [number(scores.own(arm, column)) for arm in scores.arms]
             break
 
-    if differing:
+    has_drifted = any(0 < scores.median(arm, MEAN_DISTANCE) < math.inf for arm in scores.arms)
+    if has_drifted:
+        columns[MEAN] = _medians(scores, MEAN_DISTANCE)
+        columns[FINAL] = _medians(scores, "consensus_distance")
+    elif differing:
         columns[DISTANCE] = _medians(scores, "consensus_distance")
     return columns
 
@@ -125,9 +144,6 @@ def _baseline_name(scores: Scores) -> str | None:
 def _further_columns(scores: Scores) -> Columns:
     scenario = scores.scenario
     columns = {f"time\n[{scenario.time_unit}]": _medians(scores, "time_s")}
-    if scenario.target:
-        columns[_heading(scenario.target.measure)] = _medians(scores, scenario.target.measure)
-
     for column in ("cost_to_model", "cost"):
         currency = f" [{scenario.currency}]" if scenario.currency else ""
         columns[_heading(column) + currency] = _medians(scores, column)
@@ -173,7 +189,7 @@ def _versus(scores: Scores, arm: str) -> str:
 
     found = pair.verdict
     if not scores.is_timed:
-        direction = -1 if found.outcome == "lower" else 1
+        direction = -scores.comparison.sign(scores.measure)  # so that the interval is that of arm − baseline
         word = {"higher": "better", "lower": "worse"}.get(found.outcome, "n.s.")
         return word + _interval(pair, lambda end: direction * end, _two_digits)
 
@@ -212,6 +228,7 @@ def _notes(scores: Scores, columns: Columns) -> Iterator[str]:
     yield " ".join(_about_baselines(scores, columns))
     has_losses = scores.runs["train_loss"].count()
     yield " ".join([*_about_statistics(scores, columns), *(_about_rates(scores) if has_losses else ())])
+    yield from about_batches([scores.scenario])
     if scores.results.has_stopped_tasks:
         yield STOPPED
     if has_losses:
@@ -222,6 +239,23 @@ def _notes(scores: Scores, columns: Columns) -> Iterator[str]:
     if scores.controls:
         yield "gossim added these baselines:"
         yield from (f"  {name} {MEANINGS[name]}." for name in scores.controls)
+
+
+def about_batches(scenarios: Iterable[Scenario]) -> Iterator[str]:
+    """Say if some of the user's arms have different batch sizes, but the same stated time per step."""
+    sizes: dict[str, set[str]] = {}
+    for scenario in (each for each in scenarios if each.time_unit == "s"):
+        for name in scenario.arms.keys() - controls_in(scenario):
+            arm = scenario.arms[name]
+            time_s = arm.compute.time_s
+            follows_batch = isinstance(time_s, WorkTime) or time_s == "measured" or arm.trace
+            if arm.problem and arm.problem.data and not follows_batch:
+                sizes.setdefault(repr(arm.compute), set()).add(repr(arm.problem.batch_size))
+    if any(len(found) > 1 for found in sizes.values()):
+        yield (
+            "A step takes the same time with any batch size, which favors large batches. "
+            "To charge for each sample, set `compute.time_s: {per_sample_s: …}`."
+        )
 
 
 def _about_baselines(scores: Scores, columns: Columns) -> Iterator[str]:
@@ -282,13 +316,26 @@ def _about_shares(scores: Scores, columns: Columns) -> Iterator[str]:
 
 def _about_consensus(scores: Scores, columns: Columns) -> Iterator[str]:
     if DISTANCE in columns:
-        yield "The consensus distance is the workers' average distance ‖x_m − x̄‖."
+        yield "The consensus distance is the workers' average distance ‖x_m − x̄‖ at the end."
+    if MEAN in columns:
+        yield 'The consensus distance is the workers\' average ‖x_m − x̄‖; "mean" is over time.'
+
     weights = scores.weights
     is_diagnosed = any(finding.kind == "lost_weight" for finding in scores.comparison.findings)
     if len(weights) and weights["is_conserved"].all() and not is_diagnosed:
         error = weights["error"].max()
         rounding = f", up to a rounding error of {error:.1g}" if error else ""
-        yield f"The total mixing weight Σα stayed 1{rounding}."
+        yield f"The total mixing weight Σα stayed 1{rounding}{_about_weight_in_flight(scores)}."
+
+
+def _about_weight_in_flight(scores: Scores) -> str:
+    """Return a clause on the arm with the most weight in messages, or an empty string if that is little."""
+    shares = weight_in_flight(scores.results)
+    if not (shares > MUCH_IN_FLIGHT).any():
+        return ""
+    return (
+        f", but in {scores.quoted(str(shares.idxmax()))}, {format_share(shares.max())} of it was in flight on average"
+    )
 
 
 def _about_statistics(scores: Scores, columns: Columns) -> Iterator[str]:

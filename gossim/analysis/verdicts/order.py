@@ -6,6 +6,7 @@ import math
 
 import pandas as pd
 
+from ...columns import MEAN_DISTANCE
 from ...problems.scoring.metrics import of_mean_model
 from ..significance import median
 from ..summary import TIME_TO_TARGET
@@ -14,6 +15,9 @@ from .factors import lacks
 from .paired import PairedTasks
 
 THROUGHPUT = "steps_per_s"
+
+DISAGREEMENT = ("mean_error", MEAN_DISTANCE, "consensus_distance")
+"""The measures that compare arms without a loss, in order of preference."""
 
 
 class ArmOrder:
@@ -66,7 +70,7 @@ class ArmOrder:
         if not self.comparison.has_gradients:
             return THROUGHPUT
         if self.runs["train_loss"].isna().all():
-            return "mean_error" if "mean_error" in self.runs else "consensus_distance"
+            return next(name for name in DISAGREEMENT if name in self.runs)
         measures = (self.comparison.final_measure(self.first, arm) for arm in [*self._typical_first[1:], self.first])
         return next(filter(None, measures), "train_loss")
 

@@ -14,7 +14,7 @@ from ...settings import AGREEMENT
 from ...tables.sweep_data import Conduct, SweepData
 from ..summary import TIME_TO_MODEL, TIME_TO_TARGET
 from .factors import time_ratio
-from .order import ArmOrder
+from .order import DISAGREEMENT, ArmOrder
 from .paired import PairedTasks
 
 ENDED = ("complete", "diverged")
@@ -22,7 +22,7 @@ ENDED = ("complete", "diverged")
 
 SPEEDUPS = ["speedup", "at_least", "at_most"]
 
-FINAL_SCORES = ("suboptimality", "test_loss", "train_loss", "mean_error", "consensus_distance")
+FINAL_SCORES = ("suboptimality", "test_loss", "train_loss", *DISAGREEMENT)
 MEASURES = (TIME_TO_TARGET, *FINAL_SCORES, "steps_per_s")
 """The candidates for `main_measure`, in order of preference."""
 
@@ -54,20 +54,20 @@ def median_speedups(results: SweepData) -> pd.DataFrame:
         One row per point and arm, with the swept keys, `arm`, its `baseline` at this point, and `speedup`. If one
             median is infinite, `speedup` is NaN, and `at_least` or `at_most` is the bound that the ends of the runs
             give. `lowest` and `highest` are the extreme ratios paired by seed, if no seed missed. `resolved` is whether
-            a run of this point reports a difference. The baseline itself, and an arm that cannot be compared with it,
-            have no numbers.
+            a run of this point reports a difference, and `tested` whether it has enough seeds to find one. The baseline
+            itself, and an arm that cannot be compared with it, have no numbers.
     """
     rows = []
     for at, order in _points(results):
         for arm in order.scenario.arms:
             baseline = order.baselines.of(arm)
-            row = {**at, "arm": arm, "baseline": baseline, "resolved": False}
+            row = {**at, "arm": arm, "baseline": baseline, "resolved": False, "tested": False}
             if baseline and baseline != arm and order.is_timed and order.are_comparable(arm, baseline):
                 row |= _compared(order.comparison, arm, baseline)
             rows.append(row)
     numbers = [*SPEEDUPS, "lowest", "highest"]
-    frame = pd.DataFrame(rows, columns=[*results.sweep.keys, "arm", "baseline", *numbers, "resolved"])
-    return frame.astype(dict.fromkeys(numbers, float) | {"resolved": bool})
+    frame = pd.DataFrame(rows, columns=[*results.sweep.keys, "arm", "baseline", *numbers, "resolved", "tested"])
+    return frame.astype(dict.fromkeys(numbers, float) | {"resolved": bool, "tested": bool})
 
 
 class PointRows(NamedTuple):
@@ -115,7 +115,7 @@ def _compared(tasks: PairedTasks, arm: str, baseline: str) -> dict[str, Any]:
     if not tasks.have_speedup(arm, baseline):
         return {}
     found = tasks.verdict(baseline, arm, tasks.time, tasks.comparisons(baseline, arm))
-    row: dict[str, Any] = {"resolved": found.outcome != "unresolved"}
+    row: dict[str, Any] = {"resolved": found.outcome != "unresolved", "tested": not found.seeds_needed}
     for column, ratio in zip(SPEEDUPS, time_ratio(tasks, arm, baseline), strict=True):
         if 0 < ratio < math.inf:  # the bound against an arm that has diverged cannot be drawn
             row[column] = ratio

@@ -118,7 +118,7 @@ def unroll(arm: Arm, seed: int, limit: int = TAPE_SIZE.maximum, stepwise: bool =
     final = (
         [(1.0, rows[-1])]
         if stats.served
-        else [(share, rows[m]) for share, m in zip(stats.shares, participants, strict=True)]
+        else [(share, rows[m]) for share, m in zip(stats.population.shares, participants, strict=True)]
     )
     coefficients, initial = tape.coefficients(final)
     recorded = timing_tables(world, stats)

@@ -20,7 +20,7 @@ from .inputs.request import ADVICE_FILE, REPORT_FILE
 from .inputs.summary import InputSummary
 from .opening import opening
 from .outcome import Outcome
-from .pytorch import pytorch_calls
+from .pytorch import own_buckets, pytorch_calls
 from .sentences import LEAD, after_training, by_step_times, change
 from .tables import step_table, training_table
 
@@ -191,7 +191,8 @@ class Answer:
         outcome = self.outcome
         time_shares, *remedy = opening(outcome, self.with_16_bits)
         recommendation, *others = self._findings()[:LEAD]
-        calls = [] if remedy else pytorch_calls(outcome, has_16_bits=False)
+        needs_buckets = any(own_buckets(outcome, arm) for arm in outcome.named)
+        calls = [] if remedy and not needs_buckets else pytorch_calls(outcome, has_16_bits=False)
         effect = [change(outcome, self.what_if)] if self.what_if else []
         lead = self._with_premise(*remedy, f"{recommendation} {time_shares}", " ".join(others), *calls, *effect)
         table = self.tables()[-1]

@@ -9,6 +9,7 @@ from functools import cached_property
 
 import numpy as np
 
+from ...analysis.consensus_notes import weight_in_flight
 from ...analysis.controls.names import NO_COMMUNICATION
 from ...analysis.significance import Times, Verdict, by_median, compare_times, median
 from ...analysis.target import missed_until_s, resolution_s
@@ -209,8 +210,7 @@ class Outcome:
 
     def weight_in_flight(self, arm: str) -> float:
         """Return the mean fraction of the mixing weight that is in messages, or NaN if the arm has no weights."""
-        probes = self.results.probes
-        return float(probes.loc[(probes["arm"] == arm) & (probes["time_s"] > 0), "alpha_in_flight"].mean())
+        return float(weight_in_flight(self.results).get(arm, math.nan))
 
     def bytes_per_step(self, arm: str) -> float:
         """Return the bytes that all workers send while the whole cluster would take one step."""

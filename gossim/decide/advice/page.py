@@ -61,7 +61,7 @@ def write_page(page: Page, path: Path) -> None:
 
 def _about_the_rest(page: Page) -> str:
     if page.has_stand_in:
-        return "The rest of this page is about the stand-in. Its comparisons may not hold for your model."
+        return "The rest of this page is about the stand-in. Its results may not hold for your model."
     runs = "training runs" if page.outcome.is_trained else "timing-only runs, whose lengths differ"
     return f"The rest of this page is about the {runs}."
 

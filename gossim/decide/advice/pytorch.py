@@ -33,12 +33,20 @@ def pytorch_call(now: Outcome, arm: str) -> str | None:
             f"`model.register_comm_hook({state}, powerSGD_hook.powerSGD_hook)`; the first `start_powerSGD_iter` steps, "
             "at least 2 and by default 1,000, are not compressed"
         )
+
+    calls = []
     if count := get_path(sections, "optimizer.accumulate"):
-        return f"`with model.no_sync():` around {count - 1} of every {count} forward and backward passes"
-    if sections.keys() == {"algorithm"} and isinstance(algorithm.get("buckets"), int):
-        bucket_mib = message_bytes(now.results.scenario.arms[arm]) / algorithm["buckets"] / 2**20
-        return f"`DistributedDataParallel(model, bucket_cap_mb={bucket_mib:.3g})`"
-    return None
+        calls.append(f"`with model.no_sync():` around {count - 1} of every {count} forward and backward passes")
+    if buckets := own_buckets(now, arm):
+        bucket_mib = message_bytes(now.results.scenario.arms[arm]) / buckets / 2**20
+        calls.append(f"`DistributedDataParallel(model, bucket_cap_mb={bucket_mib:.3g})`")
+    return ", and ".join(calls) or None
+
+
+def own_buckets(now: Outcome, arm: str) -> int | None:
+    """Return the number of buckets that a candidate needs for its step time, unless it has those of DDP or none."""
+    buckets = None if arm == now.baseline else now.candidates[arm].arm["algorithm"].get("buckets")
+    return buckets if isinstance(buckets, int) else None
 
 
 def _replaces_ddp(now: Outcome, arm: str) -> bool:

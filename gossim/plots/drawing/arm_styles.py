@@ -8,10 +8,12 @@ from collections.abc import Iterator
 from typing import Any
 
 import numpy as np
+from matplotlib import colormaps
 from matplotlib.colors import to_rgb
 
 from ...scenario.arm import Arm
 from ...scenario.sources import reject_as_results
+from ...scenario.vary import varied_values
 from ...tables.run_data import RunData
 from ...tables.sweep_data import SweepData
 from ..style import points
@@ -172,3 +174,19 @@ def arm_look(results: RunData | SweepData, arm: str) -> dict[str, Any]:
         "markersize": points(9),
         "zorder": arm_zorder(results, arm),
     }
+
+
+def value_looks(count: int) -> list[dict[str, Any]]:
+    """Return the colour and the marker of the line for each of several values of a key."""
+    colours = colormaps["viridis_r"](np.linspace(0, 1, count + 2)[1:-1])
+    pairs = zip(colours, itertools.cycle("osDPXph"), strict=False)
+    return [{"color": tuple(colour[:3]), "marker": marker, "markersize": points(10)} for colour, marker in pairs]
+
+
+def value_look(results: RunData, arm: str) -> dict[str, Any]:
+    """Return a line style that is the same for all variants with the same varied values."""
+    values = {name: varied_values(results.scenario, name) for name in results.whole_scenario.variants}
+    if not values[arm]:
+        return arm_look(results, arm) | {"color": (0.3, 0.3, 0.3)}
+    distinct = list(dict.fromkeys(filter(None, values.values())))
+    return value_looks(len(distinct))[distinct.index(values[arm])]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from typing import Any
 
+import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.ticker import FuncFormatter, LogLocator, MaxNLocator
 
@@ -53,3 +54,9 @@ def axis_number(value: float) -> str:
         return mantissa
     power = f"10^{{{int(exponent)}}}"
     return f"${power}$" if mantissa == "1" else rf"${mantissa} \times {power}$"
+
+
+def is_positive(axes: Axes) -> bool:
+    """Return whether all lines lie above 0, in this panel and in those that share its y-axis."""
+    drawn = [line for panel in axes.get_shared_y_axes().get_siblings(axes) for line in panel.get_lines()]
+    return not any((np.asarray(line.get_ydata(), dtype=float) <= 0).any() for line in drawn)

@@ -8,6 +8,7 @@ from copy import copy
 import numpy as np
 import pandas as pd
 
+from ...columns import MEAN_DISTANCE
 from ...tables.run_data import RunData
 
 MAX_DRAWN_PROBES = 5000
@@ -17,7 +18,7 @@ MAX_DRAWN_PROBES = 5000
 def thin_probes(results: RunData) -> RunData:
     """Return the run with at most MAX_DRAWN_PROBES evenly spaced probes per arm and seed, plus the last probe.
 
-    The other tables are unchanged.
+    The sampled distance of a kept probe also covers the omitted ones before it. The other tables are unchanged.
     """
     runs = ["arm", "seed"]
     counted = pd.concat([piece.groupby(runs).size() for piece in results.pieces("probes", runs)])
@@ -30,9 +31,10 @@ def thin_probes(results: RunData) -> RunData:
         for key, probes in piece.groupby(runs, sort=False):
             indices = np.arange(seen[key], seen[key] + len(probes))
             seen[key] += len(probes)
-            kept.append(
-                probes[(indices % math.ceil(counts[key] / MAX_DRAWN_PROBES) == 0) | (indices == counts[key] - 1)]
-            )
+            stride = math.ceil(counts[key] / MAX_DRAWN_PROBES)
+            sampled = probes[MEAN_DISTANCE].groupby(np.ceil(indices / stride)).transform("mean")
+            is_kept = (indices % stride == 0) | (indices == counts[key] - 1)
+            kept.append(probes.assign(**{MEAN_DISTANCE: sampled})[is_kept])
     thinned = copy(results)
     vars(thinned)["probes"] = pd.concat(kept, ignore_index=True)
     return thinned

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import Any
 
 import numpy as np
@@ -10,11 +11,13 @@ from matplotlib.axes import Axes
 from matplotlib.collections import PolyCollection
 
 from ...analysis.diagnosis import diagnose, labels_by_arm
+from ...analysis.sampled_distance import in_step_remark
 from ...analysis.summary import format_counts
+from ...scenario.vary import varied_values
 from ...tables.run_data import RunData
-from ..names import as_label
+from ..names import as_label, as_text
 from ..style import current_look, explanation, points
-from .arm_styles import arm_look
+from .arm_styles import arm_look, value_look
 from .bands import band_caption, band_function
 from .marks import mark_time_axis
 
@@ -72,21 +75,26 @@ def by_steps(results: RunData, frame: pd.DataFrame, measure: str, count: str = "
     return pd.concat([frame.iloc[:0], *parts], ignore_index=True)
 
 
-def lines(results: RunData, curves: pd.DataFrame, axes: Axes, x: str, y: str) -> None:
-    """Plot `y` against `x` from curves aligned by `by_time` or `by_steps`, and add legend entries for diverged arms."""
+def lines(results: RunData, curves: pd.DataFrame, axes: Axes, x: str, y: str, by_value: bool = False) -> None:
+    """Plot `y` against `x` from curves aligned by `by_time` or `by_steps`, and add legend entries for diverged arms.
+
+    With `by_value`, a line has the style and the label of its varied values. An arm with a diagnosis keeps its name.
+    """
+    look_of = value_look if by_value else arm_look
     by_arm = dict(list(curves.groupby("arm")))
     remarks = arm_remarks(results)
     for index, arm in enumerate(arm for arm in results.scenario.arms if arm in by_arm):
         seeds = by_arm[arm].pivot(index=x, columns="seed", values=y).dropna()
-        look = arm_look(results, arm)
+        look = look_of(results, arm)
+        label = varied_values(results.scenario, arm) if by_value and not remarks[arm] else arm + remarks[arm]
         grid = seeds.index.to_numpy(float)
         values = seeds.to_numpy(float).T
         marks: dict[str, Any] = {"markevery": ((index % 8 + 1) / 60, 0.14)} if len(grid) > 1 else {"clip_on": False}
-        axes.plot(grid, values.mean(axis=0), **look, **marks, linewidth=points(2.5), label=as_label(arm + remarks[arm]))
+        axes.plot(grid, values.mean(axis=0), **look, **marks, linewidth=points(2.5), label=label and as_label(label))
         if len(values) > 1:
             _draw_error_band(axes, grid, values, (*look["color"], min(0.2, 0.5 / len(by_arm))))
     for arm in diverged_arms(results):
-        axes.plot([], [], **arm_look(results, arm), linewidth=points(2.5), label=as_label(arm + remarks[arm]))
+        axes.plot([], [], **look_of(results, arm), linewidth=points(2.5), label=as_label(arm + remarks[arm]))
     if curves[x].max() > 0:
         axes.set_xlim(0, curves[x].max())
     if x == "time_s":
@@ -124,6 +132,16 @@ def band(curves: pd.DataFrame) -> str:
     lead = "lines: mean over the seeds; " if current_look().captioned else ""
     held = "; a stopped seed keeps its last value" if HELD in curves and curves[HELD].any() else ""
     return explanation(f"{lead}band: {band_caption(format_counts(counts))}{held}")
+
+
+def with_remark(label: str, remark: str) -> str:
+    """Add a remark below an axis label, unless the remark is empty or goes into a caption."""
+    return f"{label}\n{as_text(explanation(remark))}".strip()
+
+
+def with_phase_remark(results: RunData, label: str, arms: Collection[str] | None = None) -> str:
+    """Say below an axis label if the probes are in step with the rounds of any of these arms, by default of all."""
+    return with_remark(label, in_step_remark(results, arms))
 
 
 MAX_PLOTTED_VALUE = 1e300

@@ -15,6 +15,12 @@ MAX_HEIGHT_INCHES = 40.0
 
 MAX_COLUMNS = 4
 
+MAX_IN_ROW = 3
+"""The maximum number of panels in a row."""
+
+MIN_PANEL_INCHES = 2.5
+"""The minimum panel width in inches, if the figure width is fixed."""
+
 
 def single_panel() -> tuple[Figure, Axes]:
     """Create a slide-sized figure with one panel."""
@@ -28,6 +34,17 @@ def panel_row(count: int) -> tuple[Figure, list[Axes]]:
     rows, columns = (count, 1) if stacked else (1, count)
     figure = Figure(figsize=inches(8 * count, 7.5 * rows))
     return figure, list(figure.subplots(rows, columns, sharey=True))
+
+
+def panel_rows(count: int) -> tuple[Figure, list[Axes]]:
+    """Create a grid of panels with shared axes and at most MAX_IN_ROW panels per row."""
+    columns = min(count, MAX_IN_ROW, max(1, int((fixed_width() or 100) / MIN_PANEL_INCHES)))
+    rows = math.ceil(count / columns)
+    columns = math.ceil(count / rows)  # four panels form a square
+    width = 12 if columns == 1 else 5.6 * columns + 1
+    height = 6.75 if rows == 1 else 5 * rows + 1
+    figure = Figure(figsize=inches(width, height))
+    return figure, first_panels(count, figure.subplots(rows, columns, squeeze=False, sharex=True, sharey=True))
 
 
 def panels(

@@ -147,6 +147,9 @@ class LockstepWorld(World):
     def _by_worker(self) -> ByWorker:
         return ByWorker._make(column * self.count for column in super()._by_worker())
 
+    def _taking_part(self) -> list[bool]:
+        return super()._taking_part() * self.count
+
     def _count_other_steps(self) -> None:
         if not self.clock.work_ended() or self.context.steps_in_epochs != self._steps_in_epochs:
             self.leave("a step does not have exactly one gradient")

@@ -16,6 +16,7 @@ from pydantic import TypeAdapter
 from ...analysis.logged import logged_name
 from ...analysis.summary import final_columns, per_seed, spent_columns
 from ...analysis.verdicts.paired import conduct_of
+from ...columns import MEAN_DISTANCE
 from ...errors import InputError, RunError
 from ...files import yaml12
 from ...files.atomic import atomic_path, delete, delete_drafts, drafts, make_folder, rename, write_text
@@ -275,7 +276,11 @@ def sweep_table(sweep: Sweep, rows: dict[str, list[dict[str, Any]]]) -> pd.DataF
     cells = zip(*(sweep.cells(key) for key in sweep.keys), strict=True)
     values = [dict(zip(sweep.keys, row, strict=True)) for row in cells]
     columns = {column for point in sweep.points for row in rows.get(point.name, ())[:1] for column in row}
-    measures = [*_measures(sweep), *sorted(column for column in columns if logged_name(column) is not None)]
+    measures = _measures(sweep)
+    probed = [row for point in sweep.points for row in rows.get(point.name, ()) if pd.notna(row.get("time_s"))]
+    if probed and all(MEAN_DISTANCE in row for row in probed):
+        measures.append(MEAN_DISTANCE)
+    measures += sorted(column for column in columns if logged_name(column) is not None)
     table = pd.DataFrame(
         [{**at, **row} for at, point in zip(values, sweep.points, strict=True) for row in rows.get(point.name, ())],
         columns=[*sweep.keys, "arm", "seed", "status", *measures],
@@ -284,7 +289,7 @@ def sweep_table(sweep: Sweep, rows: dict[str, list[dict[str, Any]]]) -> pd.DataF
 
 
 def _measures(sweep: Sweep) -> list[str]:
-    """Return the numeric columns of `per_seed`, except those of logs."""
+    """Return the numeric columns of `per_seed` that follow from the scenarios alone."""
     targeted = dict.fromkeys(name for point in sweep.points for name in spent_columns(point.scenario))
     final = dict.fromkeys(column for point in sweep.points for column in final_columns(point.scenario))
     return [*final, "steps_per_s", "idle_share", *targeted]

@@ -247,7 +247,7 @@ class TaskStore:
         def pieces(name: str) -> Iterator[pd.DataFrame]:
             recorded = (frame for key in sorted(self._recorded) for frame in self._recorded[key].of(name))
             for frame in itertools.chain([table(name, [])], recorded):
-                yield with_metrics(frame, metrics[name], name) if name in metrics else frame
+                yield with_metrics(frame, metrics.get(name, ()), name)
 
         used = {"own_models": is_scored, "times": self.identity.real, "logs": self._has_logs}
         used["parameters"] = any(self._task(name, self.scenario.seed).with_values for name in self.scenario.arms)

@@ -124,9 +124,13 @@ class Clock(simpy.Environment):
         """Call `callback` at `time_s`, or now if that is in the past, after all other events at that tick."""
         _Last(self, max(0, ticks(time_s) - self.now), _Last.AFTER_ALL, callback)
 
+    def after_instant(self, tick: int, callback: Callable[[], Any]) -> None:
+        """Call `callback` at `tick`, which must not be in the past, after all other events at that tick."""
+        _Last(self, tick - self.now, _Last.AFTER_ALL, callback)
+
     def after_next_instant(self, callback: Callable[[], Any]) -> None:
         """Call `callback` at the tick of the next event, after all other events at that tick."""
-        _Last(self, int(self.peek()) - self.now, _Last.AFTER_ALL, callback)
+        self.after_instant(int(self.peek()), callback)
 
     def last_deadline(self) -> int:
         """Return the tick of the latest pending deadline, or 0 if no deadline is pending."""

@@ -182,6 +182,7 @@ class Summary(NamedTuple):
         cautions: Warnings about the scenario, from the rules of calls that were not known before the run.
         observed: The fields of `Observed`.
         has_chosen_samples: Whether some gradient was not computed on a minibatch.
+        gradient_staleness: The mean number of a server's updates by which the gradients that it used were behind.
     """
 
     duration_s: float
@@ -205,3 +206,4 @@ class Summary(NamedTuple):
     cautions: list[str]
     observed: dict[str, Any]
     has_chosen_samples: bool = False
+    gradient_staleness: float | None = None

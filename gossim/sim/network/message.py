@@ -58,6 +58,7 @@ class Message:
     merged_at: int | None = None  # the tick at which it was merged
     after: StepPosition = BEFORE_ANY_STEP  # its position among the gradient steps when it was sent
     sent_steps: int | None = None  # the total number of gradient steps at that position, once computed
+    versions_behind: int | None = None  # the server's updates since `version`, once the server has used it
 
     @property
     def vectors(self) -> tuple[Any, ...]:

@@ -112,7 +112,23 @@ class Server(Mailbox):
     def open(self, message: Message) -> tuple[Vector | Scalar, ...]:
         if message.values is None and message.receiver == self.index and message.rows:
             self._received += 1
+            self._record_staleness(message)
         return super().open(message)
+
+    def use_up(self, message: Message) -> None:
+        self._record_staleness(message)
+        super().use_up(message)
+
+    def discard(self, message: Message) -> None:
+        if message.versions_behind is not None:
+            self.context.updates.by_staleness[message.versions_behind] -= 1
+            message.versions_behind = None
+        super().discard(message)
+
+    def _record_staleness(self, message: Message) -> None:
+        if isinstance(message.version, int) and message.versions_behind is None:
+            message.versions_behind = self.version - message.version
+            self.context.updates.by_staleness[message.versions_behind] += 1
 
     def _schedule_position(self) -> float:
         if not self._gradients_used:
@@ -205,6 +221,7 @@ class Server(Mailbox):
             message: The message. Its rows are released.
             scale: A factor on the learning rate of this step.
         """
+        self._record_staleness(message)
         self._step(message.row, scale, 1)
         self.version += 1
         self.clocks[message.sender] += 1

@@ -51,6 +51,30 @@ class ByWorker(NamedTuple):
     gradients: list[int]
 
 
+class Population(NamedTuple):
+    """The workers over which means are taken. A probe that has no other statistics is a sample of their distance.
+
+    The attributes have the same meaning as in `WorkerStats` and `ProbeStats`.
+    """
+
+    takes_part: list[bool]
+    counts_for: Sequence[float] | None
+
+    @property
+    def participants(self) -> list[int]:
+        """The active, sound workers, or all if none is active."""
+        return [m for m, takes_part in enumerate(self.takes_part) if takes_part] or list(range(len(self.takes_part)))
+
+    @property
+    def shares(self) -> list[float]:
+        """The weight of each of the `participants` in the mean; they sum to 1."""
+        present = self.participants
+        if self.counts_for is None:
+            return [1 / len(present)] * len(present)
+        total = sum(self.counts_for[m] for m in present)
+        return [self.counts_for[m] / total for m in present]
+
+
 class ProbeStats(NamedTuple):
     """The statistics of a run at a probe. The `alpha` values are None for algorithms without mixing weights.
 
@@ -79,19 +103,12 @@ class ProbeStats(NamedTuple):
         return tuple(map(WorkerStats, *self.by_worker))
 
     @property
-    def participants(self) -> list[int]:
-        """The workers over which means are taken: the active, sound ones, or all if none is active."""
-        taking_part = self.by_worker.takes_part
-        return [m for m, takes_part in enumerate(taking_part) if takes_part] or list(range(len(taking_part)))
+    def population(self) -> Population:
+        return Population(self.by_worker.takes_part, self.counts_for)
 
     @property
-    def shares(self) -> list[float]:
-        """The weight of each of the `participants` in the mean; they sum to 1."""
-        present = self.participants
-        if self.counts_for is None:
-            return [1 / len(present)] * len(present)
-        total = sum(self.counts_for[m] for m in present)
-        return [self.counts_for[m] / total for m in present]
+    def participants(self) -> list[int]:
+        return self.population.participants
 
 
 def by_worker(workers: Sequence[Probed], unit: Any, weighted: bool) -> ByWorker:
@@ -101,12 +118,12 @@ def by_worker(workers: Sequence[Probed], unit: Any, weighted: bool) -> ByWorker:
         [worker.alpha * unit for worker in workers] if weighted else [None] * len(workers),
         [worker.activity.busy_s for worker in workers],
         [worker.activity.waiting_s for worker in workers],
-        _measured(workers),
+        taking_part(workers),
         [worker.minibatches for worker in workers],
     )
 
 
-def _measured(workers: Sequence[Probed]) -> list[bool]:
+def taking_part(workers: Sequence[Probed]) -> list[bool]:
     """Return whether each worker counts. If no sampled client is up and sound, they count anyway, but no others."""
     measured = [worker.takes_part and not worker.sits_out and worker.corrupt is None for worker in workers]
     if not any(measured) and any(worker.sits_out for worker in workers):

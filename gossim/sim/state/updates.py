@@ -1,4 +1,4 @@
-"""Count the updates that arrived at another node or at an all-reduce, but were not used."""
+"""Count the updates that arrived but were not used, and the staleness of those that a server has used."""
 
 from __future__ import annotations
 
@@ -16,6 +16,13 @@ class Updates:
         self._discarded: Counter[int] = Counter()
         self._averaged = 0
         self._contributors: set[int] = set()
+        self.by_staleness: Counter[int] = Counter()
+
+    @property
+    def mean_staleness(self) -> float | None:
+        """By how many of a server's versions the updates that it used were behind, or None if none had a version."""
+        count = self.by_staleness.total()
+        return sum(age * updates for age, updates in self.by_staleness.items()) / count if count else None
 
     def discard(self, sender: int) -> None:
         """Record that an update of this node has arrived, but is not used."""

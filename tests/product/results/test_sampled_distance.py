@@ -1,0 +1,124 @@
+"""The samples between the probes give the mean consensus distance, and reveal probes that are in step with rounds."""
+
+import re
+
+import numpy as np
+import pandas as pd
+import pytest
+
+import gossim
+from gossim.analysis import per_seed
+from support.algorithms import ALGORITHMS
+from support.interrupted import NEVER, Stopped
+from support.periodic import Periodic
+from support.shown import drawn_text, screen
+
+MEAN = "mean_consensus_distance"
+LOCAL = {"algorithm": {"name": "local_sgd", "period": 10}}
+PUSH = {"algorithm": {"name": "gosgd_push", "push_probability": 0.3}}
+SCENARIO = {
+    "workers": 8,
+    "until": {"time_s": 500},
+    "problem": {"model": "logistic", "data": "digits", "batch_size": 8},
+    "optimizer": {"learning_rate": 0.1},
+    "arms": {"local": LOCAL},
+}
+NOISE = {"model": {"name": "noise", "dim": 10}}
+
+
+def run(out=None, **keys):
+    return gossim.run(SCENARIO | keys, out, quiet=True, jobs=1)
+
+
+@pytest.mark.sample("custom", "diloco", "gossip_pga", "gosgd_pull")
+@pytest.mark.parametrize("name", ["custom", *ALGORITHMS])
+def test_the_mean_is_that_of_a_probe_after_every_step(name):
+    arms = {"a": {"algorithm": ALGORITHMS.get(name, Periodic)}}
+    sparse = run(arms=arms)
+    dense = run(arms=arms, probe={"every_s": 1}).probes
+    true_mean = dense["consensus_distance"][:-1].mean()  # each value lasts until the next step
+    assert sparse.summary()[MEAN].item() == pytest.approx(true_mean, rel=0.05, abs=1e-6)
+
+    # The two runs have their samples at different times, which must change nothing else.
+    shared = dense[dense["time_s"].isin(sparse.probes["time_s"])].reset_index(drop=True)
+    pd.testing.assert_frame_equal(sparse.probes.drop(columns=MEAN), shared.drop(columns=MEAN))
+
+
+def test_the_mean_is_weighted_by_time_if_the_probes_thin_out():
+    """Without communication, the distance under noise grows as √t, so its mean is two thirds of its final value."""
+    problem = {"model": {"name": "noise", "dim": 1000}}
+    row = run(problem=problem, arms=["sgd"], probe={"every_s": 1, "thin_after": 8}).summary().iloc[0]
+    assert row[MEAN] == pytest.approx(2 / 3 * row["consensus_distance"], rel=0.05)
+
+
+def test_a_worker_that_is_down_does_not_count():
+    faults = [{"name": "crash", "workers": [0], "at_s": 20}]
+    results = run(problem=NOISE, arms=["allreduce"], faults=faults, heartbeat_timeout_s=1)
+    assert results.summary()[MEAN].item() == 0
+
+
+def test_summaries_have_the_mean_only_if_every_task_has_it():
+    alone = {"algorithm": "sgd", "workers": 1}
+    assert run(problem=NOISE, arms={"local": LOCAL, "alone": alone}).summary()[MEAN]["alone"] == 0
+    too_brief = {**LOCAL, "until": {"steps": 1}, "probe": {"every_s": 500}}
+    assert MEAN not in per_seed(run(problem=NOISE, arms={"local": LOCAL, "brief": too_brief}))
+    assert MEAN not in per_seed(gossim.run(SCENARIO, gradients=False, quiet=True))
+
+
+def test_a_sweep_ranks_by_the_mean():
+    grid = {"arms.local.algorithm.period": [2, 10, 50]}
+    swept = gossim.sweep(SCENARIO | {"problem": NOISE}, grid, jobs=1, quiet=True)
+    assert (swept.table["consensus_distance"] == 0).all()
+    assert (np.diff(swept.table[MEAN]) > 0).all()
+    assert list(swept.plot()["sweep"].axes[0].get_lines()[0].get_ydata()) == list(swept.table[MEAN])
+
+
+def test_a_checkpoint_between_two_probes_keeps_its_samples(tmp_path):
+    scenario = SCENARIO | {"problem": NOISE, "until": {"time_s": 4000}, "probe": {"every_s": 1000}}
+    with pytest.raises(KeyboardInterrupt):
+        gossim.run(scenario, tmp_path, checkpoint_every_s=0, progress=Stopped(0, 3000.0))
+    progress = Stopped(NEVER)
+    resumed = gossim.run(scenario, tmp_path, progress=progress)
+    assert progress.resumed_after[0][0] % 1000 > 250  # after the first sample of an interval
+    pd.testing.assert_frame_equal(resumed.probes, gossim.run(scenario, quiet=True).probes)
+
+
+def test_the_suggested_interval_gives_the_true_gradient_gap():
+    aliased = run(probe={"gradient_gap": True}, arms={"local": LOCAL, "push": PUSH})
+    assert "in step with the rounds of local, which distorts the gradient gap." in screen(aliased)
+    (interval,) = re.findall(r"probe\.every_s=([\d.]+\d)", screen(aliased))
+    assert f"probe.every_s={interval}" in drawn_text(aliased.plot("gradient_gap"))
+
+    followed = run(probe={"gradient_gap": True, "every_s": float(interval)})
+    dense = run(probe={"gradient_gap": True, "every_s": 1})
+    assert followed.gaps["gradient_gap"].mean() == pytest.approx(dense.gaps["gradient_gap"].mean(), rel=0.05)
+    assert "in step with" not in screen(followed) + screen(dense) + drawn_text(followed.plot("gradient_gap"))
+
+
+def test_figures_of_other_differences_say_that_they_are_in_step():
+    probe = {"own_models": True, "pairwise": True, "every_s": 10}
+    results = run(probe=probe, until={"time_s": 100}, arms={"local": LOCAL, "push": PUSH})
+    for name in ("own_models", "pairwise_distances", "worker_distances", "consensus_max"):
+        assert "in step with the rounds of local;" in drawn_text(results.plot(name))
+    assert "in step with" not in drawn_text(results.plot("loss"))
+
+
+def test_a_run_that_records_only_the_distance_has_no_warning():
+    results = run(problem=NOISE)
+    assert "in step with" not in screen(results)
+    with pytest.raises(gossim.InputError, match="in step with the rounds of local"):
+        results.plot("worker_distances")
+
+
+@pytest.mark.parametrize("table", ["probes", "workers", "activities"])
+def test_numeric_columns_of_a_later_version_are_read(table, tmp_path):
+    expected = run(tmp_path, problem=NOISE)
+    path = tmp_path / f"{table}.parquet"
+    rows = pd.read_parquet(path)
+    rows.insert(3, "later", 7)
+    rows.to_parquet(path)
+
+    opened = gossim.Results.open(tmp_path)
+    assert (getattr(opened, table)["later"] == 7).all()
+    assert str(opened) == str(expected)
+    assert len(per_seed(run(tmp_path, problem=NOISE, repeats=2))) == 2

@@ -1,0 +1,111 @@
+"""The screen and the figures suggest no wrong conclusion, and have a note only where it applies."""
+
+import re
+
+import pytest
+
+import gossim
+from support.shown import drawn_text, printed_column, screen
+
+PUSH = {"algorithm": {"name": "gosgd_push", "push_probability": 0.2}}
+TRAINING = {
+    "workers": 4,
+    "until": {"steps": 40},
+    "problem": {"model": "logistic", "data": {"name": "digits"}, "batch_size": 4},
+    "optimizer": {"learning_rate": 0.2},
+    "arms": {"push": PUSH, "allreduce": "allreduce"},
+}
+ON_CLUSTER = TRAINING | {"compute": {"time_s": 0.1}, "network": {"latency_s": 0, "bandwidth_bytes_per_s": None}}
+
+
+def run(changes, scenario=ON_CLUSTER, **options):
+    return gossim.run(gossim.load(scenario).override(changes), quiet=True, jobs=1, **options)
+
+
+def sweep(changes, grid):
+    return gossim.sweep(gossim.load(ON_CLUSTER).override(changes), grid, quiet=True, jobs=1)
+
+
+@pytest.mark.parametrize(("gradients", "column"), [(True, "test_loss"), (False, "steps_per_s")])
+def test_an_interval_is_that_of_the_arm_minus_its_baseline(gradients, column):
+    arms = {f"rate_{rate}": {"algorithm": "adpsgd", "optimizer": {"learning_rate": rate}} for rate in (0.02, 1)}
+    changes = {"repeats": 6, "arms": arms | {"allreduce": "allreduce"}}
+    results = run(changes | {"compute.time_s": {"distribution": "expon", "scale": 0.1}}, gradients=gradients)
+    means = results.summary()[column]
+    rows = re.findall(r"^(rate\S+) .*\((-?[\d.]+)(?:–| to )(-?[\d.]+)\)", str(results), re.MULTILINE)
+    assert len(rows) == 2
+    for arm, low, high in rows:
+        assert float(low) <= means[arm] - means["allreduce"] <= float(high)
+
+
+def test_a_larger_batch_that_costs_no_time_is_named():
+    note = "same time with any batch size"
+    sizes = {"problem.batch_size": [2, 16]}
+    assert note in screen(run({}, vary=sizes))
+    assert note not in screen(run({"compute.time_s": {"per_sample_s": 0.01}}, vary=sizes))
+    assert note not in screen(run({}))
+
+
+@pytest.mark.parametrize("partition", ["iid", {"name": "dirichlet", "alpha": 0.3}])
+def test_a_single_worker_is_said_to_have_all_of_non_iid_data(partition):
+    results = run({"arms.alone": {"algorithm": "sgd", "workers": 1}, "problem.data.partition": partition})
+    assert ('In "alone", one worker has all the data' in screen(results)) == (partition != "iid")
+
+
+def test_the_measure_of_the_target_is_shown_beside_long_names():
+    results = run({"repeats": 3, "target": {"test_accuracy": 0.5}}, vary={"optimizer.learning_rate": [0.1, 0.5]})
+    assert len(printed_column(results, "accuracy")) == 4
+
+
+def test_much_weight_in_flight_is_named():
+    slow = run({"network.latency_s": 1})
+    share = slow.probes.query("time_s > 0")["alpha_in_flight"].mean()
+    assert f'in "push", {share:.0%} of it was in flight on average' in screen(slow)
+    assert "in flight" not in screen(run({}))
+
+
+def test_the_overview_has_no_timeline_without_a_cluster():
+    results = run({}, TRAINING)
+    assert "Timeline" not in drawn_text(results.plot("overview"))
+    assert "Timeline" in drawn_text(results.plot("timeline"))
+    assert "Timeline" in drawn_text(run({}).plot("overview"))
+
+
+def test_the_distances_of_all_arms_have_one_colour_scale():
+    results = run({"arms": {"push": PUSH, "silent": "sgd"}})
+    first, second = (axes.collections[0].get_clim() for axes in results.plot("worker_distances").axes[:2])
+    assert first == second
+    assert first[1] == results.workers["distance"].max()
+
+
+def test_many_variants_get_one_panel_per_arm_and_one_legend_entry_per_value():
+    rates = [0.1, 0.2, 0.3, 0.4]
+    arms = {"push": PUSH, "dpsgd": "dpsgd", "allreduce": "allreduce", "alone": {"algorithm": "sgd", "workers": 1}}
+    results = run({"arms": arms}, vary={"optimizer.learning_rate": rates})
+    values = [f"learning_rate={rate}" for rate in rates]
+    expected = {
+        "loss": (list(arms), values),
+        "consensus_distance": (["push", "dpsgd"], [*values, "allreduce, alone: 0 at every probe"]),
+    }
+    for name, (titles, entries) in expected.items():
+        panels = results.plot(name).axes
+        assert [axes.get_title() for axes in panels] == titles
+        assert [text.get_text() for text in panels[-1].get_legend().get_texts()] == entries
+        assert len({axes.get_ylim() for axes in panels}) == 1
+    assert drawn_text(results.plot("overview")).count("| learning_rate=0.1") == 2
+
+
+def test_a_sweep_has_the_units_of_its_table_and_calls_nothing_untested_insignificant():
+    changes = {"target": {"test_loss": 2}, "network.sharing": "fair"}
+    figures = sweep(changes, {"network.bandwidth_bytes_per_s": [1.25e5, 1.25e7]}).plot()
+    for figure in figures.values():
+        assert [label.get_text() for label in figure.axes[0].get_xticklabels()] == ["125 kB/s", "12.5 MB/s"]
+    assert "too few seeds to test" in drawn_text(figures["speedup"])
+    assert "not significant" not in drawn_text(figures["speedup"])
+
+
+def test_the_staleness_of_gradients_omits_those_that_the_server_drops():
+    arms = {"rennala": {"algorithm": {"name": "rennala", "batch_gradients": 2}}}
+    (entry,) = run({"arms": arms, "compute.time_s": {"distribution": "expon", "scale": 1}}).manifest["runs"]
+    assert entry["discarded"]["updates"] > 0
+    assert entry["gradient_staleness"] == 0
