@@ -210,7 +210,7 @@ class AllReduceMean(Membership):
 
         self._dropped: set[Member] = set()  # by the failure detector, until they enter a round again
         for worker in members:
-            if context.heartbeats and context.heartbeats.is_known_down(worker.index):
+            if context.detector.is_known_down(worker.index):
                 self._drop(worker)
 
     def failure_noticed(self, worker: Member) -> None:
@@ -334,7 +334,7 @@ class AllReduceMean(Membership):
             elif not round_.closing:  # defer, so that all arrivals at this tick have the same chance to be in time
                 round_.closing = True
                 self.context.clock.at_deadline(0, lambda: self._close_with_tie_break(round_))
-        elif self.timeout_s is None and round_.arrived and self._only_permanent_failures_missing(round_):
+        elif self.gone and round_.arrived and self._waits_forever(round_):
             waiting, missing = (
                 format_workers(worker.index for worker in workers) for workers in (round_.arrived, self.gone)
             )
@@ -362,10 +362,11 @@ class AllReduceMean(Membership):
         for worker in self.context.ties.shuffled(tied)[:surplus]:
             self._too_late(round_, worker, round_.arrived.pop(worker))
 
-    def _only_permanent_failures_missing(self, round_: AllReduceRound) -> bool:
-        if self.context.heartbeats:
+    def _waits_forever(self, round_: AllReduceRound) -> bool:
+        """Return whether only permanently failed workers are missing, and nothing ends the wait for them."""
+        if self.context.detector.patience(self.timeout_s).check_after_s is not None:
             return False
-        return bool(self.gone) and len(round_.arrived) + len(self.joining) + len(self.gone) == len(self.awaited)
+        return len(round_.arrived) + len(self.joining) + len(self.gone) == len(self.awaited)
 
     def _on_timeout(self, round_: AllReduceRound) -> None:
         if round_.closed.triggered:

@@ -48,7 +48,7 @@ class MeanOfValues(AllReduceMean):
         self._runs: dict[Collective, CollectiveRun] = {}
         self._calls: dict[Member, MeanCall] = {}  # of the open round
         self._left_out: set[Member] = set()  # of the last round that has closed
-        self._timeout_s: float | None = None
+        self._patience = context.detector.patience(None, notices_at_once=True)  # of the latest call
         self._recovered: dict[Member, simpy.Process] = {}  # the processes of the members that have failed before
         self._called_at: Counter[Member] = Counter()  # each worker's steps at its last call
         self._longest_gap: Counter[Member] = Counter()  # and the most steps that it has taken between two calls
@@ -58,7 +58,7 @@ class MeanOfValues(AllReduceMean):
 
     def mean(self, worker: Member, call: MeanCall, timeout_s: float | None) -> Generator[simpy.Event, Any, int | None]:
         """Return a row with the mean, which the caller must release, or None if the worker keeps its own value."""
-        self._timeout_s = timeout_s
+        self._patience = self.context.detector.patience(timeout_s, notices_at_once=True)
         if call.call is not None:
             self._longest_gap[worker] = max(self._longest_gap[worker], worker.taken - self._called_at[worker])
             self._called_at[worker] = worker.taken
@@ -161,16 +161,13 @@ class MeanOfValues(AllReduceMean):
         self._left_out.discard(worker)
         if worker in self.awaited:
             del self.awaited[worker]
-            self._noticed = self.context.clock.now + ticks(self._timeout_s or 0.0)
+            self._noticed = self.context.clock.now + ticks(self._patience.check_after_s or 0.0)
             self.context.clock.at_last(self._noticed, self._close_if_complete)
         super().crashed(worker)
 
     def _close_if_complete(self) -> None:
-        is_noticed = self.context.clock.now >= self._noticed
-        if heartbeats := self.context.heartbeats:
-            has_timed_out = is_noticed and self._timeout_s is not None
-            is_noticed = has_timed_out or not heartbeats.has_undetected_failure
-        if is_noticed:
+        has_timed_out = self.context.clock.now >= self._noticed and not self._patience.awaits_detection
+        if has_timed_out or self.context.detector.knows_all_failures:
             super()._close_if_complete()
 
 

@@ -68,8 +68,8 @@ def _start_worker(worker: Worker) -> None:
     context = worker.context
     outages = _outages(worker)
     first = next(outages, None)
-    if context.heartbeats and first and first.is_absence:
-        context.heartbeats.absent(worker.index)
+    if first and first.is_absence:
+        context.detector.absent(worker.index)
     if first is None:
         _start_process(worker, context.recipe.algorithm_of(worker.index).worker(worker._for_algorithm()))
     else:
@@ -108,8 +108,7 @@ def lose_worker(worker: Worker, permanently: bool = True) -> None:
         worker.running.interrupt()
     if worker.context.stalls:
         worker.context.stalls.mark(worker.index, is_down=True)
-    if worker.context.heartbeats:
-        worker.context.heartbeats.failed(worker.index, partial(worker.allreduces.failure_noticed, worker))
+    worker.context.detector.failed(worker.index, partial(worker.allreduces.failure_noticed, worker))
     worker.crash(permanently)
     worker.allreduces.crashed(worker)
     worker.context.on_worker_ended()
@@ -134,9 +133,7 @@ def _run_with_outages(
         if worker.context.stalls:
             worker.context.stalls.mark(worker.index, is_down=False)
         worker.up = True
-        if worker.context.heartbeats:  # the others notice a short outage when it ends
-            worker.context.heartbeats.recovered(worker.index)
-            worker.allreduces.failure_noticed(worker)
+        worker.context.detector.recovered(worker.index, partial(worker.allreduces.failure_noticed, worker))
         worker.returns = outage.parameters
         worker.activity.enter("waiting")
         _start_process(worker, _run_worker(worker))

@@ -155,9 +155,7 @@ class Gossiping(WithGradients):
         if options.compression is not None or options.part is not None:
             sent = [self.compress(v, options.compression, options.part) if isinstance(v, Vector) else v for v in values]
         skips = options.skip_after_s is not None
-        timeout_s = options.skip_after_s
-        if not skips and context.may_miss_messages:
-            timeout_s = options.timeout_s if context.heartbeats else options.timeout_s or 0.0
+        timeout_s = options.timeout_s if context.may_miss_messages and not skips else options.skip_after_s
         sites = context.call_sites
         call = None if sites is None else sites.here(self, values)
         while True:
@@ -174,7 +172,7 @@ class Gossiping(WithGradients):
             self._begin_round(number, weights)
             if self.rounds.awaited:
                 yield from self._wait_for_awaited(timeout_s, not skips)
-            if ((sites is not None and not skips) or context.finished_workers or context.heartbeats) and weights:
+            if ((sites is not None and not skips) or context.finished_workers or context.detector.is_on) and weights:
                 yield from self._pause_if_isolated(weights, size_bytes or sum(map(self.size_of, sent)))
             messages = self._take_gossip(weights)
             self.round = self._round + 1

@@ -8,6 +8,7 @@ from typing import Any, cast
 
 import simpy
 
+from ..core.detector import Patience
 from ..network.message import Message
 from .messaging import Messaging
 from .traits import Trait, traits
@@ -84,9 +85,9 @@ class Rounds(Messaging):
         context = self.context
         self.activity.progress()
         self.rounds.begin(number, senders, missing)
-        if context.heartbeats:
+        if context.detector.is_on:
             self._skip_unreachable_senders()
-            context.heartbeats.listeners[self._skip_unreachable_senders] = None
+            context.detector.listen(self._skip_unreachable_senders)
         if number > context.awaited_round:
             context.awaited_round = number
         if context.finished_workers:
@@ -188,15 +189,13 @@ class Rounds(Messaging):
         latest = self.rounds.latest
         assert latest is not None
         behind = tuple(sender for sender in senders if latest.get(sender, -1) < self.round - gap)
-        if self.context.heartbeats:
-            behind = tuple(sender for sender in behind if not self._is_unreachable(sender))
+        behind = tuple(sender for sender in behind if not self._is_unreachable(sender))
         if not behind or self.round < gap:
             return
-        by_heartbeats = timeout_s is None and self.context.heartbeats is not None
-        if by_heartbeats:
-            timeout_s = 0.0
+
+        patience = self.context.detector.patience(timeout_s)
         self.activity.enter("waiting")
-        watch = None if timeout_s is None else self.context.watches.begin(behind, timeout_s)
+        watch = None if patience.check_after_s is None else self.context.watches.begin(behind, patience.check_after_s)
         awaited = behind
         try:
             while behind:
@@ -204,24 +203,22 @@ class Rounds(Messaging):
                 yield rounds.advance if watch is None else rounds.advance | watch.next()
                 behind = tuple(sender for sender in behind if latest.get(sender, -1) < self.round - gap)
                 if watch is not None and watch.event.triggered:
-                    behind = tuple(sender for sender in behind if self._holds_back(sender, gap, by_heartbeats))
+                    behind = tuple(sender for sender in behind if self._holds_back(sender, gap, patience))
         finally:
             if watch is not None:
                 self.context.watches.end(watch, awaited)
 
     def _is_unreachable(self, peer: int) -> bool:
-        heartbeats = self.context.heartbeats
-        return heartbeats is not None and heartbeats.is_unreachable(self.index, peer)
+        return self.context.detector.is_unreachable(self.index, peer)
 
-    def _is_silent(self, peer: int) -> bool:
-        heartbeats = self.context.heartbeats
-        return heartbeats is not None and heartbeats.is_silent(self.index, peer)
+    def _is_left_to_detector(self, peer: int, patience: Patience) -> bool:
+        return patience.awaits_detection and self.context.detector.is_silent(self.index, peer)
 
-    def _holds_back(self, sender: int, gap: int, by_heartbeats: bool) -> bool:
+    def _holds_back(self, sender: int, gap: int, patience: Patience) -> bool:
         """Return whether a check finds that the worker must still wait for news of a sender's progress."""
         if self._is_unreachable(sender):
             return False
-        if by_heartbeats and self._is_silent(sender):
+        if self._is_left_to_detector(sender, patience):
             return True
         other = self.peers.workers[sender]
         if self.context.network.settings.can_lose_messages and other.round >= self.round - gap:
@@ -230,10 +227,8 @@ class Rounds(Messaging):
 
     def _wait_for_awaited(self, timeout_s: float | None, is_exact: bool = False) -> Generator[simpy.Event, Any, None]:
         """Wait as `gather` describes. With `is_exact`, a message that is on its way is awaited on any network."""
-        # Without a timeout, the worker checks continuously, but leaves silent senders to the failure detector.
-        by_heartbeats = timeout_s is None and self.context.heartbeats is not None
-        if by_heartbeats:
-            timeout_s = 0.0
+        patience = self.context.detector.patience(timeout_s, notices_at_once=is_exact)
+        timeout_s = patience.check_after_s
         if timeout_s == 0 and not self.context.may_miss_messages:
             timeout_s = None
         rounds = self.rounds
@@ -249,7 +244,7 @@ class Rounds(Messaging):
                 rounds.arrival = self.context.clock.event()
                 yield rounds.arrival if watch is None else rounds.arrival | watch.next()
                 if watch is not None:
-                    self._skip_unavailable_senders(detects_loss, by_heartbeats)
+                    self._skip_unavailable_senders(detects_loss, patience)
         finally:
             if watch is not None:
                 rounds.loss_watch = None
@@ -259,7 +254,7 @@ class Rounds(Messaging):
         for sender in list(filter(self._is_unreachable, self.rounds.awaited)):
             self.rounds.skip(sender)
 
-    def _skip_unavailable_senders(self, detects_loss: bool, by_heartbeats: bool) -> None:
+    def _skip_unavailable_senders(self, detects_loss: bool, patience: Patience) -> None:
         """Stop waiting for senders that are down, already in a later round, or in `all_mean`.
 
         With `detects_loss`, this applies only to those that have sent nothing. A message that was sent is awaited until
@@ -267,7 +262,7 @@ class Rounds(Messaging):
         """
         rounds = self.rounds
         for sender in list(rounds.awaited):
-            if by_heartbeats and self._is_silent(sender):
+            if self._is_left_to_detector(sender, patience):
                 continue
             on_their_way = rounds.on_their_way(sender) if detects_loss else None
             if on_their_way is None:

@@ -19,6 +19,7 @@ from typing import Any, cast
 import simpy
 
 from ...errors import RunError, nearest
+from ..core.detector import Heartbeats
 from ..inspection.code import handler_names
 from ..network.message import Message
 from ..state.protocols import DistributedAlgorithm
@@ -99,7 +100,7 @@ class Asking(Rounds):
             RunError: If the algorithm has no such method.
         """
         answer = handler_for(self.context.algorithm, question)
-        is_monitored = self.context.heartbeats and not reliable and peer < len(self.peers.workers)
+        is_monitored = self.context.detector.is_on and not reliable and peer < len(self.peers.workers)
         kind = MonitoredRequest if is_monitored else Request
         asked = kind(self, cast(Node, self.peers.node(peer)), answer, reliable, by_lot)
         return self._send_request(asked, rows, timeout_s, version, meanwhile, size_bytes, note)
@@ -259,14 +260,14 @@ class Request:
 class MonitoredRequest(Request):
     """A request to a worker, which the failure detector ends if an outage keeps the reply from arriving."""
 
-    __slots__ = ("attended_at", "heartbeats")
+    __slots__ = ("attended_at", "detector")
 
     def __init__(self, asker: Asking, node: Node, answer: Answer, reliable: bool, by_lot: bool):
         super().__init__(asker, node, answer, reliable, by_lot)
-        assert asker.context.heartbeats is not None
-        self.heartbeats = asker.context.heartbeats
+        assert isinstance(asker.context.detector, Heartbeats)
+        self.detector = asker.context.detector
         self.attended_at: int | None = None  # while the node owes a reply
-        self.heartbeats.listeners[self.check] = None
+        self.detector.listen(self.check)
         self.check()
 
     def attend(self, message: Message | None) -> None:
@@ -285,17 +286,17 @@ class MonitoredRequest(Request):
         """Stop waiting if the node is unreachable, or if an outage that is over has cost the reply."""
         link = self.asker.index, self.node.index
         if self.received is not None or self.answered.triggered:
-            self.heartbeats.listeners.pop(self.check, None)
-        elif self.heartbeats.is_unreachable(*link) or (self._is_lost() and not self.heartbeats.is_silent(*link)):
+            self.detector.stop_listening(self.check)
+        elif self.detector.is_unreachable(*link) or (self._is_lost() and not self.detector.is_silent(*link)):
             self.expire()
 
     def _is_lost(self) -> bool:
         """Return whether an outage has cost the reply. Nobody notices a message that is lost at random."""
         if self.attended_at is None:
-            return not self.is_open and self.heartbeats.was_silent(self.asker.index, self.node.index, self.sent)
+            return not self.is_open and self.detector.was_silent(self.asker.index, self.node.index, self.sent)
         crashed_at = cast(Asking, self.node).crashed_at
         return not self.is_open or (crashed_at is not None and crashed_at >= self.attended_at)
 
     def expire(self) -> None:
-        self.heartbeats.listeners.pop(self.check, None)
+        self.detector.stop_listening(self.check)
         super().expire()

@@ -116,7 +116,7 @@ class Worker(Gossiping):
             The indices of the neighbours.
         """
         others = self.context.graph().neighbours(self.index, self.steps if round is None else round)
-        if self.context.heartbeats and self.context.heartbeats.has_outage:
+        if self.context.detector.has_outage:
             others = [peer for peer in others if not self._is_unreachable(peer)]
 
         places: list[int] = []

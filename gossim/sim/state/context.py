@@ -12,7 +12,7 @@ from ...problems.starts import start_functions
 from ...program import NoProgram, Program
 from ...settings import Settings
 from ..core.clock import Clock
-from ..core.heartbeats import Heartbeats
+from ..core.detector import Detector, Heartbeats
 from ..core.summary import Observed
 from ..core.tie_breaking import Lottery, Ties, Turns
 from ..core.timeline import Timeline
@@ -52,7 +52,7 @@ class Context:
     """The state shared by all nodes. It does not refer to the nodes, which the world builds and runs.
 
     `program` receives the operations on rows, and `steps` counts gradient steps. `ties`, `turns` and `lottery` order
-    simultaneous events. `watches` detects failed nodes for workers that wait with a timeout, and `heartbeats` for
+    simultaneous events. `watches` detects failed nodes for workers that wait with a timeout, and `detector` for
     all workers. `leases`, `readings` and `logs` serve the algorithm's vectors, and `output` is the model that it has
     chosen for the probes.
 
@@ -178,10 +178,10 @@ class Context:
 
         self.watches = Watches(self.clock)
         self.has_outages = settings.has_outages
-        self.heartbeats: Heartbeats | None = None
+        self.detector = Detector()
         if settings.heartbeat_timeout_s is not None and self.has_outages:
-            self.heartbeats = Heartbeats(self.clock, settings.heartbeat_timeout_s, links.partitions)
-            self.heartbeats.listeners[self.watches.all_changed] = None
+            self.detector = Heartbeats(self.clock, settings.heartbeat_timeout_s, links.partitions)
+        self.detector.listen(self.watches.all_changed)
 
         self.ties = Ties(seed)
         self.turns = Turns(self.clock, self.ties)
