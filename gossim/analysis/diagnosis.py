@@ -56,6 +56,7 @@ Kind = Literal[
     "stalled",
     "growing_distance",
     "stays_apart",
+    "disconnected",
     "discarded_updates",
     "unfair_share",
     "lost_weight",
@@ -113,6 +114,7 @@ def diagnose(results: RunData) -> list[Finding]:
             *_discarded(entry, results.scenario.arms[entry["arm"]], entry["arm"] in unfair),
             *_drained_weight(probes),
             *_stranded(entry),
+            *_disconnected(entry),
             *_apart_after_recovery(entry, probes, results.scenario),
             *(
                 _weight(weights[task], _cause_of_loss(results, entry), _detector_hint(results, entry))
@@ -223,6 +225,15 @@ def _stalled(entry: TaskEntry, end_s: float) -> Iterator[Symptom]:
     if clauses:
         label = f"{waits[0]['workers'] if len(waits) == 1 else 'workers'} stalled"
         yield Symptom("stalled", label, "; ".join(clauses))
+
+
+def _disconnected(entry: TaskEntry) -> Iterator[Symptom]:
+    if count := entry.get("graph_parts"):
+        text = (
+            f"the workers that were down at the end split the topology into {count} parts, which cannot reach each "
+            "other, so gossip cannot bring them to the mean model"
+        )
+        yield Symptom("disconnected", "graph disconnected", text)
 
 
 def _growing_distance(probes: pd.DataFrame) -> Iterator[Symptom]:

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import hashlib
 import re
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from ..errors import InputError, ScenarioError
+from ..errors import InputError
 from .options import parse_set_option
 
 if TYPE_CHECKING:
     from ..scenario.scenario import Scenario
+    from ..scenario.sources import Source
 
 
 MAX_NAME_LENGTH = 100
@@ -34,7 +37,7 @@ def default_name(path: Path, changes: list[str]) -> str:
 
 
 def load_with_changes(
-    path: Path, changes: list[str], option_values: dict[str, Any], grid: dict[str, list[Any]], form: Any = None
+    path: Path, changes: list[str], option_values: dict[str, Any], grid: dict[str, list[Any]]
 ) -> Scenario:
     """Load the scenario in `path`, apply overrides, and vary its arms.
 
@@ -43,33 +46,31 @@ def load_with_changes(
         changes: The arguments of `--set`.
         option_values: Values from dedicated options such as `--device`, by scenario key.
         grid: The values of `--vary`, by scenario key.
-        form: What to load instead of `path`, such as the content of an earlier form of that scenario.
     """
-    from ..scenario.scenario import Scenario, load
+    from ..scenario.vary import loaded_and_varied
+
+    return loaded_and_varied(partial(loader(path, changes, option_values, grid), path), grid, str(path))
+
+
+def loader(
+    path: Path, changes: list[str], option_values: dict[str, Any], grid: dict[str, list[Any]]
+) -> Callable[[Source, dict[str, Any]], Scenario]:
+    """Return a function that loads a form of the scenario with these overrides, and with further ones."""
+    from ..scenario.sweep import changed_scenario
 
     overrides = parse_set_option(changes)
     if duplicates := [key for key in option_values if key in overrides]:
         raise InputError(f"--{duplicates[0]} {option_values[duplicates[0]]}: conflicts with --set {duplicates[0]}")
     overrides |= option_values
     reject_set_and_varied(grid, overrides)
-    source = f"{path} with {', '.join(overrides)}"
-    try:
-        scenario = load(form or path)
-    except ScenarioError:  # the overrides may supply what is missing or wrong
-        from ..scenario.sources import content_of
-        from ..scenario.sweep import override_sweep
 
-        data, _ = content_of(form or path)
-        if not (changes and isinstance(data, dict)):
-            raise
-        scenario = Scenario.parse(override_sweep(data, overrides, source), source)
-    else:
-        scenario = scenario.override(overrides, source) if overrides else scenario
-    if grid:
-        from ..scenario.vary import vary_arms
+    def load(form: Source, further: dict[str, Any]) -> Scenario:
+        values = overrides | further
+        if not (changes or further):  # `--device` cannot mend a file, whose errors should have their line numbers
+            form = changed_scenario(form, {})
+        return changed_scenario(form, values, f"{path} with {', '.join(values)}")
 
-        scenario = vary_arms(scenario, grid, str(path))
-    return scenario
+    return load
 
 
 def reject_set_and_varied(grid: dict[str, list[Any]], overrides: dict[str, Any]) -> None:

@@ -30,12 +30,11 @@ from .options import (
     ScenarioFile,
     Varied,
     announce_reading,
-    parse_set_option,
     parse_vary_option,
     permit_imports,
     quantity_parser,
 )
-from .overrides import default_name, load_with_changes, reject_set_and_varied
+from .overrides import default_name, load_with_changes, loader
 from .real import Patience, Real, TimesOf, Verify, preface, real_processes
 from .show_results import computed_on, show_answer, show_further_figures, show_next_step, show_overview, write_files
 
@@ -124,8 +123,7 @@ def run_command(
         if os.path.isdir(out) and not force:
             from ..runner.run import requested_scenario
 
-            reject_set_and_varied(grid, parse_set_option(changes) | on_device)
-            load = partial(load_with_changes, scenario, changes, on_device, {})
+            load = loader(scenario, changes, on_device, grid)
             loaded = requested_scenario(scenario, out, load, grid, controls, times_of, str(scenario))
         else:  # bad input is reported before the slow imports
             loaded = load_with_changes(scenario, changes, on_device, grid)

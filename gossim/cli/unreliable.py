@@ -2,21 +2,19 @@
 
 from __future__ import annotations
 
-import math
 import re
 import shlex
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ..algorithms import Algorithm
 from ..analysis.controls.synchronous import parsed_algorithm
-from ..analysis.controls.timeouts import HEARTBEAT, Timeouts
-from ..cluster.faults import Crash
+from ..analysis.controls.timeouts import HEARTBEAT, Timeouts, harmless_timeout_s, loses_all_workers
 from ..errors import InputError, RunError
 from ..scenario.arm import Arm
 from ..scenario.overrides import Sections, get_path, plain_copy, set_path
 from ..scenario.scenario import Scenario
 from ..schema.violations import one_line
+from ..sim.state.recipe import Recipe
 
 
 def remedy(data: Mapping[str, Any], arguments: Sequence[str]) -> str | None:
@@ -47,7 +45,7 @@ def _changes(data: Mapping[str, Any], may_add_detector: bool) -> Sections:
         changes[HEARTBEAT] = max(Timeouts(arm).of_round_s() for arm in undetected)
 
     for name, cluster in clusters.arms.items():
-        if _loses_all_workers(cluster, clusters.seeds) and cluster.workers < clusters.workers:
+        if loses_all_workers(cluster, clusters.seeds) and cluster.workers < clusters.workers:
             changes[f"arms.{name}.faults"] = []
         elif cluster.has_outages or cluster.loses_messages:
             detector = {HEARTBEAT: cluster.heartbeat_timeout_s or changes.get(HEARTBEAT)}
@@ -86,26 +84,21 @@ def _recovery_modes(data: Mapping[str, Any], path: str) -> Sections:
     return changes
 
 
-def _loses_all_workers(arm: Arm, seeds: range) -> bool:
-    crashes = {number: fault for number, fault in enumerate(arm.faults) if isinstance(fault, Crash)}
-    permanent = {number: crash for number, crash in crashes.items() if crash.outage.up_s == math.inf}
-
-    def is_lost(worker: int, seed: int) -> bool:
-        return any(crash.applies_to(worker, arm.workers, seed, number) for number, crash in permanent.items())
-
-    return any(all(is_lost(worker, seed) for worker in range(arm.workers)) for seed in seeds)
-
-
 def _timeout_s(arm: Arm) -> float | None:
     """Return a timeout for an arm that has none, if it waits for replies or would be rejected without."""
     if getattr(arm.algorithm, "timeout_s", 0) is not None:
         return None
     timeouts = Timeouts(arm)
-    if reply_s := timeouts.of_reply_s(arm.algorithm):
-        return reply_s
-    return timeouts.of_round_s(_steps_in_round(arm.algorithm)) if arm.unfit() else None
+    reply_s = timeouts.of_reply_s(arm.algorithm)
+    if not (reply_s or arm.unfit()):
+        return None
+    steps = _steps_in_round(arm)
+    return harmless_timeout_s(arm, reply_s or timeouts.of_round_s(steps), steps)
 
 
-def _steps_in_round(algorithm: Algorithm) -> int:
-    counts = [getattr(algorithm, key, 1) for key in ("period", "local_steps")]
+def _steps_in_round(arm: Arm) -> int:
+    """Return the most steps that a worker takes between two exchanges. A period in epochs depends on its data."""
+    recipe = Recipe(arm, arm.algorithm, 0)
+    algorithms = map(recipe.algorithm_of, range(arm.workers))
+    counts = [getattr(algorithm, key, 1) for algorithm in algorithms for key in ("period", "local_steps")]
     return max(count if isinstance(count, int) else 1 for count in counts)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import matplotlib as mpl
 import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
@@ -14,7 +13,7 @@ from .drawing.layout import finish_figure
 from .drawing.panels import bottom_panels, panels
 from .names import as_text
 from .style import SHOWN_WORKERS, points, title
-from .timeline import ACTIVITIES
+from .timeline import ACTIVITIES, activity_patches
 
 ALIKE = 0.02
 """Workers share one bar if no activity's fraction of the time differs by more than this between any two of them."""
@@ -50,7 +49,7 @@ def time_shares(results: RunData) -> Figure | None:
     figure.suptitle(title(results, "How the workers spend their time"))
 
     seen = {kind for fractions in shares.values() for kind in fractions.columns[fractions.any()]}
-    patches = {kind: mpl.patches.Patch(color=colour) for kind, colour in ACTIVITIES.items() if kind in seen}
+    patches = activity_patches(seen)
     return finish_figure(figure, patches)
 
 

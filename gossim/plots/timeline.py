@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Any, NamedTuple
 
 import matplotlib as mpl
@@ -109,13 +109,17 @@ def _draw_speeds(results: RunData, arm: str, shown: list[int], disturbed: list[i
     axes.set_ylim(bottom=0)
 
 
+def activity_patches(seen: Collection[str]) -> dict[str, Any]:
+    """Return the legend entries of some activities. A worker is `sending` in a collective, even in a stalled one."""
+    labels = {"sending": "in all-reduce"}
+    return {labels.get(kind, kind): mpl.patches.Patch(color=ACTIVITIES[kind]) for kind in ACTIVITIES if kind in seen}
+
+
 def activity_entries(results: RunData, arms: list[str], window: Window) -> dict[str, Any]:
     """Return the legend entries of what the panels of these arms show."""
     intervals = window.of(results.timeline)
     seen = set(intervals.loc[intervals["arm"].isin(set(arms) - window.unrecorded.keys()), "activity"])
-    entries: dict[str, Any] = {
-        name: mpl.patches.Patch(color=colour) for name, colour in ACTIVITIES.items() if name in seen
-    }
+    entries = activity_patches(seen)
     if "message" in seen:
         entries["message under way"] = mpl.lines.Line2D([], [], color=MESSAGE, linewidth=points(4))
     if window.unrecorded:

@@ -19,8 +19,9 @@ from ..process.call_cache import one_call
 from ..profiling import NullStopwatch, Stopwatch
 from ..results import Results
 from ..scenario.scenario import Scenario
-from ..scenario.sources import Source, scenario_of
-from ..scenario.vary import Values, vary_arms
+from ..scenario.sources import Source
+from ..scenario.sweep import changed_scenario
+from ..scenario.vary import Values, loaded_and_varied
 from ..scenario.warnings import log_warnings, real_run_warnings
 from ..tables.run_directory import RunDirectory
 from .figures import draw_run
@@ -158,7 +159,7 @@ def run(
 def requested_scenario(
     source: Source,
     out: str | Path | None,
-    load: Callable[[Source], Scenario],
+    load: Callable[[Source, dict[str, Any]], Scenario],
     vary: Values,
     controls: bool,
     times_of: str | Path | None,
@@ -169,9 +170,12 @@ def requested_scenario(
     `name` is that of the scenario in error messages. Raises InputError.
     """
 
+    def unvaried(form: Source, changes: dict[str, Any]) -> Scenario:
+        (scenario,) = with_stored_defaults([load(form, changes)], out, vary, CONTROLS if controls else None)
+        return scenario
+
     def build(form: Source) -> Scenario:
-        (scenario,) = with_stored_defaults([load(form)], out, vary, CONTROLS if controls else None)
-        return vary_arms(scenario, vary, name) if vary else scenario
+        return loaded_and_varied(partial(unvaried, form), vary, name)
 
     if controls:
         return build(form_of_trials(source, out, build))
@@ -216,7 +220,7 @@ def prepare_run(
     return plan, rerun.sources if rerun else []
 
 
-def _load(source: Source, device: str | None) -> Scenario:
+def _load(source: Source, changes: dict[str, Any], device: str | None) -> Scenario:
     """Return the scenario to run. Running a scenario implies trusting the code and files that it names."""
-    scenario = scenario_of(source)
+    scenario = changed_scenario(source, changes, "scenario")
     return scenario if device is None else scenario.override({"device": device})

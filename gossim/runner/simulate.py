@@ -452,6 +452,8 @@ def add_totals(summary: Summary, entry: TaskEntry) -> None:
     entry["observed"] = summary.observed
     if summary.gradient_staleness is not None:
         entry["gradient_staleness"] = summary.gradient_staleness
+    if summary.graph_parts > 1:
+        entry["graph_parts"] = summary.graph_parts
     if summary.cautions:
         entry["cautions"] = summary.cautions
     if summary.discarded:

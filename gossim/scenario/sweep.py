@@ -35,6 +35,7 @@ from .overrides import (
 )
 from .quoted_numbers import as_read
 from .scenario import Scenario
+from .sources import Source, content_of, scenario_of
 from .unused import unused_settings
 from .user_objects import with_names
 from .vary import with_common_probes
@@ -204,6 +205,17 @@ def cells(values: Sequence[Any]) -> list[Any]:
     if kinds <= {int, float} or kinds in ({str}, {bool}):
         return list(values)
     return [None if value is None else json.dumps(value, ensure_ascii=False) for value in values]
+
+
+def changed_scenario(source: Source, changes: Mapping[str, Any], name: str = "override") -> Scenario:
+    """Load a scenario with some values changed. It need only be valid with these changes. Raises InputError."""
+    try:
+        scenario = scenario_of(source)
+    except ScenarioError:
+        if not changes or not isinstance(data := content_of(source)[0], dict):
+            raise
+        return Scenario.parse(override_sweep(data, changes, name), name)
+    return scenario.override(changes, name) if changes else scenario
 
 
 def override_sweep(data: Any, changes: Mapping[str, Any], source: str) -> Any:

@@ -10,7 +10,7 @@ import itertools
 import json
 import math
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
@@ -64,6 +64,31 @@ def vary_arms(scenario: Scenario, grid: Values, source: str = "scenario") -> Sce
         (scenario,) = with_common_probes([scenario], grid)
     arms = variants(scenario, grid, source)
     return with_arms(scenario, arms, source)._with_edits(_edits_after(scenario.edits, list(grid), arms))
+
+
+def loaded_and_varied(load: Callable[[dict[str, Any]], Scenario], grid: Values, source: str = "scenario") -> Scenario:
+    """Load a scenario, and vary its arms. Only the variants must be valid, not the values that they replace.
+
+    Args:
+        load: Returns the scenario with some further values, by dotted key.
+        grid: As in `vary_arms`. It may be empty.
+        source: The name of the scenario in error messages.
+    """
+    if not grid:
+        return load({})
+
+    unvaried = None
+    try:
+        unvaried = load({})
+        return vary_arms(unvaried, grid, source)
+    except ScenarioError as error:
+        lists = plain_copy(with_names(grid, is_grid=True))
+        first_values = {key: values[0] for key, values in lists.items() if isinstance(values, list) and values}
+        try:
+            return vary_arms(load(first_values), grid, source)
+        except ScenarioError as error_of_variant:
+            # If the scenario itself is valid, the first error is the one that names the varied key.
+            raise (error if unvaried else error_of_variant) from None
 
 
 def _edits_after(edits: Edits, keys: Sequence[str], arms: Sequence[Variant]) -> Edits:

@@ -96,6 +96,7 @@ class TaskEntry(TypedDict, total=False):
     observed: Mapping[str, Any]
     chosen_samples: bool
     stranded_weight: float
+    graph_parts: int
     shares: dict[str, Any]
     is_exact: bool
     stopped_at_target_s: float
@@ -128,6 +129,7 @@ class Entry(Frozen):
     warning_kinds: Annotated[tuple[str, ...], AS_TUPLE] | None = None
     observed: StoredObserved | None = None
     chosen_samples: bool = False
+    graph_parts: int | None = None
     stranded_weight: Number | None = None
     shares: StoredShares | None = None
     stopped_at_target_s: Number | None = None

@@ -52,10 +52,12 @@ def first_effects(scores: Scores) -> Effects | None:
 
     further = {each: arms for each, arms in happened.items() if each not in leading}
     notes = [
+        *_about_servers(scores, happened),
         *_about_dashes(rows),
         *_about_instant_links(scores, rows),
         *_about_returns(rows),
         *_about_further(scores, further),
+        *_about_overlaps(firsts, happened),
     ]
     return Effects(sentence, ShownTable(" ".join(notes), list(columns.values()), cells))
 
@@ -81,6 +83,24 @@ def _columns(scores: Scores, rows: pd.DataFrame) -> dict[str, str]:
             time = f"{times_s[0]:g} {scores.scenario.time_unit}" if len(times_s) == 1 else f"the {edge}"
             columns[f"consensus_distance_at_{edge}"] = f"{subject}\nat {time}"
     return columns
+
+
+def _about_servers(scores: Scores, happened: dict[Disturbance, list[str]]) -> Iterator[str]:
+    """Name the arms whose server a partition has spared, because they would seem to tolerate partitions."""
+    spared = []
+    for name in (arm for each, arms in happened.items() if each.kind == "partition" for arm in arms):
+        arm = scores.scenario.arms[name]
+        assert arm.network is not None
+        if any(partition.unplaced(range(arm.workers, arm.nodes)) for partition in arm.network.partitions):
+            spared.append(name)
+    if spared:
+        yield f"In {scores.named(spared)}, the server was in no group, and stayed reachable for all workers."
+
+
+def _about_overlaps(firsts: dict[str, Disturbance], happened: dict[Disturbance, list[str]]) -> Iterator[str]:
+    pairs = ((firsts[arm], each) for each, arms in happened.items() for arm in arms if arm in firsts)
+    if any(other != first and other.start_s < first.end_s for first, other in pairs):
+        yield '"During" includes the effects of later disturbances that overlap with the first.'
 
 
 def _about_dashes(rows: pd.DataFrame) -> Iterator[str]:

@@ -38,7 +38,9 @@ def answer_text(results: RunData, width: int = WIDTH, details: bool = False, err
         blocks += ["\n".join([*heading, table_text(table, width)]), wrapped(table.caption, width)]
     if effects := first_effects(scores):
         parts = [wrapped(effects.sentence, width), table_text(effects.table, width)]
-        blocks.append("\n".join([*parts, wrapped(effects.table.caption, width)]).rstrip())
+        block = "\n".join([*parts, wrapped(effects.table.caption, width)]).rstrip()
+        # Without a target, the disturbance is what the run is about.
+        blocks = [*blocks, block] if results.scenario.target else [block, *blocks]
     if warning := _about_phases(results, effects):
         blocks.append(wrapped(warning, width))
     return "\n\n".join(blocks)
@@ -59,7 +61,8 @@ def answer_html(results: RunData, details: bool = False) -> str:
         return text
     text += title + html_table(table_of(scores, 2 * WIDTH, details))
     if effects := first_effects(scores):
-        text += f"<p>{html.escape(effects.sentence)}</p>{html_table(effects.table)}"
+        block = f"<p>{html.escape(effects.sentence)}</p>{html_table(effects.table)}"
+        text = text + block if results.scenario.target else block + text
     if warning := _about_phases(results, effects):
         text += f"<p>{html.escape(warning)}</p>"
     return text

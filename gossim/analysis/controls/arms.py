@@ -58,7 +58,7 @@ from .synchronous import (
     sampled_steps_per_s,
     with_fast_links,
 )
-from .timeouts import HEARTBEAT, undetected_failures, with_detector_of_arms
+from .timeouts import HEARTBEAT, loses_all_workers, undetected_failures, with_detector_of_arms
 
 ALONE: Sections = {"algorithm": {"name": "sgd"}}
 
@@ -156,7 +156,10 @@ class ControlRules:
                     if can_drop_gradients(sections["algorithm"]):
                         sections["algorithm"] = sections["algorithm"] | self.LATE_WORKERS
                     with trusting(self.scenario.trust):
-                        require_same_objective(self.cluster, _parsed(self.scenario, sections))
+                        control = _parsed(self.scenario, sections)
+                        require_same_objective(self.cluster, control)
+                    if loses_all_workers(control, self.scenario.seeds):
+                        raise InputError("all its workers crash permanently")
                     self.arms[name] = sections
             except (InputError, RunError) as error:
                 self.notes.append(f"the control {name} is left out: {error_summary(error)}")

@@ -320,11 +320,13 @@ def gain_without_waiting(arm: Arm, algorithm: dict[str, Any]) -> float:
 
 
 def _simulated(arm: Arm, algorithm: dict[str, Any], steps: int, timeout_s: float | None = None) -> World:
-    quiet = _undisturbed(arm).model_copy(
-        update={"until": Until(gradient_steps=steps), "probe": ProbeSettings(every_s=1e9)}
-    )
-    parsed = AllReduce.model_validate(algorithm | {"timeout_s": timeout_s})
-    world = World(quiet, parsed, 0, message_bytes(arm), steps, with_gradients=False)
+    return timing_of(_undisturbed(arm), AllReduce.model_validate(algorithm | {"timeout_s": timeout_s}), steps)
+
+
+def timing_of(arm: Arm, algorithm: Algorithm, steps: int) -> World:
+    """Simulate the first gradient steps of an algorithm on an arm's cluster, without computing them."""
+    brief = arm.model_copy(update={"until": Until(gradient_steps=steps), "probe": ProbeSettings(every_s=1e9)})
+    world = World(brief, algorithm, 0, message_bytes(arm), steps, with_gradients=False)
     deque(world.event_loop(*window_size(arm.workers, 1)), maxlen=0)
     return world
 

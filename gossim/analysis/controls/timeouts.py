@@ -17,9 +17,12 @@ from ...formatting import round_significant
 from ...scenario.arm import Arm
 from ...scenario.scenario import Scenario
 from ..final_average import average_over_links
-from .synchronous import round_timeout_s
+from .synchronous import ROUNDS, SAMPLE_STEPS, round_timeout_s, timing_of
 
 HEARTBEAT = "heartbeat_timeout_s"
+
+MAX_DOUBLINGS = 20
+"""A timeout is lengthened by at most a factor of a million."""
 
 
 class Timeouts:
@@ -71,6 +74,37 @@ def with_steady_links(arm: Arm) -> Arm:
     """Return the arm without jitter, loss and partitions."""
     network = arm.network and arm.network.model_copy(update={"jitter_s": None, "loss": None, "partitions": ()})
     return arm.model_copy(update={"network": network})
+
+
+def harmless_timeout_s(arm: Arm, shortest_s: float, steps_in_round: int) -> float:
+    """Double a timeout until it changes nothing in a short simulation without failures, loss and jitter.
+
+    The arm's algorithm has no timeout yet. One that reads values cannot be timed, and keeps `shortest_s`.
+    """
+    if arm.algorithm.reads_values():
+        return shortest_s
+    healthy = with_steady_links(arm).model_copy(update={"faults": (), "restart": None})
+    steps = max(SAMPLE_STEPS, ROUNDS * steps_in_round * arm.workers)
+
+    def outcome(timeout_s: float | None) -> tuple[int, ...]:
+        world = timing_of(healthy, arm.algorithm.model_copy(update={"timeout_s": timeout_s}), steps)
+        return world.clock.now, world.network.messages_sent, world.context.updates.discarded
+
+    expected = outcome(None)
+    candidates = (round_significant(shortest_s * 2**doublings, 2) for doublings in range(MAX_DOUBLINGS))
+    return next((timeout_s for timeout_s in candidates if outcome(timeout_s) == expected), shortest_s)
+
+
+def loses_all_workers(arm: Arm, seeds: range) -> bool:
+    """Return whether, in some seed, every worker crashes permanently before the time limit."""
+    end_s = arm.until.time_s or math.inf
+    crashes = {number: fault for number, fault in enumerate(arm.faults) if isinstance(fault, Crash)}
+    fatal = {number: each for number, each in crashes.items() if each.outage.up_s == math.inf and each.at_s <= end_s}
+
+    def is_lost(worker: int, seed: int) -> bool:
+        return any(crash.applies_to(worker, arm.workers, seed, number) for number, crash in fatal.items())
+
+    return any(all(is_lost(worker, seed) for worker in range(arm.workers)) for seed in seeds)
 
 
 def _slowdown(arm: Arm) -> float:

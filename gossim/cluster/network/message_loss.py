@@ -103,7 +103,7 @@ class NetworkPartition(Frozen):
     Attributes:
         from_s: The simulated time at which the partition starts, in seconds.
         until_s: The simulated time at which the partition ends, in seconds.
-        groups: The workers of each group, such as `[[0, 1], [2, 3]]`.
+        groups: The workers of each group, such as `[[0, 1], [2, 3]]`. With M workers, a server has the index M.
     """
 
     from_s: Quantity
@@ -129,6 +129,10 @@ class NetworkPartition(Frozen):
 
     def group_of(self, worker: int) -> int | None:
         return next((number for number, group in enumerate(self.groups) if worker in group), None)
+
+    def unplaced(self, nodes: range) -> list[int]:
+        """Return those of these nodes that are in no group, and so stay reachable for all."""
+        return [node for node in nodes if self.group_of(node) is None]
 
     def separates(self, sender: int, receiver: int, time_s: float) -> bool:
         """Return whether the partition separates the two workers at this time."""

@@ -31,6 +31,7 @@ class AllReduceRound:
         late: The workers that arrived too late for their rows to count.
         meanwhile: The workers in `arrived` that continue computing during the collective.
         joining: The recovering workers that wait for the round to finish.
+        guests: The workers that returned during the round, and have not arrived. It does not wait for them.
         opened_at: The tick from which the round accepts rows.
         steps: The most steps that a worker has taken for it, if it may close without some workers.
         closed: The event that the round stops accepting rows.
@@ -53,6 +54,7 @@ class AllReduceRound:
         self.arrived: dict[Member, int] = {}
         self.late: dict[Member, None] = {}
         self.joining: dict[Member, simpy.Event] = {}
+        self.guests: dict[Member, None] = {}
         self.weighted = False
         self.closed = clock.event()
         self.done = clock.event()
@@ -107,6 +109,7 @@ class Membership(Averaging):
         If no other worker is left, its local parameters become the shared ones.
         """
         worker.activity.enter("waiting")
+        self.round.guests.pop(worker, None)
         self.awaited[worker] = None
         self.joining[worker] = event = self.context.clock.event()
         self._joined[worker] = self.context.clock.now
@@ -129,6 +132,7 @@ class Membership(Averaging):
         round_.joining.pop(worker, None)
         round_.meanwhile.pop(worker, None)
         round_.late.pop(worker, None)
+        round_.guests.pop(worker, None)
         row = round_.arrived.pop(worker, None)
         if row is not None and not round_.closed.triggered:  # otherwise `mean_row` has already returned it
             self.context.program.rows.release(row)
@@ -136,6 +140,7 @@ class Membership(Averaging):
     def leave(self, worker: Member) -> None:
         self.awaited.pop(worker, None)
         self.settled.pop(worker, None)
+        self.round.guests.pop(worker, None)
         if not self.round.closed.triggered and worker not in self.round.arrived:
             self.round.entered.pop(worker, None)
         self._elect_if_orphaned()
@@ -183,7 +188,8 @@ class AllReduceMean(Membership):
       `is_lasting`, that arrival does not start the timeout, because the worker would then close every round alone.
       The timeout starts at the latest when the round has lasted `PATIENCE` times as long as the previous one.
     - Workers that are down when a round times out are not awaited in later rounds. With `heartbeat_timeout_s`, a
-      worker is also no longer awaited once its failure is noticed.
+      worker is also no longer awaited once its failure is noticed. If it returns during a round, it is a guest of that
+      round: its row counts if it is in time, and it receives the mean either way. The next round awaits it again.
     - A recovering worker must `join`. At the end of a round it receives the parameters of the others, and all members
       wait for this transfer.
     - A collective that has started always finishes, even if a worker fails or a partition delays it: the timeout
@@ -218,22 +224,32 @@ class AllReduceMean(Membership):
         self._close_if_complete()
 
     def _drop(self, worker: Member) -> None:
-        if worker in self.awaited and self.timeout_s is None:  # a timeout has its own rules for workers that return
-            self._dropped.add(worker)
+        self._dropped.add(worker)
         self.awaited.pop(worker, None)
 
     def expect(self, worker: Member) -> None:
-        if worker in self._dropped:
+        if worker not in self._dropped or worker in self.awaited:
+            return
+        round_ = self.round
+        if round_.opened_at < self.context.clock.now and not round_.closed.triggered:
+            round_.guests[worker] = None
+        else:
             self.awaited[worker] = None
+
+    def is_guest(self, worker: Member) -> bool:
+        return worker in self.round.guests
 
     def enter(self, worker: Member) -> AllReduceRound:
         """Register `worker` for the current round, and return that round."""
         round_ = self.round
         if worker in self._dropped:
+            self.expect(worker)
             self._dropped.remove(worker)
             if round_.closed.triggered:  # its work would be discarded, and would hold up the next round
+                round_.guests.pop(worker, None)
                 return self._enter_following(worker)
-        self.awaited[worker] = None
+        if worker not in round_.guests:
+            self.awaited[worker] = None
         round_.entered[worker] = None
         if self.timeout_s is None:
             return round_
@@ -278,6 +294,9 @@ class AllReduceMean(Membership):
             round_.meanwhile[worker] = None
         else:
             worker.activity.enter("waiting")
+        if worker in round_.guests:
+            del round_.guests[worker]
+            self.awaited[worker] = None
         round_.size_bytes = size_bytes
         worker.drafts.pop(row, None)
         round_.bring(worker, row, weighted)
@@ -313,7 +332,8 @@ class AllReduceMean(Membership):
 
     def _too_late(self, round_: AllReduceRound, worker: Member, row: int, meanwhile: bool = False) -> None:
         round_.late[worker] = None
-        self.context.updates.discard(worker.index)
+        if worker not in round_.guests:  # the round has not expected an update from a guest
+            self.context.updates.discard(worker.index)
         worker.give_back(row)
         if not meanwhile:
             worker.activity.enter("sending")
@@ -329,7 +349,7 @@ class AllReduceMean(Membership):
         if self.timeout_s is not None and round_.arrived and not round_.timer_started:
             self._start_timeout(round_, self.timeout_s)
         if round_.arrived and self._surplus_arrivals(round_) >= 0:
-            if not self.backup:
+            if not (self.backup or round_.guests):
                 self._close(round_)
             elif not round_.closing:  # defer, so that all arrivals at this tick have the same chance to be in time
                 round_.closing = True
@@ -387,6 +407,7 @@ class AllReduceMean(Membership):
                 worker.activity.enter("sending")
         mean = mean_row(self.context, round_.arrived, round_.weighted, self.decode)
         round_.closed.succeed()
+        self.awaited |= round_.guests
         round_.joining = self.joining
         self.joining = {}
         for worker in round_.joining:

@@ -166,4 +166,8 @@ class Averaging(ABC):
         raise NotImplementedError
 
     def expect(self, worker: Member) -> None:  # noqa: B027 (only an all-reduce with a barrier can do without a member)
-        """Wait for a `worker` again that has recovered after `failure_noticed`."""
+        """Wait for a `worker` again that has recovered after `failure_noticed`, from the next round that opens."""
+
+    def is_guest(self, worker: Member) -> bool:
+        """Return whether `worker` has recovered during the current round, which therefore does not wait for it."""
+        return False

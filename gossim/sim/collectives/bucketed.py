@@ -49,7 +49,7 @@ class OverlappedMean(AllReduceMean):
     def computes(self, worker: Member) -> None:
         """Record that `worker` has started the gradient that it will contribute to this all-reduce."""
         is_late = self.round.closed.triggered or worker not in self.round.entered
-        if is_late or self._has_started:
+        if is_late or self._has_started or self.is_guest(worker):
             return
         self._spans[worker] = worker.compute_span
         if len(self._spans) + len(self.joining) == len(self.awaited):

@@ -46,6 +46,7 @@ class Detector:
         return Patience(0.0 if notices_at_once else None)
 
     def listen(self, listener: Callable[[], None]) -> None: ...
+    def notify(self) -> None: ...
     def absent(self, worker: int) -> None: ...
     def failed(self, worker: int, on_detection: Callable[[], None]) -> None: ...
     def recovered(self, worker: int, on_detection: Callable[[], None]) -> None: ...
@@ -83,8 +84,8 @@ class Heartbeats(Detector):
         self._partitions = [(ticks(each.from_s), ticks(each.until_s), each) for each in partitions]
         self._partitions.sort(key=lambda entry: entry[0], reverse=True)
         for start, end, _ in self._partitions:
-            clock.at_last(start + self._timeout, self._notify)
-            clock.at_last(end, self._notify)
+            clock.at_last(start + self._timeout, self.notify)
+            clock.at_last(end, self.notify)
 
     def listen(self, listener: Callable[[], None]) -> None:
         """Call `listener` after each detection, and at the end of each outage."""
@@ -104,7 +105,7 @@ class Heartbeats(Detector):
         def detect() -> None:
             if self._detected_at.get(worker) == tick:
                 on_detection()
-                self._notify()
+                self.notify()
 
         self._clock.at_last(tick, detect)
 
@@ -112,10 +113,10 @@ class Heartbeats(Detector):
         """Record that a worker is back. `on_detection` is called, because a short outage is noticed when it ends."""
         del self._detected_at[worker]
         self._recovered_at[worker] = self._clock.now
-        self._notify()
+        self.notify()
         on_detection()
 
-    def _notify(self) -> None:
+    def notify(self) -> None:
         for listener in list(self._listeners):
             listener()
 

@@ -183,6 +183,7 @@ class Summary(NamedTuple):
         observed: The fields of `Observed`.
         has_chosen_samples: Whether some gradient was not computed on a minibatch.
         gradient_staleness: The mean number of a server's updates by which the gradients that it used were behind.
+        graph_parts: The number of parts into which the workers that are down have split the topology.
     """
 
     duration_s: float
@@ -207,3 +208,4 @@ class Summary(NamedTuple):
     observed: dict[str, Any]
     has_chosen_samples: bool = False
     gradient_staleness: float | None = None
+    graph_parts: int = 1

@@ -81,6 +81,7 @@ class CallSites:
         self._counts: dict[tuple[int, Place], set[int]] = defaultdict(set)  # of calls in a whole iteration, by worker
         self._first_in_round: WeakKeyDictionary[object, Call] = WeakKeyDictionary()
         self._results: dict[int, ref[Vector]] = {}
+        self._parameters: dict[int, ref[Vector]] = {}  # the last value of `w.x` that each worker has taken
         # Whether each worker has assigned x since its last call, and whether it assigned the result of that call.
         self._sequels: dict[int, tuple[bool, bool]] = {}
         self._earlier_sequels: dict[Call, tuple[bool, bool]] = {}
@@ -135,6 +136,9 @@ class CallSites:
         if isinstance(result, Vector):
             self._results[worker] = ref(result)
 
+    def took_x(self, worker: int, x: Vector) -> None:
+        self._parameters[worker] = ref(x)
+
     def assigned(self, worker: int, x: Vector) -> None:
         is_result = worker in self._results and self._results[worker]() is x
         self._sequels[worker] = True, is_result or self._sequels.get(worker) == (True, True)
@@ -146,9 +150,12 @@ class CallSites:
                 self._ambiguous.add(call.site.place)
         self._earlier_sequels[call] = sequel
 
-    def check_round(self, worker: Caller, round_: object) -> None:
+    def check_round(self, worker: Caller, round_: object, vector: Vector) -> None:
         """Warn if a recovery makes different calls meet in a round of a group, which cannot be repeated."""
         call = self._call(worker, ())
+        if worker.index in self._parameters and self._parameters[worker.index]() is vector:
+            # The variable is known, so it does not matter how often the worker has averaged since its last gradient.
+            call = call._replace(site=call.site._replace(occurrence=-1))
         first = self._first_in_round.setdefault(round_, call)
         if call.site == first.site:
             return

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Generator
-from typing import Any
+from statistics import median_low
+from typing import Any, cast
 from weakref import ref
 
 import simpy
@@ -145,6 +146,22 @@ class Computing(Recovering):
             context.has_shifted_rates |= self._position_of(self.taken) != self.taken
             if context.positions is not None and not context.has_rounds:
                 context.positions[self.index, self.gradients - 1] = self._position_of(self.taken)
+
+    def _follow_schedule(self) -> None:
+        """Continue the schedule where the others are, because workers with rounds share one learning rate."""
+        context = self.context
+        has_schedule = self.optimizer is not None and "steps" in self.optimizer.settings.schedule.units
+        if not (has_schedule and context.has_rounds and context.rounds_follow_steps) or self.peers.servers:
+            return
+
+        workers = cast("list[Computing]", self.peers.workers)
+        others = [other for other in workers if other.takes_part and other is not self]
+        in_step = [other for other in others if not other._awaits_first_round]
+        positions = [other.optimizer.steps + other._unscheduled_steps for other in in_step if other.optimizer]
+        if positions:
+            position = median_low(positions)
+            Computing.skip_schedule_to(self, position)
+            self.skipped_steps = position - self.taken
 
     def _follow_optimizer(self) -> None:
         """Let the schedule follow the optimizer from now on, and warn if that repeats rates that were read before."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import heapq
 import math
 from collections.abc import Generator, Iterator
+from contextlib import suppress
 from functools import partial
 from typing import Any, cast
 
@@ -70,6 +71,8 @@ def _start_worker(worker: Worker) -> None:
     first = next(outages, None)
     if first and first.is_absence:
         context.detector.absent(worker.index)
+    if first and first.down_s == 0:  # it must not answer a request that arrives at this very instant
+        worker.takes_part = False
     if first is None:
         _start_process(worker, context.recipe.algorithm_of(worker.index).worker(worker._for_algorithm()))
     else:
@@ -119,7 +122,7 @@ def _run_with_outages(
 ) -> Generator[simpy.Event, Any, None]:
     """Start the worker's process, and stop and restart it at its outages."""
     clock = worker.context.clock
-    _start_process(worker, _run_worker(worker))
+    _start_process(worker, _run_worker(worker) if worker.takes_part else _stay_idle(worker))
     while outage:
         yield clock.until(max(clock.now, ticks(outage.down_s)))
         lose_worker(worker, permanently=outage.up_s == math.inf)
@@ -138,6 +141,12 @@ def _run_with_outages(
         worker.activity.enter("waiting")
         _start_process(worker, _run_worker(worker))
         outage = next(later_outages, None)
+
+
+def _stay_idle(worker: Worker) -> Generator[simpy.Event, Any, None]:
+    """Stand in for the code of a worker that is down from the start, which would send its first message."""
+    with suppress(simpy.Interrupt):
+        yield worker.context.clock.event()
 
 
 def _run_worker(worker: Worker) -> Generator[simpy.Event, Any, None]:

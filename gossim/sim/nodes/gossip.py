@@ -254,6 +254,7 @@ class Gossiping(WithGradients):
     def _take_gossip(self, weights: dict[int, float]) -> list[Message]:
         """End the round, and return its messages, sorted by sender. Those of later rounds stay."""
         self.rounds.end()
+        self._after_average()
         arrived = [message for message in self._inbox if message in self.in_hand]
         self._inbox.clear()
         taken = {}

@@ -137,6 +137,7 @@ class Group:
         self._worker = worker
         self._averaging = averaging
         self._drops_late = options.drops_late
+        self._may_have_guests = worker.context.detector.is_on and bool(worker.context.settings.faults)
         self._round: Any = None  # the one that the worker has entered, until it has the mean
         self.work: RoundWork | None = None  # for that round, if it may close without the worker
         self._earlier_gradients = 0  # those that the worker had begun when it entered
@@ -168,8 +169,10 @@ class Group:
         if self._life != self._worker.crashed_at:
             raise AlgorithmError("a worker leaves its groups when it fails: call `w.group` at the start of `worker`")
         round_ = enter(self._worker)
-        if self._drops_late and round_ is not self._round:
-            self._begin_work(round_)
+        if round_ is not self._round:
+            self._earlier_gradients = self._worker.gradients
+            if self._drops_late or self._averaging.is_guest(self._worker):
+                self._begin_work(round_)
         self._round = round_
         return int(round_.number)
 
@@ -178,7 +181,6 @@ class Group:
         if self.work is not None:
             self.work.hand_in()
         self.work = RoundWork(worker, round_.closed, lambda: round_.steps)
-        self._earlier_gradients = worker.gradients
         worker.context.entered_round = max(worker.context.entered_round, worker.round)
 
     def enter_unless_in_round(self) -> None:
@@ -232,7 +234,7 @@ class Group:
         if self.options.buckets is not None:
             self.overlap_with_gradient()
         if not self._drops_late:
-            return computed
+            return computed if self.work is None else computed | self._round.closed
         self._computing = _Computing(self._worker.context.clock.now, computed)
         return computed | self._round.closed
 
@@ -252,14 +254,15 @@ class Group:
             if self.options.backup and 0 <= self._next_number < number:
                 worker.warn(MISSED_ROUND)
         round_ = self._round
+        if self.work is not None or (self._may_have_guests and self.options.size is None):
+            round_.steps = max(round_.steps, worker.gradients - self._earlier_gradients)
         if self.work is not None:
             self.work.hand_in()
             self.work = None
-            round_.steps = max(round_.steps, worker.gradients - self._earlier_gradients)
         if 0 <= self._next_number < round_.number:  # it has missed a mean
             worker.context.record_own_update()
         if worker.context.call_sites is not None and self.options.size is None:
-            worker.context.call_sites.check_round(worker, round_)
+            worker.context.call_sites.check_round(worker, round_, vector)
 
         compressor = self._compressor(part)
         size_bytes = compressor.size_bytes if vector.size_bytes is None else vector.size_bytes
@@ -303,13 +306,20 @@ class Group:
             self._drop_step(self._computing)
         self._computing = None
 
+        # An outage holds up the groups in different rounds. Their members then miss each other without being late.
+        members = self.options.members
+        has_missed_some = self._drops_late and members is not None and len(self._round.entered) < len(members)
+        is_out_of_step = has_missed_some and self._worker.context.has_outages
+
         steps = 0 if is_late else self._uncounted
         self._next_number = self._round.number + 1
         self._round = None
         self._uncounted = 0
         if is_late:
             compressor.take_back()
+        if is_late or is_out_of_step:
             self._catch_up_with_rounds()
+        self._worker._after_average()
         for _ in range(steps):
             self._worker.count_step()
         if self.options.size is not None:
@@ -361,8 +371,9 @@ class Group:
         is_random = part is not None and not hasattr(part, "parts")
         if is_random and options.error_feedback:
             raise AlgorithmError("`error_feedback` cannot be combined with a random `part`")
+        may_be_late = options.drops_late or (self._may_have_guests and self._life is not None)
         compressor = RowCompressor(
-            self._worker, options.compression, options.error_feedback, part, options.drops_late, options.sums_factors
+            self._worker, options.compression, options.error_feedback, part, may_be_late, options.sums_factors
         )
         if not is_random:
             self._compressors[part] = compressor

@@ -86,6 +86,12 @@ class Mailbox(Valued):
     def _send_in_round(self, message: Message, size_bytes: int, receiver: Mailbox) -> None:
         raise AlgorithmError("only a worker can send a message of a `round`")
 
+    def _about_no_peer(self) -> str:
+        cause = "the worker has no neighbour"
+        if self.context.detector.has_outage:
+            cause = "the failure detector (heartbeat_timeout_s) finds all neighbours unreachable"
+        return f": `w.random_peer()` returns None if {cause}; write `if (peer := w.random_peer()) is not None:`"
+
     def _receiver(self, peer: object) -> Mailbox:
         """Return the node with the index `peer`. Raises AlgorithmError if it cannot receive a message."""
         workers = self.peers.workers
@@ -93,7 +99,7 @@ class Mailbox(Valued):
             return cast(Mailbox, workers[peer])
         count = len(workers) + len(self.peers.servers)
         if not (isinstance(peer, Integral) and 0 <= int(peer) < count):
-            hint = ": `w.random_peer()` returns None if the worker has no neighbour" if peer is None else ""
+            hint = self._about_no_peer() if peer is None else ""
             raise AlgorithmError(f"the peer must be an index from 0 to {count - 1}, but is {peer!r:.60}{hint}")
         receiver = cast(Mailbox, self.peers.node(int(peer)))
         if not receiver.has_process:

@@ -78,12 +78,29 @@ class Recovering(Asking):
                 self.optimizer.restart()
         else:
             self.begin_alone()
-        self.round = max([self.round, *(other.round for other in self.peers.workers if other.takes_part)])
+        self._choose_round()
         if not self.takes_part:  # this method also runs at the start
             self.is_outdated = True
+            self._awaits_first_round = True
+            self._follow_schedule()
             if self.context.observed.recovered_alone_s is None:
                 self.context.observed.recovered_alone_s = self.now_s
         self.takes_part = True
+
+    def _choose_round(self) -> None:
+        """Continue in the round of the others. With the detector, gossip does not wait, and so takes the next one."""
+        context = self.context
+        others = [other for other in self.peers.workers if other.takes_part]
+        is_announced = context.detector.is_on and not self.takes_part
+        if not (others and is_announced and context.has_only_gossip_rounds()):
+            self.round = max([self.round, *(other.round for other in others)])
+            return
+
+        # Another worker that has just returned is already in that next round.
+        next_rounds = [other.round if other.round == other.rejoins_in_round else other.round + 1 for other in others]
+        self.rejoins_in_round = max(self.round, *next_rounds)
+        self.round = self.rejoins_in_round
+        context.detector.notify()
 
     def begin_alone(self) -> None:
         """Recover without another worker: keep the local parameters, or reset them if the fault says so."""

@@ -23,6 +23,17 @@ class Rounds(Messaging):
     """The part of a worker that exchanges messages with its neighbours in rounds. The algorithm increments `round`."""
 
     _mixed_round = -1  # the round of its last call of `mix`
+    rejoins_in_round = -1  # after a failure that was detected, nobody waits for its messages of earlier rounds
+    _awaits_first_round = False  # whether it has recovered, and has not finished a round since
+
+    def _after_average(self) -> None:
+        """Record the end of an average. Only now does a recovered worker know where the others begin a round."""
+        if self._awaits_first_round:
+            self._awaits_first_round = False
+            self._follow_schedule()
+
+    def _follow_schedule(self) -> None:
+        """Continue the learning-rate schedule where the other workers are."""
 
     @traits(Trait.CHECKED)
     def tell(self, *rows: int, size_bytes: int | None = None) -> None:
@@ -86,8 +97,8 @@ class Rounds(Messaging):
         self.activity.progress()
         self.rounds.begin(number, senders, missing)
         if context.detector.is_on:
-            self._skip_unreachable_senders()
-            context.detector.listen(self._skip_unreachable_senders)
+            self._skip_excused_senders()
+            context.detector.listen(self._skip_excused_senders)
         if number > context.awaited_round:
             context.awaited_round = number
         if context.finished_workers:
@@ -189,7 +200,7 @@ class Rounds(Messaging):
         latest = self.rounds.latest
         assert latest is not None
         behind = tuple(sender for sender in senders if latest.get(sender, -1) < self.round - gap)
-        behind = tuple(sender for sender in behind if not self._is_unreachable(sender))
+        behind = tuple(sender for sender in behind if not self._is_excused(sender, self.round - gap))
         if not behind or self.round < gap:
             return
 
@@ -211,12 +222,18 @@ class Rounds(Messaging):
     def _is_unreachable(self, peer: int) -> bool:
         return self.context.detector.is_unreachable(self.index, peer)
 
+    def _is_excused(self, sender: int, number: int) -> bool:
+        """Return whether the detector has told the worker not to expect a sender's message of this round."""
+        if sender < len(self.peers.workers) and self.peers.workers[sender].rejoins_in_round > max(number, -1):
+            return True
+        return self._is_unreachable(sender)
+
     def _is_left_to_detector(self, peer: int, patience: Patience) -> bool:
         return patience.awaits_detection and self.context.detector.is_silent(self.index, peer)
 
     def _holds_back(self, sender: int, gap: int, patience: Patience) -> bool:
         """Return whether a check finds that the worker must still wait for news of a sender's progress."""
-        if self._is_unreachable(sender):
+        if self._is_excused(sender, self.round - gap):
             return False
         if self._is_left_to_detector(sender, patience):
             return True
@@ -250,9 +267,10 @@ class Rounds(Messaging):
                 rounds.loss_watch = None
                 watches.end(watch, awaited)
 
-    def _skip_unreachable_senders(self) -> None:
-        for sender in list(filter(self._is_unreachable, self.rounds.awaited)):
-            self.rounds.skip(sender)
+    def _skip_excused_senders(self) -> None:
+        for sender in list(self.rounds.awaited):
+            if self._is_excused(sender, self.rounds.number):
+                self.rounds.skip(sender)
 
     def _skip_unavailable_senders(self, detects_loss: bool, patience: Patience) -> None:
         """Stop waiting for senders that are down, already in a later round, or in `all_mean`.
@@ -276,6 +294,7 @@ class Rounds(Messaging):
     def _take_in_round(self) -> list[Message]:
         """End the round and take what is in the mailbox. Messages of later rounds stay there."""
         self.rounds.end()
+        self._after_average()
         ahead = []
         arrived = []
         for message in self.mailbox:

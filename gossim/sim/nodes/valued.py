@@ -49,7 +49,10 @@ class Valued(Node):
         if self._own and "x" in self._own:
             return cast(Vector, self._own["x"])
         leases = self.context.leases
-        return Vector(leases, ((1.0, leases.adopt(leases.program.copy(self.row))),))
+        x = Vector(leases, ((1.0, leases.adopt(leases.program.copy(self.row))),))
+        if self.context.call_sites is not None:
+            self.context.call_sites.took_x(self.index, x)
+        return x
 
     @x.setter
     def x(self, vector: Vector) -> None:

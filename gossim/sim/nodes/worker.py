@@ -343,6 +343,7 @@ class Worker(Gossiping):
             mean = yield from self.allreduces.of_values().mean(self, call, timeout_s)
         finally:
             self.is_at_barrier = False
+        self._after_average()
         lease = own if mean is None else self.context.leases.adopt(mean)
         if sites is not None or self.context.finished_workers:
             yield from self._pause_if_isolated(range(self.workers), call.size_bytes)

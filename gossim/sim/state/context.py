@@ -33,7 +33,8 @@ from .restarts import Restarts
 from .step_count import Steps
 from .updates import Updates
 
-ROUND_METHODS = {"all_mean", "allreduce", "gather", "gathered", "gossip", "group", "invitation", "mix"}
+GOSSIP_METHODS = {"gather", "gathered", "gossip", "mix"}
+ROUND_METHODS = {*GOSSIP_METHODS, "all_mean", "allreduce", "group", "invitation"}
 """Workers that call these methods share rounds, and need the same learning rate in the same round."""
 
 
@@ -86,6 +87,7 @@ class Context:
         is_preview: bool = False,
     ):
         self.settings = settings
+        self.is_preview = is_preview
         self._given = algorithm
         self.copies: dict[int, Any] = {}  # of the algorithm and what it holds, by the id of each original
         self.recipe = Recipe(settings, own_copy(algorithm, self.copies), seed)
@@ -147,7 +149,7 @@ class Context:
         self.has_rounds = self.restarts is not None  # also from the first call of one of the `ROUND_METHODS` on
         self._round_methods = ROUND_METHODS
         if settings.optimizer and settings.optimizer.progress == "run" and not is_preview:
-            if self._as_given._averages_by_clock(settings):  # its workers take different numbers of steps in a round
+            if not self.rounds_follow_steps:
                 self._round_methods = set()
             self.has_rounds |= not self._round_methods.isdisjoint(self._as_given._expected_methods(settings))
         self.has_shifted_rates = False  # whether a worker has followed the run to another position than its own
@@ -158,7 +160,6 @@ class Context:
         self.checked_sites: set[tuple[object, ...]] = set()  # see `gossim.sim.nodes.checked_worker`
         self.calls: list[Call] = []  # the first at each of these sites
         self.cautions: list[str] = []  # the warnings of their rules that did not precede the run
-        self.is_preview = is_preview
         self.observed = Observed()
         if settings.optimizer and not settings.optimizer.one_rate:
             self.record_own_update()
@@ -203,6 +204,18 @@ class Context:
         """The algorithm with its periods in steps, without what the run has stored on it."""
         algorithm: DistributedAlgorithm = Recipe(self.settings, self._given, self.seed).algorithm
         return algorithm
+
+    @cached_property
+    def rounds_follow_steps(self) -> bool:
+        """Whether the workers take equally many steps in a round, instead of averaging by the clock."""
+        return self.is_preview or not self._as_given._averages_by_clock(self.settings)
+
+    def has_only_gossip_rounds(self) -> bool:
+        """Return whether the workers wait for their neighbours in rounds, and never for an all-reduce or a server."""
+        methods = {call.method for call in self.calls}
+        if not self.is_preview:
+            methods |= self._as_given._expected_methods(self.settings)
+        return bool(methods & GOSSIP_METHODS) and methods & ROUND_METHODS <= GOSSIP_METHODS
 
     def graph(self, with_weights: bool = False) -> Topology:
         """Return the topology, and record that the algorithm uses it."""

@@ -138,6 +138,7 @@ class Peer(Answering, Protocol):
     alpha: Any
     version: int
     is_at_barrier: bool
+    rejoins_in_round: int
 
     @property
     def round(self) -> int: ...

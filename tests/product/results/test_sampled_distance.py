@@ -35,7 +35,8 @@ def run(out=None, **keys):
 def test_the_mean_is_that_of_a_probe_after_every_step(name):
     arms = {"a": {"algorithm": ALGORITHMS.get(name, Periodic)}}
     sparse = run(arms=arms)
-    dense = run(arms=arms, probe={"every_s": 1}).probes
+    every_s = 0.125 if name in ("acid", "timed_local_sgd") else 1  # these two also average between the steps
+    dense = run(arms=arms, probe={"every_s": every_s}).probes
     true_mean = dense["consensus_distance"][:-1].mean()  # each value lasts until the next step
     assert sparse.summary()[MEAN].item() == pytest.approx(true_mean, rel=0.05, abs=1e-6)
 
