@@ -67,6 +67,7 @@ class Purpose(StrEnum):
     PROJECTION = "projection"
     DRAWS = "draws"
     SERVER = "server"
+    REPLAY_START = "replay_start"
     DISTANCE_SAMPLES = "distance_samples"
 
 

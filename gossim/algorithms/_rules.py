@@ -9,14 +9,16 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from ..cluster.byzantine import most_faulty
-from ..cluster.collectives.base import Collective
+from ..cluster.collectives.base import Collective, MessageCollective
 from ..cluster.collectives.standard import RingCollective
 from ..cluster.topology import WeightUse
+from ..limits import REPLAYED_MESSAGES
 from ..schema.violations import short
 from ..settings import Settings
+from ..sim.collectives.by_messages import has_too_many_messages, suited_to
 from ..sim.collectives.registry import NO_NOISE_IN_COLLECTIVES
 from ..sim.inspection.capabilities import is_strict
-from ..sim.nodes.group import BACKWARD_SHARE, GroupOptions, gathering, suited_to
+from ..sim.nodes.group import BACKWARD_SHARE, GroupOptions, gathering
 from ..sim.nodes.traits import Trait
 from ..sim.nodes.worker import methods_with
 from ..sim.state.context import Call
@@ -282,6 +284,7 @@ def _all_mean(options: Options, algorithm: Algorithm, settings: Settings) -> Ite
     if collective is None or is_strict(algorithm):
         collective = group_options(options, settings).collective
         yield from _simulated_messages(options["collective"], settings)
+    yield from _formula_under_replay(collective, settings)
     if not collective.in_front:
         rule = "is not supported, because each all-reduce decides what follows it"
         yield Objection(f"collective.barrier = false: {rule}", "strict")
@@ -294,16 +297,39 @@ def _group(options: Options, algorithm: Algorithm, settings: Settings) -> Iterat
     if reason := _unfit_kind(group, settings) or _unfit_aggregate(group, settings) or unfit_group(group, settings):
         yield Objection(reason, "reject")
     yield from _simulated_messages(options["collective"], settings)
+    yield from _formula_under_replay(group.collective, settings)
 
 
 def _simulated_messages(stated: Collective | None, settings: Settings) -> Iterator[Objection]:
     """Say that simulated messages replace the formula of a collective."""
-    if stated is None or settings.workers == 1 or suited_to(settings, stated) is stated:
+    network = settings.network
+    if stated is None or network is None or settings.workers == 1 or suited_to(settings, stated) is stated:
         return
-    note = f"the messages of the collective '{stated.name}' are simulated one by one, and lost ones are resent"
-    if isinstance(stated, RingCollective) and settings.network and settings.network.has_random_delays:
+    note = f"the messages of the collective '{stated.name}' are simulated one by one"
+    if network.share_lost or network.partitions:
+        note += ", and lost ones are resent"
+    if network.has_unshared_bandwidth:
+        note += "; unlike its formula, they do not share the links, so set `sharing: fair`"
+    if isinstance(stated, RingCollective) and (network.has_random_delays or network.latency_changes):
         note += "; a ring suffers far more from random delays than `collective: tree`, so try that, or --controls"
     yield Objection(note, "warn")
+
+
+def _formula_under_replay(used: Collective, settings: Settings) -> Iterator[Objection]:
+    """Say that a collective keeps its formula under a replayed latency, and how to change that."""
+    network = settings.network
+    if network is None or settings.workers == 1 or not network.latency_changes or used.sends:
+        return
+    if not isinstance(used, MessageCollective):
+        remedy = "use a collective that has `events`, such as `ring`"
+    elif network.has_unshared_bandwidth:
+        remedy = "set `sharing: fair`"
+    elif has_too_many_messages(settings, used):
+        remedy = f"set `events: true`; there may be over {REPLAYED_MESSAGES.maximum:,} of them"
+    else:
+        remedy = "set `events: true`"
+    note = f"the collective '{used.name}' keeps its formula, and so escapes replayed delays that other messages pay"
+    yield Objection(f"{note}; to simulate its messages, {remedy}", "warn")
 
 
 def _unfit_kind(group: GroupOptions, settings: Settings) -> str | None:

@@ -80,7 +80,7 @@ def average_over_links(arm: Arm, seed: int = 0, time_s: float = 0.0, members: It
         return Charge()
     if network.share_lost == 1:
         return NEVER
-    is_uniform = not (network.has_heterogeneous_links or network.has_jitter_or_loss)
+    is_uniform = not (network.has_heterogeneous_links or network.needs_messages)
     collectives = [Direct()] if is_uniform else lean_collectives(network, len(members))  # no formula beats Direct's
     size_bytes = message_bytes(arm)
     return min(simulate_collective(arm, each, size_bytes, members, seed, time_s) for each in collectives)
@@ -88,7 +88,7 @@ def average_over_links(arm: Arm, seed: int = 0, time_s: float = 0.0, members: It
 
 def lean_collectives(network: NetworkSettings, members: int) -> list[Collective]:
     """Return the collectives that send 2(M − 1) vectors, except those that would take long to simulate."""
-    events = network.has_jitter_or_loss
+    events = network.needs_messages
     is_uniform = not network.has_heterogeneous_links
     is_quick = {
         RingCollective: is_uniform or members <= MAX_RING,

@@ -12,22 +12,27 @@ from ..units import PER_SECOND, ticks
 
 
 class StepFunction(NamedTuple):
-    """A function whose value is `values[k]` from tick `since[k]` until the next step. `since[0]` is 0.
+    """A function whose value is `values[k]` from tick `since[k]` until the next step.
 
-    The function repeats every `period` ticks. If `period` is None, the last value applies forever.
+    The function repeats every `period` ticks. If `period` is None, `since[0]` is 0, and the last value applies forever.
+    At tick 0 of a run, `offset` ticks of the function have already passed.
     """
 
     since: tuple[int, ...]
     values: tuple[float, ...]
     period: int | None = None
+    offset: int = 0
+
+    def _within(self, tick: int) -> int:
+        return (tick + self.offset) % self.period if self.period else tick + self.offset
 
     def at(self, tick: int) -> float:
         """Return the value at a tick."""
-        return self.values[bisect_right(self.since, tick % self.period if self.period else tick) - 1]
+        return self.values[bisect_right(self.since, self._within(tick)) - 1]
 
     def until(self, tick: int) -> int | None:
         """Return the tick of the first step after `tick`, or None if there are no more steps."""
-        within = tick % self.period if self.period else tick
+        within = self._within(tick)
         place = bisect_right(self.since, within)
         if place < len(self.since):
             return tick - within + self.since[place]
@@ -51,19 +56,19 @@ def next_step(functions: Sequence[StepFunction], tick: int) -> int | None:
 def bytes_carried(rates: Sequence[StepFunction], end: int) -> float:
     """Return the bytes transferred from tick 0 to `end` at the pointwise minimum of `rates`, in bytes per second."""
     steps = [_steps(rate, end) for rate in rates]
-    since = np.unique(np.concatenate([starts for starts, _ in steps]))
-    since = since[since < end]
+    since = np.unique(np.concatenate([[0], *(starts for starts, _ in steps)]))
+    since = since[(since >= 0) & (since < end)]
     minimum = np.min([values[np.searchsorted(starts, since, side="right") - 1] for starts, values in steps], axis=0)
     return float(minimum @ np.diff(since, append=end)) / PER_SECOND
 
 
 def _steps(function: StepFunction, end: int) -> tuple[np.ndarray, np.ndarray]:
     """Return the start tick and the value of each step, up to at least `end`."""
-    since = np.array(function.since, dtype=float)
+    since = np.array(function.since, dtype=float) - function.offset
     values = np.array(function.values)
     if function.period is None:
         return since, values
-    times = end // function.period + 1
+    times = (end + function.offset) // function.period + 1
     return (since + function.period * np.arange(times)[:, None]).ravel(), np.tile(values, times)
 
 

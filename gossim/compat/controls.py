@@ -16,6 +16,7 @@ from ..analysis.controls.synchronous import (
     round_of,
     round_timeout_s,
 )
+from ..cluster.network.section import NetworkSettings
 from ..scenario.arm import Arm
 from ..scenario.overrides import Sections
 from ..scenario.scenario import Scenario
@@ -31,7 +32,35 @@ def is_before_0_10(version: object) -> bool:
     return bool(re.match(r"0\.\d\.", str(version)))
 
 
-class ControlRules011(ControlRules):
+class _NetworkAtStart(NetworkSettings):
+    """Up to gossim 0.12, a replayed network was judged by its start, and collectives kept their formulas on it."""
+
+    @property
+    def is_sampled_over_time(self) -> bool:
+        return False
+
+    @property
+    def needs_messages(self) -> bool:
+        return self.has_jitter_or_loss
+
+
+class ControlRules012(ControlRules):
+    """The rules of gossim 0.12."""
+
+    CAVEAT = (
+        "an earlier gossim began this comparison, so its baselines are older: they were chosen for the start of the "
+        "replayed series, and their stored runs escaped its delays; for fair controls, pass --force or another --out"
+    )
+
+    @staticmethod
+    def as_timed(arm: Arm) -> Arm:
+        if arm.network is None or not arm.network.changes:
+            return arm
+        network = _NetworkAtStart.model_construct(arm.network.model_fields_set, **dict(arm.network))
+        return arm.model_copy(update={"network": network})
+
+
+class ControlRules011(ControlRules012):
     """The rules of gossim 0.11."""
 
     CAVEAT = (

@@ -1,4 +1,4 @@
-"""The entrants and searches of gossim 0.5 to 0.11, with which a map that one of these releases began continues."""
+"""The entrants and searches of gossim 0.5 to 0.12, with which a map that one of these releases began continues."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ..decide.map.entrants import (
 from ..decide.study.axes import Axis, Grid
 from ..scenario.overrides import Sections
 from ..scenario.scenario import Scenario
-from .controls import ControlRules010, ControlRules011, ControlRules06
+from .controls import ControlRules010, ControlRules011, ControlRules012, ControlRules06
 
 UNEQUAL_TUNING = "in this older map, only qg_dsgdm adds a momentum, and the searches are too short to rely on a winner"
 
@@ -76,4 +76,12 @@ def entrants_of_0_11(cluster: Scenario) -> Entrants:
     entrants = entrants_of(cluster, ControlRules011, _Builder011)._replace(revision=1)
     if entrants.by_name != entrants_of(cluster).by_name:
         entrants.notes.append(ControlRules011.CAVEAT)
+    return entrants
+
+
+def entrants_of_0_12(cluster: Scenario) -> Entrants:
+    """These differ from the current entrants only on a replayed network."""
+    entrants = entrants_of(cluster, ControlRules012)._replace(revision=2)
+    if cluster.network and cluster.network.changes:
+        entrants.notes.append(ControlRules012.CAVEAT)
     return entrants

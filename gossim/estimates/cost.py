@@ -86,6 +86,8 @@ MEASURED_S = 0.01
 Amounts = dict[str, float]
 """Amounts by description. Each description ends with the scenario keys that determine the amount, in parentheses."""
 
+TRANSFERS = "transfers in all-reduces (until, workers, algorithm.collective)"
+
 
 class Cost(NamedTuple):
     """The estimated cost of an arm.
@@ -119,7 +121,7 @@ def cost(
     events = {
         "gradient steps (until, workers, compute.time_s)": steps * arm.accumulate + arm.workers,
         "messages (until, workers, compute.time_s, topology)": steps * peers if peers else 0,
-        "transfers in all-reduces (until, workers, algorithm.collective)": _collective_messages(arm, steps, size_bytes),
+        TRANSFERS: _collective_messages(arm, steps, size_bytes),
         "probes (until, probe.every_s)": probes,
         "measurements of a worker (until, workers, probe.every_s)": probes * arm.workers,
         "failures and slow intervals (until, workers, faults, compute.stragglers)": _state_changes(arm, end_s),

@@ -9,10 +9,10 @@ from ..compat.deprecated import warn_deprecated
 from ..errors import InputError
 from ..files.trust import trusting
 from ..formatting import readable_bytes
-from ..limits import BYTES_SENT, EVENTS, VALUES_BYTES
+from ..limits import BYTES_SENT, EVENTS, REPLAYED_MESSAGES, VALUES_BYTES
 from ..scenario.scenario import Scenario
 from ..scenario.sweep import Point
-from .cost import Amounts, cost, values_bytes
+from .cost import TRANSFERS, Amounts, cost, values_bytes
 from .device_choice import device_of_run, processors
 from .gpu_memory import gpu_memory
 from .machine import cores, gpu_bytes, machine_bytes, under_torchrun
@@ -68,6 +68,9 @@ def require_feasible(
 
     name = max(costs, key=lambda name: sum(costs[name].events.values()))
     events = seeds * sum(sum(arm_cost.events.values()) for arm_cost in costs.values())
+    for arm_name, arm in scenario.arms.items():  # the messages that a replayed latency adds have their own limit
+        if arm.network and arm.network.latency_changes and not arm.network.has_jitter_or_loss:
+            events -= seeds * min(costs[arm_name].events[TRANSFERS], REPLAYED_MESSAGES.maximum)
     dominant = f"{_largest(costs[name].events, _count)} in arm '{name}'"
     if seeds > 1:
         dominant = f"{_count(seeds)} seeds (repeats) of {dominant}"

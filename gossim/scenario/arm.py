@@ -15,7 +15,7 @@ from ..cluster.collectives.standard import Collective
 from ..files import trust
 from ..schema.violations import broken_at
 from ..settings import Settings
-from ..sim.nodes.group import suited_to
+from ..sim.collectives.by_messages import suited_to
 
 
 class Arm(Settings):

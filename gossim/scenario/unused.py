@@ -44,7 +44,8 @@ def _worker_sections(settings: Settings) -> Iterator[WorkerSection]:
     network = settings.network
     if network is not None:
         if isinstance(network.latency_s, LatencyMatrix | Regions | OverTime):
-            yield WorkerSection(("network", "latency_s"), network.latency_s, True)
+            has_servers = not getattr(network.latency_s, "round_trip", False)
+            yield WorkerSection(("network", "latency_s"), network.latency_s, has_servers)
         if isinstance(network.bandwidth_bytes_per_s, (UpDown, OverTime, *PAIRED)):
             yield WorkerSection(("network", "bandwidth_bytes_per_s"), network.bandwidth_bytes_per_s, True)
         for number, partition in enumerate(network.partitions):

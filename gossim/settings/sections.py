@@ -202,7 +202,7 @@ class Settings(Frozen):
         places = self.network.places
         if places and places.workers < self.workers:
             raise broken_at(("network", "places"), dict(places), f"has {places.workers} of {self.workers} workers")
-        conflict = self.network.unfit(nodes)
+        conflict = self.network.unfit(self.workers, nodes - self.workers)
         if conflict:
             key, rule = conflict
             server = f" (worker {self.workers} is the server)" if nodes > self.workers else ""

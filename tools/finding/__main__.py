@@ -17,6 +17,7 @@ from gossim.scenario.key_labels import PARTITION
 from gossim.scenario.overrides import Sections
 
 from .figure import draw_finding
+from .measured import MEASURED, MOBILE, measured_cluster
 from .study import ACCUMULATING, ACCUMULATING_RENNALA, EAGER, HUB, PLAIN, RENNALA, Cluster, compared
 
 ERRATIC = "erratic step times"
@@ -30,7 +31,7 @@ TWO_CLASSES = {PARTITION: {"name": "shards", "per_worker": 2}}
 
 
 def clusters(workers: int) -> dict[str, Sections]:
-    """Return how each cluster differs from equal workers on fast links, by dotted key."""
+    """Return how each invented cluster differs from equal workers on fast links, by dotted key."""
     speeds = [{"workers": list(range(factor - 1, workers, 8)), "factor": factor} for factor in range(2, 9)]
     return {
         "equal workers": {},
@@ -61,10 +62,15 @@ class Study(NamedTuple):
     methods: tuple[str, ...] = (GOSSIP,)
 
 
-ALL = tuple(clusters(8))
+ALL = (*MEASURED, *clusters(8))
 UNRELIABLE = (JITTER, CHURN)
-RELIABLE = tuple(name for name in ALL if name not in UNRELIABLE)
-FINDING = [Study("finding", {"repeats": 12}, ALL, (PLAIN, SYNC, LOCAL), (GOSSIP, "gosgd_pull", "gosgd_push"))]
+RELIABLE = tuple(name for name in clusters(8) if name not in UNRELIABLE)
+BASELINES = (PLAIN, SYNC, LOCAL)
+METHODS = (GOSSIP, "gosgd_pull", "gosgd_push")
+FINDING = [
+    Study("finding", {"repeats": 12}, (*MEASURED, *RELIABLE, CHURN), BASELINES, METHODS),
+    Study("finding", {"repeats": 12}, MOBILE, (ACCUMULATING_RENNALA, HUB), METHODS),
+]
 
 OTHER_SEEDS = {"seed": 100, "repeats": 8}
 MNIST = {
@@ -81,6 +87,7 @@ CHECKS = [
     Study("mnist5k to 90%", OTHER_SEEDS | MNIST, RELIABLE),
     Study("32 workers", OTHER_SEEDS | {"workers": 32}, (ERRATIC,), (SYNC, LOCAL)),
     Study("32 workers to 84%", OTHER_SEEDS | {"workers": 32} | STRICTER, (ERRATIC,), (SYNC, LOCAL)),
+    Study("finding", {"repeats": 12}, (JITTER,), BASELINES, METHODS),
     Study("finding", {"repeats": 12}, UNRELIABLE, SERVERS),
     Study("non-IID", OTHER_SEEDS | TWO_CLASSES, (JITTER,), (SYNC, LOCAL)),
     Study("to 84%", OTHER_SEEDS | STRICTER, (JITTER,), (SYNC, LOCAL)),
@@ -94,7 +101,8 @@ PUBLISHED = Path(__file__).parents[2] / "docs" / "findings" / "gallery"
 
 def rows_of(folder: Path, study: Study, row: str) -> list[dict[str, Any]]:
     """Compare each method with each baseline on one cluster."""
-    cluster = Cluster(folder / row, clusters(study.changes.get("workers", 8))[row] | study.changes)
+    changes = measured_cluster(row, folder) if row in MEASURED else clusters(study.changes.get("workers", 8))[row]
+    cluster = Cluster(folder / row, changes | study.changes)
     scores = {}
     for family in (*study.methods, *study.baselines):
         scores[family] = cluster.result(cluster.best_of(cluster.members(family)), SCORE)
@@ -114,7 +122,8 @@ def table_of(studies: list[Study], out: Path, only: list[str] | None, file: str)
     for study in studies:
         for row in study.rows:
             if only and row not in only:
-                rows += published[(published["study"] == study.name) & (published["cluster"] == row)].to_dict("records")
+                of_study = published[(published["study"] == study.name) & (published["cluster"] == row)]
+                rows += of_study[of_study["baseline"].isin(study.baselines)].to_dict("records")
             else:
                 rows += rows_of(out / study.name, study, row)
     return pd.DataFrame(rows)

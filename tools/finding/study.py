@@ -47,6 +47,9 @@ HALF_LIFE_SAMPLES = 640
 MAX_SAMPLES = 80_000
 TIMED_STEPS = 100
 
+REPLAYED_SCREENING_SEEDS = 3
+"""On a replayed network, the time of one seed depends mostly on the stalls that it meets."""
+
 
 class Cluster:
     """The task with some `changes`, by dotted key, and the results of its entrants, which are stored in a `folder`."""
@@ -58,6 +61,8 @@ class Cluster:
         entrants = entrants_of(self.scenario)
         if left_out := [note for note in entrants.notes if "is left out" in note]:
             raise InputError(f"the comparison would lack a rival: {'; '.join(left_out)}")
+        is_replayed = self.scenario.network is not None and self.scenario.network.changes
+        self.screening_seeds = REPLAYED_SCREENING_SEEDS if is_replayed else 1
         self.entrants = entrants.by_name
         self.entrants |= _further_baselines(self.entrants[SYNC_BEST], self.scenario.arms[ALONE])
 
@@ -85,14 +90,16 @@ class Cluster:
 
     def _screen(self, name: str) -> Score:
         entrant = self.entrants[name]
-        seed = self.scenario.seed + TRIAL_OFFSET
-        return screen(Trials(_scaled(self.scenario, entrant.arm), range(seed, seed + 1), limits=False), entrant.grid)
+        first = self.scenario.seed + TRIAL_OFFSET
+        start = {key: value for axis in entrant.grid.screened for key, value in axis.points[axis.start].items()}
+        data = _scaled(self.scenario, with_values(entrant.arm, start))
+        return screen(Trials(data, range(first, first + self.screening_seeds), limits=False), entrant.grid)
 
     def _tune(self, name: str) -> Score:
         entrant = self.entrants[name]
         start = self.result(name, SCREENING).chosen or {}
         data = _scaled(self.scenario, with_values(entrant.arm, start))
-        first = self.scenario.seed + TRIAL_OFFSET + 1
+        first = self.scenario.seed + TRIAL_OFFSET + self.screening_seeds
         return tune(Trials(data, range(first, first + TRIAL_SEEDS), limits=False), entrant.grid, start)
 
     def _evaluate(self, name: str) -> Score:

@@ -113,7 +113,7 @@ class ControlRules:
         self.is_searched = is_searched
         self.scenario, detector_notes = self.with_detector_of_arms(scenario, scenario)
         self.detector = {HEARTBEAT: self.scenario.heartbeat_timeout_s} if detector_notes else {}
-        self.cluster = _parsed(self.scenario, ALONE)
+        self.cluster = self._parsed(ALONE)
         self.draws = self.draws_for(self.cluster)
         reduction = max(getattr(arm.algorithm, "reduction_s_per_byte", 0) for arm in scenario.arms.values())
         self.fixed: Sections = {"reduction_s_per_byte": reduction} if reduction else {}
@@ -128,6 +128,15 @@ class ControlRules:
         if scenario.problem and not scenario.problem.model.learns:
             name = scenario.problem.model.name
             raise InputError(f"problem.model = {name}: the controls need a model with gradients")
+
+    @staticmethod
+    def as_timed(arm: Arm) -> Arm:
+        """Return an arm as these rules time it. The rules of earlier releases override this."""
+        return arm
+
+    def _parsed(self, sections: Sections) -> Arm:
+        scenario = self.scenario._with_sections({"arms": {"control": sections}}, "the controls", alone=False)
+        return self.as_timed(scenario.arms["control"])
 
     def builders(self) -> dict[str, Callable[[], Sections | None]]:
         return {
@@ -156,7 +165,7 @@ class ControlRules:
                     if can_drop_gradients(sections["algorithm"]):
                         sections["algorithm"] = sections["algorithm"] | self.LATE_WORKERS
                     with trusting(self.scenario.trust):
-                        control = _parsed(self.scenario, sections)
+                        control = self._parsed(sections)
                         require_same_objective(self.cluster, control)
                     if loses_all_workers(control, self.scenario.seeds):
                         raise InputError("all its workers crash permanently")
@@ -221,7 +230,7 @@ class ControlRules:
     def on_workers(self, members: list[int]) -> Sections:
         """Return all-reduce on a cluster of these workers, among which all the data are divided."""
         fast = fast_subcluster(self.cluster, members, None)
-        return fast | {"algorithm": self.allreduce(_parsed(self.scenario, fast | ALONE))}
+        return fast | {"algorithm": self.allreduce(self._parsed(fast | ALONE))}
 
     def with_absent_workers(self, members: list[int]) -> Sections:
         """Return all-reduce on the whole cluster, in which all workers but these crash at the start."""
@@ -234,7 +243,7 @@ class ControlRules:
             sections = self.on_workers(members)
             algorithm = sections["algorithm"]
             if "timeout_s" not in algorithm:
-                algorithm["timeout_s"] = best_timeout_s(_parsed(self.scenario, sections | ALONE), algorithm)
+                algorithm["timeout_s"] = best_timeout_s(self._parsed(sections | ALONE), algorithm)
         except InputError:
             timeout_s = round_timeout_s(round_of(self.cluster, members).total_s)
             algorithm = self.allreduce(self.cluster) | {"timeout_s": timeout_s}
@@ -254,7 +263,7 @@ class ControlRules:
         if drawn_speeds(self.cluster):
             raise InputError("the speeds are drawn for each seed; to give fast workers larger batches, list the speeds")
         sections = self._without_slowest()
-        cluster = _parsed(self.scenario, sections)
+        cluster = self._parsed(sections)
         times = self.proportional_times(cluster)
         rules = renumbered_stragglers(cluster.compute.stragglers, range(cluster.workers))
         balanced = balanced_batches(cluster, np.maximum(times, times.max() / MAX_BATCH_FACTOR), rules, grows=True)
@@ -263,7 +272,7 @@ class ControlRules:
         if problem.data and cluster.is_iid:  # otherwise these weights would change the objective
             balanced["problem"]["weighting"] = "batches"
         sections = sections | balanced
-        sections["algorithm"] = self.allreduce(_parsed(self.scenario, sections))
+        sections["algorithm"] = self.allreduce(self._parsed(sections))
         return sections if self.is_searched or self._is_shortlisted(sections) else None
 
     def _without_slowest(self) -> Sections:
@@ -282,7 +291,7 @@ class ControlRules:
             return None
         candidates = []
         for sections in self._rivals():
-            cluster = _parsed(self.scenario, sections)
+            cluster = self._parsed(sections)
             present = sorted(_present_workers(cluster), key=relative_step_times(cluster).__getitem__)
             awaited = present[: len(present) - sections["algorithm"].get("backup", 0)]
             count = accumulation_for(self.averaging_s(cluster, sorted(present)), round_of(cluster, awaited).step_s)
@@ -315,7 +324,7 @@ class ControlRules:
         return self._samples_per_s(sections) >= WORTH_AN_ARM * max(map(self._samples_per_s, self._rivals()))
 
     def _samples_per_s(self, sections: Sections) -> float:
-        arm = _parsed(self.scenario, sections)
+        arm = self._parsed(sections)
         present = _present_workers(arm)
         if present == _present_workers(self.cluster) or len(present) == arm.workers:
             steps_per_s = sampled_steps_per_s(arm, sections["algorithm"])
@@ -347,8 +356,8 @@ class ControlRules:
         for name in (SYNC_BEST, SYNC_WITHOUT_SLOW) if self.cluster.is_iid else (SYNC_BEST,):
             if name not in self.arms:
                 continue
-            algorithm = self.allreduce(_parsed(self.scenario, self.arms[name]), overlap=False)
-            cluster = _parsed(self.scenario, self.arms[name] | {"algorithm": algorithm})
+            algorithm = self.allreduce(self._parsed(self.arms[name]), overlap=False)
+            cluster = self._parsed(self.arms[name] | {"algorithm": algorithm})
             members = _present_workers(cluster)
             step_s = round_of(cluster, members).step_s
             averaging_s = collective_s(cluster, members, self.draws)
@@ -371,7 +380,7 @@ class ControlRules:
             return None
 
         step_s = round_of(cluster, [fastest_worker(cluster)]).step_s
-        averaging_s = collective_s(_parsed(self.scenario, {"algorithm": allreduce}), range(cluster.workers), self.draws)
+        averaging_s = collective_s(self._parsed({"algorithm": allreduce}), range(cluster.workers), self.draws)
         period_s = round_significant(max(step_s, averaging_s / OVERLAP_SHARE), 2)
         if not math.isfinite(period_s):
             return None
@@ -480,10 +489,6 @@ def _present_workers(arm: Arm) -> list[int]:
 def _is_absence(fault: Fault) -> bool:
     """Return whether the workers of a fault never take part."""
     return isinstance(fault, Crash) and fault.outage.is_absence
-
-
-def _parsed(scenario: Scenario, sections: Sections) -> Arm:
-    return scenario._with_sections({"arms": {"control": sections}}, "the controls", alone=False).arms["control"]
 
 
 def _one_rate(cluster: Settings, control: Sections) -> Sections:

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from statistics import fmean
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -35,6 +36,7 @@ from ...sim.inspection.code import methods_used
 from ...sim.network.network import Network
 from ...sim.world import World
 from ..final_average import average_over_links, lean_collectives, simulate_collective
+from .replayed import moments_s
 from .subcluster import drawn_stragglers, relative_step_times
 
 FINISH_STEP: Sections = {"stop": False}
@@ -50,6 +52,9 @@ SAMPLE_STEPS = 1600
 
 DRAWN_WORKERS = 512
 """Where delays are random, a collective is timed so often that about this many workers take part in all."""
+
+MOMENTS = 16
+"""On a replayed network, a short simulation is divided among this many moments of the run."""
 
 CLEAR_GAIN = 1.01
 """A less common configuration is chosen only if it is faster by this factor."""
@@ -72,6 +77,8 @@ SHORTER_TIMEOUTS = (0.25, 0.5, 0.75, 1.0, 1.25, 1.5, 2.0)
 
 def draws_for(cluster: Settings) -> int:
     """Return the number of draws over which a collective's time is averaged. A single one may be lucky."""
+    if cluster.network is not None and cluster.network.is_sampled_over_time:
+        return max(MOMENTS, DRAWN_WORKERS // cluster.workers)
     is_random = cluster.network is not None and cluster.network.has_random_delays
     return max(ROUNDS, DRAWN_WORKERS // cluster.workers) if is_random else 1
 
@@ -144,7 +151,7 @@ def best_timeout_s(arm: Arm, algorithm: dict[str, Any]) -> float:
 def _sample_steps(arm: Arm) -> int:
     """Return the number of gradient steps for a comparison that depends on the spread of the step times."""
     steps = SAMPLE_STEPS
-    if arm.network and arm.network.has_jitter_or_loss:  # every message is simulated
+    if arm.network and arm.network.needs_messages:  # every message is simulated
         steps //= arm.workers
     return max(steps, ROUNDS * arm.workers)
 
@@ -274,15 +281,16 @@ def collective_s(arm: Arm, members: Sequence[int], draws: int = 1) -> float:
 
 
 def _mean_time_s(arm: Arm, collective: Collective, size_bytes: int, members: Sequence[int], draws: int) -> float:
-    """Return the mean time of a collective over the first seeds. Several controls ask for the same one."""
+    """Return the mean time of a collective over the first seeds, and over the run. Several controls ask for it."""
     quiet = _undisturbed(arm)
     assert quiet.network is not None
     if quiet.network.share_lost == 1:
         return math.inf
     cache = call_cache()
-    key = _mean_time_s, repr((quiet.network, arm.trace, arm.workers)), collective, size_bytes, tuple(members), draws
+    times_s = tuple(moments_s(quiet, draws))
+    key = _mean_time_s, repr((quiet.network, arm.trace, arm.workers)), collective, size_bytes, tuple(members), times_s
     if key not in cache:
-        charges = [simulate_collective(quiet, collective, size_bytes, [*members], seed, 0.0) for seed in range(draws)]
+        charges = [simulate_collective(quiet, collective, size_bytes, [*members], *each) for each in enumerate(times_s)]
         cache[key] = np.mean([charge.time_s for charge in charges])
     return float(cache[key])
 
@@ -307,26 +315,37 @@ def fastest_worker(cluster: Settings) -> int:
 
 
 def allreduce_steps_per_s(arm: Arm, algorithm: dict[str, Any], steps: int, timeout_s: float | None = None) -> float:
-    """Return the gradients that an `allreduce` uses per second in its first `steps`, without faults or partitions."""
-    world = _simulated(arm, algorithm, steps, timeout_s)
-    return world.gradient_steps / world.clock.now_s
+    """Return the gradients that an `allreduce` uses per second in about `steps`, without faults or partitions."""
+    return fmean(world.gradient_steps / world.clock.now_s for world in _simulated(arm, algorithm, steps, timeout_s))
 
 
 def gain_without_waiting(arm: Arm, algorithm: dict[str, Any]) -> float:
     """Return the factor by which an `allreduce` would be faster if its workers did not wait for each other."""
-    world = _simulated(arm, algorithm, _sample_steps(arm))
-    waiting_s = float(np.mean([worker.activity.spent_s("waiting") for worker in world.workers]))
-    return world.clock.now_s / (world.clock.now_s - waiting_s)
+    gains = []
+    for world in _simulated(arm, algorithm, _sample_steps(arm)):
+        waiting_s = float(np.mean([worker.activity.spent_s("waiting") for worker in world.workers]))
+        gains.append(world.clock.now_s / (world.clock.now_s - waiting_s))
+    return fmean(gains)
 
 
-def _simulated(arm: Arm, algorithm: dict[str, Any], steps: int, timeout_s: float | None = None) -> World:
-    return timing_of(_undisturbed(arm), AllReduce.model_validate(algorithm | {"timeout_s": timeout_s}), steps)
+def _simulated(arm: Arm, algorithm: dict[str, Any], steps: int, timeout_s: float | None = None) -> Iterator[World]:
+    """Yield a simulation of the first `steps`, or on a replayed network, one of fewer steps at each of some moments."""
+    quiet = _undisturbed(arm)
+    assert quiet.network is not None
+    parsed = AllReduce.model_validate(algorithm | {"timeout_s": timeout_s})
+    if not quiet.network.is_sampled_over_time:
+        yield timing_of(quiet, parsed, steps)
+        return
+
+    for seed, time_s in enumerate(moments_s(quiet, MOMENTS)):
+        later = quiet.model_copy(update={"network": quiet.network.later(time_s)})
+        yield timing_of(later, parsed, max(steps // MOMENTS, ROUNDS * arm.workers), seed)
 
 
-def timing_of(arm: Arm, algorithm: Algorithm, steps: int) -> World:
+def timing_of(arm: Arm, algorithm: Algorithm, steps: int, seed: int = 0) -> World:
     """Simulate the first gradient steps of an algorithm on an arm's cluster, without computing them."""
     brief = arm.model_copy(update={"until": Until(gradient_steps=steps), "probe": ProbeSettings(every_s=1e9)})
-    world = World(brief, algorithm, 0, message_bytes(arm), steps, with_gradients=False)
+    world = World(brief, algorithm, seed, message_bytes(arm), steps, with_gradients=False)
     deque(world.event_loop(*window_size(arm.workers, 1)), maxlen=0)
     return world
 
@@ -354,7 +373,7 @@ def _fastest_collective(arm: Arm, size_bytes: int, one_hop: bool, draws: int) ->
     network = arm.network
     assert network is not None
     members = list(range(arm.workers))
-    events = network.has_jitter_or_loss
+    events = network.needs_messages
     regions = network.regions()
     collectives = [*lean_collectives(network, arm.workers), RecursiveDoubling(events=events)]
     if regions:

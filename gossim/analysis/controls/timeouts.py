@@ -7,17 +7,20 @@ from __future__ import annotations
 
 import math
 from functools import cached_property
+from statistics import median
 
 from ...algorithms import Algorithm
 from ...algorithms._preview import preview
 from ...algorithms.allreduce import AllReduce
 from ...cluster.faults import Churn, Crash, Failures
+from ...cluster.network.over_time import LatencyOverTime
 from ...estimates.cost import mean_gradient_s, run_length
 from ...formatting import round_significant
 from ...scenario.arm import Arm
 from ...scenario.scenario import Scenario
 from ..final_average import average_over_links
-from .synchronous import ROUNDS, SAMPLE_STEPS, round_timeout_s, timing_of
+from .replayed import moments_s, typical_latency_s
+from .synchronous import ROUNDS, SAMPLE_STEPS, draws_for, round_timeout_s, timing_of
 
 HEARTBEAT = "heartbeat_timeout_s"
 
@@ -39,7 +42,9 @@ class Timeouts:
     @cached_property
     def exchange_s(self) -> float:
         """The time of an average in which no message is late or lost. An exchange of two workers takes as long."""
-        return average_over_links(with_steady_links(self.cluster)).time_s
+        steady = with_steady_links(self.cluster)
+        moments = enumerate(moments_s(steady, draws_for(steady)))  # a replayed bandwidth still changes
+        return median(average_over_links(steady, seed, time_s).time_s for seed, time_s in moments)
 
     def of_round_s(self, steps: int = 1) -> float:
         """Return a timeout that a slow worker can meet, if it takes this many steps in a round."""
@@ -50,7 +55,8 @@ class Timeouts:
     def has_unreliable_replies(self) -> bool:
         """Whether a reply may be lost or late."""
         network = self.cluster.network
-        return self.cluster.has_outages or (network is not None and network.has_random_delays)
+        is_erratic = network is not None and (network.has_random_delays or network.is_sampled_over_time)
+        return self.cluster.has_outages or is_erratic
 
     @property
     def idle_reply_s(self) -> float:
@@ -71,9 +77,14 @@ class Timeouts:
 
 
 def with_steady_links(arm: Arm) -> Arm:
-    """Return the arm without jitter, loss and partitions."""
-    network = arm.network and arm.network.model_copy(update={"jitter_s": None, "loss": None, "partitions": ()})
-    return arm.model_copy(update={"network": network})
+    """Return the arm without jitter, loss and partitions, and with the typical value of a replayed latency."""
+    network = arm.network
+    if network is None:
+        return arm
+    steady: dict[str, object] = {"jitter_s": None, "loss": None, "partitions": ()}
+    if network.is_sampled_over_time and isinstance(network.latency_s, LatencyOverTime):
+        steady["latency_s"] = typical_latency_s(arm, network.latency_s)
+    return arm.model_copy(update={"network": network.model_copy(update=steady)})
 
 
 def harmless_timeout_s(arm: Arm, shortest_s: float, steps_in_round: int) -> float:

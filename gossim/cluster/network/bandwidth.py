@@ -131,7 +131,7 @@ def measured_rates(
     def one(worker: int, direction: int) -> StepFunction:
         rate = both[direction]
         over_time = (
-            rate.of_worker(worker)
+            rate.of_worker(worker, seed)
             if isinstance(rate, RateOverTime)
             else constant(rate_of(rate, seed, worker, direction))
         )

@@ -153,7 +153,7 @@ def latency_groups(model: Any) -> Callable[[int], int]:
         return lambda node: regions.get(node, -1 - node)
     if isinstance(model, PlaceLatency):
         return model.places.of
-    is_uniform = isinstance(model, int | float) or (isinstance(model, LatencyOverTime) and not model.worker)
+    is_uniform = isinstance(model, int | float) or (isinstance(model, LatencyOverTime) and not model.differs_by_node)
     return lambda node: 0 if is_uniform else node
 
 

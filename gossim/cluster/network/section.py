@@ -15,7 +15,7 @@ from .bandwidth import UpDown, measured_rates
 from .latency import Latency, LatencyMatrix, Regions
 from .link_rates import PAIRED, Bandwidth, Window
 from .message_loss import AnyLoss, MessageLoss, NetworkPartition
-from .over_time import OverTime
+from .over_time import LatencyOverTime, OverTime
 from .pair_rates import BandwidthMatrix, RegionBandwidth
 from .places import ByPlace, Places
 
@@ -149,11 +149,39 @@ class NetworkSettings(Frozen):
         return self.latency_changes or measured_rates(self.bandwidth_bytes_per_s, 0, self.efficiency) is not None
 
     @property
+    def is_sampled_over_time(self) -> bool:
+        """Whether controls, entrants and timeouts are chosen at several moments of a run, instead of at its start."""
+        return self.changes
+
+    def later(self, time_s: float) -> NetworkSettings:
+        """Return the network with its replayed series advanced to this time."""
+
+        def advanced(value: Any) -> Any:
+            if isinstance(value, UpDown):
+                return value.model_copy(update={"up": advanced(value.up), "down": advanced(value.down)})
+            return value.later(time_s) if isinstance(value, OverTime) else value
+
+        links = {"latency_s": advanced(self.latency_s), "bandwidth_bytes_per_s": advanced(self.bandwidth_bytes_per_s)}
+        return self.model_copy(update=links)
+
+    @property
+    def has_unshared_bandwidth(self) -> bool:
+        """Whether concurrent messages each get the whole of a limited link, unlike those in a collective's formula."""
+        return self.shared == "none" and self.is_bandwidth_limited
+
+    @property
+    def needs_messages(self) -> bool:
+        """Whether collectives simulate their messages, because a formula would escape the delays that others pay."""
+        return self.has_jitter_or_loss or (self.latency_changes and not self.has_unshared_bandwidth)
+
+    @property
     def has_heterogeneous_links(self) -> bool:
         """Whether the latency or bandwidth can differ between links at a given time."""
 
         def is_uniform(value: Any) -> bool:
-            return value is None or isinstance(value, int | float) or (isinstance(value, OverTime) and not value.worker)
+            if isinstance(value, OverTime):
+                return not value.differs_by_node
+            return value is None or isinstance(value, int | float)
 
         return not (is_uniform(self.latency_s) and is_uniform(self.bandwidth_bytes_per_s))
 
@@ -182,12 +210,13 @@ class NetworkSettings(Frozen):
         """Whether chance decides when a message arrives, through jitter or through loss."""
         return self.jitter_s is not None or self.share_lost > 0
 
-    def unfit(self, workers: int) -> tuple[str, str] | None:
-        """Return the key that is incompatible with this number of workers and the reason, or None."""
+    def unfit(self, workers: int, servers: int = 0) -> tuple[str, str] | None:
+        """Return the key that is incompatible with these numbers of nodes and the reason, or None."""
         for key in ("latency_s", "bandwidth_bytes_per_s"):
             value = getattr(self, key)
+            is_round_trip = isinstance(value, LatencyOverTime) and value.round_trip  # servers then need no rows
             rule = (
-                value.unfit(workers)
+                value.unfit(workers if is_round_trip else workers + servers)
                 if isinstance(value, (LatencyMatrix, Regions, ByPlace, UpDown, OverTime, *PAIRED))
                 else None
             )

@@ -16,7 +16,7 @@ import pandas as pd
 
 from ...analysis.controls.timeouts import with_detector_of_arms
 from ...compat.controls import ControlRules05, ControlRules06
-from ...compat.map_entrants import earlier_entrants, entrants_of_0_10, entrants_of_0_11
+from ...compat.map_entrants import earlier_entrants, entrants_of_0_10, entrants_of_0_11, entrants_of_0_12
 from ...compat.sampling_0_8 import RELEASES, with_earlier_sampling
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible
@@ -115,7 +115,8 @@ def map_of_grid(
                 entrants = entrants_of_0_11(cluster)
             else:
                 cluster, notes = with_detector_of_arms(cluster, scenario)
-                entrants = entrants_of(cluster)
+                is_of_0_12 = any(get_path(search, "revision") == 2 for search in searches)
+                entrants = entrants_of_0_12(cluster) if is_of_0_12 else entrants_of(cluster)
                 entrants.notes.extend(notes)
             contests[folder] = Contest(store, folder, cluster, entrants, seeds)
             places[folder], allowed = _checked(contests[folder], limits, jobs)

@@ -30,7 +30,7 @@ from ..study.score import SCORE, SCREENING, TUNING, Score, search_key, search_or
 from ..study.search import expected_runs
 from ..study.store import Entry, Request, Store
 from .decision import column_of, decided_row, looks
-from .entrants import FAMILIES, LEFT_OUT, REVISION, WITHOUT_SLOW, Entrants
+from .entrants import FAMILIES, LEFT_OUT, WITHOUT_SLOW, Entrants
 
 TUNED = 2
 """The number of entrants of each family that are tuned in full."""
@@ -40,6 +40,9 @@ SEARCH = "search"
 
 TRIAL_OFFSET = 10**6
 """The trial seeds begin this far after the scenario's seed, so that they do not depend on how many seeds decide."""
+
+BORROWS_FROM_REVISION = 2
+"""In maps from this revision of the entrants on, the controls also try the optimizer of the best family."""
 
 CONTROL_HORIZON = 2
 """The controls that do not communicate stop after this many times the best family's time in the trials."""
@@ -196,7 +199,7 @@ class Contest:
         data["until"] = self._until(entrant.family)
         data["probe"] = data["probe"] | {"every_s": cluster.probe.every_s}  # a score needs numbers without units
         grid = entrant.grid
-        if entrant.family in self.controls and self.entrants.revision == REVISION:
+        if entrant.family in self.controls and self.entrants.revision >= BORROWS_FROM_REVISION:
             grid = grid._replace(borrowed=self._leading_optimizer(grid))
         return Candidate(data, grid, cluster.seed + TRIAL_OFFSET, self.entrants.trial_seeds)
 

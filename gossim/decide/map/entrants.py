@@ -8,6 +8,7 @@ from typing import NamedTuple
 import numpy as np
 
 from ...analysis.controls.arms import ControlRules
+from ...analysis.controls.batches import accumulation_for
 from ...analysis.controls.names import (
     BASELINES,
     LOCAL_DELAYED,
@@ -67,7 +68,7 @@ MAX_INTERVAL = 10**6
 HALVINGS = 2
 """A period in seconds is at most this many halvings below its first value."""
 
-REVISION = 2
+REVISION = 3
 """Counts the changes to the entrants since gossim 0.10. A map records it, and keeps the entrants that it began with."""
 
 
@@ -109,7 +110,7 @@ class Builder:
     """Builds entrants whose first intervals between exchanges, and whose timeouts, suit a cluster."""
 
     def __init__(self, scenario: Scenario, rules: type[ControlRules]):
-        cluster = scenario.arms[ALONE]
+        cluster = rules.as_timed(scenario.arms[ALONE])
         self.cluster = cluster
         self.rules = rules
         self.stated = scenario.written()
@@ -212,6 +213,10 @@ class Builder:
         if name not in SYNCHRONOUS:
             return self._entrant(name, sections, [])
         accumulation = accumulation_axis(self.cluster, get_path(sections, TIMEOUT), self.rules)
+        if self.cluster.network and self.cluster.network.is_sampled_over_time:
+            # Rare stalls make the trials noisy, so a search from 1 could end long before the count that hides them.
+            halfway = round(math.log2(accumulation_for(self.average_s, self.step_s)) / 2)
+            accumulation = accumulation._replace(start=halfway)
         backups = [backup_axis(self.cluster.workers, get_path(sections, BACKUP))] if name == SYNC_BACKUP else []
         return self._entrant(SYNC, sections, [accumulation, *backups])
 

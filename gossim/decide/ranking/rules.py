@@ -18,7 +18,7 @@ from ...analysis.controls.synchronous import parsed_algorithm, round_of, stops_b
 from ...analysis.controls.timeouts import HEARTBEAT, Timeouts
 from ...analysis.final_average import average_over_links
 from ...analysis.trivial_predictor import trivial_baseline
-from ...compat.controls import ControlRules010, ControlRules011, ControlRules06, is_before_0_10
+from ...compat.controls import ControlRules010, ControlRules011, ControlRules012, ControlRules06, is_before_0_10
 from ...errors import InputError, error_summary
 from ...formatting import round_significant
 from ...problems.scoring.metrics import of_mean_model
@@ -150,7 +150,9 @@ class Rules:
             return ControlRules06
         if self.version.startswith("0.10."):
             return ControlRules010
-        return ControlRules011 if self.version.startswith("0.11.") else ControlRules
+        if self.version.startswith("0.11."):
+            return ControlRules011
+        return ControlRules012 if self.version.startswith("0.12.") else ControlRules
 
     def entries(self, benchmark: str, entrants: Mapping[str, Sections] | None) -> dict[str, Sections]:
         """Return the arms that run on a benchmark: its controls and the `entrants`, or by default the algorithms."""
@@ -225,7 +227,7 @@ class Rules:
         if stops_by_default(arm["algorithm"]):  # also without a timeout, because the search may add one
             arm["algorithm"] = self.control_rules.LATE_WORKERS | arm["algorithm"]
         if name not in self.controls[benchmark]:
-            if self.control_rules is ControlRules:
+            if self.control_rules.SHARES_DETECTOR:
                 arm = self._for_unreliable_cluster(benchmark, arm)
             elif data.get("faults"):
                 arm["algorithm"] = with_timeout(arm["algorithm"], self._timeout_s(benchmark))
@@ -241,7 +243,7 @@ class Rules:
         """Give an entrant the failure detector of the controls, and the timeout that it needs besides."""
         data = self.benchmarks[benchmark]
         (cluster,) = cached_for_object(data, alone, lambda: alone(data)).arms.values()
-        timeouts = Timeouts(cluster)
+        timeouts = Timeouts(self.control_rules.as_timed(cluster))
         if not timeouts.has_unreliable_replies:
             return arm
         try:
@@ -310,7 +312,7 @@ class Rules:
     def _has_slow_links(self, benchmark: str) -> bool:
         """Return whether an average of all workers takes longer than a step."""
         data = self.benchmarks[benchmark]
-        (cluster,) = alone(data).arms.values()
+        (cluster,) = map(self.control_rules.as_timed, alone(data).arms.values())
         draws = self.control_rules.draws_for(cluster)
         if draws == 1:
             return average_over_links(cluster).time_s > step_time_s(data)
@@ -321,8 +323,8 @@ class Rules:
         if arm.faults and self.benchmarks[benchmark].get(HEARTBEAT):  # a shorter timeout would be a quicker detector
             return []
         timeout_s = self._timeout_s(benchmark)
-        if self.control_rules is ControlRules and arm.faults:
-            timeout_s = Timeouts(arm).of_reply_s(arm.algorithm) or timeout_s
+        if self.control_rules.SHARES_DETECTOR and arm.faults:
+            timeout_s = Timeouts(self.control_rules.as_timed(arm)).of_reply_s(arm.algorithm) or timeout_s
         if self.benchmarks[benchmark].get("faults") and "timeout_s" in type(arm.algorithm).model_fields:
             return [Axis.extended(TIMEOUT, [timeout_s / 2, timeout_s, 2 * timeout_s])]
         waits = any(not group.goes_on_without(arm) for group in groups_of(arm.algorithm, arm))

@@ -18,6 +18,7 @@ from ...analysis.controls.timeouts import HEARTBEAT
 from ...compat.controls import (
     ControlRules010,
     ControlRules011,
+    ControlRules012,
     ControlRules03,
     ControlRules05,
     ControlRules06,
@@ -249,7 +250,15 @@ def with_feasible_controls(
     before, now = (each.model_dump(mode="json", include={*CONDITIONS, HEARTBEAT}) for each in (stored, scenario))
     if before != now:  # the stored controls are for other conditions
         return controlled, notes
-    for rules in (ControlRules011, ControlRules010, ControlRules09, ControlRules06, ControlRules05, ControlRules03):
+    for rules in (
+        ControlRules012,
+        ControlRules011,
+        ControlRules010,
+        ControlRules09,
+        ControlRules06,
+        ControlRules05,
+        ControlRules03,
+    ):
         earlier, earlier_notes = with_controls(scenario, rules)
         if _controls_in(stored) == _controls_in(earlier):
             return earlier, [*earlier_notes, rules.CAVEAT]

@@ -15,6 +15,7 @@ from .barrier import AllReduceMean
 from .barrier_free import BarrierFreeMean
 from .base import Averaging
 from .bucketed import OverlappedMean
+from .by_messages import suited_to
 from .groups import Groups
 from .partial import PartialMean
 from .values import MeanOfValues
@@ -31,6 +32,13 @@ class AllReduces:
         self.by_members: dict[tuple[int, ...], Averaging] = {}
         self.groups = Groups(context, workers, self.new)
         self._partial: PartialMean | None = None
+        self._suited: dict[Collective, Collective] = {}
+
+    def suited(self, collective: Collective) -> Collective:
+        """Return `suited_to` for this simulation, which every call of `all_mean` may need."""
+        if collective not in self._suited:
+            self._suited[collective] = suited_to(self.context.settings, collective)
+        return self._suited[collective]
 
     def among(self, members: tuple[int, ...], collective: Collective, **options: Any) -> Averaging:
         """Return the all-reduce that these workers share. The first call creates it by passing `options` to `new`."""

@@ -219,6 +219,8 @@ class CollectiveRun:
         if count == 1:
             return NOTHING
         cost = self.collective.cost(count, size_bytes, self._effective_link(members, at_once))
+        if self.collective.sends and self.context.network.changes:  # its time would be computed in vain in each round
+            return cost
         has_heterogeneous_links = self.context.network.settings.has_heterogeneous_links and count <= MAX_TIMED_MEMBERS
         seconds = self._over_links_s(members, size_bytes) if has_heterogeneous_links else None
         return cost if seconds is None else cost._replace(seconds=seconds)

@@ -14,7 +14,7 @@ from ...cluster.network.bandwidth import Rates
 from ...cluster.network.latency import latency_s
 from ...cluster.network.link_rates import LinkRates
 from ...cluster.network.message_loss import Independent
-from ...cluster.network.over_time import LatencyOverTime
+from ...cluster.network.over_time import LatencyOverTime, ReplayedLatency
 from ...cluster.network.section import NetworkSettings
 from ...cluster.step_function import StepFunction, next_step
 from ...rng import Purpose
@@ -38,7 +38,7 @@ class Network:
 
     The weight α of a message counts as in flight until the message is merged or lost. The byte and message counters
     include only parameter vectors: a request without any has a latency, but no size. `release` is called with each row
-    of a lost message.
+    of a lost message. The nodes from the index `workers` on are servers.
     """
 
     def __init__(
@@ -49,6 +49,7 @@ class Network:
         timeline: Timeline,
         release: Callable[[int], None] = lambda row: None,
         devices: tuple[Device, ...] = (),
+        workers: float = math.inf,
     ):
         self.clock = clock
         self.timeline = timeline
@@ -88,7 +89,8 @@ class Network:
         self._transfers: dict[Transfer, None] = {}
 
         self._latency_s: dict[tuple[int, int], float] = {}
-        self._latencies: dict[int, StepFunction] = {}  # for each sender, if latency changes
+        latency = settings.latency_s
+        self._replayed = ReplayedLatency(latency, seed, workers) if isinstance(latency, LatencyOverTime) else None
         self._jitter_s: dict[tuple[int, int], Iterator[float]] = {}
         self._losses: dict[tuple[int, int], Iterator[bool]] = {}
 
@@ -96,18 +98,14 @@ class Network:
         """Return the latency from `sender` to `receiver` in seconds, at `tick` or now. Load does not affect it."""
         if self._same_latency_s is not None:
             return self._same_latency_s
-        if isinstance(self.settings.latency_s, LatencyOverTime):
-            return self._latency(self.settings.latency_s, sender).at(self.clock.now if tick is None else tick)
+        if self._replayed is not None:
+            return self._replayed.between(sender, receiver, self.clock.now if tick is None else tick)
         link = (sender, receiver)
         seconds = self._latency_s.get(link)
         if seconds is None:
+            assert not isinstance(self.settings.latency_s, LatencyOverTime)
             seconds = self._latency_s[link] = latency_s(self.settings.latency_s, sender, receiver, self.seed)
         return seconds
-
-    def _latency(self, section: LatencyOverTime, sender: int) -> StepFunction:
-        if sender not in self._latencies:
-            self._latencies[sender] = section.of_worker(sender)
-        return self._latencies[sender]
 
     @property
     def is_idle(self) -> bool:
@@ -127,12 +125,11 @@ class Network:
 
     def next_change(self, workers: Iterable[int]) -> int | None:
         """Return the next tick at which the latency or the bandwidth of any of these workers changes, or None."""
-        section = self.settings.latency_s
         measured = self.links.measured
         functions: list[StepFunction] = []
         for worker in workers:
             functions += measured(worker) if measured else ()
-            functions += [self._latency(section, worker)] if isinstance(section, LatencyOverTime) else ()
+            functions += [self._replayed.of_node(worker)] if self._replayed else ()
         return next_step(functions, self.clock.now)
 
     def count(self, messages: int, size_bytes: int, links: Iterable[tuple[int, int, float]] = ()) -> None:

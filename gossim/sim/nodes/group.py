@@ -8,7 +8,6 @@ from weakref import ref
 
 import simpy
 
-from ...cluster.collectives.base import MessageCollective
 from ...cluster.collectives.buckets import Overlap
 from ...cluster.collectives.standard import Collective, RingCollective, RingGather
 from ...errors import AlgorithmError
@@ -37,14 +36,6 @@ def gathering(collective: Collective) -> Collective:
     if not isinstance(collective, RingCollective):
         return collective
     return RingGather(events=collective.events, barrier=collective.barrier)
-
-
-def suited_to(settings: Settings, collective: Collective) -> Collective:
-    """Return the collective with simulated messages, if it can have them and its formula would ignore the network."""
-    needs_events = settings.network is not None and settings.network.has_jitter_or_loss
-    if needs_events and isinstance(collective, MessageCollective) and not collective.events:
-        return collective.model_copy(update={"events": True})
-    return collective
 
 
 class GroupOptions(NamedTuple):

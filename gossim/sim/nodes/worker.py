@@ -29,7 +29,7 @@ from ..state.protocols import Aggregate, Compression, Part, Peers
 from ..vectors.values import Scalar, Vector, as_value, as_vector
 from .clients import Clients, Invited
 from .gossip import Gossiping
-from .group import BACKWARD_SHARE, Group, GroupOptions, call_to_round, gathering, suited_to
+from .group import BACKWARD_SHARE, Group, GroupOptions, call_to_round, gathering
 from .pending import PendingAverage
 from .traits import Trait, traits, traits_of
 from .valued import Valued
@@ -241,7 +241,7 @@ class Worker(Gossiping):
                 gradient. Otherwise, each gradient is clipped as soon as it is computed.
         """
         options = GroupOptions(
-            suited_to(self.context.settings, collective or RING),
+            self.allreduces.suited(collective or RING),
             members,
             timeout_s,
             backup,
@@ -329,9 +329,9 @@ class Worker(Gossiping):
         yield from self._finish_losses()
         if collective is None:
             is_compressed = any(isinstance(item, Vector) and item.size_bytes is not None for item in values)
-            collective = suited_to(self.context.settings, RING_GATHER if is_compressed else RING)
+            collective = self.allreduces.suited(RING_GATHER if is_compressed else RING)
         elif self.context.is_strict:  # other classes have always run with the formula, and a warning
-            collective = suited_to(self.context.settings, collective)
+            collective = self.allreduces.suited(collective)
         own, *further = [item.lease() for item in values]
         scalars = tuple([isinstance(item, Scalar) for item in values])
         sites = self.context.call_sites

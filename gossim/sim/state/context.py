@@ -118,7 +118,9 @@ class Context:
         devices = settings.trace.devices() if settings.trace else ()
         unlimited = {"bandwidth_bytes_per_s": None, "tcp_window_bytes": None}
         local_links = links.model_copy(update=unlimited) if self.machines else links
-        self.network = Network(self.clock, local_links, seed, self.timeline, self.program.rows.release, devices)
+        self.network = Network(
+            self.clock, local_links, seed, self.timeline, self.program.rows.release, devices, settings.workers
+        )
         if with_gradients and settings.link_noise:
             self.network.add_noise = LinkNoise(self.program, settings.link_noise, seed)
         if self.machines:
