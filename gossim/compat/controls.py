@@ -68,6 +68,7 @@ class ControlRules011(ControlRules012):
         "and almost at once; if delays are random or steps have a fixed cost, they may be too weak; for fair "
         "controls, pass --force or another --out"
     )
+    SHARES_DETECTOR = False
     proportional_times = staticmethod(relative_step_times)
 
     @staticmethod

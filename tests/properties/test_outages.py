@@ -94,13 +94,14 @@ def kind_of(case):
 def test_the_start_of_an_absent_worker_does_not_affect_the_others(case):
     values = []
     for start in (0, 1000):
-        problem = {"model": {"name": "average", "dim": 4, "values": [1, 2, 3, 4, 5, start, 7, 8]}}
+        starts = [[value] * 4 for value in (1, 2, 3, 4, 5, start, 7, 8)]
+        problem = {"model": {"name": "average", "dim": 4, "values": starts}}
         loaded = scenario(case, problem=problem, optimizer=None, faults=[crash(0)], until={"time_s": 50})
         values.append(np.delete(gossim.run(loaded, quiet=True).values(), 5, axis=1))
     np.testing.assert_array_equal(*values)
 
 
-WAIT_FOR_A_RETURN = ()
+WAIT_FOR_A_RETURN = ("gossip_pga", "prague", "slowmo")
 """The table of tolerances names these exceptions."""
 
 
@@ -114,11 +115,20 @@ def test_a_return_delays_no_open_round(case):
         activities = timed(scenario(case, faults=faults, until={"time_s": 100})).activities
         return activities.set_index("worker")["waiting_s"].drop([2, 5])
 
-    # A returning worker finishes the step that is under way, so it may begin the next round that much later.
-    allowed_s = 1 if CASES[case] is not ALGORITHMS.get(case) else 0.5
+    # Each of the two finishes the step that is under way, so it may begin its next round up to one step late.
+    allowed_s = 2 * CLUSTER["compute"]["time_s"]
     without = waits_s(None)
     for back_after_s in (13.3, 53.3):
-        assert (waits_s(back_after_s) - without).max() < 2 * allowed_s
+        assert (waits_s(back_after_s) - without).max() < allowed_s
+
+
+@pytest.mark.parametrize("case", ["local_sgd-long", "diloco-long", "InGroup", "Periodic", "dpsgd-long"])
+def test_the_open_round_itself_ends_on_time(case):
+    def waits_s(back_after_s):
+        loaded = scenario(case, faults=[crash(0, back_after_s)], until={"time_s": 2 * LONG + 5})
+        return timed(loaded).activities.set_index("worker")["waiting_s"].drop(5)
+
+    assert (waits_s(LONG + 13.3) - waits_s(None)).max() < 10 * CLUSTER["network"]["latency_s"]
 
 
 OUTAGES = {
@@ -140,5 +150,7 @@ def test_the_throughput_recovers(case):
 
     expected = late_steps(scenario(case, until={"time_s": 400}, faults=[crash(1000)]))
     for name, sections in OUTAGES.items():
+        if (case, name) == ("ssp", "partition"):  # it rejects a network that loses messages
+            continue
         found = late_steps(scenario(case, until={"time_s": 400}, **sections))
         assert found == pytest.approx(expected, rel=0.03), name

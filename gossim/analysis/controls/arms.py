@@ -103,6 +103,7 @@ class ControlRules:
 
     LATE_WORKERS: ClassVar[Sections] = FINISH_STEP
     HAS_ONE_HOP: ClassVar[bool] = True
+    SHARES_DETECTOR: ClassVar[bool] = True
     accumulating = staticmethod(accumulating)
     draws_for = staticmethod(draws_for)
     proportional_times = staticmethod(proportional_times)

@@ -74,6 +74,8 @@ class AllReduces:
         if not isinstance(allreduce, MeanOfValues):
             self._require_exact_links()
             members = [worker for worker in self.workers if worker.takes_part and not worker.finished]
+            if self.context.detector.is_on:  # the first round does not wait for those that returned during it
+                members = [worker for worker in members if worker.crashed_at is None] or members
             allreduce = MeanOfValues(self.context, members)
             self.by_members[()] = allreduce
         return allreduce

@@ -156,6 +156,7 @@ class Member(Peer, Protocol):
 
     activity: Activity
     compute_span: tuple[int, int]
+    crashed_at: int | None
     is_outdated: bool
 
     @property

@@ -6,6 +6,8 @@ import shlex
 import pytest
 
 import gossim
+from gossim.cli.options import parse_set_option
+from gossim.cli.unreliable import remedy
 from support.commands import gossim_command
 
 SHORT = ["--set=repeats=1", "--set=until.time_s=10", "--jobs=1", "--out=out"]
@@ -60,9 +62,34 @@ def test_the_line_suits_a_varied_loss(name, values, folder):
     with_pasted_line(folder, name, "straggler", values)
 
 
-def test_the_line_leaves_a_varied_detector_alone(folder):
-    with_pasted_line(folder, "run", "straggler", "--set", CRASH, "--vary", "heartbeat_timeout_s=1,2")
+def test_a_varied_detector_needs_no_line(folder):
+    gossim_command("run", "straggler", "--set", CRASH, "--vary", "heartbeat_timeout_s=1,2", *SHORT, cwd=folder)
     assert_trains_to_the_end(folder / "out", arms=8)
+
+
+@pytest.mark.parametrize("latency_s", [0.001, 0.4])
+def test_the_line_changes_nothing_before_the_first_failure(latency_s):
+    data = {"name": "digits", "partition": {"name": "dirichlet", "alpha": 0.3}}
+    algorithms = {
+        "fedavg": {"name": "local_sgd", "period": "2 epochs", "clients_per_round": 3},
+        "adpsgd": {"name": "adpsgd"},
+        "pull": {"name": "gosgd_pull", "pull_probability": 0.5},
+    }
+    healthy = {
+        "workers": 6,
+        "until": {"time_s": 60},
+        "problem": {"model": "logistic", "data": data, "batch_size": 16},
+        "optimizer": {"learning_rate": 0.1},
+        "compute": {"time_s": 0.1},
+        "network": {"latency_s": latency_s, "bandwidth_bytes_per_s": 1e4, "sharing": "fair"},
+        "arms": {name: {"algorithm": algorithm} for name, algorithm in algorithms.items()},
+    }
+    crash = {"faults": [{"name": "crash", "workers": [2], "at_s": 59.9}]}
+    words = shlex.split(remedy(healthy | crash, []).splitlines()[-1])
+    pasted = gossim.load(healthy).override(crash | parse_set_option(words[1::2]))
+
+    expected, found = (gossim.run(each, gradients=False, quiet=True).summary() for each in (healthy, pasted))
+    assert list(found["gradient_steps"]) == pytest.approx(list(expected["gradient_steps"]), rel=0.02)
 
 
 def test_no_line_is_offered_that_would_not_be_enough(folder):
