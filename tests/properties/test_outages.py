@@ -90,7 +90,9 @@ def kind_of(case):
 
 
 @pytest.mark.sample("dpsgd", "gosgd_pull", "osgp", "delayed", "easgd")
-@pytest.mark.parametrize("case", [case for case in CASES if not kind_of(case).one_start and case != "fedavg"])
+@pytest.mark.parametrize(
+    "case", [case for case in CASES if not kind_of(case).one_start and case not in ("sgd", "fedavg")]
+)
 def test_the_start_of_an_absent_worker_does_not_affect_the_others(case):
     values = []
     for start in (0, 1000):

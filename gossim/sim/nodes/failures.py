@@ -11,7 +11,7 @@ from typing import Any, cast
 
 import simpy
 
-from ...cluster.faults import Outage, outages_of
+from ...cluster.faults import Outage
 from ...errors import RunError
 from ...units import ticks
 from ..state.restarts import Restarts
@@ -28,15 +28,10 @@ def start_job(workers: list[Worker]) -> None:
             _start_worker(worker)
 
 
-def _outages(worker: Worker) -> Iterator[Outage]:
-    settings = worker.context.settings
-    return outages_of(settings.faults, worker.context.seed, worker.index, settings.workers, settings.until.time_s)
-
-
 def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[simpy.Event, Any, None]:
     """Stop and restart all workers at each outage. An outage during loading restarts the loading."""
     clock = restarts.clock
-    outages = heapq.merge(*map(_outages, workers))
+    outages = heapq.merge(*(worker._outages() for worker in workers))
     for worker in workers:
         _start_process(worker, _run_worker(worker))
     outage = next(outages, None)
@@ -67,7 +62,7 @@ def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[si
 
 def _start_worker(worker: Worker) -> None:
     context = worker.context
-    outages = _outages(worker)
+    outages = worker._outages()
     first = next(outages, None)
     if first and first.is_absence:
         context.detector.absent(worker.index)

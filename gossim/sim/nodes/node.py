@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from functools import cached_property, partial
 from itertools import repeat
 from typing import Any, Self, TypeVar, cast
@@ -11,6 +11,7 @@ import numpy as np
 import simpy
 
 from ...cluster.byzantine import rules_of
+from ...cluster.faults import Outage, outages_of
 from ...errors import AlgorithmError
 from ...program import INITIAL_ROW, Row
 from ..network.message import Message
@@ -59,12 +60,25 @@ class Node:
             self.corrupt = Corruption(context, index, own, self.row)
 
     def _go_to_own_start(self) -> None:
-        """Set x to this node's initial parameters, if these differ between workers. A server starts at their mean."""
+        """Set x to this node's initial parameters, if these differ between workers.
+
+        A server starts at the mean of the workers that are up at time 0.
+        """
         starts = self.context.starts
         if self.index < len(starts):
             self.apply(self.row, starts[self.index], (self.row,))
         elif starts:
-            self.combine(self.row, *((1 / len(starts), cast(Node, worker).row) for worker in self.peers.workers))
+            workers = cast("list[Node]", self.peers.workers)
+            present = [worker for worker in workers if not worker._starts_down()] or workers
+            self.combine(self.row, *((1 / len(present), worker.row) for worker in present))
+
+    def _outages(self) -> Iterator[Outage]:
+        settings = self.context.settings
+        return outages_of(settings.faults, self.context.seed, self.index, settings.workers, settings.until.time_s)
+
+    def _starts_down(self) -> bool:
+        first = next(self._outages(), None)
+        return first is not None and first.down_s == 0
 
     @property
     def now_s(self) -> float:
