@@ -16,7 +16,7 @@ import numpy as np
 from .algorithms import Algorithm, Worker
 from .cluster.network.bandwidth import Rates
 from .cluster.network.link_rates import only_workers
-from .compat.deprecated import warn_deprecated
+from .deprecated import warn_deprecated
 from .errors import InputError
 from .scenario.arm import Arm
 from .scenario.derived import message_bytes, steps_limit

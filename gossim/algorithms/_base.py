@@ -42,7 +42,7 @@ LOCAL_METHODS = {*methods_with(Trait.LOCAL_WORK), "gradient", "log", "read", "st
 """The methods that no rule concerns."""
 
 HANDED_BACK = "_handed_back"
-"""The private attribute that records which others show a finished task; see `gossim.compat.recorded_state`."""
+"""The private attribute that records which others show a finished task; see `gossim.scenario.recorded_state`."""
 
 SHARED = "all workers share the algorithm, so keep their state in local variables"
 

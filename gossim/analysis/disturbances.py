@@ -6,7 +6,6 @@ The screen, the figures and the report all use this list. Random events, such as
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal, NamedTuple
 
@@ -15,7 +14,7 @@ import pandas as pd
 from ..cluster.faults import Crash
 from ..cluster.selection import Chosen
 from ..columns import DISTURBANCES
-from ..formatting import counted, format_workers
+from ..formatting import counted, format_workers, round_significant
 from ..scenario.arm import Arm
 from ..scenario.scenario import Scenario
 from ..tables.frames import with_types
@@ -27,8 +26,6 @@ NEARBY_SHARE = 0.1
 COVERED_SHARE = 0.5
 """The probes give the throughput during a disturbance if they span at least this share of it."""
 
-FACTOR = re.compile(r"\S+× ")
-
 DIGITS = 9
 """Times are compared in whole nanoseconds, because multiples of a probe interval have rounding errors."""
 
@@ -37,17 +34,36 @@ class Disturbance(NamedTuple):
     """Something that happens to a cluster from `start_s` until `end_s`, which is infinite if it lasts.
 
     Attributes:
-        label: A few words for a figure.
-        clause: The same in the past tense, for a sentence.
+        size: The number of workers that it hits, or the number of groups in a partition.
         workers: The workers that it hits in every seed. A partition names none.
+        state: What these workers are meanwhile.
+        factor: How many times slower or faster they are, or 1 if that is not to be shown.
     """
 
     start_s: float
     end_s: float
     kind: Literal["slowdown", "crash", "partition"]
-    label: str
-    clause: str
+    size: int
     workers: tuple[int, ...] = ()
+    state: Literal["down", "slower", "faster"] = "down"
+    factor: float = 1
+
+    @property
+    def label(self) -> str:
+        """A few words for a figure."""
+        return self.kind if self.kind == "partition" else self._described("is", "are")
+
+    @property
+    def clause(self) -> str:
+        """The same in the past tense, for a sentence."""
+        if self.kind == "partition":
+            return f"the network was split into {'two' if self.size == 2 else self.size} groups"
+        return self._described("was", "were")
+
+    def _described(self, singular: str, plural: str) -> str:
+        subject = format_workers(self.workers) if self.workers else counted(self.size, "random worker")
+        state = self.state if self.factor == 1 else f"{self.factor:g}× {self.state}"
+        return f"{subject} {singular if self.size == 1 else plural} {state}"
 
     @property
     def is_permanent_crash(self) -> bool:
@@ -74,7 +90,7 @@ def arms_by_disturbance(scenario: Scenario, names: Iterable[str]) -> dict[Distur
     arms: dict[Disturbance, dict[str, None]] = {}
     for name in names:
         for each in disturbances_of(scenario.arms[name]):
-            general = each._replace(label=FACTOR.sub("", each.label), clause=FACTOR.sub("", each.clause))
+            general = each._replace(factor=1)
             variants.setdefault(general, set()).add(each)
             arms.setdefault(general, {})[name] = None
     described = {general if len(found) > 1 else min(found): list(arms[general]) for general, found in variants.items()}
@@ -87,31 +103,28 @@ def _slowdowns(arm: Arm) -> Iterator[Disturbance]:
         is_scheduled = profile.from_s > 0 or profile.until_s < math.inf
         if not is_scheduled or profile.factor == 1 or not rule.count(arm.workers):
             continue
-        state = f"{profile.factor:g}× slower" if profile.factor > 1 else f"{1 / profile.factor:.3g}× faster"
-        yield Disturbance(profile.from_s, profile.until_s, "slowdown", *_described(rule, arm, state))
+        found = Disturbance(profile.from_s, profile.until_s, "slowdown", *_hit_by(rule, arm))
+        if profile.factor > 1:
+            yield found._replace(state="slower", factor=profile.factor)
+        else:
+            yield found._replace(state="faster", factor=round_significant(1 / profile.factor, 3))
 
 
 def _crashes(arm: Arm) -> Iterator[Disturbance]:
     for fault in arm.faults:
         if isinstance(fault, Crash) and fault.count(arm.workers) and not fault.outage.is_absence:
-            yield Disturbance(fault.at_s, fault.outage.up_s, "crash", *_described(fault, arm, "down"))
+            yield Disturbance(fault.at_s, fault.outage.up_s, "crash", *_hit_by(fault, arm))
 
 
 def _partitions(arm: Arm) -> Iterator[Disturbance]:
     for partition in arm.network.partitions if arm.network else ():
         groups = sum(any(node < arm.nodes for node in group) for group in partition.groups)
         if groups > 1:
-            clause = f"the network was split into {'two' if groups == 2 else groups} groups"
-            yield Disturbance(partition.from_s, partition.until_s, "partition", "partition", clause)
+            yield Disturbance(partition.from_s, partition.until_s, "partition", groups)
 
 
-def _described(rule: Chosen, arm: Arm, state: str) -> tuple[str, str, tuple[int, ...]]:
-    """Return the label, the clause and the workers of a rule that puts its workers into a `state`."""
-    count = rule.count(arm.workers)
-    workers = tuple(sorted(rule.in_every_seed(arm.workers)))
-    subject = format_workers(workers) if workers else counted(count, "random worker")
-    present, past = ("is", "was") if count == 1 else ("are", "were")
-    return f"{subject} {present} {state}", f"{subject} {past} {state}", workers
+def _hit_by(rule: Chosen, arm: Arm) -> tuple[int, tuple[int, ...]]:
+    return rule.count(arm.workers), tuple(sorted(rule.in_every_seed(arm.workers)))
 
 
 def failure_times_s(results: RunData) -> dict[str, float]:

@@ -74,8 +74,7 @@ def map_command(
     reject_set_and_varied(varied, parse_set_option(changes))
     loaded = load_with_changes(scenario, changes, {}, {})
     store = out or Path("runs") / f"{default_name(scenario, [*changes, *varied])},map"
-    from ..compat.earlier_work import finish_move, kept_beside, set_aside, shown_as_decided
-    from ..compat.maps import release_of_map, show_earlier_map
+    from ..compat.maps import StoredMap
     from ..decide.map.cells import map_of_grid
     from ..decide.map.figure import draw_map
     from ..decide.map.grid import default_grid, grid_over
@@ -89,22 +88,12 @@ def map_command(
     def draw(table: pd.DataFrame) -> None:
         write_figures({"map": draw_map(table, loaded, seeds, grid)}, store / "figures", home=store / "figures")
 
-    finish_move(store)
-    release = release_of_map(store)
+    stored = StoredMap(store, force, partial(show_warnings, quiet=quiet))
     options: dict[str, Any] = {"seeds": seeds, "force": force, "limits": not no_limits, "jobs": jobs}
-    if release:
-
-        def keep_beside() -> None:
-            show_warnings([kept_beside(store, "map", release)], quiet)
-            set_aside(store, release)
-
-        options["set_aside"] = keep_beside
+    options |= {"rules_type": stored.rules_type, "set_aside": stored.set_aside}
     try:
-        if release and not force and (shown := show_earlier_map(loaded, store, grid, seeds, draw)) is not None:
-            table = shown
-            warnings = [shown_as_decided("map", release)]
-        else:
-            table, warnings = map_of_grid(loaded, store, grid, on_cell=note, on_table=draw, **options)
+        decided = stored.as_decided(loaded, grid, seeds, draw)
+        table, warnings = decided or map_of_grid(loaded, store, grid, on_cell=note, on_table=draw, **options)
     except KeyboardInterrupt:
         note(f"interrupted; the same command continues from the results in {store}")
         raise typer.Exit(INTERRUPTED) from None

@@ -42,9 +42,8 @@ def rank_command(
     Examples:
         gossim rank --small gosgd_push dpsgd
     """
-    from ..compat.earlier_work import finish_move, kept_beside
-    from ..compat.rankings import earlier_ranking
-    from ..decide.ranking.directory import Ranking, rules_in
+    from ..compat.rankings import stored_ranking
+    from ..decide.ranking.directory import Ranking
     from ..decide.ranking.findings import format_screening, format_time, summary
     from ..decide.ranking.page import PAGE
     from ..decide.ranking.rules import Rules
@@ -65,18 +64,18 @@ def rank_command(
             line = f"{number}/{total} {name}, {benchmark}: {format_time(score)}"
         show(line if score.spent else f"{line}: {score.notes[0]}")
 
-    finish_move(out)
-    earlier = earlier_ranking(out, *request)
+    stored = stored_ranking(out, *request)
+    earlier = None if isinstance(stored, Rules) else stored
     if earlier and not force and earlier.answers(entrants or []):
         show_warnings(earlier.rules.warnings(), quiet)
         earlier.write_page()
         rules: Rules = earlier.rules
         results = earlier.results
     else:
-        rules = Rules.of(*request) if earlier else rules_in(out, *request)
+        rules = stored if isinstance(stored, Rules) else Rules.of(*request)
         ranking = Ranking(out, rules, entrants or [], force, earlier.set_aside if earlier else None)
         if earlier:
-            show_warnings([kept_beside(out, "ranking", earlier.release)], quiet)
+            show_warnings([earlier.warning_if_replaced], quiet)
         show_warnings(rules.warnings(), quiet)
         if ranking.missing:
             size = f"{ranking.missing} tuned runs"

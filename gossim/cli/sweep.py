@@ -78,10 +78,9 @@ def sweep_command(
         return Sweep.parse(override_sweep(data, overrides, source), source).with_edits(Edits().with_changes(overrides))
 
     if os.path.isdir(store) and not force:
-        from ..compat.stored_form import form_of_sweep
-        from ..runner.stored.defaults import sweep_with_stored_defaults
+        from ..runner.sweep import requested_sweep
 
-        definition = sweep_with_stored_defaults(load(form_of_sweep(scenario, store, load)), store)
+        definition = requested_sweep(scenario, store, load)
     else:
         definition = load(scenario)
     from ..estimates.limits import require_feasible_points

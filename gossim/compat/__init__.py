@@ -1,17 +1,15 @@
-"""Code that is needed only for programs and stored work from earlier releases. You can ignore this package.
+"""Code that is needed only for programs and stored work from earlier releases.
 
-Programs:
+Each command asks one module here which rules apply to its directory. For new work, these are always the current ones.
+
+- `run` and `sweep` ask `stored_form`, which recognizes the earlier `forms` of the shipped scenarios.
+- `tune` and `--controls` ask `searches`, `advise` asks `advice`, `map` asks `maps`, and `rank` asks `rankings`.
+- The earlier rules themselves are in `controls`, `map_entrants`, `sampling_0_8` and `advice_0_2` to `advice_0_12`.
+- `releases` compares versions, and `earlier_work` keeps work that cannot continue beside its replacement.
+- `unobserved` and `widened_inputs` interpret old tasks.
+
+`gossim.algorithms` imports the remaining modules when a program needs them:
 
 - `families`, `compressing` and `exchange`: the base classes and helpers of algorithms on rows.
-- `row_methods`: the methods of a worker that no built-in algorithm uses.
 - `subclasses`: keeps the subclasses of built-in algorithms working.
-- `recorded_state`: shows what a task has recorded on the algorithm object that a program gave.
-- `deprecated`: the table of old names. Each alias stays in the module from which programs import it.
-
-Stored work:
-
-- `excluded_fields`: continue a run of an algorithm object that has fields with `exclude=True`.
-- `forms` and `stored_form`: continue a run whose shipped scenario has changed since.
-- `advice_0_2` to `advice_0_8`, and `controls`: continue advice and comparisons under the rules of their release.
-- `maps`, `rankings` and `earlier_work`: show what earlier searches have stored, and keep it beside new work.
 """

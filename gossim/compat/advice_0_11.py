@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from ..decide.advice.advisor import Advisor
 from ..decide.advice.selection import CandidateSelector
+from .advice_0_12 import Advisor012
 
 
 class Selector011(CandidateSelector):
@@ -20,5 +20,5 @@ class Selector011(CandidateSelector):
         return 1
 
 
-class Advisor011(Advisor):
+class Advisor011(Advisor012):
     SELECTOR: ClassVar[type[CandidateSelector]] = Selector011

@@ -10,7 +10,7 @@ import numpy as np
 import pandas as pd
 
 from ..analysis.comparison import spent_to_target
-from ..decide.advice.advisor import Advisor, Cases
+from ..decide.advice.advisor import Cases
 from ..decide.advice.candidates import ALLREDUCE, ALONE, Candidate, Candidates, Change, arms_of, steps_per_s
 from ..decide.advice.outcome import Outcome
 from ..decide.advice.selection import CandidateSelector, Named, algorithm_candidate
@@ -22,6 +22,7 @@ from ..formatting import format_3_digits
 from ..scenario.overrides import Sections
 from .advice_0_3 import Selector03
 from .advice_0_8 import Training08
+from .advice_0_12 import Advisor012
 
 RATE_FACTORS = (1 / 16, 1 / 8, 1 / 4, 1 / 2, 1, 2, 4)
 
@@ -86,7 +87,7 @@ class Training02(Training08):
         return steps_per_s(sections, arms, min_rounds(arms.values()))
 
 
-class Advisor02(Advisor):
+class Advisor02(Advisor012):
     SELECTOR = Selector02
     TRAINING = Training02
     TIMING = Timing02

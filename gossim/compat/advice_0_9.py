@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from ..decide.advice.advisor import Advisor
 from ..decide.advice.selection import CandidateSelector
 from ..scenario.overrides import Sections
 from .advice_0_11 import Selector011
+from .advice_0_12 import Advisor012
 
 
 class Selector09(Selector011):
@@ -19,7 +19,7 @@ class Selector09(Selector011):
         return arm
 
 
-class Advisor09(Advisor):
+class Advisor09(Advisor012):
     SELECTOR: ClassVar[type[CandidateSelector]] = Selector09
     CAVEATS = (
         "An earlier gossim began this advice, so its baselines are older: backup workers leave a stall at no cost, and "

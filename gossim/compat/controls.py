@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from typing import Any, ClassVar
 
 from ..analysis.controls.arms import ControlRules
@@ -21,15 +20,6 @@ from ..scenario.arm import Arm
 from ..scenario.overrides import Sections
 from ..scenario.scenario import Scenario
 from ..settings import Settings
-
-UNTUNED_RATES = (
-    "an earlier gossim began this search, so its baselines are older: it tunes their learning rates, but not that of "
-    "{}; for a fair comparison, pass --force or another --out"
-)
-
-
-def is_before_0_10(version: object) -> bool:
-    return bool(re.match(r"0\.\d\.", str(version)))
 
 
 class _NetworkAtStart(NetworkSettings):

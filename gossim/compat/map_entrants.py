@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from ..analysis.controls.arms import ControlRules
 from ..analysis.final_average import average_over_links
+from ..decide.map.cells import CELLS, MapRules
+from ..decide.map.contest import SEARCH
 from ..decide.map.entrants import (
     GOSSIP,
     Builder,
@@ -14,11 +18,48 @@ from ..decide.map.entrants import (
     probability_axis,
 )
 from ..decide.study.axes import Axis, Grid
-from ..scenario.overrides import Sections
+from ..decide.study.store import ASKED, ENVIRONMENT, Store
+from ..scenario.overrides import Sections, get_path
 from ..scenario.scenario import Scenario
-from .controls import ControlRules010, ControlRules011, ControlRules012, ControlRules06
+from ..tables.run_directory import TRIALS
+from .controls import ControlRules010, ControlRules011, ControlRules012, ControlRules05, ControlRules06
+from .releases import Release, is_up_to
+from .sampling_0_8 import LAST_WITH_REPLACEMENT, with_earlier_sampling
 
 UNEQUAL_TUNING = "in this older map, only qg_dsgdm adds a momentum, and the searches are too short to rely on a winner"
+
+
+class StoredMapRules(MapRules):
+    """The rules with which the stored cells began. If all requested cells are new, the map's other cells decide."""
+
+    def __init__(self, scenario: Scenario, store: Store, folders: Sequence[str]):
+        self._store = store
+        if self._began_up_to(LAST_WITH_REPLACEMENT, folders):
+            scenario = scenario._with_sections(with_earlier_sampling(scenario.written()), "the map", alone=False)
+        super().__init__(scenario, store, folders)
+
+        # An entry records its search from 0.10 on, and the search has a revision from 0.11 on.
+        others = [f"{CELLS}/{path.name}{end}" for path in store.path.glob(f"{CELLS}/*") for end in ("", f"/{TRIALS}")]
+        entries = store.recorded(folders, ASKED) or store.recorded(others, ASKED)
+        self._searches = [asked.get(SEARCH) for asked in entries if isinstance(asked, dict)]
+        self._revisions = [get_path(search, "revision") for search in self._searches]
+
+    def _began_up_to(self, release: Release, folders: Sequence[str]) -> bool:
+        versions = self._store.recorded(folders, f"{ENVIRONMENT}.versions.gossim")
+        return any(is_up_to(version, release) for version in versions)
+
+    def entrants(self, folder: str, cluster: Scenario) -> tuple[Scenario, Entrants]:
+        if None in self._searches:
+            rules = ControlRules05 if self._began_up_to((0, 5), [folder]) else ControlRules06
+            return cluster, earlier_entrants(cluster, rules)
+        if None in self._revisions:
+            return cluster, entrants_of_0_10(cluster)
+        if 1 in self._revisions and not cluster.heartbeat_timeout_s:
+            return cluster, entrants_of_0_11(cluster)
+        return super().entrants(folder, cluster)
+
+    def entrants_on(self, cluster: Scenario) -> Entrants:
+        return entrants_of_0_12(cluster) if 2 in self._revisions else entrants_of(cluster)
 
 
 class _Builder011(Builder):

@@ -1,4 +1,4 @@
-"""Read and show the maps of gossim 0.3 and 0.4.
+"""Continue a stored map under its own rules. One of gossim 0.3 or 0.4 can only be shown.
 
 In 0.3, the folder of a cell is a run directory with an arm for each family. In 0.4, its `cell.json` has their times.
 """
@@ -18,7 +18,7 @@ from ..analysis.controls.names import WITHOUT_COMMUNICATION
 from ..analysis.significance import Times, by_median, median
 from ..analysis.summary import TIME_TO_MODEL
 from ..analysis.verdicts.paired import RunComparison
-from ..decide.map.cells import CELLS, RECORD, TABLE, folder_of, table_of, write_table
+from ..decide.map.cells import CELLS, RECORD, TABLE, MapRules, folder_of, table_of, write_table
 from ..decide.map.decision import NO_FAMILY, Decision, column_of, decided_row, row_of
 from ..decide.map.entrants import FAMILIES
 from ..decide.map.grid import Cell, Grid, cell_scenario
@@ -31,6 +31,8 @@ from ..runner.stored.manifest import is_finished, stale_dependencies
 from ..runner.task import Identity, list_changes
 from ..scenario.scenario import Scenario
 from ..tables.run_directory import TRIALS, RunDirectory
+from .earlier_work import finish_move, kept_beside, set_aside, shown_as_decided
+from .map_entrants import StoredMapRules
 
 DECIDED = ("soonest", "resolved", "lead", "beats_controls")
 """The columns of the table that hold the verdict on a cell."""
@@ -38,6 +40,37 @@ DECIDED = ("soonest", "resolved", "lead", "beats_controls")
 
 class _Unfinished(Exception):
     """A cell lacks the results that its decision needs."""
+
+
+class StoredMap:
+    """What the directory `out` means for a map that is requested in it.
+
+    Attributes:
+        rules_type: The rules that choose the entrants.
+        set_aside: Makes room for new work and calls `warn`, if the stored map cannot continue. Otherwise, it is None.
+    """
+
+    def __init__(self, out: Path, force: bool, warn: Callable[[list[str]], None]):
+        finish_move(out)
+        self._out = out
+        self._force = force
+        self._warn = warn
+        self._release = release_of_map(out) or ""
+        self.rules_type = MapRules if force else StoredMapRules
+        self.set_aside = self._set_aside if self._release else None
+
+    def _set_aside(self) -> None:
+        self._warn([kept_beside(self._out, "map", self._release)])
+        set_aside(self._out, self._release)
+
+    def as_decided(
+        self, scenario: Scenario, grid: Grid, seeds: int, draw: Callable[[pd.DataFrame], None]
+    ) -> tuple[pd.DataFrame, list[str]] | None:
+        """Return the table and a warning, if the map cannot continue but has all requested cells."""
+        if self._force or not self._release:
+            return None
+        table = show_earlier_map(scenario, self._out, grid, seeds, draw)
+        return None if table is None else (table, [shown_as_decided("map", self._release)])
 
 
 def release_of_map(out: Path) -> str | None:

@@ -1,4 +1,4 @@
-"""Read and show the rankings of gossim 0.2, 0.3 and 0.4."""
+"""Find the rules under which a stored ranking continues. One of gossim 0.2, 0.3 or 0.4 can only be shown."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from typing import Any
 import numpy as np
 
 from ..analysis.significance import median
-from ..decide.ranking.benchmarks import benchmark_scenario
-from ..decide.ranking.directory import RULES, named_entrants, other_rules, results_in, stored_rules
+from ..decide.ranking.benchmarks import alone, benchmark_scenario
+from ..decide.ranking.directory import RULES, named_entrants, other_rules, results_in, rules_in, stored_rules
 from ..decide.ranking.findings import format_time, places
 from ..decide.ranking.page import PAGE, format_chosen, write_page
 from ..decide.ranking.rules import Rules
@@ -24,7 +24,17 @@ from ..scenario.inputs.input_hashes import changed_inputs, inputs
 from ..scenario.overrides import Sections, plain_copy
 from ..scenario.scenario import Scenario
 from ..scenario.yaml_file import read_scenario
-from .earlier_work import set_aside, shown_as_decided
+from .controls import ControlRules010, ControlRules011, ControlRules012, ControlRules06
+from .earlier_work import finish_move, kept_beside, set_aside, shown_as_decided
+from .releases import Release, is_up_to, rules_of
+from .sampling_0_8 import LAST_WITH_REPLACEMENT, with_earlier_sampling
+
+CONTROL_RULES: dict[Release, type[ControlRules012]] = {
+    (0, 9): ControlRules06,
+    (0, 10): ControlRules010,
+    (0, 11): ControlRules011,
+    (0, 12): ControlRules012,
+}
 
 ALGORITHMS_0_3 = (
     "acid adpsgd allreduce async_local_sgd choco d2 decentlam decoupled_diloco demo diloco downpour dpsgd eager_sgd "
@@ -79,11 +89,39 @@ class EarlierRules(Rules):
         return self.retuning.get(benchmark, [])
 
 
-def earlier_ranking(out: Path, size: str, changes: Mapping[str, Any]) -> EarlierRanking | None:
-    """Return the ranking in `out` if an earlier release made it. Raises InputError if it has other rules."""
+class ContinuedRules(Rules):
+    """The stored rules of a release that had other controls."""
+
+    @property
+    def control_rules(self) -> type[ControlRules012]:
+        rules = rules_of(self.version, CONTROL_RULES)
+        assert rules is not None
+        return rules
+
+    def warnings(self) -> list[str]:
+        networks = (alone(data).network for data in self.benchmarks.values())
+        if self.control_rules is ControlRules012 and not any(network and network.changes for network in networks):
+            return super().warnings()
+        caveat = self.control_rules.CAVEAT.replace("--force or ", "")  # --force replaces scores, but keeps the rules
+        return [*super().warnings(), caveat]
+
+
+def _continued(rules: Rules) -> Rules:
+    if rules_of(rules.version, CONTROL_RULES) is None:
+        return rules
+    if is_up_to(rules.version, LAST_WITH_REPLACEMENT):
+        benchmarks = {name: with_earlier_sampling(data) for name, data in rules.benchmarks.items()}
+        rules = replace(rules, benchmarks=benchmarks)
+    return ContinuedRules.from_stored(rules.to_stored())
+
+
+def stored_ranking(out: Path, size: str, changes: Mapping[str, Any]) -> Rules | EarlierRanking:
+    """Return the rules for `out`, or its ranking if that cannot continue. Raises InputError if it has other rules."""
+    finish_move(out)
     stored = stored_rules(out)
     if not stored or "version" in stored:
-        return None
+        return _continued(rules_in(out, size, changes))
+
     if stored.keys() == {"tasks", "trial_seeds"}:
         is_requested = stored["tasks"] == _benchmarks_of_0_2(size, changes)
     else:
@@ -177,6 +215,10 @@ class EarlierRanking:
         """Write the page, unless that of its release is still there."""
         if not (self.out / PAGE).exists():
             write_page(self.out, self.rules, self.results, self.unscored)
+
+    @property
+    def warning_if_replaced(self) -> str:
+        return kept_beside(self.out, "ranking", self.release)
 
     def set_aside(self) -> None:
         self.write_page()

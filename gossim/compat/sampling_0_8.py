@@ -10,7 +10,7 @@ from ..process.call_cache import warn_once
 from ..scenario.loaders import SAMPLING, with_loader_keys
 from ..scenario.overrides import Sections, get_path, with_named_sections
 
-RELEASES = ("0.5", "0.6", "0.7", "0.8")
+LAST_WITH_REPLACEMENT = (0, 8)
 
 
 def with_earlier_sampling(sections: Sections) -> Sections:

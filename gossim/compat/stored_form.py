@@ -1,4 +1,4 @@
-"""Recognize a directory that the same command began when its shipped scenario had an earlier form.
+"""Recognize a directory that the same command began when its scenario had an earlier form.
 
 The command's own changes are applied to each earlier form. Only if the result equals what the directory stores does
 that form replace the current one. No code that the directory names is imported.
@@ -6,22 +6,22 @@ that form replace the current one. No code that the directory names is imported.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 from ..analysis.controls.fairness import CONDITIONS
+from ..analysis.verdicts.conditions import base_name
 from ..errors import InputError
-from ..files.json_files import read_mapping
 from ..files.trust import Trust, trusting
 from ..runner.stored.sweep_directory import SweepDirectory
 from ..runner.tuning.search import Search
-from ..scenario.overrides import get_path
+from ..scenario.inputs.value_hashes import ATTRIBUTE, source_of
 from ..scenario.scenario import Scenario, load
 from ..scenario.sources import Source
 from ..scenario.sweep import Sweep
+from ..scenario.user_objects import unstored_fields
 from ..scenario.warnings import log_warnings
 from ..tables.run_directory import SCENARIO, TRIALS, RunDirectory
 from .forms import earlier_forms
@@ -55,7 +55,7 @@ def form_of_trials(source: Source, out: str | Path | None, build: Callable[[Sour
         scenario = build(form)
         if stored is None or any(getattr(stored, name) != getattr(scenario, name) for name in CONDITIONS):
             return False
-        algorithms = [(name.partition(" ")[0], arm.algorithm.model_dump()) for name, arm in stored.arms.items()]
+        algorithms = [(base_name(name), arm.algorithm.model_dump()) for name, arm in stored.arms.items()]
         tried = {name for name, _ in algorithms} & scenario.arms.keys()
         return all((name, scenario.arms[name].algorithm.model_dump()) in algorithms for name in tried)
 
@@ -81,14 +81,26 @@ def first_stored_scenario(out: Path, *folders: str) -> Scenario | None:
     return None
 
 
-def has_trials_up_to(minor: int, out: str | Path | None) -> bool:
-    """Return whether gossim 0.`minor` or earlier ran the first trials in `out`. `minor` is at most 9."""
-    patterns = (f"{TRIALS}/1/manifest.json", f"{TRIALS}/screening_1*/screening.json")
-    for file in (file for pattern in patterns for file in Path(out).glob(pattern)) if out else ():
-        with suppress(InputError):
-            header = read_mapping(RunDirectory(file.parent).checked_path(file.name))
-            return bool(re.match(rf"0\.[1-{minor}]\.", str(get_path(header, "versions.gossim"))))
-    return False
+def with_stored_names(scenario: Scenario, out: str | Path | None) -> Scenario:
+    """Return the scenario with the plain name in each arm whose excluded fields are inputs of the run in `out`.
+
+    Earlier releases named an algorithm object by its class alone, although it had fields with `exclude=True`.
+    """
+    if out is None or not any(map(unstored_fields, scenario._objects.values())):
+        return scenario
+    try:
+        manifest = RunDirectory(Path(out)).begun or {}
+    except InputError:  # the command itself reports a damaged run
+        return scenario
+
+    stored = set(map(source_of, manifest.get("inputs", ())))
+    arms = dict(scenario.arms)
+    for name, given in scenario._objects.items():
+        if any(f"{name}{ATTRIBUTE}{field}" in stored for field in unstored_fields(given)):
+            algorithm = arms[name].algorithm.model_copy(update={"name": given.name})
+            algorithm.model_fields_set.update(unstored_fields(given))
+            arms[name] = arms[name].model_copy(update={"algorithm": algorithm})
+    return scenario.model_copy(update={"arms": arms})
 
 
 def _stored_scenario(path: Path) -> Scenario:

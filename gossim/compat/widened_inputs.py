@@ -10,12 +10,12 @@ from ..problems.data._base import ReadSpec
 from ..process.call_cache import warn_once
 from ..scenario.overrides import get_path
 from ..scenario.scenario import Scenario
-from .controls import is_before_0_10
+from .releases import is_up_to
 
 
 def warn_of_widened_inputs(manifest: Mapping[str, Any], scenario: Scenario) -> None:
     """Warn if the stored tasks of a run gave a custom model another dtype than new tasks do."""
-    if manifest.get("device") == "none" or not is_before_0_10(get_path(manifest, "versions.gossim")):
+    if manifest.get("device") == "none" or not is_up_to(get_path(manifest, "versions.gossim"), (0, 9)):
         return
     for problem in (arm.problem for arm in scenario.arms.values()):
         data = problem.data if problem and not problem.model.known else None

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from itertools import accumulate
 
-from ..compat.deprecated import warn_deprecated
+from ..deprecated import warn_deprecated
 from ..errors import InputError
 from ..files.trust import trusting
 from ..formatting import readable_bytes

@@ -11,7 +11,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import IO, Any, Self
 
-from ..compat.deprecated import warn_deprecated
+from ..deprecated import warn_deprecated
 from ..errors import InputError
 from ..files.atomic import write_text
 from ..files.guards import path_errors

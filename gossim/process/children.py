@@ -1,4 +1,4 @@
-"""End child processes, with their parent or at once."""
+"""What a child process knows about its pool, and how it ends: with its parent, or at once."""
 
 from __future__ import annotations
 
@@ -7,11 +7,28 @@ import os
 import sys
 import threading
 from concurrent.futures import ProcessPoolExecutor
+from dataclasses import dataclass
+from typing import Any
 
 from .signals import signals_deferred
 
-JOBS = "jobs"
-"""The entry of `call_cache()` in a process of a pool that has the size of that pool."""
+
+@dataclass
+class PoolMember:
+    """The place of a process in its pool. The defaults are those of a process outside a pool.
+
+    Attributes:
+        jobs: The size of the pool.
+        number: Its index in the pool.
+        shared: The object that the pool has given to all its processes.
+    """
+
+    jobs: int = 1
+    number: int | None = None
+    shared: Any = None
+
+
+this_process = PoolMember()
 
 
 def end_with_parent() -> None:

@@ -15,7 +15,7 @@ from ..analysis.diagnosis import diagnose
 from ..analysis.shown_table import html_table, shown_table
 from ..analysis.summary import summarise
 from ..analysis.verdicts.next_steps import controls_advice, tune_command
-from ..compat.deprecated import warn_deprecated
+from ..deprecated import warn_deprecated
 from ..errors import InputError
 from ..files.atomic import write_text
 from ..files.guards import path_errors

@@ -13,7 +13,7 @@ from typing import Any
 from ..errors import FiguresFailed, InputError
 from ..files.atomic import delete
 from ..files.guards import reject_symlinks
-from ..process.call_cache import call_cache
+from ..process.children import this_process
 from ..results import Results
 from ..tables.run_directory import RunDirectory
 from .backends.processes import Pool
@@ -87,4 +87,4 @@ def _draw(results: Results | None, directory: RunDirectory, names: list[str]) ->
     from ..plots import draw
     from ..plots.figure_files import write_figures
 
-    write_figures(draw(results or call_cache()["shared"], names=names), directory.figures, home=directory.figures)
+    write_figures(draw(results or this_process.shared, names=names), directory.figures, home=directory.figures)

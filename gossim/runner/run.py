@@ -10,14 +10,13 @@ from typing import Any
 from ..analysis.controls.arms import reject_with_controls
 from ..analysis.diagnosis import log_diagnosis
 from ..analysis.export.trackers import write_logs
-from ..compat.excluded_fields import with_stored_names
-from ..compat.recorded_state import hands_state_back
-from ..compat.stored_form import form_of_run, form_of_trials
+from ..compat.stored_form import form_of_run, form_of_trials, with_stored_names
 from ..errors import RunError
 from ..process.activity import shows_activity
 from ..process.call_cache import one_call
 from ..profiling import NullStopwatch, Stopwatch
 from ..results import Results
+from ..scenario.recorded_state import hands_state_back
 from ..scenario.scenario import Scenario
 from ..scenario.sources import Source
 from ..scenario.sweep import changed_scenario

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 from ..analysis.contraction import spectral_factor
 from ..analysis.trivial_predictor import constant_scores
 from ..analysis.weights.shares import shares_entry
-from ..compat.recorded_state import note_task
 from ..errors import Diverged, NeedsTorch, ProcessLost, RunError
 from ..estimates.machine import cores
 from ..execute.plane_protocol import Plane
@@ -28,6 +27,7 @@ from ..rng import Purpose, opened_streams
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, parameter_bytes, steps_limit, window_size
 from ..scenario.inputs.loaded_files import LOADED
+from ..scenario.recorded_state import note_task
 from ..sim.core.summary import Summary
 from ..sim.core.timeline import TIMELINE_INTERVALS
 from ..sim.inspection.capabilities import Capability

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass, field
 from functools import partial
@@ -13,7 +13,6 @@ from typing import Any
 
 from ..analysis.answer.sweep import sweep_warnings
 from ..analysis.diagnosis import log_diagnosis
-from ..compat.recorded_state import hands_state_back
 from ..compat.stored_form import form_of_sweep
 from ..errors import InputError, RunError, error_line
 from ..estimates.limits import default_sweep_jobs, likely_device, require_feasible_points
@@ -25,6 +24,7 @@ from ..process.call_cache import one_call
 from ..process.signals import signals_deferred
 from ..results import SweepResults
 from ..scenario.edits import Edits
+from ..scenario.recorded_state import hands_state_back
 from ..scenario.scenario import Scenario
 from ..scenario.sources import Source, content_of
 from ..scenario.sweep import Point, Sweep
@@ -95,8 +95,7 @@ def sweep(
     if isinstance(scenario, Sweep):
         definition = sweep_with_stored_defaults(scenario, None if force else out)
     else:
-        source = scenario if force else form_of_sweep(scenario, out, lambda form: _sweep_of(form, over))
-        definition = sweep_with_stored_defaults(_sweep_of(source, over), None if force else out)
+        definition = requested_sweep(scenario, None if force else out, lambda form: _sweep_of(form, over))
         log_warnings([] if quiet else definition.warnings)
     check_backend(cluster, jobs)
     yaml12.write(dict(definition.data))  # rejects an object without a name before any stored work moves
@@ -125,6 +124,11 @@ def sweep(
     if not (quiet or isinstance(progress, SweepBar)):  # the command prints them with its table
         log_warnings(list(sweep_warnings(results)))
     return results
+
+
+def requested_sweep(source: Source, out: str | Path | None, load: Callable[[Source], Sweep]) -> Sweep:
+    """Load a sweep, in the form and with the defaults with which the sweep in `out` began."""
+    return sweep_with_stored_defaults(load(form_of_sweep(source, out, load)), out)
 
 
 def _sweep_of(scenario: Source, over: Mapping[str, list[Any]] | None) -> Sweep:

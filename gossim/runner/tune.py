@@ -10,12 +10,12 @@ from pathlib import Path
 from typing import Any
 
 from ..analysis.diagnosis import log_diagnosis
-from ..compat.recorded_state import hands_state_back
 from ..errors import InputError, RunError
 from ..estimates.limits import likely_device
 from ..process.activity import shows_activity
 from ..process.call_cache import one_call
 from ..process.console import new_console, show_warnings
+from ..scenario.recorded_state import hands_state_back
 from ..scenario.scenario import Scenario
 from ..scenario.sources import Source, content_of, scenario_of
 from ..scenario.sweep import Sweep

@@ -9,7 +9,6 @@ from typing import Any
 
 from pydantic import PrivateAttr
 
-from ..compat.recorded_state import as_given, objects_in
 from ..errors import InputError, ScenarioError
 from ..files import yaml12
 from ..files.schema_version import RULE, unsupported_version
@@ -40,6 +39,7 @@ from .overrides import (
     with_values,
 )
 from .quoted_numbers import with_numbers
+from .recorded_state import as_given, objects_in
 from .shared import ARM_RULE, Shared, is_valid_arm_name
 from .unused import unused_settings
 from .user_objects import with_names
@@ -54,7 +54,7 @@ class Scenario(Compared):
     """
 
     _given: dict[str, Any] = PrivateAttr(default_factory=dict)  # `written`, without the sections that it adds
-    _objects: dict[str, Any] = PrivateAttr(default_factory=dict)  # see `gossim.compat.recorded_state`
+    _objects: dict[str, Any] = PrivateAttr(default_factory=dict)  # see `gossim.scenario.recorded_state`
     _stated: list[str] = PrivateAttr(default_factory=list)  # the `stated_keys` of the request, also in its variants
     _fixed: FixedDefaults = PrivateAttr(default_factory=FixedDefaults)
     _derivation: tuple[dict[str, Any], tuple[Mapping[str, Any], ...]] | None = PrivateAttr(default=None)

@@ -12,10 +12,10 @@ from ..algorithms import ALGORITHMS, Algorithm
 from ..algorithms._by_path import algorithm_class
 from ..cluster.scipy_distributions import is_frozen, section_of_frozen
 from ..cluster.topology.from_python import with_plain_topologies
-from ..compat.recorded_state import as_given
 from ..errors import InputError
 from ..process.copies import named_state
 from .overrides import get_path, with_named_sections
+from .recorded_state import as_given
 from .torch_objects import CONVERSIONS, copied, is_importable, note_surroundings
 
 MEASURES = "probe.measures"

@@ -13,7 +13,7 @@ from typing import Any
 
 import yaml
 
-from ..compat.deprecated import warn_deprecated
+from ..deprecated import warn_deprecated
 from ..errors import ScenarioError, closest
 from ..files import trust, yaml12
 from ..files.shipped import named_scenarios, scenario_file

@@ -123,7 +123,7 @@ class Advisor:
         elif (self.out / WHAT_IF).exists():
             assumed.append(f"what_if/ and what_if.yaml in {self.out} belong to an earlier question.")
         assumed += self.request.warnings_of(cluster)
-        assumed += [describe_change(self.request, key, value) for key, value in what_if.items()]
+        assumed += [f"The change: {describe_change(self.request, key, value)}" for key, value in what_if.items()]
         untuned = [name for name, candidate in selector.algorithms.items() if candidate.change != Change.NONE]
         assumed.append(Note("Communication intervals were derived from step and link times, not tuned.", untuned))
         assumed += self.CAVEATS

@@ -11,7 +11,7 @@ import pandas as pd
 from ...analysis.answer.screen import table_text, wrapped
 from ...analysis.shown_table import ShownTable
 from ...analysis.significance import median
-from ...compat.deprecated import warn_deprecated
+from ...deprecated import warn_deprecated
 from ...files.atomic import write_text
 from ...results import Results
 from .candidates import Change

@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from contextvars import ContextVar
 from enum import IntEnum
 from typing import NamedTuple
 
 import pandas as pd
 
 from ...analysis.summary import per_seed
+from ...results import Results
 from ...runner.progress import NoProgress
 from ...runner.run import run
 from ...scenario.arm import Arm
 from ...scenario.overrides import Sections
 from ...scenario.scenario import Scenario
+
+AS_TIMED: ContextVar[Callable[[Arm], Arm]] = ContextVar("as_timed", default=lambda arm: arm)
+"""Converts each arm that is timed to set up the candidates. Only the rules of earlier releases set it."""
 
 ALLREDUCE = "allreduce"
 """The arm of all-reduce without overlap."""
@@ -98,9 +103,17 @@ def timing_scenario(sections: Sections, arms: dict[str, Sections], rounds: int, 
     return {**sections, "target": None, "repeats": seeds, "until": until, "probe": {"every_s": 1e9}, "arms": arms}
 
 
+def timing_run(data: Sections) -> Results:
+    """Simulate a scenario without gradients, and without warnings."""
+    scenario = Scenario.parse(data)
+    as_timed = AS_TIMED.get()
+    arms = {name: as_timed(arm) for name, arm in scenario.arms.items()}
+    return run(scenario.model_copy(update={"arms": arms}), gradients=False, quiet=True, progress=_SilentProgress())
+
+
 def timing_totals(sections: Sections, arms: dict[str, Sections], rounds: int) -> pd.DataFrame:
     """Return the time, steps and other totals of a timing-only run with one seed, indexed by arm."""
-    results = run(timing_scenario(sections, arms, rounds), gradients=False, quiet=True, progress=_SilentProgress())
+    results = timing_run(timing_scenario(sections, arms, rounds))
     return per_seed(results).set_index("arm")
 
 
@@ -120,4 +133,5 @@ def settings_of(sections: Sections, overrides: Sections | None = None) -> Arm:
     data = timing_scenario(sections, {"cluster": silent | (overrides or {})}, 1)
     if overrides:
         data["unused"] = "warn"
-    return Scenario.parse(data, "advise").arms["cluster"]
+    as_timed = AS_TIMED.get()
+    return as_timed(Scenario.parse(data, "advise").arms["cluster"])

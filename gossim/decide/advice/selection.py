@@ -26,7 +26,6 @@ from ...cluster.collectives.buckets import DDP_BYTES
 from ...errors import InputError, RunError, error_summary
 from ...estimates.cost import mean_gradient_s
 from ...formatting import counted, format_3_digits, format_workers, round_significant
-from ...runner.run import run
 from ...scenario.arm import Arm
 from ...scenario.derived import message_bytes
 from ...scenario.overrides import Sections, get_path
@@ -44,6 +43,7 @@ from .candidates import (
     arms_of,
     settings_of,
     steps_per_s,
+    timing_run,
     timing_scenario,
 )
 from .fastest_machine import fastest_drawn_factor, fastest_drawn_machine
@@ -124,7 +124,7 @@ class CandidateSelector:
         self.is_iid = get_path(sections, "problem.data.partition") in (None, "iid", {"name": "iid"})
         self.step_s = mean_gradient_s(self.cluster, math.inf)
         self.draws = self._count_draws()
-        usual = _usual_allreduce(sections, self.cluster.network.has_jitter_or_loss, max(TIMED_ROUNDS, self.draws))
+        usual = _usual_allreduce(sections, self.cluster.network.needs_messages, max(TIMED_ROUNDS, self.draws))
         self.round_s = usual.round_s
         self.averaging_s = usual.averaging_s
         if usual.ring_s > self.round_s:
@@ -426,7 +426,7 @@ def _usual_allreduce(sections: Sections, per_message: bool, rounds: int) -> _Usu
     arms = {
         name: {"algorithm": {"name": "allreduce", "collective": collective}} for name, collective in collectives.items()
     }
-    results = run(timing_scenario(sections | {"faults": []}, arms, rounds), gradients=False, quiet=True)
+    results = timing_run(timing_scenario(sections | {"faults": []}, arms, rounds))
     summary = results.summary()
     completed = (summary["gradient_steps"] // sections["workers"]).clip(1, rounds)  # a replayed log may end earlier
     round_s = summary["time_s"] / completed

@@ -17,6 +17,7 @@ import pandas as pd
 
 from ...cluster.compute.replay import Replay
 from ...cluster.durations import Distribution
+from ...cluster.network.over_time import OverTime
 from ...scenario.overrides import Sections
 from ...settings import Settings
 from .run_length import STANDARD_ERROR, StepLog
@@ -89,7 +90,8 @@ def is_repeatable(cluster: Settings) -> bool:
     rates = network.bandwidth_bytes_per_s
     values = (cluster.compute.time_s, network.latency_s, rates, getattr(rates, "up", 0), getattr(rates, "down", 0))
     is_fixed = all(rule.constant_factor and rule.fraction is None for rule in cluster.compute.stragglers)
-    return is_fixed and not any(isinstance(value, Distribution) for value in values)
+    starts_at_random = any(isinstance(value, OverTime) and value.start == "random" for value in values)
+    return is_fixed and not starts_at_random and not any(isinstance(value, Distribution) for value in values)
 
 
 def is_periodic(cluster: Settings, arm: Sections) -> bool:

@@ -18,7 +18,6 @@ from ...estimates.recorded_values import values_budget_of
 from ...formatting import round_significant
 from ...problems.scoring.metrics import on_part, part_of
 from ...results import Results
-from ...runner.run import run
 from ...runner.stored.manifest import finished_results
 from ...runner.tune import tune
 from ...runner.workload import Workload
@@ -36,6 +35,7 @@ from .candidates import (
     arms_of,
     settings_of,
     steps_per_s,
+    timing_run,
     timing_scenario,
     timing_totals,
 )
@@ -280,7 +280,7 @@ class Training:
         data = timing_scenario(sections, arms, PILOT_ROUNDS, TRIAL_SEEDS)
         data["seed"] = sections.get("seed", 0) + self.seeds
         data["until"] = sections.get("until") or data["until"]
-        timing = run(data | {"arms": {ALLREDUCE: allreduce}, "repeats": 1}, gradients=False, quiet=True)
+        timing = timing_run(data | {"arms": {ALLREDUCE: allreduce}, "repeats": 1})
         probe = {"every_s": round_significant(timing.probes["time_s"].max() / PILOT_PROBES, 2)}
         results = self._run_despite_divergence(PILOT, data | {"probe": probe})
         target = sections.get("target") or self._target(results)

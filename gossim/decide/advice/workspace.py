@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import nullcontext, suppress
+from contextlib import nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from ...errors import InputError
 from ...estimates.recorded_values import values_budget_of
 from ...files import yaml12
 from ...files.atomic import delete, write_text
@@ -36,14 +35,6 @@ PILOT = "pilot"
 
 TIMING = "timing"
 """With a stand-in model, the folder of the timing-only runs. Those after `--what-if` are in `timing_what_if`."""
-
-
-def begun_by(out: Path) -> str | None:
-    """Return the version of gossim that began the advice in `out`, or None if it holds no advice."""
-    for name in (PILOT, RUN):
-        with suppress(InputError):
-            return str(RunDirectory(out / name).manifest()["versions"]["gossim"])
-    return None
 
 
 @dataclass

@@ -7,7 +7,7 @@ seeds decide between the families. Cells do not depend on each other, so a grid 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -15,9 +15,6 @@ from typing import Any
 import pandas as pd
 
 from ...analysis.controls.timeouts import with_detector_of_arms
-from ...compat.controls import ControlRules05, ControlRules06
-from ...compat.map_entrants import earlier_entrants, entrants_of_0_10, entrants_of_0_11, entrants_of_0_12
-from ...compat.sampling_0_8 import RELEASES, with_earlier_sampling
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible
 from ...files.atomic import delete, delete_drafts, make_folder, write_text
@@ -30,16 +27,15 @@ from ...runner.run import run
 from ...runner.stored.manifest import finished_results, stale_dependencies
 from ...runner.task import Identity
 from ...runner.workload import Workload
-from ...scenario.overrides import get_path
 from ...scenario.scenario import Scenario
 from ...tables.frames import escape_formulas
 from ...tables.run_directory import SCENARIO, TRIALS, RunDirectory
 from ..study.score import SCREENING, TUNING, Score
-from ..study.store import ASKED, Request, Store, incomparable, is_earlier_work
 from ..study.store import Cell as Place
-from .contest import SEARCH, Contest
+from ..study.store import Request, Store, incomparable, is_earlier_work
+from .contest import Contest
 from .decision import column_of
-from .entrants import GOSSIP, LOCAL, SYNC, entrants_of
+from .entrants import GOSSIP, LOCAL, SYNC, Entrants, entrants_of
 from .grid import Cell, Grid, cell_scenario, without_slowdown
 from .words import place_words
 
@@ -50,6 +46,23 @@ RECORD = "cell.json"
 """The file with the finalists of a decided cell, for the user. It is never read."""
 
 STAGE_WORDS = {SCREENING: "screened", TUNING: "tuned"}
+
+
+class MapRules:
+    """Chooses what competes in the cells of a map. The rules of earlier releases depend on what the `store` holds."""
+
+    def __init__(self, scenario: Scenario, store: Store, folders: Sequence[str]):
+        self.scenario = scenario
+
+    def entrants(self, folder: str, cluster: Scenario) -> tuple[Scenario, Entrants]:
+        """Return the cluster of a cell as its entrants meet it, and these entrants."""
+        cluster, notes = with_detector_of_arms(cluster, self.scenario)
+        entrants = self.entrants_on(cluster)
+        entrants.notes.extend(notes)
+        return cluster, entrants
+
+    def entrants_on(self, cluster: Scenario) -> Entrants:
+        return entrants_of(cluster)
 
 
 @one_call()
@@ -65,6 +78,7 @@ def map_of_grid(
     on_cell: Callable[[str], None] = lambda text: None,
     on_table: Callable[[pd.DataFrame], None] = lambda table: None,
     set_aside: Callable[[], None] | None = None,
+    rules_type: type[MapRules] = MapRules,
 ) -> tuple[pd.DataFrame, list[str]]:
     """Run every cell of the map, or resume it, and write `map.csv`, which marks it as complete.
 
@@ -79,6 +93,7 @@ def map_of_grid(
         on_cell: Receives a line of text for each result that is computed.
         on_table: Receives the table before it is written, for example to draw it in the folder `figures`.
         set_aside: As for `gossim.decide.study.store.Store`.
+        rules_type: The rules that choose the entrants.
 
     Returns:
         The table, with one row per cell, and warnings.
@@ -97,27 +112,14 @@ def map_of_grid(
 
     places: dict[str, Place] = {}
     store = Store(out, places.__getitem__, set_aside)
-    if not force and any(store.was_begun_by(folder, *RELEASES) for folder in cells):
-        scenario = scenario._with_sections(with_earlier_sampling(scenario.written()), "the map", alone=False)
+    rules = rules_type(scenario, store, list(cells))
 
-    searches = [] if force else _stored_searches(store, cells)
     contests = {}
     processes = []
     for folder, cell in cells.items():
-        cluster = cell_scenario(scenario, cell)
+        cluster = cell_scenario(rules.scenario, cell)
         try:
-            if None in searches:
-                rules = ControlRules05 if store.was_begun_by(folder, "0.5") else ControlRules06
-                entrants = earlier_entrants(cluster, rules)
-            elif any(get_path(search, "revision") is None for search in searches):
-                entrants = entrants_of_0_10(cluster)
-            elif any(get_path(search, "revision") == 1 for search in searches) and not cluster.heartbeat_timeout_s:
-                entrants = entrants_of_0_11(cluster)
-            else:
-                cluster, notes = with_detector_of_arms(cluster, scenario)
-                is_of_0_12 = any(get_path(search, "revision") == 2 for search in searches)
-                entrants = entrants_of_0_12(cluster) if is_of_0_12 else entrants_of(cluster)
-                entrants.notes.extend(notes)
+            cluster, entrants = rules.entrants(folder, cluster)
             contests[folder] = Contest(store, folder, cluster, entrants, seeds)
             places[folder], allowed = _checked(contests[folder], limits, jobs)
         except InputError as error:
@@ -159,16 +161,6 @@ def map_of_grid(
         table = table_of(grid, {cells[folder].name: contest.row() for folder, contest in contests.items()})
         write_table(out, table, on_table)
     return table, _located_warnings(list(cells.values()), [contest.notes() for contest in contests.values()])
-
-
-def _stored_searches(store: Store, requested: Iterable[str]) -> list[Any]:
-    """Return how each stored entrant is tuned, which shows the release that began a map. It is None up to gossim 0.9.
-
-    If all `requested` cells are new, the map's other cells decide.
-    """
-    others = [f"{CELLS}/{path.name}{end}" for path in store.path.glob(f"{CELLS}/*") for end in ("", f"/{TRIALS}")]
-    entries = store.recorded(requested, ASKED) or store.recorded(others, ASKED)
-    return [asked.get(SEARCH) for asked in entries if isinstance(asked, dict)]
 
 
 def folder_of(grid: Grid, cell: Cell) -> str:

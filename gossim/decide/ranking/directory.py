@@ -5,12 +5,10 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
-from ...compat.sampling_0_8 import RELEASES, with_earlier_sampling
 from ...errors import InputError
 from ...estimates.device_choice import processors
 from ...estimates.machine import machine_bytes
@@ -61,12 +59,9 @@ def rules_in(out: Path, size: str, changes: Mapping[str, Any]) -> Rules:
     if stored.get("request") != {"size": size, "changes": plain_copy(changes)}:
         raise other_rules(out)
     try:
-        rules = Rules.from_stored(stored)
+        return Rules.from_stored(stored)
     except TypeError:
         raise InputError(f"{out / RULES}: is damaged, or was written by a later version of gossim") from None
-    if str(rules.version).startswith(RELEASES):
-        return replace(rules, benchmarks={name: with_earlier_sampling(data) for name, data in rules.benchmarks.items()})
-    return rules
 
 
 def named_entrants(rules: Rules, arguments: Sequence[str]) -> dict[str, Sections]:

@@ -18,7 +18,6 @@ from ...analysis.controls.synchronous import parsed_algorithm, round_of, stops_b
 from ...analysis.controls.timeouts import HEARTBEAT, Timeouts
 from ...analysis.final_average import average_over_links
 from ...analysis.trivial_predictor import trivial_baseline
-from ...compat.controls import ControlRules010, ControlRules011, ControlRules012, ControlRules06, is_before_0_10
 from ...errors import InputError, error_summary
 from ...formatting import round_significant
 from ...problems.scoring.metrics import of_mean_model
@@ -145,14 +144,7 @@ class Rules:
 
     @property
     def control_rules(self) -> type[ControlRules]:
-        """The rules for the controls with which the ranking began."""
-        if is_before_0_10(self.version):
-            return ControlRules06
-        if self.version.startswith("0.10."):
-            return ControlRules010
-        if self.version.startswith("0.11."):
-            return ControlRules011
-        return ControlRules012 if self.version.startswith("0.12.") else ControlRules
+        return ControlRules
 
     def entries(self, benchmark: str, entrants: Mapping[str, Sections] | None) -> dict[str, Sections]:
         """Return the arms that run on a benchmark: its controls and the `entrants`, or by default the algorithms."""
@@ -376,10 +368,7 @@ class Rules:
 
     def warnings(self) -> list[str]:
         """Return what the command says before it starts, and the page at its top."""
-        warnings = [f"the benchmark {name} is left out: {reason}" for name, reason in self.left_out.items()]
-        if issubclass(rules := self.control_rules, ControlRules011):  # --force replaces scores, but keeps the rules
-            warnings.append(rules.CAVEAT.replace("--force or ", ""))
-        return warnings
+        return [f"the benchmark {name} is left out: {reason}" for name, reason in self.left_out.items()]
 
     def description(self) -> list[str]:
         """Describe the tuning and the evaluation, in paragraphs."""

@@ -161,11 +161,6 @@ class Store:
                 values.append(get_path(read_mapping(self._file(entry)), key))
         return [value for value in values if value is not None]
 
-    def was_begun_by(self, cell: str, *releases: str) -> bool:
-        """Return whether one of these releases of gossim, such as `0.5`, has entered any arm in a cell."""
-        prefixes = tuple(f"{release}." for release in releases)
-        return any(str(each).startswith(prefixes) for each in self.recorded([cell], f"{ENVIRONMENT}.versions.gossim"))
-
     def environment_changes(self, entries: Iterable[Entry], has_work: bool) -> dict[Entry, list[str]]:
         """Return the entries whose results come from other packages, or from another device than new ones would.
 

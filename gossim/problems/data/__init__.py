@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from ...compat.deprecated import warn_deprecated
+from ...deprecated import warn_deprecated
 from ...schema.by_file import classes_by_file
 from ...schema.chosen import ChosenBy
 from ._base import DataSpec, load_data, outputs_of, task_of, worker_indices

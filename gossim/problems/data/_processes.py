@@ -18,7 +18,7 @@ from functools import cache
 from typing import Any, NamedTuple
 
 from ...process.call_cache import at_end_of_call, call_cache, is_in_call, warn_once
-from ...process.children import JOBS, end_with_parent, kill_pool
+from ...process.children import end_with_parent, kill_pool, this_process
 
 Request = tuple[int, int]
 """The index of a sample, and the seed of its random transforms."""
@@ -68,7 +68,7 @@ class Processes:
         if sys.platform != "linux" or multiprocessing.current_process().daemon:
             warn_of_serial_reads("this process cannot fork others")
             return None
-        return cls(math.ceil(num_workers / call_cache().get(JOBS, 1)), reader_of)
+        return cls(math.ceil(num_workers / this_process.jobs), reader_of)
 
     @property
     def is_open(self) -> bool:

@@ -24,7 +24,7 @@ from ...estimates.grouping import MAX_RUNS
 from ...estimates.machine import cores, visible_gpus
 from ...process.activity import ProbeTimer, warn_of_slow_probes
 from ...process.call_cache import call_cache, use_process_wide_cache
-from ...process.children import JOBS, end_with_parent, kill_pool
+from ...process.children import end_with_parent, kill_pool, this_process
 from ...process.signals import TERMINATION_SIGNALS, signal_blocked_in_children, signals_deferred
 from ...profiling import SHARES, NullStopwatch, Stopwatch
 from ...scenario.typed_code import define_code, packed_code
@@ -62,7 +62,7 @@ class _Profiling(NamedTuple):
 class Pool(ProcessPoolExecutor):
     """A process pool that can be killed immediately.
 
-    Each process finds `shared` in `call_cache()["shared"]`, and gets a number from which `select_gpu` derives its GPU.
+    Each process finds `shared` in `this_process.shared`, and gets a number from which `select_gpu` derives its GPU.
     """
 
     def __init__(self, jobs: int, context: BaseContext, shared: Any = None):
@@ -163,7 +163,7 @@ class Processes(Pool, Backend):
 
 class _SharedProgress(NoProgress):
     def __init__(self, slot: int):
-        self.counters = _by_slot(call_cache()["shared"])[slot]
+        self.counters = _by_slot(this_process.shared)[slot]
         self.advance(0.0, 0)
 
     def resumed(self, time_s: float, gradient_steps: int, seconds: float) -> None:
@@ -184,7 +184,7 @@ def _by_process(shared: _Shared) -> np.ndarray:
 
 def _profiled(work: Callable[..., Any], *sent: tuple[Any, ...]) -> Any:
     """Call `work` with a stopwatch in the resources of each task, and add its reading to this process's profile."""
-    profile = _by_process(call_cache()["shared"])[call_cache()["process number"]]
+    profile = _by_process(this_process.shared)[this_process.number]
     if not profile[0]:
         profile[0] = time.time()
     stopwatch = Stopwatch()
@@ -211,13 +211,15 @@ def _work(work: Callable[[Job], Any], sent: tuple[Any, ...]) -> Any:
 
 
 def _job(order: SerializedTask, code: bytes, resources: Resources, slot: int) -> Job:
-    if call_cache().get("identity") != order.identity:
+    identity, task = call_cache().get(same_task_here, (None, None))
+    if identity != order.identity:
         with (resources.stopwatch or NullStopwatch()).share("preparing"):
             if order.identity.device == "cuda":
                 select_gpu()
             define_code(code)
-            call_cache().update(task=same_task_here(order), identity=order.identity)
-    return Job(call_cache()["task"]._replace(name=order.name, seed=order.seed), resources, _SharedProgress(slot))
+            task = same_task_here(order)
+            call_cache()[same_task_here] = order.identity, task
+    return Job(task._replace(name=order.name, seed=order.seed), resources, _SharedProgress(slot))
 
 
 def _portable(outcome: Outcome) -> Outcome:
@@ -268,19 +270,18 @@ def preload_packages(with_gradients: bool) -> None:
 
 def begin_process(path: list[str], shared: Any, counter: Any = None, jobs: int = 1) -> None:
     """Initialize a child process. In a pool, it takes the next number from the shared `counter`."""
-    for (
-        number
-    ) in TERMINATION_SIGNALS:  # a forked process has the handlers of `signals_deferred`, which would wait forever
+    # A forked process has the handlers of `signals_deferred`, which would wait forever.
+    for number in TERMINATION_SIGNALS:
         if signal.getsignal(number) is not signal.SIG_IGN:
             signal.signal(number, signal.SIG_DFL)
     end_with_parent()
     sys.path[:] = path
     use_process_wide_cache()
-    call_cache()["shared"] = shared
-    call_cache()[JOBS] = jobs
+    this_process.shared = shared
+    this_process.jobs = jobs
     if counter is not None:
         with counter.get_lock():
-            call_cache()["process number"] = counter.value
+            this_process.number = counter.value
             counter.value += 1
 
 
@@ -289,7 +290,7 @@ def select_gpu() -> None:
 
     This is called only for work on a GPU, and never in the fork server, whose children could not use CUDA afterwards.
     """
-    number = call_cache().get("process number")
+    number = this_process.number
     if number is not None:
         import torch
 

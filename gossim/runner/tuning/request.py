@@ -13,10 +13,9 @@ import pandas as pd
 
 from ...analysis.controls.arms import rate_grids
 from ...analysis.significance import fewest_seeds
-from ...compat.controls import UNTUNED_RATES
-from ...compat.stored_form import form_of_search, has_trials_up_to
+from ...compat.searches import StoredSearch
 from ...errors import InputError
-from ...estimates.limits import require_feasible
+from ...estimates.limits import require_feasible, require_feasible_cluster
 from ...formatting import counted, listed
 from ...results import Results
 from ...scenario.overrides import LEARNING_RATE, plain_copy
@@ -29,7 +28,7 @@ from ..scheduler import AnyCluster, check_backend
 from ..stored.defaults import with_stored_defaults
 from ..stored.reruns import Rerun
 from .search import Search
-from .stages import require_feasible_trials, with_feasible_controls
+from .stages import require_feasible_trials
 
 
 @dataclass(frozen=True)
@@ -106,7 +105,7 @@ class TuneOptions(NamedTuple):
         def build(form: Source) -> Scenario:
             return with_stored_defaults([load(form)], out, self.over, self._recorded())[0]
 
-        return build(form_of_search(source, out, build, self))
+        return build(StoredSearch(out).form(source, build, self))
 
     def _recorded(self) -> Any:
         """Return the options as a finished search stores them."""
@@ -146,18 +145,22 @@ class TuneOptions(NamedTuple):
         rates: dict[str, list[float]] = {}
         if self.limits:
             require_feasible(scenario, stored=is_stored)
+        stored = StoredSearch(stored_in)
         if self.controls:
             arms = scenario.arms
-            scenario, notes = with_feasible_controls(scenario.trusted(), stored_in, self.limits, gradients=True)
+            scenario = scenario.trusted()
+            if self.limits:
+                require_feasible_cluster(scenario, True)
+            scenario, notes = stored.with_controls(scenario)
             untuned = [name for name in arms if not _varies_rate(over, name)]
-            if over and untuned and has_trials_up_to(9, stored_in):
-                notes.append(UNTUNED_RATES.format(listed(untuned)))
+            if over and untuned and not stored.tunes_all_rates:
+                notes.append(stored.UNTUNED_RATES.format(listed(untuned)))
                 untuned = []
             rates = rate_grids(scenario, [name for name in scenario.arms if name not in arms or name in untuned], over)
         elif not over:
             rates = rate_grids(scenario, scenario.arms, over)
         search = Search(scenario, over | rates, self.seeds, self.metric)
-        search.is_from_0_6 = has_trials_up_to(6, stored_in)
+        search.avoids_unused_settings = stored.avoids_unused_settings
         if self.limits:
             require_feasible_trials(search)
         return Prepared(search, search.keys if self.widen else rates, self.prune, notes)

@@ -73,11 +73,11 @@ class Search:
         values: The values in the grid so far, by arm and key.
         first: The variants of the initial grid.
         known: All variants so far, by name.
-        is_from_0_6: Whether gossim 0.6 or earlier began it. It then keeps the grids of that release, which did not
-            widen that of an arm for which a shared rule selects no worker.
+        avoids_unused_settings: Whether an arm keeps its grid if a shared rule selects none of its workers. Only a
+            search that an earlier release began does so.
     """
 
-    is_from_0_6 = False
+    avoids_unused_settings = False
 
     def __init__(self, scenario: Scenario, over: Values, seeds: int, metric: str | None):
         if type(seeds) is not int or seeds < 1:
@@ -236,7 +236,7 @@ class Search:
             trial = self.trial([variant_of(arm, {**variant.values, key: value}, self.keys)])
         except InputError:
             return False
-        return not (self.is_from_0_6 and trial.unused == "refuse" and unused_settings([trial]))
+        return not (self.avoids_unused_settings and trial.unused == "refuse" and unused_settings([trial]))
 
     def final(self, best: Mapping[str, Variant]) -> Scenario:
         """Return the scenario in which each arm has its best values and its original name."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -10,21 +10,8 @@ from typing import cast
 
 import pandas as pd
 
-from ...analysis.controls.arms import rate_grids, with_controls
-from ...analysis.controls.batches import shortened_schedule
-from ...analysis.controls.fairness import CONDITIONS
-from ...analysis.controls.names import CONTROLS, SYNC_ACCUMULATE, SYNC_BALANCED, SYNC_NESTEROV
-from ...analysis.controls.timeouts import HEARTBEAT
-from ...compat.controls import (
-    ControlRules010,
-    ControlRules011,
-    ControlRules012,
-    ControlRules03,
-    ControlRules05,
-    ControlRules06,
-    ControlRules09,
-)
-from ...compat.stored_form import first_stored_scenario, has_trials_up_to
+from ...analysis.controls.arms import rate_grids
+from ...compat.searches import StoredSearch
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible, require_feasible_cluster
 from ...estimates.recorded_values import values_budget_of
@@ -42,14 +29,14 @@ from ..stored.reruns import Rerun
 from ..task import CHECKPOINT_EVERY_S, Identity
 from ..workload import SHORTER, expect_work
 from .pruning import Screening
-from .rounds import LEADERS, SCREENING, Choice, Race, Step, trial_rounds
+from .rounds import SCREENING, Choice, Race, Step, trial_rounds
 from .search import Search, workload_of
 
 Bars = Callable[[Scenario], AbstractContextManager[Progress]]
 
 
 RATE_SEEDS = 3
-"""The number of trial seeds of `tune_rates`."""
+"""The number of trial seeds of `tune_controls`."""
 
 
 @dataclass
@@ -170,34 +157,6 @@ def write_trials(directory: RunDirectory, trials: pd.DataFrame) -> None:
         trials.to_parquet(temporary, engine="pyarrow", index=False)
 
 
-def tune_rates(
-    scenario: Scenario,
-    names: Sequence[str],
-    out: str | Path | None,
-    *,
-    force: bool,
-    limits: bool,
-    jobs: int | None,
-    progress: Bars | None = None,
-    rerun: Rerun | None = None,
-    checkpoint_every_s: float = CHECKPOINT_EVERY_S,
-) -> tuple[Scenario, pd.DataFrame, list[str]]:
-    """Tune the learning rates of some arms on grids around their own, with widening and pruning, and run nothing else.
-
-    Returns:
-        The scenario with the best rates, the trials of these rates, and warnings about the choice.
-    """
-    search = Search(scenario, rate_grids(scenario, names, {}), RATE_SEEDS, None)
-    search.is_from_0_6 = not force and has_trials_up_to(6, out)
-    if limits:
-        require_feasible_trials(search)
-    expect_work(lambda: workload_of([search], search.can_prune)._replace(remedy=f"lower {SHORTER}, or omit --controls"))
-    stages = Stages(search, usable_directory(out), progress, force, limits, jobs, None, rerun, checkpoint_every_s)
-    trials, best = stages.trials(search.keys, search.can_prune)
-    chosen = trials[trials["name"].isin({variant.name for variant in best.values()})]
-    return search.final(best), chosen, search.warnings(best, trials, untuned=False)
-
-
 def tune_controls(
     scenario: Scenario,
     out: str | Path | None,
@@ -219,64 +178,23 @@ def tune_controls(
         InputError: If the controls cannot be added, or `out` holds another run.
     """
     check_backend(None, jobs)
-    controlled, notes = with_feasible_controls(scenario, None if force else out, limits, gradients)
-    if not (gradients and scenario.problem):
-        return controlled, notes
-    added = [name for name in controlled.arms if name not in scenario.arms]
-    tuned, _, warnings = tune_rates(
-        controlled,
-        added,
-        out,
-        force=force,
-        limits=limits,
-        jobs=jobs,
-        progress=progress,
-        rerun=rerun,
-        checkpoint_every_s=checkpoint_every_s,
-    )
-    return tuned, [*notes, *warnings]
-
-
-def with_feasible_controls(
-    scenario: Scenario, out: str | Path | None, limits: bool, gradients: bool
-) -> tuple[Scenario, list[str]]:
-    """Return the scenario with its controls, and warnings. They are those of an earlier release if `out` holds such."""
     if limits:
         require_feasible_cluster(scenario, gradients)
-    controlled, notes = with_controls(scenario)
-    stored = None if out is None else first_stored_scenario(Path(out), f"{SCREENING}1", f"{LEADERS}1")
-    if stored is None or _controls_in(stored) == _controls_in(controlled):
+    stored = StoredSearch(None if force else out)
+    controlled, notes = stored.with_controls(scenario)
+    if not (gradients and scenario.problem):
         return controlled, notes
-    before, now = (each.model_dump(mode="json", include={*CONDITIONS, HEARTBEAT}) for each in (stored, scenario))
-    if before != now:  # the stored controls are for other conditions
-        return controlled, notes
-    for rules in (
-        ControlRules012,
-        ControlRules011,
-        ControlRules010,
-        ControlRules09,
-        ControlRules06,
-        ControlRules05,
-        ControlRules03,
-    ):
-        earlier, earlier_notes = with_controls(scenario, rules)
-        if _controls_in(stored) == _controls_in(earlier):
-            return earlier, [*earlier_notes, rules.CAVEAT]
-    return controlled, notes
 
+    added = [name for name in controlled.arms if name not in scenario.arms]
+    search = Search(controlled, rate_grids(controlled, added, {}), RATE_SEEDS, None)
+    search.avoids_unused_settings = stored.avoids_unused_settings
+    if limits:
+        require_feasible_trials(search)
+    expect_work(lambda: workload_of([search], search.can_prune)._replace(remedy=f"lower {SHORTER}, or omit --controls"))
 
-def _controls_in(scenario: Scenario) -> dict[str, list[object]]:
-    """Return the settings of each control that releases differ in. The name of a trial begins with that of its arm."""
-    controls: dict[str, list[object]] = {}
-    for trial, arm in scenario.arms.items():
-        name = trial.partition(" ")[0]
-        if name in CONTROLS:
-            controls[name] = [arm.algorithm, arm.workers, arm.heartbeat_timeout_s]
-            if name == SYNC_BALANCED:
-                controls[name].append(arm.batch_sizes)
-            if name in (SYNC_ACCUMULATE, SYNC_NESTEROV):
-                controls[name] += [arm.until, shortened_schedule(arm, 1)]
-    return controls
+    stages = Stages(search, usable_directory(out), progress, force, limits, jobs, None, rerun, checkpoint_every_s)
+    trials, best = stages.trials(search.keys, search.can_prune)
+    return search.final(best), [*notes, *search.warnings(best, trials, untuned=False)]
 
 
 def require_feasible_trials(search: Search) -> None:

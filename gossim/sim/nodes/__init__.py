@@ -11,7 +11,7 @@ which a class may use those before it:
 6. `rpc.Asking`: requests and replies.
 7. `recovery.Recovering`: crashes and recovery.
 8. `computing.Computing`: compute time and optimizer steps.
-9. `gossim.compat.row_methods.RowMethods`: the methods of earlier releases.
+9. `row_methods.RowMethods`: the methods of earlier releases.
 10. `local_steps.WithLocalSteps`: several steps as one event.
 11. `gradients.WithGradients`: gradients as vectors.
 12. `gossip.Gossiping`: averages with neighbours.

@@ -8,12 +8,12 @@ from typing import Any
 
 import simpy
 
-from ...compat.row_methods import RowMethods
 from ...rng import PeerRandom
 from ..network.link_sharing import NEVER
 from .group import Group
 from .planned_steps import OneStep, PlannedSteps
 from .round_work import RoundWork
+from .row_methods import RowMethods
 from .traits import Trait, traits
 
 

@@ -6,8 +6,6 @@ import shlex
 import pytest
 
 import gossim
-from gossim.cli.options import parse_set_option
-from gossim.cli.unreliable import remedy
 from support.commands import gossim_command
 
 SHORT = ["--set=repeats=1", "--set=until.time_s=10", "--jobs=1", "--out=out"]
@@ -68,7 +66,7 @@ def test_a_varied_detector_needs_no_line(folder):
 
 
 @pytest.mark.parametrize("latency_s", [0.001, 0.4])
-def test_the_line_changes_nothing_before_the_first_failure(latency_s):
+def test_the_line_changes_nothing_before_the_first_failure(latency_s, folder):
     data = {"name": "digits", "partition": {"name": "dirichlet", "alpha": 0.3}}
     algorithms = {
         "fedavg": {"name": "local_sgd", "period": "2 epochs", "clients_per_round": 3},
@@ -85,8 +83,10 @@ def test_the_line_changes_nothing_before_the_first_failure(latency_s):
         "arms": {name: {"algorithm": algorithm} for name, algorithm in algorithms.items()},
     }
     crash = {"faults": [{"name": "crash", "workers": [2], "at_s": 59.9}]}
-    words = shlex.split(remedy(healthy | crash, []).splitlines()[-1])
-    pasted = gossim.load(healthy).override(crash | parse_set_option(words[1::2]))
+    (folder / "mine.yaml").write_text(json.dumps(healthy | crash))
+    line = gossim_command("run", "mine.yaml", cwd=folder).stderr.splitlines()[-1]
+    changes = dict(word.split("=") for word in shlex.split(line)[1::2])
+    pasted = gossim.load(healthy).override(crash | {key: float(value) for key, value in changes.items()})
 
     expected, found = (gossim.run(each, gradients=False, quiet=True).summary() for each in (healthy, pasted))
     assert list(found["gradient_steps"]) == pytest.approx(list(expected["gradient_steps"]), rel=0.02)

@@ -134,7 +134,7 @@ def _check_log_options(options: Options, logs: list[str]) -> None:
 def _check(request: AdviceRequest, options: Options, links: AskedLinks, what_if: Mapping[str, Any], seeds: int) -> None:
     """Validate the request and the changes as scenarios, and record the values that will be simulated."""
     sections = plain_copy(request.sections)
-    if "step times" in request.understood.facts:  # the log has been checked, and may be long
+    if request.has_step_log:  # it has been checked, and may be long
         sections["compute"]["time_s"] = 1.0
     with tempfile.TemporaryDirectory() as folder:
         for key in LINK_UNITS:
@@ -171,7 +171,7 @@ def _check(request: AdviceRequest, options: Options, links: AskedLinks, what_if:
     links.check_fit(arm.workers, message_bytes(arm))
     if what_if:
         changes = (describe_change(request, *change) for change in what_if.items())
-        request.understood.facts["what if"] = [" ".join(change.removeprefix("The change: ") for change in changes)]
+        request.understood.facts["what if"] = [" ".join(changes)]
 
 
 def _scenario(sections: dict[str, Any], source: str) -> Scenario:

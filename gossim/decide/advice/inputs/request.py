@@ -51,6 +51,7 @@ class AdviceRequest:
         out: The directory in which the request is saved.
         files: The content of the files that the sections name and that `save` writes, by path.
         premise: A guess that can decide the advice, as words that follow "Assuming", or an empty string.
+        has_step_log: Whether the step times come from logs among the given files.
     """
 
     sections: dict[str, Any]
@@ -63,6 +64,7 @@ class AdviceRequest:
     out: Path = Path()
     files: dict[str, str] = field(default_factory=dict)
     premise: str = ""
+    has_step_log: bool = False
 
     def warnings_of(self, cluster: Scenario) -> list[str]:
         """Return the warnings of a scenario with these sections, except those about files that `understood` covers."""

@@ -46,6 +46,7 @@ def set_steps(request: AdviceRequest, options: Options, files: Mapping[str, set[
     if not is_shared:
         names = links.in_matrix_order(_by_place(request, names), hosts, next(iter(files)))
         request.machines = names
+    request.has_step_log = True
     request.understood.facts["step times"] = described({name: logs[name] for name in names}, is_shared, options)
     if options.independent:
         text = "seconds\n" + "".join(f"{time!r}\n" for name in names for time in logs[name].tolist())

@@ -70,10 +70,10 @@ def changed_sections(sections: Sections, cluster: Scenario, changes: Mapping[str
 
 
 def describe_change(request: AdviceRequest, key: str, value: Any) -> str:
-    """Return a sentence that states one change, and the machine that it concerns."""
+    """State one change, and the machine that it concerns."""
     key = _full_key(key)
     machines = request.machines
-    note = f"The change: {key}={short(value)}"
+    note = f"{key}={short(value)}"
     rule = re.match(r"compute\.stragglers\.\d+", key)
     if rule:
         workers = get_path(request.sections, f"{rule[0]}.workers") or []

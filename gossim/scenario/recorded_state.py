@@ -17,9 +17,9 @@ from typing import Any, ParamSpec, TypeVar
 from ..algorithms import Algorithm
 from ..algorithms._base import HANDED_BACK
 from ..process.call_cache import call_cache, warn_once
-from ..scenario.overrides import get_path, with_named_sections
 from ..sim.inspection.effects import is_self_contained
 from ..sim.state.own_copy import namespaces_of, own_copy
+from .overrides import get_path, with_named_sections
 
 Arguments = ParamSpec("Arguments")
 Result = TypeVar("Result")
@@ -156,6 +156,6 @@ def _refill(target: Any, value: Any) -> bool:
 
 
 def _fingerprint(value: object) -> object:
-    from ..scenario.inputs.read_values import content_digest  # imports cloudpickle
+    from .inputs.read_values import content_digest  # imports cloudpickle
 
     return content_digest(value) or id(value)  # a list of vectors has no digest

@@ -6,9 +6,9 @@ import math
 from collections.abc import Generator, Sequence
 from typing import Any
 
-from ..sim.network.message import Message
-from ..sim.nodes.computing import Computing
-from ..units import PER_SECOND
+from ...units import PER_SECOND
+from ..network.message import Message
+from .computing import Computing
 
 
 class RowMethods(Computing):
