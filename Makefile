@@ -58,6 +58,9 @@ QUICK = tests/properties/test_invariants.py tests/properties/test_communication.
 	tests/theory/test_limits.py tests/theory/test_times.py tests/theory/test_published_gossip.py \
 	tests/unit/cluster/test_stragglers.py tests/product/cli/test_overview.py
 
+# In these targets, `device: auto` means the CPU on every machine.
+quick test test-system: export CUDA_VISIBLE_DEVICES = -1
+
 quick: $(READY)
 	$(PYTEST) -m 'not system and not slow' $(QUICK)
 

@@ -64,7 +64,8 @@ class DiLoCo(Algorithm):
     P = 1, τ = 0 and α = 0 give plain DiLoCo. Compression and error feedback apply to each fragment separately.
 
     Cost: one collective every H steps; with P fragments, one collective on 1/P of the parameters every H/P steps.
-    Evidence: independent implementation read. pytorch/torchft exchanges and mixes fragments in the same steps.
+    Evidence: independent implementation read. pytorch/torchft exchanges and mixes fragments in the same way, but its
+    first round is `overlap_steps` shorter.
     SparseLoCo in QErywan/RobustDiLoCo (276fa59, `src/tplr/sparseloco.py`) has the same error feedback.
     Differences: fragments are contiguous ranges of the parameter vector, not groups of layers. RobustDiLoCo's
     SparseLoCo selects the largest coordinates in each chunk of a tensor; gossim selects them in the whole vector. That

@@ -22,6 +22,8 @@ from typing import Any
 from ..errors import RunError
 from .guards import reject_special_file
 
+OF_FILE_MANAGERS = (".DS_Store", "._.DS_Store", ".localized", ".directory", "Thumbs.db", "desktop.ini")
+
 TEMPORARY_NAME = re.compile(
     r"\..+-[a-z0-9_]{8}\.(csv|html|json|parquet|part|pdf|png|safetensors|svg|tex|yaml)|\.advice-[a-z0-9_]{8}\.txt"
 )
@@ -139,6 +141,16 @@ def flush_to_disk(path: Path) -> None:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
+
+
+def contents(folder: Path) -> set[Path]:
+    """Return what a folder holds, apart from temporary files and the hidden files of file managers."""
+    return {path for path in folder.iterdir() if path.name not in OF_FILE_MANAGERS} - set(drafts(folder))
+
+
+def visible_contents(folder: Path) -> set[Path]:
+    """Like `contents`, without any name that begins with a dot. The folder need not exist."""
+    return {path for path in folder.glob("[!.]*") if path.name not in OF_FILE_MANAGERS}
 
 
 def drafts(folder: Path) -> list[Path]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 
@@ -42,11 +43,19 @@ def _folder(installed: str, in_checkout: str) -> Path:
     return package / installed if (package / installed).is_dir() else package.parent / in_checkout
 
 
+def as_in_checkout(path: str | Path) -> Path | None:
+    """Return the shipped file that a path such as `scenarios/straggler.yaml` means, if there is no such folder here."""
+    if not Path(path).is_relative_to("scenarios") or os.path.lexists("scenarios"):
+        return None
+    shipped = _folder("scenarios", in_checkout="scenarios").parent / path
+    return shipped if shipped in named_scenarios().values() else None
+
+
 def scenario_file(name: str | Path) -> str | Path:
     """Resolve a path or the name of a shipped scenario to a file. A local file of that name takes precedence."""
     shipped = named_scenarios().get(str(name))
     if shipped is None:
-        return name
+        return as_in_checkout(name) or name
     return next(
         path for path in (*(Path(f"{name}{suffix}") for suffix in ("", ".yaml", ".yml")), shipped) if path.is_file()
     )

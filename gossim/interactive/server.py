@@ -11,6 +11,7 @@ from functools import cached_property
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import PurePosixPath
+from socketserver import TCPServer
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -62,6 +63,10 @@ class LabServer(ThreadingHTTPServer):
             super().__init__((HOST, port), _Handler)
         except OSError as error:
             raise InputError(f"--port {port}: cannot be used: {error.strerror or error}") from None
+
+    def server_bind(self) -> None:
+        """Skip the reverse DNS query of `HTTPServer`, which takes half a minute on some Macs."""
+        TCPServer.server_bind(self)
 
     @property
     def url(self) -> str:

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from ..errors import InputError
-from ..files.atomic import atomic_folder
+from ..files.atomic import atomic_folder, contents
 from .bundle import engine_files
 from .downloads import download
 from .engine import to_json
@@ -77,7 +77,7 @@ def build(folder: Path) -> int:
     Raises:
         InputError: If the folder has other content, or the download fails.
     """
-    if folder.exists() and not (folder.is_dir() and ((folder / CATALOGUE).exists() or not any(folder.iterdir()))):
+    if folder.exists() and not (folder.is_dir() and ((folder / CATALOGUE).exists() or not contents(folder))):
         raise InputError(f"{folder}: exists, and is not a playground that could be replaced")
     download()
     lessons = course()

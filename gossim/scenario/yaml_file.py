@@ -16,8 +16,9 @@ import yaml
 from ..deprecated import warn_deprecated
 from ..errors import ScenarioError, closest
 from ..files import trust, yaml12
-from ..files.shipped import named_scenarios, scenario_file
+from ..files.shipped import as_in_checkout, named_scenarios, scenario_file
 from ..limits import YAML_CHARACTERS
+from ..process.call_cache import warn_once
 
 FILE_KEYS = ("file", "test_file", "matrix", "replay", "directory")
 
@@ -33,6 +34,8 @@ def read_scenario(path: str | Path) -> Any:
     Raises:
         ScenarioError: If the file cannot be read, is not valid YAML, or leaves a bandwidth limit empty.
     """
+    if as_in_checkout(path):
+        warn_once(f"{path}: there is no folder scenarios here, so the built-in scenario of this name is used")
     path = os.path.expanduser(scenario_file(path))
     text, data = _parse(path, suggest=True)
     for key, line in yaml12.empty_values(text):

@@ -18,7 +18,7 @@ import pandas as pd
 from ..columns import TABLES
 from ..errors import InputError
 from ..files import trust
-from ..files.atomic import atomic_path, delete, drafts, make_folder, write_text
+from ..files.atomic import atomic_path, contents, delete, drafts, make_folder, write_text
 from ..files.guards import path_errors, reject_special_file, reject_symlinks, require_replaceable, require_writable
 from ..files.lock import LOCK, locked
 from ..scenario.edits import EDITS, Edits
@@ -218,10 +218,10 @@ class RunDirectory:
             earlier = self.path / EARLIER
             if any(earlier.glob("*/manifest.json")) or any(earlier.glob(f"*/{TRIALS}")):  # it has been a run directory
                 return False
-            leftovers = {self.path / LOCK, self.path / TRIALS, self.path / TRIALS_TABLE, *drafts(self.path)}
+            leftovers = {self.path / LOCK, self.path / TRIALS, self.path / TRIALS_TABLE}
             if (self.path / TRIALS).is_dir():
                 leftovers.add(earlier)
-            return any(path not in leftovers for path in self.path.iterdir())
+            return bool(contents(self.path) - leftovers)
 
     def require_replaceable(self) -> None:
         """Raise InputError unless the files of the run, and those of its trials, can all be deleted."""

@@ -52,7 +52,7 @@ def straggler(tmp_path_factory: pytest.TempPathFactory) -> tuple[gossim.Results,
 
 def test_the_sections_that_are_shown_are_valid(tmp_path: Path) -> None:
     _, stragglers, network, pairs, faults, collective = blocks(page("reference/scenario"), "yaml")
-    mine, recorded, trace, window, over_time = blocks(page("guides/your_cluster"), "yaml")
+    mine, recorded, trace, window, over_time, _ = blocks(page("guides/your_cluster"), "yaml")
     limited = load(ROOT / "scenarios" / "straggler.yaml").override(read_yaml(window))
     assert present(limited.arms["allreduce"].network).tcp_window_bytes == 4 * 2**20
     two_level = load(ROOT / "scenarios" / "straggler.yaml").override(read_yaml(pairs))
@@ -288,3 +288,15 @@ def runs(scenarios: list[Scenario], gradients: bool = True, time_s: float = 0.5)
         short = described.override(limits | {"repeats": 1, "workers": workers})
         results = gossim.run(short, gradients=gradients)
         assert (results.probes.groupby("arm")["time_s"].max() == time_s).all()
+
+
+def test_the_guide_leads_from_ping_to_a_cluster(folder):
+    replies = [(1, "20.5 ms"), (4, "31 ms"), (2, "2500 ms"), (2, "2501 ms (DUP!)")]
+    lines = [f"64 bytes from 192.0.2.7: icmp_seq={number} ttl=60 time={delay}" for number, delay in replies]
+    (folder / "ping.txt").write_text("\n".join([*lines, "Request timeout for icmp_seq 3", ""]))
+    (script,) = blocks(page("guides/your_cluster"), "python")
+    exec(script, {})
+
+    mine, *_, pinged = blocks(page("guides/your_cluster"), "yaml")
+    cluster = load(read_yaml(mine) | read_yaml(pinged))
+    assert cluster.network.latency_s.rows(6) == pytest.approx([0.0205, 2.5, 0.031])

@@ -62,7 +62,7 @@ def test_the_course_and_the_notebooks_are_copied_and_never_overwritten(folder):
     ("list gosgd_psuh", 2, "did you mean 'gosgd_push'"),
     ("list dirichlet", 0, "partitions.*alpha"),
     ("new stragler", 2, "did you mean 'straggler'"),
-    ("run scenarios/straggler.yaml", 2, "did you mean straggler"),
+    ("run elsewhere/straggler.yaml", 2, "did you mean straggler"),
     ("run straggler --quiet --set arms.allredcue.algorithm.backup=1", 2, "^error: .* did you mean 'allreduce'"),
 ])  # fmt: skip
 def test_common_first_commands_print_helpful_output(line, status, said, folder):

@@ -155,3 +155,9 @@ def twice(command, *arguments, **options):
         command(*arguments, **options)
     assert computed_work() == before
     return result
+
+
+def assert_same_but_for_samples(resumed, fresh):
+    """Compare two tables of probes. A task that gossim 0.12 or earlier began has no samples of the distance."""
+    column = "mean_consensus_distance"
+    pd.testing.assert_frame_equal(resumed.drop(columns=column, errors="ignore"), fresh.drop(columns=column))

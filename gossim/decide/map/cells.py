@@ -17,7 +17,7 @@ import pandas as pd
 from ...analysis.controls.timeouts import with_detector_of_arms
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible
-from ...files.atomic import delete, delete_drafts, make_folder, write_text
+from ...files.atomic import delete, delete_drafts, make_folder, visible_contents, write_text
 from ...files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
 from ...formatting import counted, listed
 from ...process.call_cache import one_call
@@ -172,7 +172,7 @@ def _require_usable(out: Path, folders: Sequence[Path], force: bool) -> None:
     require_writable(out)
     reject_symlinks(out / CELLS, out / "figures", *folders)
     with path_errors(out):
-        has_files = out.is_dir() and not all(map(is_earlier_work, out.glob("[!.]*")))
+        has_files = out.is_dir() and not all(map(is_earlier_work, visible_contents(out)))
         if has_files and not (out / CELLS).is_dir():
             raise InputError(f"{out}: holds other files and no map; choose another directory with --out")
     if force:

@@ -12,7 +12,7 @@ from typing import Any
 from ...errors import InputError
 from ...estimates.device_choice import processors
 from ...estimates.machine import machine_bytes
-from ...files.atomic import delete, write_text
+from ...files.atomic import delete, visible_contents, write_text
 from ...files.guards import path_errors
 from ...files.json_files import read_mapping
 from ...runner.task import list_changes
@@ -38,7 +38,7 @@ PROCESS_BYTES = 1.5e9
 def stored_rules(out: Path) -> dict[str, Any] | None:
     """Return the content of the `rules.json` in `out`, which is empty if it lacks one. None if `out` is empty."""
     with path_errors(out):
-        if not (out.exists() and any(not is_earlier_work(path) for path in out.glob("[!.]*"))):
+        if not (out.exists() and any(not is_earlier_work(path) for path in visible_contents(out))):
             return None
         return read_mapping(out / RULES) if (out / RULES).exists() else {}
 
@@ -118,6 +118,7 @@ class Ranking:
         self.arms: dict[Entry, Sections] = {}
         self.in_full: dict[Entry, bool] = {}
         entrants = named_entrants(rules, arguments)
+        self._require_distinct_files(entrants if arguments else None)
         checked: dict[str, Scenario] = {}
         for benchmark in rules.benchmarks:
             for name, arm in rules.entries(benchmark, entrants if arguments else None).items():
@@ -131,6 +132,21 @@ class Ranking:
         if changes := self.store.environment_changes(self.store.entries_in(rules.benchmarks), has_work):
             names = sorted({name for _, name in changes})
             raise incomparable(out, changes, f"--force and these algorithms: {' '.join(names)}")
+
+    def _require_distinct_files(self, entrants: Mapping[str, Sections] | None) -> None:
+        """Raise InputError if a new name differs from another only in case, which macOS and Windows ignore."""
+        benchmarks = self.rules.benchmarks
+        stored = {name for _, name in self.store.entries_in(benchmarks)}
+        asked = {name for benchmark in benchmarks for name in self.rules.entries(benchmark, entrants)}
+
+        by_file = {name.casefold(): name for name in sorted(stored)}
+        for name in sorted(asked - stored):
+            other = by_file.setdefault(name.casefold(), name)
+            if other != name:
+                raise InputError(
+                    f"{other} and {name}: differ only in case, so their results would share a file on macOS and "
+                    "Windows; rename your algorithm, or choose another directory with --out"
+                )
 
     def _ask(self, entry: Entry, scenario: Scenario, is_forced: bool) -> None:
         _, name = entry

@@ -7,6 +7,7 @@ import os
 import pickle
 import signal
 import sys
+import tempfile
 import time
 import traceback
 from collections.abc import Callable, Iterator, Sequence
@@ -249,9 +250,11 @@ def same_task_here(order: SerializedTask) -> Task:
 
 
 def process_context() -> BaseContext:
-    """Return the multiprocessing context: if possible, a fork server that has only imported the packages."""
-    methods = multiprocessing.get_all_start_methods()
-    return multiprocessing.get_context("forkserver" if "forkserver" in methods else "spawn")
+    """Return the multiprocessing context: on Linux, a fork server that has only imported the packages.
+
+    On macOS, the first backward pass starts Metal even for tensors on the CPU, which can abort a forked process.
+    """
+    return multiprocessing.get_context("forkserver" if sys.platform == "linux" else "spawn")
 
 
 def preload_packages(with_gradients: bool) -> None:
@@ -311,13 +314,26 @@ def starting_processes() -> Iterator[None]:
 
             with signal_blocked_in_children("SIGHUP"):  # it ignores the other signals, and cleans up at the end
                 resource_tracker.ensure_running()  # started here, because it unblocks Ctrl-C
-        with signal_blocked_in_children("SIGINT"), _one_thread_each():
+        with signal_blocked_in_children("SIGINT"), _one_thread_each(), _naming_a_long_socket_path():
             yield
 
 
 @contextmanager
+def _naming_a_long_socket_path() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        if "AF_UNIX path too long" not in str(error):  # it has no errno
+            raise
+        raise InputError(
+            f"the temporary directory {tempfile.gettempdir()} has too long a path for the socket through which "
+            "processes start; set TMPDIR to a shorter one, or pass --jobs 1"
+        ) from None
+
+
+@contextmanager
 def _one_thread_each() -> Iterator[None]:
-    names = ("OMP_NUM_THREADS", "MKL_NUM_THREADS", "OPENBLAS_NUM_THREADS")
+    names = ("OMP_NUM_THREADS", "MKL_NUM_THREADS", "OPENBLAS_NUM_THREADS", "VECLIB_MAXIMUM_THREADS")
     before = {name: os.environ.get(name) for name in names}
     os.environ.update(dict.fromkeys(names, "1"))
     try:

@@ -19,7 +19,15 @@ from ...analysis.verdicts.paired import conduct_of
 from ...columns import MEAN_DISTANCE
 from ...errors import InputError, RunError
 from ...files import yaml12
-from ...files.atomic import atomic_path, delete, delete_drafts, drafts, make_folder, rename, write_text
+from ...files.atomic import (
+    atomic_path,
+    contents,
+    delete,
+    delete_drafts,
+    make_folder,
+    rename,
+    write_text,
+)
 from ...files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
 from ...files.lock import LOCK, locked
 from ...files.trust import Trust, current_trust, trusting
@@ -150,7 +158,7 @@ class SweepDirectory:
         """Return whether the directory holds no sweep, but something besides the lock and temporary files."""
         if not self.path.is_dir() or os.path.lexists(self.path / "sweep.yaml"):
             return False
-        return bool(set(self.path.iterdir()) - {self.path / LOCK, *drafts(self.path)})
+        return bool(contents(self.path) - {self.path / LOCK})
 
     @one_call()
     def sweep(self) -> Sweep:

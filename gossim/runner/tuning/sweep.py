@@ -21,7 +21,7 @@ from ...columns import TABLES
 from ...errors import InputError, RunError, error_line
 from ...estimates.limits import affordable_jobs, default_sweep_jobs, likely_device
 from ...estimates.recorded_values import values_budget_of
-from ...files.atomic import delete, delete_drafts, make_folder, rename
+from ...files.atomic import delete, delete_drafts, make_folder, rename, visible_contents
 from ...files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
 from ...files.lock import locked
 from ...formatting import counted
@@ -140,7 +140,7 @@ def _require_usable(out: Path, sweep: Sweep, force: bool) -> None:
     inner = (folder / name for folder in folders for name in (RUN, TRIALS, EARLIER))
     reject_symlinks(out / POINTS, out / "figures", *folders, *inner)
     with path_errors(out):
-        if out.exists() and not is_tuned_sweep(out) and (not out.is_dir() or any(out.glob("[!.]*"))):
+        if out.exists() and not is_tuned_sweep(out) and (not out.is_dir() or visible_contents(out)):
             raise InputError(f"{out}: holds other files and no tuned sweep; choose another directory with --out")
     require_replaceable(out, out / "figures", *(folders if force else ()))
 

@@ -96,6 +96,7 @@ def own_memory_bytes() -> int:
     return int(found[1]) * 1024
 
 
+@pytest.mark.skipif(not Path("/proc/self/status").exists(), reason="asks /proc for the memory in use")
 def test_there_is_no_copy_in_memory(tmp_path: Path) -> None:
     size_bytes = 2**26
     x = np.zeros((2**14, 2**10), np.float32)

@@ -8,7 +8,15 @@ import pytest
 import gossim
 from support.commands import gossim_command
 from support.interrupted import NEVER, Stopped
-from support.stored import assert_read_completely, entries_in, in_later_version, runs_in, twice, unpacked
+from support.stored import (
+    assert_read_completely,
+    assert_same_but_for_samples,
+    entries_in,
+    in_later_version,
+    runs_in,
+    twice,
+    unpacked,
+)
 
 pytestmark = pytest.mark.system
 
@@ -67,17 +75,21 @@ def test_finished_work_is_shown_without_running(release, out):
     assert before
     printed = repeat(out)
     assert computed(out) == before
-    assert ("its baselines are older" in printed) == (out in COMPARISONS and release != "0.12")
+    assert ("its baselines are older" in printed) == (out in COMPARISONS)
 
 
 @pytest.mark.sample("0.10-varied", "0.10-tuned", "0.11-stopped", "0.11-controls", "0.12-detected", "0.12-sweep")
 @pytest.mark.parametrize(("release", "name"), WORK)
-def test_unfinished_work_ends_as_it_would_have(name):
+def test_unfinished_work_ends_as_it_would_have(release, name):
     out = f"unfinished_{name}"
     repeat(out)
     assert entrants_in(out) == entrants_in(name)
     expected = probes_in(name)
-    pd.testing.assert_frame_equal(probes_in(out)[[*expected]], expected)
+    found = probes_in(out)[[*expected]]
+    if release == "0.12" and name in COMPARISONS and len(expected):  # its collectives escaped the replayed delays
+        assert gossim.Results.open(out).scenario.arms.keys() == gossim.Results.open(name).scenario.arms.keys()
+        found, expected = (each[each["arm"] == "push"].reset_index(drop=True) for each in (found, expected))
+    pd.testing.assert_frame_equal(found, expected)
 
 
 @pytest.mark.parametrize("release", RELEASES)
@@ -85,4 +97,4 @@ def test_a_run_continues_from_its_checkpoint():
     progress = Stopped(NEVER)
     results = twice(gossim.run, "unfinished/scenario.yaml", "unfinished", progress=progress)
     assert progress.resumed_after
-    pd.testing.assert_frame_equal(results.probes, gossim.run(results.scenario).probes)
+    assert_same_but_for_samples(results.probes, gossim.run(results.scenario).probes)

@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from gossim.runner.backends.processes import Pool, starting_processes
+from gossim.runner.backends.processes import Pool, process_context, starting_processes
 from support.processes import usual_signals
 from support.speed import LONGEST_S
 
@@ -34,3 +34,8 @@ def test_cancelling_a_pool_stops_its_forked_processes() -> None:
     pool.cancel()
     assert all(future.done() for future in futures)
     assert time.monotonic() - begun_s < LONGEST_S
+
+
+def test_a_mac_forks_no_process_that_trains(monkeypatch):
+    monkeypatch.setattr("sys.platform", "darwin")
+    assert process_context().get_start_method() == "spawn"

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from ....errors import InputError
-from ....files.atomic import delete_drafts, drafts, make_folder, write_text
+from ....files.atomic import contents, delete_drafts, make_folder, write_text
 from ....files.guards import path_errors
 from ....readers.from_file import Reading
 from ....readers.hints import KEYS, HintStyle
@@ -87,7 +87,7 @@ class AdviceRequest:
         out = self.out
         with path_errors(out):
             if not (out / ADVICE_FILE).exists():
-                if out.exists() and set(out.iterdir()) - set(drafts(out)):
+                if out.exists() and contents(out):
                     raise InputError(f"{out}: is not empty and contains no advice; choose another directory with --out")
                 make_folder(out)
                 write_text(out / ADVICE_FILE, "", lasting=True)
