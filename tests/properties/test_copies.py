@@ -84,6 +84,9 @@ def test_a_copy_agrees_with_the_original_on_drawn_scenarios(seed, copies):
             algorithm.pop("timeout_s", None)
         reasons, results = outcome(data, algorithm["name"])
         copied_reasons, copied = outcome(data, copies[1][algorithm["name"]])
+        if results is None and copied is not None and reasons[0].startswith("does not communicate"):
+            assert "never communicate" in str(copied)  # only a run can show this of custom code
+            continue
         if results is None and copied is not None:  # a copy that needs its model is rejected at the call itself
             assert all(reason in copied.manifest["error"] for reason in reasons)
             continue

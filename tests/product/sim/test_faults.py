@@ -73,16 +73,37 @@ def test_rows_do_not_leak_when_workers_crash(name: str) -> None:
         "probe": {"every_s": 100.0},
     }
     arm = only_arm(algorithm=UNRELIABLE[name], **reliable_enough(name, cluster))
-    world = run_to_end(world_of(arm), 1, 1)
+    world = world_of(arm)
     rows = world.program.rows
     # Parameters, velocity, a gradient or a mean, one that arrived in a round, what the algorithm keeps; x0; the row of
     # a round's mean.
-    each = 4 + KEPT_ROWS.get(name, 0)
-    in_flight = sum(len(message.rows) for message in world.network.in_flight)
-    assert sum(holders > 0 for holders in rows.holders) <= each * (arm.workers + len(world.servers)) + 2 + in_flight
-    assert in_flight < 100
-    # The intermediate vectors of an event are reused only after it, and here one event can take three outer steps.
-    assert len(rows) < (62 if name == "decoupled_diloco" else 60)
+    kept = (4 + KEPT_ROWS.get(name, 0)) * (arm.workers + len(world.servers)) + 2
+
+    def in_flight():
+        return sum(len(message.rows) for message in world.network.in_flight)
+
+    def held():
+        return sum(holders > 0 for holders in rows.holders)
+
+    counts = []
+    reuse = rows.begin_window
+
+    def count_and_reuse():
+        counts.append((held(), in_flight(), len(rows.freed)))
+        reuse()
+
+    rows.begin_window = count_and_reuse
+    run_to_end(world, 1, 1)
+    assert held() <= kept + in_flight()
+    assert in_flight() < 100
+
+    # The intermediate vectors of an event are reused after it, so no more rows exist than one event has needed.
+    after_events, of_messages, intermediate = np.transpose(counts)
+    assert len(rows) <= (after_events + intermediate).max()
+    if name == "decoupled_diloco":  # an event can take several outer steps, so only the rows that outlast it count
+        assert (after_events <= kept + of_messages).all()
+    else:
+        assert len(rows) < 60
 
 
 def test_a_timeout_has_no_effect_without_failures() -> None:

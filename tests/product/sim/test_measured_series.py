@@ -116,7 +116,7 @@ def test_a_sweep_and_a_resumed_run_equal_a_plain_run(pretend):
     pretend.checkpoints_after(8)
     options = {"checkpoint_every_s": 0, "figures": False, "quiet": True}
     with pytest.raises(KeyboardInterrupt):
-        gossim.run(data, "out", progress=Stopped(5), **options)
+        gossim.run(data, "out", progress=Stopped(0, 10), **options)
     progress = Stopped(NEVER)
     pd.testing.assert_frame_equal(gossim.run(data, "out", progress=progress, **options).probes, plain.probes)
     assert progress.resumed_after
