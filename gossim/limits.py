@@ -58,10 +58,10 @@ MAP_CELLS = Limit(400, "cells", "a map with `--vary`")
 # Runs
 
 EVENTS = Limit(10**10, "events", "a run, over all arms and seeds")
+"""At ten microseconds each, they take a day."""
+
 REPLAYED_MESSAGES = Limit(10**8, "messages", "the collectives of one arm and seed under a replayed latency")
 """Beyond it, a collective keeps its formula, with a warning."""
-
-"""At ten microseconds each, they take a day."""
 
 MESSAGE_BYTES = Limit(2**40, "bytes", "a message")
 BYTES_SENT = Limit(2**62, "bytes", "the traffic of one arm and seed")

@@ -231,7 +231,7 @@ def _disconnected(entry: TaskEntry) -> Iterator[Symptom]:
     if count := entry.get("graph_parts"):
         text = (
             f"the workers that were down at the end split the topology into {count} parts, which cannot reach each "
-            "other, so gossip cannot bring them to the mean model"
+            "other; the parts drift apart for as long as these workers stay down"
         )
         yield Symptom("disconnected", "graph disconnected", text)
 

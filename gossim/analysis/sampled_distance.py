@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection
 
 import pandas as pd
@@ -31,7 +32,8 @@ STANDARD_ERRORS = 3
 
 
 def _distances(results: RunData) -> pd.DataFrame:
-    return pd.concat(results.pieces("probes", [*TASK, "time_s", DISTANCE, MEAN_DISTANCE]), ignore_index=True)
+    probes = pd.concat(results.pieces("probes", [*TASK, "time_s", DISTANCE, MEAN_DISTANCE]), ignore_index=True)
+    return probes if results.scenario.can_sample_distance else probes.assign(**{MEAN_DISTANCE: math.nan})
 
 
 def mean_over_time(probes: pd.DataFrame, column: str) -> pd.Series:

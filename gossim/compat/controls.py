@@ -42,6 +42,15 @@ class ControlRules012(ControlRules):
         "replayed series, and their stored runs escaped its delays; for fair controls, pass --force or another --out"
     )
 
+    @classmethod
+    def caveats(cls, scenario: Scenario) -> list[str]:
+        """Return the `CAVEAT` if it applies. That of 0.12 concerns only replayed networks."""
+        is_replayed = scenario.network is not None and scenario.network.changes
+        return [cls.CAVEAT] if is_replayed or cls is not ControlRules012 else []
+
+    def runs_out_of_workers(self, control: Arm) -> bool:
+        return False
+
     @staticmethod
     def as_timed(arm: Arm) -> Arm:
         if arm.network is None or not arm.network.changes:

@@ -121,8 +121,6 @@ def entrants_of_0_11(cluster: Scenario) -> Entrants:
 
 
 def entrants_of_0_12(cluster: Scenario) -> Entrants:
-    """These differ from the current entrants only on a replayed network."""
     entrants = entrants_of(cluster, ControlRules012)._replace(revision=2)
-    if cluster.network and cluster.network.changes:
-        entrants.notes.append(ControlRules012.CAVEAT)
+    entrants.notes.extend(ControlRules012.caveats(cluster))
     return entrants

@@ -99,11 +99,9 @@ class ContinuedRules(Rules):
         return rules
 
     def warnings(self) -> list[str]:
-        networks = (alone(data).network for data in self.benchmarks.values())
-        if self.control_rules is ControlRules012 and not any(network and network.changes for network in networks):
-            return super().warnings()
-        caveat = self.control_rules.CAVEAT.replace("--force or ", "")  # --force replaces scores, but keeps the rules
-        return [*super().warnings(), caveat]
+        caveats = {caveat for data in self.benchmarks.values() for caveat in self.control_rules.caveats(alone(data))}
+        # `--force` replaces the scores of a ranking, but keeps its rules.
+        return [*super().warnings(), *(caveat.replace("--force or ", "") for caveat in caveats)]
 
 
 def _continued(rules: Rules) -> Rules:

@@ -79,7 +79,7 @@ class StoredSearch:
         for rules in EARLIER_RULES:
             earlier, earlier_notes = with_controls(scenario, rules)
             if _controls_in(stored) == _controls_in(earlier):
-                return earlier, [*earlier_notes, rules.CAVEAT]
+                return earlier, [*earlier_notes, *rules.caveats(scenario)]
         return controlled, notes
 
 

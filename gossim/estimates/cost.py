@@ -156,8 +156,7 @@ def _collective_messages(arm: Arm, steps: float, size_bytes: int) -> float:
     """Estimate the messages of collectives that simulate each of them."""
     if arm.network is None or arm.workers == 1:
         return 0
-    periods = [getattr(arm.algorithm, name, 1) for name in ("period", "local_steps")]
-    rounds = steps / arm.workers / math.prod(period for period in periods if isinstance(period, int) and period > 0)
+    rounds = steps / arm.workers / arm.steps_per_round
     latency_s = arm.network.latency_s if isinstance(arm.network.latency_s, float) else 0.0
     messages = 0.0
     for group in groups_of(arm.algorithm, arm):

@@ -15,6 +15,9 @@ from .cost import FEW_PARAMETERS, values_bytes
 DEFAULT_BYTES = 4_000_000
 """The size up to which a run, or a whole sweep, records the values of a larger model by default."""
 
+OF_TRIALS = -1
+"""Like a budget of 0, it records no values. It also omits the samples of the consensus distance."""
+
 _budget: ContextVar[float] = ContextVar("values_budget", default=DEFAULT_BYTES)
 
 
@@ -25,7 +28,7 @@ def values_budget() -> float:
 
 @contextmanager
 def values_budget_of(size_bytes: float) -> Iterator[None]:
-    """Set `values_budget` in a `with` block or a decorated function. It is 0 for runs that only lead to a choice."""
+    """Set `values_budget` in a `with` block or a decorated function. A nested block can only lower it."""
     token = _budget.set(min(size_bytes, _budget.get()))
     try:
         yield

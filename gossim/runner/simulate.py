@@ -14,6 +14,7 @@ from ..analysis.trivial_predictor import constant_scores
 from ..analysis.weights.shares import shares_entry
 from ..errors import Diverged, NeedsTorch, ProcessLost, RunError
 from ..estimates.machine import cores
+from ..estimates.recorded_values import OF_TRIALS
 from ..execute.plane_protocol import Plane
 from ..execute.planes import NUMPY, TimingOnlyFactory, TrainingPlane, training_factory
 from ..files.atomic import delete
@@ -383,7 +384,8 @@ def _takes_samples(task: Task) -> bool:
     """Return whether to sample the consensus distance. In plain averaging, nothing drives the workers apart."""
     problem = task.arm.problem
     trains = task.with_gradients and problem is not None and problem.model.learns
-    return trains and task.arm.workers > 1 and not (task.is_trial or task.identity.real)
+    is_wanted = task.values_budget != OF_TRIALS and task.scenario.can_sample_distance
+    return trains and is_wanted and task.arm.workers > 1 and not task.identity.real
 
 
 def _recording(task: Task, resources: Resources) -> Recording:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .._version import __version__
 from ..errors import RunError, error_line
-from ..estimates.recorded_values import records_values
+from ..estimates.recorded_values import OF_TRIALS, records_values
 from ..files.trust import Trust, trusting
 from ..process.call_cache import call_cache
 from ..process.copies import SUFFIX
@@ -137,7 +137,7 @@ class Task(NamedTuple):
     identity: Identity
     name: str
     seed: int
-    values_budget: float = 0
+    values_budget: float = OF_TRIALS
 
     @property
     def arm(self) -> Arm:
@@ -165,7 +165,7 @@ class Task(NamedTuple):
     @property
     def is_trial(self) -> bool:
         """Whether it only leads to a choice, and is not diagnosed."""
-        return not self.values_budget
+        return self.values_budget <= 0
 
     @property
     def has_shares(self) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from typing import Self
 
 from pydantic import model_validator
@@ -34,6 +35,11 @@ class Arm(Settings):
     def processes(self) -> int:
         """The number of processes in a real run, without the controller."""
         return self.workers + self.algorithm.servers_among(self.workers)
+
+    @property
+    def steps_per_round(self) -> int:
+        periods = [getattr(self.algorithm, name, 1) for name in ("period", "local_steps")]
+        return math.prod(period for period in periods if isinstance(period, int) and period > 0)
 
     def ending_at(self, time_s: float | None) -> Self:
         """Return the arm with this time limit, to replay a task that stopped at its target. None changes nothing."""

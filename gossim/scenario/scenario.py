@@ -9,6 +9,7 @@ from typing import Any
 
 from pydantic import PrivateAttr
 
+from ..columns import MEAN_DISTANCE
 from ..errors import InputError, ScenarioError
 from ..files import yaml12
 from ..files.schema_version import RULE, unsupported_version
@@ -276,6 +277,11 @@ class Scenario(Compared):
     def has_suboptimality(self) -> bool:
         """Whether all arms record f(x̄) − f⋆, which then replaces the loss in figures, verdicts and tuning."""
         return all(arm.probe.suboptimality for arm in self.arms.values())
+
+    @property
+    def can_sample_distance(self) -> bool:
+        """Whether `mean_consensus_distance` holds samples of the distance, and not a custom measure of that name."""
+        return MEAN_DISTANCE not in self.custom_measures
 
     @property
     def custom_measures(self) -> list[str]:

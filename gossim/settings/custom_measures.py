@@ -6,7 +6,7 @@ from typing import Annotated, Any
 
 from pydantic import AfterValidator, BeforeValidator, model_validator
 
-from ..columns import PROBES
+from ..columns import MEAN_DISTANCE, PROBES
 from ..limits import NAME_CHARACTERS
 from ..problems.scoring.metrics import COLUMN
 from ..process.copies import SUFFIX
@@ -15,7 +15,7 @@ from ..schema.violations import broken_at, rule_error
 
 RESERVED = frozenset(
     {
-        *(column.name for column in PROBES),
+        *(column.name for column in PROBES if column.name != MEAN_DISTANCE),  # stored runs may have such a measure
         *("cost", "energy_kwh", "goodput"),
         *("steps_per_s", "idle_share", "seeds", "finished", "diverged", "reached", "status", "chosen", "name"),
         *("time_to_target_s", "cost_to_target", "energy_to_target_kwh", "bytes_to_target", "hold_probes"),

@@ -312,6 +312,11 @@ class Settings(Frozen):
         return self.loses_messages and self.network is not None and self.network.share_lost > 0
 
     @property
+    def steps_per_round(self) -> int:
+        """The steps between two exchanges, for estimates of the work. Only an arm knows its algorithm."""
+        return 1
+
+    @property
     def has_outages(self) -> bool:
         """Whether a worker can lose contact with another, through a failure or a partition."""
         return self.workers > 1 and bool(self.faults or (self.network and self.network.partitions))

@@ -44,9 +44,14 @@ def _empty_frame(name: str) -> pd.DataFrame:
     return _typed_frame(TABLES[name], {column.name: [] for column in TABLES[name]})
 
 
+def column_names(name: str, metrics: Sequence[str]) -> list[str]:
+    """Return the fixed columns of a table, followed by those of the `metrics` that are not among them."""
+    return list(dict.fromkeys([*(column.name for column in TABLES[name]), *metrics]))
+
+
 def with_metrics(probes: pd.DataFrame, metrics: Sequence[str], name: str = "probes") -> pd.DataFrame:
     """Return a table with its fixed columns followed by exactly these `metrics`. Those that it lacks are empty."""
-    columns = [*(column.name for column in TABLES[name]), *metrics]
+    columns = column_names(name, metrics)
     return probes if list(probes) == columns else probes.reindex(columns=columns)
 
 

@@ -323,7 +323,7 @@ def test_python_shows_a_run_as_its_answer(run: tuple[Results, Path]) -> None:
     assert answer.startswith('The arm "push" reaches test loss 2.1 in ')
     title, upper, lower, *arms = table.splitlines()
     assert title == "A small run"
-    assert ("consensus" in upper, "distance" in lower) == (True, True)
+    assert ("distance" in upper, "mean" in lower, "final" in lower) == (True, True, True)
     assert [line.split()[0] for line in arms] == list(results.scenario.arms)
     assert len(repr(results.beside(results, ("one", "other"))).splitlines()) == 3 + 2 * len(results.scenario.arms)
     named = results.scenario.override({"title": "<b>"})
@@ -357,9 +357,7 @@ def test_figures_show_the_recorded_data(run: tuple[Results, Path]) -> None:
     assert loss.get_title() == "Loss against time\nA small run"
     assert [text.get_text() for text in present(loss.get_legend()).get_texts()] == [*SMALL["arms"], "target 2.1"]
     consensus = present(figures["consensus_distance"].axes[0].get_legend()).get_texts()
-    assert [text.get_text() for text in consensus] == [
-        "push", "pull", "together: exactly 0 throughout", "alone: exactly 0 throughout",
-    ]  # fmt: skip
+    assert [text.get_text() for text in consensus] == ["push", "pull", "together, alone: 0 at every probe"]
     assert [axes.get_title() for axes in figures["alpha"].axes] == ["push", "pull"]
     assert [axes.get_title() for axes in figures["timeline"].axes] == list(SMALL["arms"])
     shares = figures["time_shares"].axes

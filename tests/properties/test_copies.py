@@ -45,6 +45,8 @@ def copies(tmp_path_factory):
     with pytest.MonkeyPatch.context() as patch:
         patch.syspath_prepend(folder)
         yield folder, {name: f"my_{name}:{kind.__name__}" for name, kind in ALGORITHMS.items()}
+    for name in ALGORITHMS:  # `gossim new` rejects the name of a module that is imported
+        sys.modules.pop(f"my_{name}", None)
 
 
 def test_the_scenario_of_each_copy_is_valid(copies):

@@ -121,7 +121,9 @@ def _result(scores: Scores, arm: str) -> str:
     if scores.final == THROUGHPUT:
         return f"{name} takes {number(value)} {words(THROUGHPUT)}"
     if scores.final == MEAN_DISTANCE:
-        return f"{name} has a {words(MEAN_DISTANCE)} of {number(value)}"
+        has_one_interval = scores.median(arm, "time_s") <= scores.scenario.arms[arm].probe.grid.every_s
+        doubt = " (from very few samples, so lower probe.every_s)" if has_one_interval else ""
+        return f"{name} has a {words(MEAN_DISTANCE)} of {number(value)}{doubt}"
     if scores.scenario.target and number(value) == number(scores.scenario.target.goal):  # it would seem to be reached
         return f"{name} ends at {words(scores.final)} {value:.6g}"
     return f"{name} ends at {words(scores.final)} {number(value)}"

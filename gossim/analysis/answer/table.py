@@ -125,7 +125,7 @@ def _consensus_columns(scores: Scores) -> Columns:
             break
 
     has_drifted = any(0 < scores.median(arm, MEAN_DISTANCE) < math.inf for arm in scores.arms)
-    if has_drifted:
+    if has_drifted and scores.scenario.can_sample_distance:
         columns[MEAN] = _medians(scores, MEAN_DISTANCE)
         columns[FINAL] = _medians(scores, "consensus_distance")
     elif differing:

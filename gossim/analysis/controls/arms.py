@@ -19,6 +19,7 @@ from ...formatting import round_significant
 from ...optimizers.sgd import SGDSettings
 from ...process.call_cache import one_call
 from ...scenario.arm import Arm
+from ...scenario.derived import steps_limit
 from ...scenario.overrides import LEARNING_RATE, Sections, get_path, plain_copy, set_path
 from ...scenario.scenario import Scenario
 from ...settings import Settings
@@ -56,6 +57,7 @@ from .synchronous import (
     round_of,
     round_timeout_s,
     sampled_steps_per_s,
+    timing_of,
     with_fast_links,
 )
 from .timeouts import HEARTBEAT, loses_all_workers, undetected_failures, with_detector_of_arms
@@ -139,6 +141,20 @@ class ControlRules:
         scenario = self.scenario._with_sections({"arms": {"control": sections}}, "the controls", alone=False)
         return self.as_timed(scenario.arms["control"])
 
+    def runs_out_of_workers(self, control: Arm) -> bool:
+        """Return whether all workers of a control crash permanently before it has taken its steps."""
+        seeds = self.scenario.seeds
+        if not loses_all_workers(control, seeds):
+            return False
+        steps = steps_limit(control)
+        if steps is None:
+            return True
+
+        try:
+            return any(timing_of(control, control.algorithm, steps, seed).gradient_steps < steps for seed in seeds)
+        except RunError:
+            return True
+
     def builders(self) -> dict[str, Callable[[], Sections | None]]:
         return {
             NO_COMMUNICATION: lambda: plain_copy(ALONE),
@@ -168,7 +184,7 @@ class ControlRules:
                     with trusting(self.scenario.trust):
                         control = self._parsed(sections)
                         require_same_objective(self.cluster, control)
-                    if loses_all_workers(control, self.scenario.seeds):
+                    if self.runs_out_of_workers(control):
                         raise InputError("all its workers crash permanently")
                     self.arms[name] = sections
             except (InputError, RunError) as error:

@@ -7,7 +7,7 @@ from contextlib import nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from ...estimates.recorded_values import values_budget_of
+from ...estimates.recorded_values import OF_TRIALS, values_budget_of
 from ...files import yaml12
 from ...files.atomic import delete, write_text
 from ...results import Results
@@ -65,10 +65,10 @@ class Workspace:
             write_text(self.out / ADVICE_FILE, "", lasting=True)
             delete(self.out / REPORT_FILE)
         pilot = RunDirectory(self.out / PILOT)
-        if pilot.begun:  # the new advice may not train, and `begun_by` must not find the old version
+        if pilot.begun:  # the new advice may not train, and `advisor_for` must not find the old version
             pilot.delete()
 
-    @values_budget_of(0)
+    @values_budget_of(OF_TRIALS)
     def run(self, name: str, data: Sections, gradients: bool = True) -> Results:
         """Run a scenario in the folder `name`."""
         scenario = Scenario.parse(data, "advise")

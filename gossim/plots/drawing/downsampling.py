@@ -32,7 +32,9 @@ def thin_probes(results: RunData) -> RunData:
             indices = np.arange(seen[key], seen[key] + len(probes))
             seen[key] += len(probes)
             stride = math.ceil(counts[key] / MAX_DRAWN_PROBES)
-            sampled = probes[MEAN_DISTANCE].groupby(np.ceil(indices / stride)).transform("mean")
+            sampled = probes[MEAN_DISTANCE]
+            if results.scenario.can_sample_distance:
+                sampled = sampled.groupby(np.ceil(indices / stride)).transform("mean")
             is_kept = (indices % stride == 0) | (indices == counts[key] - 1)
             kept.append(probes.assign(**{MEAN_DISTANCE: sampled})[is_kept])
     thinned = copy(results)

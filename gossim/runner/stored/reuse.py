@@ -13,7 +13,7 @@ from ...errors import InputError
 from ...files.atomic import link, write_text
 from ...scenario.inputs.loaded_files import LOADED, combined, loaded_by, own_packages
 from ...scenario.scenario import Scenario
-from ...tables.frames import concat_tables
+from ...tables.frames import column_names, concat_tables
 from ...tables.model_files import relative_path
 from ...tables.parts import Part, Parts, RecordedTables
 from ...tables.run_directory import SUPERSEDED, TRIALS, RunDirectory
@@ -145,7 +145,7 @@ def _fitted(part: Part, task: Task) -> Part:
     """Remove what a part has only because of the other arms or the target of its run."""
     frames = dict(part.recorded.frames)
     for name, metrics in (("probes", task.scenario.metric_columns), ("own_models", task.scenario.own_columns)):
-        frames[name] = frames[name].filter(items=[*(column.name for column in TABLES[name]), *metrics])
+        frames[name] = frames[name].filter(items=column_names(name, metrics))
     if not task.with_values:
         frames["parameters"] = frames["parameters"].iloc[:0]
     entry = part.entry.copy()

@@ -286,7 +286,7 @@ def sweep_table(sweep: Sweep, rows: dict[str, list[dict[str, Any]]]) -> pd.DataF
     columns = {column for point in sweep.points for row in rows.get(point.name, ())[:1] for column in row}
     measures = _measures(sweep)
     probed = [row for point in sweep.points for row in rows.get(point.name, ()) if pd.notna(row.get("time_s"))]
-    if probed and all(MEAN_DISTANCE in row for row in probed):
+    if probed and MEAN_DISTANCE not in measures and all(MEAN_DISTANCE in row for row in probed):
         measures.append(MEAN_DISTANCE)
     measures += sorted(column for column in columns if logged_name(column) is not None)
     table = pd.DataFrame(

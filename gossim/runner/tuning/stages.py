@@ -14,7 +14,7 @@ from ...analysis.controls.arms import rate_grids
 from ...compat.searches import StoredSearch
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible, require_feasible_cluster
-from ...estimates.recorded_values import values_budget_of
+from ...estimates.recorded_values import OF_TRIALS, values_budget_of
 from ...files.atomic import atomic_path
 from ...process.call_cache import one_call
 from ...results import Results
@@ -55,7 +55,7 @@ class Stages:
     _plain: PlainProgress = field(default_factory=PlainProgress)
     _done: list[Step] = field(default_factory=list)
 
-    @values_budget_of(0)
+    @values_budget_of(OF_TRIALS)
     def trials(self, widened: Collection[str], prune: bool) -> Choice:
         """Run all trials, widening the grids of the keys `widened`, and return them with each arm's best values."""
         if self.directory and self.force:
@@ -78,7 +78,7 @@ class Stages:
     def _do(self, step: Step) -> object:
         return self._leaders(step) if isinstance(step, Race) else self.run(step.scenario, step.folder)
 
-    @values_budget_of(0)
+    @values_budget_of(OF_TRIALS)
     def _make_room(self, other: OtherWork) -> None:
         """Set aside a stored search that turns out to differ, and take from it the stages that were the same."""
         if not (self.rerun and self.rerun.set_aside(other.changes)):

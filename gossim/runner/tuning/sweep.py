@@ -20,7 +20,7 @@ from ...analysis.diagnosis import log_diagnosis
 from ...columns import TABLES
 from ...errors import InputError, RunError, error_line
 from ...estimates.limits import affordable_jobs, default_sweep_jobs, likely_device
-from ...estimates.recorded_values import values_budget_of
+from ...estimates.recorded_values import OF_TRIALS, values_budget_of
 from ...files.atomic import delete, delete_drafts, make_folder, rename, visible_contents
 from ...files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
 from ...files.lock import locked
@@ -282,7 +282,8 @@ class _Rounds:
                 tuning.answer(results)
                 continue
 
-            store = TaskStore(scenario, identity, device, folder, Resources(threads=1))
+            with values_budget_of(0 if name == RUN else OF_TRIALS):
+                store = TaskStore(scenario, identity, device, folder, Resources(threads=1))
             store.resumes = _state(tuning, folder, scenario, store.identity) == "unfinished"  # now with the device
             store.sources = tuning.others(folder)
             make_folder(folder.path)
@@ -300,6 +301,7 @@ class _Rounds:
         self.say(f"{tuning.point}: {kind}" + (f", {store.reused:,} of them stored before" if store.reused else ""))
         tuning.answer(store.results())
 
+    @values_budget_of(OF_TRIALS)
     def _race(self, races: Sequence[tuple[_Tuning, Race]]) -> None:
         """Screen each arm of each point separately, so that adding an arm repeats no screening."""
         screenings: dict[_Tuning, list[Screening]] = {tuning: [] for tuning, _ in races}

@@ -27,7 +27,7 @@ def suited_to(settings: Settings, collective: Collective) -> Collective:
 
 
 def has_too_many_messages(settings: Settings, collective: Collective) -> bool:
-    """Return whether an all-reduce after every step would exceed `REPLAYED_MESSAGES`."""
+    """Return whether the all-reduces of a run would exceed `REPLAYED_MESSAGES`."""
     if not current_trust().files:  # nothing runs, and the step times may be in a file
         return False
 
@@ -38,5 +38,6 @@ def has_too_many_messages(settings: Settings, collective: Collective) -> bool:
         end_s = min(until.time_s or math.inf, settings.budget_s())
         rounds = min(rounds, end_s * len(steps_s) / sum(steps_s))
 
+    rounds /= settings.steps_per_round
     per_round = collective.cost(settings.workers, 1, Link(0.0, 0.0, 0.0)).messages
     return max(rounds, MIN_ROUNDS) * per_round > REPLAYED_MESSAGES.maximum

@@ -300,7 +300,7 @@ class Group:
         # An outage holds up the groups in different rounds. Their members then miss each other without being late.
         members = self.options.members
         has_missed_some = self._drops_late and members is not None and len(self._round.entered) < len(members)
-        is_out_of_step = has_missed_some and self._worker.context.has_outages
+        is_out_of_step = has_missed_some and self._has_met_outage()
 
         steps = 0 if is_late else self._uncounted
         self._next_number = self._round.number + 1
@@ -315,6 +315,12 @@ class Group:
             self._worker.count_step()
         if self.options.size is not None:
             self._worker.leave_group()
+
+    def _has_met_outage(self) -> bool:
+        """Return whether any worker has crashed so far, or a partition has begun."""
+        context = self._worker.context
+        partitions = context.settings.network.partitions if context.settings.network else ()
+        return context.has_had_crash or any(each.from_s <= context.clock.now_s for each in partitions)
 
     def _catch_up_with_rounds(self) -> None:
         """Let the `round` that a late worker begins next be the others', because it may choose its group by it.

@@ -43,6 +43,7 @@ class Recovering(Asking):
         self.gone = permanently
         self.takes_part = False
         self.crashed_at = context.clock.now
+        context.has_had_crash = True
         context.watches.changed(self.index)
         self.activity.enter("down")
         for row in sorted(self.drafts):

@@ -181,6 +181,7 @@ class Context:
 
         self.watches = Watches(self.clock)
         self.has_outages = settings.has_outages
+        self.has_had_crash = False
         self.detector = Detector()
         if settings.heartbeat_timeout_s is not None and self.has_outages:
             self.detector = Heartbeats(self.clock, settings.heartbeat_timeout_s, links.partitions)

@@ -136,7 +136,7 @@ def test_the_figure_has_a_line_for_each_arm() -> None:
     results = gossim.run(Scenario.parse({**BASE, "probe": GAP, "repeats": 2, "arms": arms}))
     axes = figure_of(results, "gradient_gap").axes[0]
     labels = [text.get_text() for text in present(axes.get_legend()).get_texts()]
-    assert labels == ["gosgd_push", "local_sgd", "allreduce: exactly 0 throughout"]
+    assert labels == ["gosgd_push", "local_sgd", "allreduce: 0 at every probe"]
     assert axes.get_yscale() == "linear", "the workers of local_sgd agree again and again"
     assert axes.get_xlabel().endswith("of 2 seeds")
 

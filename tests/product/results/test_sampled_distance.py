@@ -35,7 +35,7 @@ def run(out=None, **keys):
 def test_the_mean_is_that_of_a_probe_after_every_step(name):
     arms = {"a": {"algorithm": ALGORITHMS.get(name, Periodic)}}
     sparse = run(arms=arms)
-    every_s = 0.125 if name in ("acid", "timed_local_sgd") else 1  # these two also average between the steps
+    every_s = {"acid": 0.125, "timed_local_sgd": 0.1}.get(name, 1)  # these two also average between the steps
     dense = run(arms=arms, probe={"every_s": every_s}).probes
     true_mean = dense["consensus_distance"][:-1].mean()  # each value lasts until the next step
     assert sparse.summary()[MEAN].item() == pytest.approx(true_mean, rel=0.05, abs=1e-6)
@@ -64,6 +64,19 @@ def test_summaries_have_the_mean_only_if_every_task_has_it():
     too_brief = {**LOCAL, "until": {"steps": 1}, "probe": {"every_s": 500}}
     assert MEAN not in per_seed(run(problem=NOISE, arms={"local": LOCAL, "brief": too_brief}))
     assert MEAN not in per_seed(gossim.run(SCENARIO, gradients=False, quiet=True))
+
+
+def seven(x):
+    return 7.0
+
+
+def test_a_custom_measure_keeps_the_name_that_it_had_before_the_samples(tmp_path):
+    scenario = SCENARIO | {"until": {"steps": 20}, "probe": {"measures": {MEAN: seven}}}
+    gossim.run(scenario, tmp_path, quiet=True, figures=False)
+    results = gossim.Results.open(tmp_path)
+    assert set(results.probes[MEAN]) == set(results.summary()[MEAN]) == {7}
+    assert "is over time" not in screen(results)
+    assert list(gossim.sweep(scenario, {"workers": [2]}, jobs=1, quiet=True).table[MEAN]) == [7]
 
 
 def test_a_sweep_ranks_by_the_mean():

@@ -98,7 +98,10 @@ def test_an_arm_with_few_samples_scores_all_of_them(large):
 def test_the_last_probe_and_the_parameters_are_those_of_the_whole_table(large):
     large = large.override({"until.steps": 200})  # over half an epoch
     default, whole = (gossim.run(large.override(changes)) for changes in ({}, {"probe.every_s": 5}))
-    pd.testing.assert_frame_equal(*(each.probes.groupby("arm").last() for each in (default, whole)), check_exact=True)
+    at_the_end = (
+        each.probes.drop(columns="mean_consensus_distance").groupby("arm").last() for each in (default, whole)
+    )
+    pd.testing.assert_frame_equal(*at_the_end, check_exact=True)
     np.testing.assert_array_equal(default.values("pull")[-1], whole.values("pull")[-1])
     subset = gossim.run(large.override({"problem.evaluate.train_samples": 1200}))
     assert default.probes["train_loss"][0] == subset.probes["train_loss"][0] != whole.probes["train_loss"][0]

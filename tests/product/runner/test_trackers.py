@@ -47,9 +47,10 @@ def test_tensorboard_reads_each_scalar_at_its_simulated_time(tmp_path: Path) -> 
     assert set(read.Tags()["scalars"]) == columns
     for column in columns:
         events = read.Scalars(column)
-        assert np.allclose([event.value for event in events], own[column].astype(float), rtol=1e-6)
-        assert [event.wall_time for event in events] == own["time_s"].tolist()
-        assert [event.step for event in events] == own["gradient_steps"].tolist()
+        rows = own[1:] if column == "mean_consensus_distance" else own  # no sample precedes the first probe
+        assert np.allclose([event.value for event in events], rows[column].astype(float), rtol=1e-6)
+        assert [event.wall_time for event in events] == rows["time_s"].tolist()
+        assert [event.step for event in events] == rows["gradient_steps"].tolist()
 
 
 def test_csv_holds_the_probes_and_replaces_earlier_logs(tmp_path: Path) -> None:

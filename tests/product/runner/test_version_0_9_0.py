@@ -9,7 +9,15 @@ import pytest
 import gossim
 from support.commands import gossim_command
 from support.interrupted import NEVER, Stopped
-from support.stored import assert_read_completely, entries_in, in_later_version, runs_in, twice, unpacked
+from support.stored import (
+    assert_read_completely,
+    assert_same_but_for_samples,
+    entries_in,
+    in_later_version,
+    runs_in,
+    twice,
+    unpacked,
+)
 
 pytestmark = pytest.mark.system
 
@@ -81,7 +89,7 @@ def test_a_run_with_a_backup_worker_continues_from_its_checkpoint():
     progress = Stopped(NEVER)
     results = twice(gossim.run, "unfinished/scenario.yaml", "unfinished", progress=progress)
     assert progress.resumed_after
-    pd.testing.assert_frame_equal(results.probes, gossim.run(results.scenario).probes)
+    assert_same_but_for_samples(results.probes, gossim.run(results.scenario).probes)
 
 
 def test_a_new_cell_gets_the_rules_of_the_stored_map(monkeypatch):

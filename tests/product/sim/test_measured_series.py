@@ -148,6 +148,12 @@ def test_a_collective_that_keeps_its_formula_warns(collective, sections, remedy)
     assert any("keeps its formula" in warning and remedy in warning for warning in warnings)
 
 
+def test_a_long_run_with_rare_averages_simulates_its_messages():
+    arms = {"local": {"algorithm": {"name": "local_sgd", "period": 500}}}
+    warnings = gossim.load(scenario(CLUSTERED, arms, workers=64, until={"steps": 20_000})).warnings
+    assert "simulated one by one" in " ".join(warnings)
+
+
 def test_unshared_links_with_jitter_name_sharing_and_no_loss():
     links = {"bandwidth_bytes_per_s": 1e6, "sharing": "none", "jitter_s": {"distribution": "expon", "scale": 1e-6}}
     warnings = gossim.load(scenario(0.001, allreduce("direct"), links)).warnings

@@ -103,7 +103,7 @@ def test_the_axes_say_what_they_show(figures: dict[str, Any]) -> None:
     # All arms have four workers: steps per worker below, of all above.
     assert len(figures["loss_by_steps"].axes) == 1
     apart = [text.get_text() for text in present(figures["consensus_distance"].axes[0].get_legend()).get_texts()]
-    assert apart == ["push (fast)", "push (slow)", "pull (slow)", "together (fast): exactly 0 throughout"]
+    assert apart == ["push (fast)", "push (slow)", "pull (slow)", "together (fast): 0 at every probe"]
     assert [axes.get_title() for axes in figures["time_shares"].axes] == ARMS
 
 

@@ -138,13 +138,13 @@ def test_a_sweep_compares_each_arm_under_its_own_conditions():
 def test_a_sweep_without_a_loss_prints_the_consensus_distance():
     scenario = SCENARIO | {"target": None, "repeats": 1, "problem": {"model": {"name": "noise", "dim": 3}}}
     (table,) = sweep_answer(gossim.sweep(scenario, {"workers": [2, 4]}, quiet=True), 80)
-    assert table.startswith("Median consensus distance")
+    assert table.startswith("Median of the mean consensus distance")
 
 
 @pytest.mark.draws
 def test_a_figure_for_a_paper_has_its_explanations_in_a_caption(varied):
     figure = draw(varied, look=PAPER, names=["loss"])["loss"]
-    assert figure.axes[0].get_xlabel() == "simulated time [s]"
+    assert "simulated time [s]" in [figure.get_supxlabel(), *(axes.get_xlabel() for axes in figure.axes)]
     assert caption_of(figure).startswith("Loss against time. One of four workers is slow")
     assert caption_of(figure).endswith("band: lowest to highest of 2 seeds.")
 

@@ -74,7 +74,7 @@ def test_null_has_its_own_panel_in_the_figure_of_a_sweep(keys: tuple[str, str]) 
     found = speedups(results)
     assert len(found) == 8
     assert found[BANDWIDTH].isna().sum() == 4
-    assert legend_labels(figure_of(results, "speedup")) == ["null", "1000", "hollow: not significant"]
+    assert legend_labels(figure_of(results, "speedup")) == ["null", "1000", "hollow: too few seeds to test"]
 
 
 def test_null_on_the_axis_is_drawn_as_a_horizontal_line() -> None:
@@ -85,7 +85,10 @@ def test_null_on_the_axis_is_drawn_as_a_horizontal_line() -> None:
     assert sorted(line.get_ydata()[0] for line in across) == pytest.approx([1.05, 2.05])
     assert legend_labels(figure) == ["push", "together", "at null"]
     speedup: Any = figure_of(results, "speedup")
-    assert legend_labels(speedup) == ["at bandwidth_bytes_per_s = null, not significant", "hollow: not significant"]
+    assert legend_labels(speedup) == [
+        "at bandwidth_bytes_per_s = null, too few seeds to test",
+        "hollow: too few seeds to test",
+    ]
     (line,) = [line for line in speedup.axes[0].lines if line.get_linestyle() == "--" and len(line.get_xdata())]
     assert line.get_ydata()[0] == pytest.approx(2.05 / 1.05)
 
