@@ -7,7 +7,7 @@ from typing import Any
 
 import pandas as pd
 from matplotlib.axes import Axes
-from matplotlib.figure import Figure
+from matplotlib.figure import Figure, SubFigure
 from matplotlib.ticker import NullLocator
 
 from gossim.decide.map.decision import MIN_LEAD
@@ -15,38 +15,43 @@ from gossim.decide.map.entrants import GOSSIP, LOCAL, SYNC
 from gossim.plots.drawing.arm_styles import PALETTE
 from gossim.plots.style import style
 
-from .study import PLAIN
+from .measured import MEASURED
+from .study import ACCUMULATING_RENNALA, HUB, PLAIN
 
+SERVER = "server"
 PANELS = {
-    PLAIN: "speedup over\nplain all-reduce",
-    SYNC: "over well-run\nsynchronous SGD",
+    PLAIN: "over plain\nall-reduce",
+    SYNC: "over well-run\nall-reduce",
     LOCAL: "over the best\nlocal SGD",
+    SERVER: "over the better\nof two servers",
 }
 METHODS: dict[str, dict[str, Any]] = {
     GOSSIP: {"label": "best gossip algorithm", "color": "0.1", "marker": "o"},
     "gosgd_push": {"label": "GoSGD, push", "color": PALETTE["blue"], "marker": "D"},
     "gosgd_pull": {"label": "GoSGD, pull", "color": PALETTE["green"], "marker": "s"},
 }
-TICKS = (0.25, 1, 4, 16)
+ROW_INCHES = 1.05
+HEADINGS_INCHES = 1.7
+
+LABEL_SHARE = 0.45
+"""The margin for the labels on each side of a panel, relative to the logarithmic range of its values."""
 
 
 def draw_finding(table: pd.DataFrame) -> Figure:
-    clusters = list(dict.fromkeys(table["cluster"]))
+    table = with_better_server(table)
+    is_measured = table["cluster"].isin(MEASURED)
+    blocks = {"measured": table[is_measured], "invented": table[~is_measured]}
+    heights = [HEADINGS_INCHES + ROW_INCHES * rows["cluster"].nunique() for rows in blocks.values()]
+
     with style():
-        figure = Figure(figsize=(11, 1.3 + 1.2 * len(clusters)), layout="constrained")
-        panels = figure.subplots(1, len(PANELS), sharey=True, width_ratios=[1.25, 1.15, 1.05])
-        for axes, (baseline, heading) in zip(panels, PANELS.items(), strict=True):
-            _draw_panel(axes, table[table["baseline"] == baseline], clusters)
-            weight = "normal" if baseline == PLAIN else "bold"
-            axes.set_title(heading, fontsize="medium", fontweight=weight, fontfamily="sans-serif")
-        panels[0].set_yticks(
-            range(len(clusters)),
-            [textwrap.fill(name, 16, break_on_hyphens=False) for name in clusters],
-            fontsize="medium",
-        )
-        panels[0].set_ylim(len(clusters) - 0.5, -0.5)
+        figure = Figure(figsize=(12, 1 + sum(heights)), layout="constrained")
+        grid = figure.add_gridspec(len(blocks), height_ratios=heights)
+        for number, (kind, rows) in enumerate(blocks.items()):
+            block = figure.add_subfigure(grid[number])
+            block.suptitle(f"Gossip's speedup on {kind} clusters", fontweight="bold", fontfamily="sans-serif")
+            _draw_block(block, rows)
         figure.legend(
-            *panels[0].get_legend_handles_labels(),
+            *figure.axes[0].get_legend_handles_labels(),
             loc="outside upper center",
             ncols=3,
             frameon=False,
@@ -59,6 +64,26 @@ def draw_finding(table: pd.DataFrame) -> Figure:
             size="small",
         )
     return figure
+
+
+def with_better_server(table: pd.DataFrame) -> pd.DataFrame:
+    """Keep the faster server of each cluster, as the baseline `SERVER`."""
+    is_server = table["baseline"].isin([ACCUMULATING_RENNALA, HUB])
+    faster = table[is_server].sort_values("baseline_s").drop_duplicates(["cluster", "method"])
+    return pd.concat([table[~is_server], faster.assign(baseline=SERVER)])
+
+
+def _draw_block(block: SubFigure, table: pd.DataFrame) -> None:
+    clusters = list(dict.fromkeys(table["cluster"]))
+    baselines = [baseline for baseline in PANELS if baseline in set(table["baseline"])]
+    panels = block.subplots(1, len(baselines), sharey=True)
+    for axes, baseline in zip(panels, baselines, strict=True):
+        _draw_panel(axes, table[table["baseline"] == baseline], clusters)
+        axes.set_title(PANELS[baseline], fontsize="medium")
+
+    names = [textwrap.fill(name, 14, break_on_hyphens=False) for name in clusters]
+    panels[0].set_yticks(range(len(clusters)), names, fontsize="medium")
+    panels[0].set_ylim(len(clusters) - 0.5, -0.5)
 
 
 def _draw_panel(axes: Axes, table: pd.DataFrame, clusters: list[str]) -> None:
@@ -76,13 +101,23 @@ def _draw_panel(axes: Axes, table: pd.DataFrame, clusters: list[str]) -> None:
                 axes.annotate(text, (low, place), (-7, 0), ha="right", **common)
             else:
                 axes.annotate(text, (high, place), (7, 0), **common)
+
+    for place, cluster in enumerate(clusters):
+        if cluster not in set(table["cluster"]):
+            axes.text(
+                0.04, place, "not run", transform=axes.get_yaxis_transform(), va="center", color="0.4", size="small"
+            )
     for place in range(0, len(clusters), 2):
         axes.axhspan(place - 0.5, place + 0.5, color="0.95", zorder=0)
     axes.axvspan(1 / MIN_LEAD, MIN_LEAD, color="0.5", alpha=0.18, linewidth=0, zorder=0)
     axes.axvline(1, color="0.45", linewidth=1.2, zorder=1)
+
+    lowest = min(table["speedup"].min(), 1 / MIN_LEAD)
+    highest = max(table["speedup"].max(), MIN_LEAD)
+    margin = max(3.3, (highest / lowest) ** LABEL_SHARE)
+    ticks = (0.25, 1, 4, 16) if highest < 32 else (1, 100)
     axes.set_xscale("log")
-    axes.set_xticks(TICKS, [f"{tick:g}×" for tick in TICKS])
+    axes.set_xticks(ticks, [f"{tick:g}×" for tick in ticks])
     axes.xaxis.set_minor_locator(NullLocator())
-    lowest = round(table["speedup"].min(), 1)
-    axes.set_xlim(lowest / 3.3, 3.3 * table["speedup"].max())
+    axes.set_xlim(lowest / margin, highest * margin)
     axes.grid(False)

@@ -317,7 +317,7 @@ def _about_shares(scores: Scores, columns: Columns) -> Iterator[str]:
 def _about_consensus(scores: Scores, columns: Columns) -> Iterator[str]:
     if DISTANCE in columns:
         yield "The consensus distance is the workers' average distance ‖x_m − x̄‖ at the end."
-    if MEAN in columns:
+    if MEAN in columns and scores.scenario.can_sample_distance:
         yield 'The consensus distance is the workers\' average ‖x_m − x̄‖; "mean" is over time.'
 
     weights = scores.weights
