@@ -30,7 +30,7 @@ from .options import (
     permit_imports,
     requested_view,
 )
-from .overrides import default_name, load_with_changes
+from .overrides import default_name, loader
 from .run import Controls
 from .show_results import computed_on, show_answer, show_further_figures, show_next_step, show_overview
 
@@ -106,8 +106,8 @@ def tune_command(
         return
     if view is not None:
         raise InputError(f"--y, --x and --columns: need a `sweep:`; for one run, pass them to `gossim plot {store}`")
-    load = partial(load_with_changes, scenario, changes, {}, {})
-    loaded = request.scenario(scenario, None if force else store, load)
+    load = loader(scenario, changes, {}, {})
+    loaded = request.scenario(scenario, None if force else store, lambda form: load(form, {}))
     from_file = {key: values for key, values in grid.items() if not (controls and key.startswith("arms."))}
     variants(loaded, from_file, str(scenario))  # raises the errors that name the file
     show_warnings(loaded.warnings, quiet)
