@@ -3,7 +3,7 @@
 import pytest
 
 import gossim
-from gossim.analysis.controls.arms import ControlRules
+from support.controls import controls_of
 from support.periodic import Periodic
 from support.shown import drawn_text, screen
 
@@ -132,7 +132,7 @@ def test_a_control_whose_workers_all_crash_is_left_out(until, is_left_out):
     compute = {"time_s": 1, "stragglers": [{"workers": [7], "factor": 5}]}
     sections = {"compute": compute, "faults": [crash(list(range(7)), 10)], "heartbeat_timeout_s": 2}
     sections |= {"problem": {"model": {"name": "quadratic", "dim": 2}}, "until": until, "arms": ["dpsgd"]}
-    arms, notes = ControlRules(gossim.load(CLUSTER | sections)).controls()
+    arms, notes = controls_of(CLUSTER | sections)
     assert ("sync_without_slow" not in arms) == is_left_out
     assert ("the control sync_without_slow is left out: all its workers crash permanently" in notes) == is_left_out
 

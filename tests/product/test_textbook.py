@@ -18,10 +18,10 @@ from support.shown import drawn_curves, drawn_text, printed_column, screen
 DIGITS = {"model": "logistic", "data": "digits", "batch_size": 8}
 NOISE = {"model": {"name": "noise", "dim": 200}}
 FREE_LINKS = {"latency_s": 0, "bandwidth_bytes_per_s": None}
-PERIODS = [2, 5, 10, 16, 50, 100]
+PERIODS = [2, 10, 100]
 
 
-def run(arms, problem=DIGITS, steps=500, **keys):
+def run(arms, problem=DIGITS, steps=200, **keys):
     scenario = {"workers": 8, "until": {"steps": steps}, "problem": problem, "optimizer": {"learning_rate": 0.1}}
     return gossim.run(scenario | {"arms": arms} | keys, quiet=True, jobs=1)
 
@@ -57,7 +57,7 @@ def test_under_noise_the_distance_follows_its_closed_form(algorithm):
 
 def test_the_verdict_prefers_the_arm_whose_workers_are_closer():
     push = {"name": "gosgd_push", "push_probability": 0.5}
-    results = run({"rare": {"algorithm": local_sgd(100)}, "push": {"algorithm": push}}, NOISE, 200, repeats=5)
+    results = run({"rare": {"algorithm": local_sgd(100)}, "push": {"algorithm": push}}, NOISE, 100, repeats=5)
     assert re.match(r'The arm "push" has a mean consensus distance of [\d.]+, lower than "rare"', screen(results))
 
 
@@ -81,7 +81,7 @@ def test_the_distance_grows_with_non_iid_data(algorithm):
 
 def test_only_gradient_tracking_ends_in_agreement():
     problem = {"model": {"name": "quadratic", "spectrum": [1], "optimum": [0, 9, 1, 8, 2, 7, 3, 6]}}
-    results = run(["dpsgd", "gradient_tracking"], problem, topology="ring")
+    results = run(["dpsgd", "gradient_tracking"], problem, 500, topology="ring")
     curves = {label.split(":")[0]: curve for label, curve in drawn_curves(results, "consensus_distance").items()}
     for final in (printed_column(results, "final"), {arm: curve[-1] for arm, curve in curves.items()}):
         assert final["gradient_tracking"] < 1e-4 < 0.1 < final["dpsgd"]

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 import pandas as pd
 import typer
 
-from gossim.analysis.controls.names import WITHOUT_COMMUNICATION
+from gossim.analysis.controls.names import NO_COMMUNICATION, WITHOUT_COMMUNICATION
 from gossim.decide.map.entrants import GOSSIP, LOCAL, SYNC
 from gossim.decide.study.score import SCORE
 from gossim.files.atomic import write_text
@@ -83,7 +83,7 @@ STRICTER = {"target.averaged_test_accuracy": 0.84}
 MILDER_JITTER = {"network.jitter_s": {"distribution": "lognorm", "s": 1, "scale": 0.02}}
 SERVERS = (RENNALA, ACCUMULATING_RENNALA, HUB)
 CHECKS = [
-    Study("finding", {"repeats": 12}, ("rural 5G",), tuple(WITHOUT_COMMUNICATION)),
+    Study("finding", {"repeats": 12}, ("rural 5G",), (NO_COMMUNICATION,)),
     Study("finding", {"repeats": 12}, (ERRATIC,), (*EAGER, *SERVERS, ACCUMULATING, *WITHOUT_COMMUNICATION)),
     Study("mnist5k to 90%", OTHER_SEEDS | MNIST, RELIABLE),
     Study("32 workers", OTHER_SEEDS | {"workers": 32}, (ERRATIC,), (SYNC, LOCAL)),

@@ -108,7 +108,8 @@ def test_a_name_means_one_function_in_all_arms() -> None:
 def test_no_column_of_a_table_can_name_a_measure() -> None:
     accounts = {"prices": {"worker_per_hour": 1}, "watts": 100, "target": {"train_loss": 5}}
     tuned = tune(scenario(**accounts), {"optimizer.learning_rate": [0.01, 0.05]}, prune=False)
-    for name in {*tuned.results.probes, *tuned.results.summary(), *tuned.trials}:
+    columns = {*tuned.results.probes, *tuned.results.summary(), *tuned.trials}
+    for name in columns - {"mean_consensus_distance"}:  # released versions allowed this name
         with pytest.raises(ScenarioError, match=r"probe\.measures"):
             measuring({name: SPREAD})
 

@@ -93,8 +93,6 @@ def long_waits(results):
 @pytest.mark.parametrize("name", WAITING)
 def test_one_wait_ends_at_the_detection_or_at_the_recovery(name, down_s, end_s):
     results = run(WAITING[name], workers=2, faults=crash(down_s))
-    if name == "custom gossip" and down_s == 3:  # the recovered neighbour takes a step before it sends
-        end_s += 0.25
     assert long_waits(results) == [pytest.approx(end_s)]
     steps = results.workers.pivot(index="time_s", columns="worker", values="steps")
     assert (steps.loc[30] - steps.loc[20]).tolist() == pytest.approx([40, 40 if down_s else 0], abs=1)

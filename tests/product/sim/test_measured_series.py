@@ -8,7 +8,7 @@ import pandas as pd
 import pytest
 
 import gossim
-from gossim.analysis.controls.arms import ControlRules
+from support.controls import controls_of
 from support.interrupted import NEVER, Stopped
 
 WORKERS = 4
@@ -167,6 +167,6 @@ def test_unshared_links_with_jitter_name_sharing_and_no_loss():
 @pytest.mark.parametrize(("slow_from_s", "is_met"), [(2, True), (1000, False)])
 def test_the_controls_suit_the_part_of_the_series_that_a_run_meets(until, slow_from_s, is_met):
     write("pings.csv", [(0, 1), (slow_from_s, 2000)])
-    arms, _ = ControlRules(gossim.load(scenario(SERIES, ["dpsgd"], until=until))).controls()
+    arms, _ = controls_of(scenario(SERIES, ["dpsgd"], until=until))
     assert ("local_delayed" in arms) == is_met
     assert ("sync_accumulate" in arms) == is_met

@@ -15,6 +15,6 @@ def test_every_later_column_of_the_first_tables_can_be_empty():
 
 
 def test_no_custom_measure_can_have_the_name_of_a_column_of_probes():
-    for column in PROBES:
+    for name in {column.name for column in PROBES} - {"mean_consensus_distance"}:  # released versions allowed it
         with pytest.raises(ValueError, match="choose another"):
-            CustomMeasure(name=column.name, function="mine:measure")
+            CustomMeasure(name=name, function="mine:measure")
