@@ -44,7 +44,7 @@ EARLIER_RULES = (
 
 
 class StoredSearch:
-    """The rules of the search in the directory `out`. They are the current ones if there is none.
+    """The rules of the search in the directory `out`. Without a stored search, they are the current ones.
 
     Attributes:
         avoids_unused_settings: See `Search`.

@@ -5,44 +5,64 @@ import pandas as pd
 from support.commands import ROOT
 
 FINDINGS = ROOT / "docs" / "findings"
-JITTER = "erratic message delays"
-UNRELIABLE = [JITTER, "churn"]
+PUBLISHED = pd.read_csv(FINDINGS / "gallery" / "finding.csv")
+CHECKS = pd.read_csv(FINDINGS / "gallery" / "finding_checks.csv")
+
+LEAD = 1.3
+COLUMNS = ["all-reduce", "local SGD"]
+RIVALS = {
+    "plain all-reduce": "all-reduce",
+    "synchronous": "all-reduce",
+    "accumulating all-reduce": "all-reduce",
+    "local SGD": "local SGD",
+    "rennala": "`rennala`",
+    "accumulating rennala": "`rennala`",
+    "server without waiting": "`Hub`",
+    "eager_sgd, solo": "`eager_sgd`",
+    "eager_sgd, majority": "`eager_sgd`",
+    "no_communication": "no communication",
+    "one_worker": "one worker",
+}
 
 
-def test_the_page_has_the_speedup_of_every_check():
+def speedup_of(row):
+    interval = "" if pd.isna(row.speedup_low) else f" ({row.speedup_low:.2f}–{row.speedup_high:.2f})"
+    return f"{row.speedup:.2f}{interval}"
+
+
+def rows_of_the_checks():
+    """Return a line of the table for each check, with the smallest speedup over each rival."""
+    both = pd.concat([PUBLISHED, CHECKS]).query("method == 'gossip'").sort_values("speedup")
+    best = both.assign(rival=both["baseline"].map(RIVALS)).drop_duplicates(["cluster", "study", "rival"])
+
+    lines = []
+    for cluster, checks in CHECKS.groupby("cluster", sort=False):
+        for study in checks["study"].unique():
+            rows = best[(best["cluster"] == cluster) & (best["study"] == study)]
+            shown = {row.rival: speedup_of(row) for row in rows.itertuples()}
+            cells = [cluster, "" if study == "finding" else study, *(shown.pop(rival, "") for rival in COLUMNS)]
+            cells.append("<br>".join(f"{rival}: {text}" for rival, text in shown.items()))
+            lines.append(f"| {' | '.join(cells)} |")
+    return lines
+
+
+def test_one_table_has_every_check_with_each_rival_at_its_best():
     lines = (FINDINGS / "when_gossip_wins.md").read_text(encoding="utf-8").splitlines()
-    rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines if line.startswith("| ")]
-    shown = pd.DataFrame(rows[1:], columns=rows[0]).set_index("cluster")
-    checks = pd.read_csv(FINDINGS / "gallery" / "finding_checks.csv").query("baseline == 'synchronous'")
-    checks = checks[~checks["cluster"].isin(UNRELIABLE)]
-    assert (shown != "").sum().sum() == len(checks)
-    for check in checks.itertuples():
-        expected = f"{check.speedup:.2f} ({check.speedup_low:.2f}–{check.speedup_high:.2f})"
-        if check.speedup == 0:
-            expected = f"gossip missed the target in {check.gossip_missed} seeds"
-        assert shown.loc[check.cluster, check.study] == expected
+    _, *rows = (line for line in lines if line.startswith("| "))
+    assert rows == rows_of_the_checks()
 
 
-def test_the_page_has_every_check_of_the_unreliable_clusters():
-    page = (FINDINGS / "when_gossip_wins.md").read_text(encoding="utf-8")
-    checks = pd.read_csv(FINDINGS / "gallery" / "finding_checks.csv")
-    checks = checks[checks["cluster"].isin(UNRELIABLE)]
-    for check in checks.itertuples():
-        interval = "no interval" if pd.isna(check.speedup_low) else f"{check.speedup_low:.2f}–{check.speedup_high:.2f})"
-        assert f"{check.speedup:.2f} ({interval}" in page
-
-    least = checks.groupby(["study", "cluster"])["speedup"].min()
-    wins = ["32 workers", "to 84%"]
-    assert least[wins].min() > 2
-    assert least.drop(wins).between(1 / 1.3, 1.3).tolist() == [True] * 5
+def test_some_rival_ties_or_wins_on_every_cluster():
+    least = PUBLISHED.groupby(["method", "cluster"])["speedup"].min()
+    assert len(least) == 3 * 11
+    assert least.max() < LEAD
+    push = least["gosgd_push"]
+    assert set(push[push > 1 / LEAD].index) == {"5G, weak signal", "high latency", "churn"}
 
 
-def test_gossip_leads_every_baseline_only_with_erratic_delays():
-    published = pd.read_csv(FINDINGS / "gallery" / "finding.csv")
-    least = published.groupby(["method", "cluster"])["speedup"].min()
-    assert len(least) == 3 * 9
-    assert len(published) == 3 * len(least)
-    assert least["gosgd_push", JITTER] > 2
-    assert least.drop(JITTER, level="cluster").max() < 1.3
-    gosgd = least.drop("gossip").drop(UNRELIABLE, level="cluster")
-    assert list(gosgd[gosgd > 1 / 1.4].index) == [("gosgd_push", "high latency")]
+def test_only_on_rural_5g_gossip_wins_against_all_reduce_and_local_sgd_and_there_the_servers_win():
+    speedups = PUBLISHED.query("method == 'gossip'").pivot(index="cluster", columns="baseline", values="speedup")
+    wins = (speedups[["plain all-reduce", "synchronous", "local SGD"]] >= LEAD).all(axis="columns")
+    assert list(wins[wins].index) == ["rural 5G"]
+    assert speedups.loc["rural 5G", "accumulating rennala"] < 1 / LEAD
+    assert round(1 / speedups.loc["rural 5G", "server without waiting"], 1) == 2.2

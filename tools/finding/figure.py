@@ -33,7 +33,7 @@ METHODS: dict[str, dict[str, Any]] = {
 ROW_INCHES = 1.05
 HEADINGS_INCHES = 1.7
 
-LABEL_SHARE = 0.45
+LABEL_SHARE = 0.56
 """The margin for the labels on each side of a panel, relative to the logarithmic range of its values."""
 
 
@@ -114,8 +114,8 @@ def _draw_panel(axes: Axes, table: pd.DataFrame, clusters: list[str]) -> None:
 
     lowest = min(table["speedup"].min(), 1 / MIN_LEAD)
     highest = max(table["speedup"].max(), MIN_LEAD)
-    margin = max(3.3, (highest / lowest) ** LABEL_SHARE)
-    ticks = (0.25, 1, 4, 16) if highest < 32 else (1, 100)
+    margin = max(3.6, (highest / lowest) ** LABEL_SHARE)
+    ticks = (0.25, 1, 4) if highest < 4 else (1, 4, 16)
     axes.set_xscale("log")
     axes.set_xticks(ticks, [f"{tick:g}×" for tick in ticks])
     axes.xaxis.set_minor_locator(NullLocator())

@@ -27,7 +27,7 @@ class Patience(NamedTuple):
 
 
 class Detector:
-    """The knowledge of workers without `heartbeat_timeout_s`, who are told nothing. `Heartbeats` defines each query."""
+    """The knowledge of workers without `heartbeat_timeout_s`, who learn of no failure. See `Heartbeats`."""
 
     is_on = False
 

@@ -223,7 +223,7 @@ class Rounds(Messaging):
         return self.context.detector.is_unreachable(self.index, peer)
 
     def _is_excused(self, sender: int, number: int) -> bool:
-        """Return whether the detector has told the worker not to expect a sender's message of this round."""
+        """Return whether the worker knows from the detector not to expect a sender's message of this round."""
         if sender < len(self.peers.workers) and self.peers.workers[sender].rejoins_in_round > max(number, -1):
             return True
         return self._is_unreachable(sender)
