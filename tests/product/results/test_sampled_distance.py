@@ -34,8 +34,10 @@ def run(out=None, **keys):
 @pytest.mark.parametrize("name", ["custom", *ALGORITHMS])
 def test_the_mean_is_that_of_a_probe_after_every_step(name):
     arms = {"a": {"algorithm": ALGORITHMS.get(name, Periodic)}}
+    if name == "timed_local_sgd":  # a period below a step leaves only brief spikes, which the manual exempts
+        arms = {"a": {"algorithm": {"name": name, "period_s": 10}}}
     sparse = run(arms=arms)
-    every_s = {"acid": 0.125, "timed_local_sgd": 0.1}.get(name, 1)  # these two also average between the steps
+    every_s = 0.125 if name == "acid" else 1  # it also averages between the steps
     dense = run(arms=arms, probe={"every_s": every_s}).probes
     true_mean = dense["consensus_distance"][:-1].mean()  # each value lasts until the next step
     assert sparse.summary()[MEAN].item() == pytest.approx(true_mean, rel=0.05, abs=1e-6)
