@@ -89,10 +89,11 @@ def test_a_sweep_ranks_by_the_mean():
     assert list(swept.plot()["sweep"].axes[0].get_lines()[0].get_ydata()) == list(swept.table[MEAN])
 
 
-def test_a_checkpoint_between_two_probes_keeps_its_samples(tmp_path):
+def test_a_checkpoint_between_two_probes_keeps_its_samples(tmp_path, pretend):
+    pretend.checkpoints_after(gradients=8 * 650)
     scenario = SCENARIO | {"problem": NOISE, "until": {"time_s": 4000}, "probe": {"every_s": 1000}}
     with pytest.raises(KeyboardInterrupt):
-        gossim.run(scenario, tmp_path, checkpoint_every_s=0, progress=Stopped(0, 3000.0))
+        gossim.run(scenario, tmp_path, checkpoint_every_s=0, progress=Stopped(0, 2500.0))
     progress = Stopped(NEVER)
     resumed = gossim.run(scenario, tmp_path, progress=progress)
     assert progress.resumed_after[0][0] % 1000 > 250  # after the first sample of an interval
