@@ -110,7 +110,7 @@ def diagnose(results: RunData) -> list[Finding]:
         symptoms = [
             *_error(entry),
             *_stalled(entry, probes["time_s"].to_numpy().max(initial=0.0)),
-            *_growing_distance(probes),
+            *_growing_distance(probes, results.scenario),
             *_discarded(entry, results.scenario.arms[entry["arm"]], entry["arm"] in unfair),
             *_drained_weight(probes),
             *_stranded(entry),
@@ -134,7 +134,7 @@ def diagnose(results: RunData) -> list[Finding]:
         if arm in unfair:
             findings.append(unfair[arm])
         for finding in _loss_findings(results, arm, completed[arm], seeds[arm]):
-            findings.append(finding._replace(text=finding.text + _rate_remark(results.scenario.arms[arm])))
+            findings.append(finding._replace(text=finding.text + _setting_to_check(results.scenario.arms[arm])))
     return findings
 
 
@@ -201,10 +201,13 @@ def _loss_findings(results: RunData, arm: str, by_seed: dict[int, pd.DataFrame],
         yield Finding(arm, trouble.kind, tuple(missing), trouble.label, trouble.text)
 
 
-def _rate_remark(arm: Arm) -> str:
+def _setting_to_check(arm: Arm) -> str:
     if arm.optimizer is None:
         return ""
-    return f"; the arm's learning rate is {short(arm.optimizer.learning_rate)}, and `gossim tune` can try others"
+    rate = short(arm.optimizer.learning_rate)
+    if arm.byzantine:
+        return f"; the arm has Byzantine workers, and its learning rate is {rate}"
+    return f"; the arm's learning rate is {rate}, and `gossim tune` can try others"
 
 
 def _error(entry: TaskEntry) -> Iterator[Symptom]:
@@ -236,7 +239,7 @@ def _disconnected(entry: TaskEntry) -> Iterator[Symptom]:
         yield Symptom("disconnected", "graph disconnected", text)
 
 
-def _growing_distance(probes: pd.DataFrame) -> Iterator[Symptom]:
+def _growing_distance(probes: pd.DataFrame, scenario: Scenario) -> Iterator[Symptom]:
     """Report a consensus distance that grows much faster than by drift."""
     distances = probes["consensus_distance"].to_numpy()
     time_s = probes["time_s"].to_numpy()[distances > 0]
@@ -247,7 +250,7 @@ def _growing_distance(probes: pd.DataFrame) -> Iterator[Symptom]:
     elapsed = (time_s - time_s[0]) / (time_s[-1] - time_s[0] or math.inf)
     early = int(np.argmax(distances[elapsed <= 1 / 3]))
     if _is_growing(distances, distances[early], elapsed):
-        first, last = (f"{distances[at]:.3g} at {format_seconds(time_s[at])}" for at in (early, -1))
+        first, last = (f"{distances[at]:.3g} at {scenario.format_time(time_s[at])}" for at in (early, -1))
         text = f"the consensus distance grows without bound, from {first} to {last}"
         yield Symptom("growing_distance", "consensus distance grows", text)
 

@@ -71,8 +71,11 @@ def _misses_samples(intervals: pd.DataFrame) -> bool:
         return False
 
     # This test also holds if one large distance, such as that of a returning worker, dominates the means.
-    seen = intervals[["before", DISTANCE]].max(axis="columns")
-    if (seen < NEGLIGIBLE * intervals[MEAN_DISTANCE]).mean() > 0.5:
+    # Once the workers have converged to the same point, the probes have nothing more to miss.
+    last_apart_s = by_time.index[by_time[MEAN_DISTANCE] > 0].max()
+    apart = intervals[intervals["time_s"] <= max(last_apart_s, by_time.index[MIN_INTERVALS - 1])]
+    seen = apart[["before", DISTANCE]].max(axis="columns")
+    if (seen < NEGLIGIBLE * apart[MEAN_DISTANCE]).mean() > 0.5:
         return True
 
     # The samples of a curve that only rises or falls lie between the two ends, which is no bias.

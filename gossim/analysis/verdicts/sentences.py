@@ -85,11 +85,13 @@ def further_sentences(comparison: RunComparison) -> list[str]:
 
 def _near_rounding_error(comparison: RunComparison) -> list[str]:
     """Return the arms in float32 whose distance from the exact solution has fallen to the size of rounding errors."""
-    measure = next((name for name in (SUBOPTIMALITY, "mean_error") if name in comparison.runs), None)
-    if measure is None:
-        return []
-    by_arm = pd.concat(comparison.results.pieces("probes", ["arm", measure])).groupby("arm")[measure]
-    is_small = by_arm.min() < FLOAT32_FLOOR * by_arm.first()
+    measure = next((name for name in (SUBOPTIMALITY, "mean_error") if name in comparison.runs), "train_loss")
+    probes = pd.concat(comparison.results.pieces("probes", ["arm", "seed", measure]), ignore_index=True)
+    initial = probes.groupby("arm")[measure].first()
+    if measure == "train_loss":  # a loss can be negative, and can fall much further before rounding stops it
+        has_stopped = probes.groupby(["arm", "seed"])[measure].diff() >= 0
+        probes = probes[has_stopped & (probes[measure] > 0)]
+    is_small = probes.groupby("arm")[measure].min().lt(FLOAT32_FLOOR * initial)
     return [name for name, arm in comparison.scenario.arms.items() if arm.number_bits == 32 and is_small.get(name)]
 
 
