@@ -9,6 +9,7 @@ from typing import Any
 import numpy as np
 import pandas as pd
 from matplotlib.axes import Axes
+from matplotlib.lines import Line2D
 from matplotlib.ticker import FixedLocator, FuncFormatter, NullFormatter
 
 from ..scenario.key_labels import key_label, key_words, needs_prefix, value_label
@@ -17,6 +18,9 @@ from ..schema.violations import short
 from ..tables.sweep_data import SweepData
 from .names import as_text
 from .style import points
+
+SAME_RESULT = 0.005
+"""Points that differ by less than this fraction usually hide each other."""
 
 MAX_SHOWN = 12
 """The maximum number of panels per figure and lines per panel. With more values, an evenly spaced subset is shown."""
@@ -109,10 +113,21 @@ def line_with_bars(axes: Axes, values: pd.DataFrame, column: str, positions: Ite
     """
     shown = values[values.index.notna()].reindex(sorted({*positions}))
     sizes: dict[str, Any] = {"linewidth": points(3), "markersize": points(9)}
-    axes.plot(shown.index.to_numpy(), shown[column].to_numpy(), markeredgecolor="white", **sizes | look)
+    (line,) = axes.plot(shown.index.to_numpy(), shown[column].to_numpy(), markeredgecolor="white", **sizes | look)
+    _nest_markers(line, axes.get_lines()[:-1])
     bars = shown.dropna(subset=["lowest", "highest"])
     if len(bars):
         axes.vlines(bars.index, bars["lowest"], bars["highest"], colors=[look["color"]], zorder=look.get("zorder", 2))
+
+
+def _nest_markers(line: Line2D, others: Sequence[Line2D]) -> None:
+    """Put a line behind those with the same points, and enlarge its markers, so that equal results remain visible."""
+    own = np.asarray(line.get_xydata())
+    for other in others:
+        theirs = np.asarray(other.get_xydata())
+        if own.shape == theirs.shape and np.allclose(own, theirs, rtol=SAME_RESULT, atol=0, equal_nan=True):
+            line.set_markersize(other.get_markersize() + points(6))
+            line.set_zorder(other.get_zorder() - 0.01)
 
 
 def crosses(axes: Axes, missing: Sequence[tuple[float, Any]], label: str, marker: str = "x") -> None:

@@ -218,6 +218,7 @@ def _draw_intervals(axes: Axes, intervals: pd.DataFrame, shown: list[int]) -> No
         left, right, row = (column[selected].to_numpy() for column in (intervals["start_s"], intervals["end_s"], rows))
         corners = [(left, row + low), (left, row + high), (right, row + high), (right, row + low)]
         boxes = np.stack([np.stack(corner, axis=1) for corner in corners], axis=1)
-        axes.add_collection(
-            PolyCollection(list(boxes), facecolor=colour, edgecolor=edge, linewidth=points(width)), autolim=False
-        )
+        collection = PolyCollection(list(boxes), facecolor=colour, edgecolor=edge, linewidth=points(width))
+        if in_a_row > MAX_SEPARATED:  # rounding to pixels would drop most brief intervals, in a false pattern
+            collection.set_snap(False)
+        axes.add_collection(collection, autolim=False)

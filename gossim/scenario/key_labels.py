@@ -19,6 +19,7 @@ DESCRIBED = {
     r"compute\.time_s\.scale": "scale of the time per gradient [s]",
     r"compute\.time_s\.s": "shape s of the time per gradient",
     r"network\.loss": "probability that a message is lost",
+    r"network\.message_bytes": "message size [bytes]",
     r"network\.tcp_window_bytes": "TCP window [bytes]",
     r"problem\.data\.partition\.alpha": "Dirichlet alpha",
     r"until\.time_s": "length of the run [s]",

@@ -14,6 +14,7 @@ from matplotlib.colors import to_rgb
 from ...scenario.arm import Arm
 from ...scenario.sources import reject_as_results
 from ...scenario.vary import varied_values
+from ...settings.probe_grid import GOLDEN
 from ...tables.run_data import RunData
 from ...tables.sweep_data import SweepData
 from ..style import points
@@ -53,9 +54,6 @@ USUAL_COLOURS = {
     ONE_WORKER: "brown",
 }
 """The colours of the algorithms that are compared most often."""
-
-GOLDEN_RATIO = 1.618034
-"""Multiples of it, modulo 1, are spread evenly for any number of them."""
 
 DASHES = ("", (4, 1.5), (1, 1), (6, 1.5, 1, 1.5), (9, 2))
 
@@ -133,7 +131,7 @@ def _all_hues() -> Iterator[Colour]:
     yield from map(to_rgb, PALETTE.values())
     for index in itertools.count():
         lightness = 0.6 if index % 2 else 0.4
-        yield colorsys.hls_to_rgb(index * GOLDEN_RATIO % 1, lightness, 0.7)
+        yield colorsys.hls_to_rgb(index * GOLDEN % 1, lightness, 0.7)
 
 
 def _positions(results: RunData | SweepData) -> dict[str, tuple[int, int]]:
