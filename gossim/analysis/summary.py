@@ -22,6 +22,7 @@ from .sampled_distance import mean_distances
 from .significance import median
 from .target import TargetDetector
 from .target import is_higher_better as is_higher_better
+from .throughput import USEFUL_THROUGHPUT, has_useful_steps, useful_steps
 
 FINAL = (
     "time_s",
@@ -148,6 +149,7 @@ def per_seed(results: RunData) -> pd.DataFrame:
           information for this all-reduce. `Results.sentences` then says why.
         - `mean_consensus_distance`: the consensus distance, averaged over the time of the run. This column exists only
             if every task has sampled the distance.
+        - `useful_steps_per_s`, if an arm has the key `restart`: `steps_per_s` without the steps that were undone.
         - `logged_<name>_last` for each name of `w.log`: the mean, over the nodes that logged it, of their last values.
         - Each key of `vary`, such as `compute.stragglers.0.factor`, with the values that a sweep's table would have. It
             is empty for an arm that the key does not affect.
@@ -209,6 +211,8 @@ def per_seed_with_notes(results: RunData) -> tuple[pd.DataFrame, dict[str, str]]
     distances = mean_distances(results)
     if len(distances) and distances.notna().all():
         frame = frame.join(distances, on=["arm", "seed"])
+    if has_useful_steps(results) and USEFUL_THROUGHPUT not in scenario.custom_measures:
+        frame[USEFUL_THROUGHPUT] = useful_steps(results, frame) / frame["time_s"].where(frame["time_s"] > 0)
     if any(len(piece) for piece in results.pieces("logs", ["seed"])):
         frame = frame.join(last_logged(results), on=["arm", "seed"])
     order = {name: position for position, name in enumerate(scenario.arms)}

@@ -13,6 +13,7 @@ from matplotlib.figure import Figure
 
 from ..analysis.sampled_distance import arms_in_step, with_sampled_distances
 from ..analysis.scored_model import scored_model
+from ..analysis.throughput import has_useful_steps, useful_steps
 from ..analysis.varied import typical_arms
 from ..analysis.verdicts.order import ArmOrder
 from ..analysis.verdicts.paired import RunComparison
@@ -39,6 +40,9 @@ MAX_CURVES = 16
 
 MAX_CURVE_PANELS = 4
 """The maximum number of arms that are shown if each has a panel for its variants."""
+
+STEP_COUNTS = ("gradient_steps", "useful_steps")
+"""The measures of progress in a run without a loss."""
 
 MAX_LINEAR_RANGE = 100
 """Consensus distances that differ by more than this factor get a logarithmic axis."""
@@ -180,13 +184,16 @@ def _curves(results: RunData, arms: list[str]) -> list[_Section]:
     shown = _arms_with_curves(results, arms)
     probes = results.probes[results.probes["arm"].isin(shown)]
     measure = _progress_measure(results)
+    if measure == "gradient_steps" and has_useful_steps(results):
+        measure = "useful_steps"
+        probes = probes.assign(useful_steps=useful_steps(results, probes))
     curves = by_time(results, probes, measure)
     if curves.empty:
         return []
 
     distance = _distance_plot(results, probes)
     plots = [distance] if distance else []
-    if measure != "gradient_steps" or not distance:
+    if measure not in STEP_COUNTS or not distance:
         plots.insert(0, _progress_plot(results, curves, measure))
     notes = [band(curves), _some_of(shown, arms)]
 
@@ -255,7 +262,7 @@ def _progress_plot(results: RunData, curves: pd.DataFrame, measure: str) -> _Plo
 
 
 def _draw_progress(results: RunData, curves: pd.DataFrame, measure: str, grid: list[Axes]) -> None:
-    words = "gradient steps of all workers" if measure == "gradient_steps" else _name_of(measure)
+    words = f"{_name_of(measure)} of all workers" if measure in STEP_COUNTS else _name_of(measure)
     if is_of_scored_model(results, measure):
         words += f", {scored_model(results)}"
     draw_curves(results, curves, grid, "time_s", measure)
@@ -287,11 +294,13 @@ def _about_distance(results: RunData, apart: Disagreement, sampled: list[str]) -
 def _arm_entries(results: RunData, shown: list[str], drawn: set[str], panels: list[Axes]) -> dict[str, Any]:
     """Return the legend of the curves: the arms, and the target. A single worker among clusters is marked."""
     arms = results.scenario.arms
+    variants = results.scenario.variants
     has_clusters = any(arm.workers > 1 for arm in arms.values())
     remarks = arm_remarks(results)
     entries: dict[str, Any] = {}
     for arm in shown:
-        label = f"{arm} (1 worker)" if has_clusters and arms[arm].workers == 1 else arm
+        is_named = arm in variants and "workers" in variants[arm].indices
+        label = f"{arm} (1 worker)" if has_clusters and arms[arm].workers == 1 and not is_named else arm
         if arm in drawn or remarks[arm]:
             entries[as_label(label + remarks[arm])] = mpl.lines.Line2D(
                 [], [], **arm_look(results, arm), linewidth=points(2.5)

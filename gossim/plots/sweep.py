@@ -15,6 +15,7 @@ from ..analysis.coarse_probes import coarse_probes
 from ..analysis.logged import MAX_SHOWN_LOGS, logged_name
 from ..analysis.significance import median
 from ..analysis.summary import TIME_TO_MODEL, TIME_TO_TARGET
+from ..analysis.throughput import THROUGHPUTS
 from ..analysis.varied import as_sweep
 from ..analysis.verdicts.sweeps import ENDED, about_final_average, main_measure, rows_by_point
 from ..columns import MEAN_DISTANCE
@@ -296,5 +297,5 @@ def _measure_label(results: SweepData, measure: str) -> str:
     name = logged_name(measure)
     if name is not None:
         return f"{as_text(name)},\nmean of the nodes' last values"
-    of_whole_run = {"steps_per_s": "gradient steps per second", MEAN_DISTANCE: "consensus distance, mean over time"}
+    of_whole_run = {**THROUGHPUTS, MEAN_DISTANCE: "consensus distance, mean over time"}
     return of_whole_run.get(measure, f"{column_words(measure)} at the end")

@@ -456,6 +456,8 @@ def add_totals(summary: Summary, entry: TaskEntry) -> None:
         entry["gradient_staleness"] = summary.gradient_staleness
     if summary.graph_parts > 1:
         entry["graph_parts"] = summary.graph_parts
+    if summary.undone_steps is not None:
+        entry["undone_steps"] = [list(restart) for restart in summary.undone_steps]
     if summary.cautions:
         entry["cautions"] = summary.cautions
     if summary.discarded:

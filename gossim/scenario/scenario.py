@@ -279,6 +279,11 @@ class Scenario(Compared):
         return all(arm.probe.suboptimality for arm in self.arms.values())
 
     @property
+    def has_restarts(self) -> bool:
+        """Whether some arm returns to a checkpoint after a failure."""
+        return any(arm.restart for arm in self.arms.values())
+
+    @property
     def can_sample_distance(self) -> bool:
         """Whether `mean_consensus_distance` holds samples of the distance, and not a custom measure of that name."""
         return MEAN_DISTANCE not in self.custom_measures

@@ -97,6 +97,7 @@ class TaskEntry(TypedDict, total=False):
     chosen_samples: bool
     stranded_weight: float
     graph_parts: int
+    undone_steps: list[list[float]]
     shares: dict[str, Any]
     is_exact: bool
     stopped_at_target_s: float
@@ -130,6 +131,7 @@ class Entry(Frozen):
     observed: StoredObserved | None = None
     chosen_samples: bool = False
     graph_parts: int | None = None
+    undone_steps: Annotated[tuple[Annotated[tuple[float, int], AS_TUPLE], ...], AS_TUPLE] = ()
     stranded_weight: Number | None = None
     shares: StoredShares | None = None
     stopped_at_target_s: Number | None = None

@@ -13,8 +13,8 @@ from ..coarse_probes import coarse_probes
 from ..diagnosis import Finding, diagnose
 from ..samples import samples_at, why_uncounted
 from ..significance import median
+from ..throughput import THROUGHPUTS
 from ..verdicts.causes import NOTABLE_SHARE, differing_settings, slow_single_worker, where_time_went
-from ..verdicts.order import THROUGHPUT
 from ..verdicts.pair import COARSE_RESOLUTION, Pair, format_ratio
 from ..verdicts.sentences import further_sentences
 from .scores import Scores, number, unconfirmed_seeds, words
@@ -59,7 +59,7 @@ def _premises(scores: Scores) -> Iterator[str]:
         yield "The controls use the shared cluster and task, which all your arms change: make their changes shared."
     if scenario.target and scores.starts_at_target:
         yield f"The target, {scenario.target.goal_words}, is met before the first step."
-    elif scenario.target and scores.order and not scores.is_timed and scores.final != THROUGHPUT:
+    elif scenario.target and scores.order and not scores.is_timed and scores.final not in THROUGHPUTS:
         seeds = " in most seeds" if scores.runs[scores.comparison.time].count() else ""
         yield f"No arm reaches {scenario.target.words}{seeds}."
 
@@ -118,8 +118,8 @@ def _result(scores: Scores, arm: str) -> str:
     value = scores.median(arm, scores.measure)
     if scores.scenario.target and scores.is_timed:
         return f"{name} reaches {scores.scenario.target.goal_words} in {scores.scenario.format_time(value)}"
-    if scores.final == THROUGHPUT:
-        return f"{name} takes {number(value)} {words(THROUGHPUT)}"
+    if scores.final in THROUGHPUTS:
+        return f"{name} takes {number(value)} {words(scores.final)}"
     if scores.final == MEAN_DISTANCE:
         has_one_interval = scores.median(arm, "time_s") <= scores.scenario.arms[arm].probe.grid.every_s
         doubt = " (from very few samples, so lower probe.every_s)" if has_one_interval else ""
@@ -230,14 +230,16 @@ def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:
     winner, _ = _ordered(pair)
     best, *others = _rivals(scores, pair)
     shown = {number(scores.median(arm, scores.measure)) for arm in (best, winner)}
+    named = _ordered(pair)
     if best not in pair.names and len(shown) > 1:
+        named.append(best)
         yield f"Another arm has the best median: {_result(scores, best)}."
         yield from _silence(scores, best)
 
     # Final scores can be compared only if the reader knows that the runs differ in length.
-    if not scores.is_timed and scores.final != THROUGHPUT:
+    if not scores.is_timed and scores.final not in THROUGHPUTS:
         first = min(scores.order, key=lambda arm: scores.median(arm, "time_s"))
-        ends_s = {arm: scores.median(arm, "time_s") for arm in (*_ordered(pair), first)}
+        ends_s = {arm: scores.median(arm, "time_s") for arm in (*named, first)}
         ends = {arm: scores.scenario.format_time(end_s) for arm, end_s in ends_s.items() if math.isfinite(end_s)}
         if len(set(ends.values())) > 1:
             yield f"The runs last {joined([f'{end} for {scores.quoted(arm)}' for arm, end in ends.items()])}."
@@ -255,7 +257,7 @@ def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:
 
     unnamed = (arm for arm in others if arm not in (*pair.names, *pooled))
     silent = (arm for arm in unnamed if scores.median(arm, "bytes_sent") == 0)
-    for arm in () if scores.controls or scores.final == THROUGHPUT else silent:
+    for arm in () if scores.controls or scores.final in THROUGHPUTS else silent:
         against = scores.pair(winner, arm)
         if against and against.verdict.outcome == "unresolved" and not against.verdict.seeds_needed:
             yield f"{scores.quoted(winner)} has no significant lead over {scores.quoted(arm)}, which sends nothing."
@@ -265,7 +267,7 @@ def _other_arms(scores: Scores, pair: Pair) -> Iterator[str]:
 def _with_all_data(scores: Scores) -> list[str]:
     """Return the arms with a single worker, if they are compared with a cluster that trains on non-IID data."""
     arms = {name: scores.scenario.arms[name] for name in scores.order}
-    if scores.final == THROUGHPUT or all(arm.workers == 1 or arm.is_iid for arm in arms.values()):
+    if scores.final in THROUGHPUTS or all(arm.workers == 1 or arm.is_iid for arm in arms.values()):
         return []
     return [name for name, arm in arms.items() if arm.workers == 1]
 

@@ -19,7 +19,8 @@ from ..scored_model import arms_with_output
 from ..significance import median
 from ..summary import TIME_TO_TARGET
 from ..target import is_higher_better, is_met
-from ..verdicts.order import THROUGHPUT, ArmOrder
+from ..throughput import THROUGHPUTS
+from ..verdicts.order import ArmOrder
 from ..verdicts.pair import Pair
 from ..verdicts.paired import RunComparison
 from ..weights.shares import stored_shares
@@ -106,7 +107,7 @@ def why_no_time(scenario: Scenario, tasks: pd.DataFrame, time: str) -> str:
 
 
 def words(column: str) -> str:
-    return "gradient steps per second" if column == THROUGHPUT else column_words(column)
+    return THROUGHPUTS.get(column) or column_words(column)
 
 
 def number(value: float) -> str:

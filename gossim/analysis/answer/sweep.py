@@ -18,11 +18,11 @@ from ..coarse_probes import coarse_probes
 from ..shown_table import ShownTable
 from ..significance import median
 from ..summary import TIME_TO_MODEL, TIME_TO_TARGET
-from ..verdicts.order import THROUGHPUT
+from ..throughput import THROUGHPUTS
 from ..verdicts.sweeps import PointRows, main_measure, measures_target, rows_by_point
 from .scores import error_of, number, why_no_time, words
 from .screen import table_text, wrapped
-from .table import STOPPED, about_batches
+from .table import STOPPED, about_batches, about_restarts
 
 MAX_SHOWN_POINTS = 24
 
@@ -42,7 +42,7 @@ def sweep_answer(results: SweepData, width: int) -> Iterator[str]:
         subject = "of the mean consensus distance" if measure == MEAN_DISTANCE else words(measure)
         yield _medians(results, measure, subject, width)
         durations = set(map(number, table.loc[table["status"] == "complete", "time_s"]))
-        if measure != THROUGHPUT and len(durations) > 1:
+        if measure not in THROUGHPUTS and len(durations) > 1:
             yield _medians(results, "time_s", f"duration of the runs [{unit}]", width)
 
 
@@ -52,8 +52,10 @@ def sweep_warnings(results: SweepData) -> Iterator[str]:
     coarse = (coarse_probes(point.scenario, point.rows) for point in rows_by_point(results, by_time))
     yield from islice(filter(None, coarse), 1)  # the keys for the fastest point serve all
     yield from _unused_values(results.sweep)
-    yield from about_batches([point.scenario for point in results.sweep.points])
-    if any(point.scenario.stops_at_target for point in results.sweep.points) and by_time[TIME_TO_TARGET].count():
+    scenarios = [point.scenario for point in results.sweep.points]
+    yield from about_batches(scenarios)
+    yield from about_restarts(scenarios, main_measure(results.table))
+    if any(scenario.stops_at_target for scenario in scenarios) and by_time[TIME_TO_TARGET].count():
         yield STOPPED
 
 
@@ -82,7 +84,7 @@ def _cell(point: PointRows, arm: str, measure: str) -> str:
 
     scenario = point.scenario
     tasks = point.rows[point.rows["arm"] == arm]
-    sign = -1 if measure == THROUGHPUT else 1
+    sign = -1 if measure in THROUGHPUTS else 1
     value = sign * median(sign * tasks[measure].to_numpy())
     if math.isfinite(value):
         is_bound = measure in (TIME_TO_MODEL, TIME_TO_TARGET) and coarse_probes(scenario, tasks)

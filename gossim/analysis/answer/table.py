@@ -20,9 +20,9 @@ from ..controls.names import MEANINGS, controls_in
 from ..logged import logged_name
 from ..shown_table import VISIBLE_CHARGE, ShownTable
 from ..summary import TIME_TO_TARGET
+from ..throughput import THROUGHPUT, THROUGHPUTS, USEFUL_THROUGHPUT
 from ..verdicts.causes import time_shares
 from ..verdicts.conditions import base_name
-from ..verdicts.order import THROUGHPUT
 from ..verdicts.pair import Pair, format_ratio
 from .scores import Scores, number, why_no_time, words
 
@@ -82,7 +82,7 @@ def _medians(scores: Scores, column: str, scale: float = 1) -> list[str]:
 
 def _heading(column: str) -> str:
     """Break the name of a column before its last word."""
-    short_headings = {THROUGHPUT: "steps\nper s", MEAN_DISTANCE: MEAN}
+    short_headings = {THROUGHPUT: "steps\nper s", USEFUL_THROUGHPUT: "useful\nsteps/s", MEAN_DISTANCE: MEAN}
     return short_headings.get(column) or "\n".join(words(column).rsplit(" ", 1))
 
 
@@ -153,7 +153,7 @@ def _further_columns(scores: Scores) -> Columns:
     columns[f"sent\n[{unit}]"] = _medians(scores, "bytes_sent", scale)
     if "test_accuracy" not in (scores.final, scenario.target and scenario.target.measure):
         columns["acc.\n[%]"] = _medians(scores, "test_accuracy", 100)
-    if scores.final == THROUGHPUT:
+    if scores.final in THROUGHPUTS:
         columns[IDLE] = _medians(scores, "idle_share", 100)
 
     for column in scores.runs:
@@ -229,6 +229,7 @@ def _notes(scores: Scores, columns: Columns) -> Iterator[str]:
     has_losses = scores.runs["train_loss"].count()
     yield " ".join([*_about_statistics(scores, columns), *(_about_rates(scores) if has_losses else ())])
     yield from about_batches([scores.scenario])
+    yield from about_restarts([scores.scenario], scores.final)
     if scores.results.has_stopped_tasks:
         yield STOPPED
     if has_losses:
@@ -255,6 +256,17 @@ def about_batches(scenarios: Iterable[Scenario]) -> Iterator[str]:
         yield (
             "A step takes the same time with any batch size, which favors large batches. "
             "To charge for each sample, set `compute.time_s: {per_sample_s: …}`."
+        )
+
+
+def about_restarts(scenarios: Iterable[Scenario], measure: str | None) -> Iterator[str]:
+    """Say whether the throughput by which arms are compared counts the steps that a restart has undone."""
+    if measure == USEFUL_THROUGHPUT:
+        yield "A step is useful unless a restart has undone it."
+    elif measure == THROUGHPUT and any(scenario.has_restarts for scenario in scenarios):
+        yield (
+            "These steps include those that a restart has undone, which favors rare checkpoints. "
+            "To count only the useful steps of an earlier version's run, repeat it with --force."
         )
 
 

@@ -10,11 +10,10 @@ from ...columns import MEAN_DISTANCE
 from ...problems.scoring.metrics import of_mean_model
 from ..significance import median
 from ..summary import TIME_TO_TARGET
+from ..throughput import THROUGHPUTS
 from .baselines import Baselines
 from .factors import lacks
 from .paired import PairedTasks
-
-THROUGHPUT = "steps_per_s"
 
 DISAGREEMENT = ("mean_error", MEAN_DISTANCE, "consensus_distance")
 """The measures that compare arms without a loss, in order of preference."""
@@ -26,7 +25,7 @@ class ArmOrder:
     Attributes:
         arms: The arms that have a finished task.
         first: The arm that can be compared with the most others.
-        final: The column that compares the arms at the end: a loss, an error, or the `THROUGHPUT` without gradients.
+        final: The column that compares the arms at the end: a loss, an error, or a throughput without gradients.
         measure: The column that decides. It is the time to the target if some arm has one, and otherwise `final`.
         order: The arms that have learned and can be compared with each other, best first.
         silent: The arms that have several workers, but sent nothing.
@@ -46,7 +45,7 @@ class ArmOrder:
 
         self.final = self._final_measure()
         trained = [arm for arm in self.arms if arm not in comparison.untrained]
-        has_target = self.scenario.target is not None and self.final != THROUGHPUT
+        has_target = self.scenario.target is not None and self.final not in THROUGHPUTS
         self.starts_at_target = has_target and bool((self.runs[TIME_TO_TARGET] == 0).any())
         has_times = has_target and any(math.isfinite(self.median(arm, comparison.time)) for arm in trained)
         self.is_timed = has_times and not self.starts_at_target
@@ -68,7 +67,7 @@ class ArmOrder:
 
     def _final_measure(self) -> str:
         if not self.comparison.has_gradients:
-            return THROUGHPUT
+            return next(name for name in THROUGHPUTS if name in self.runs)
         if self.runs["train_loss"].isna().all():
             return next(name for name in DISAGREEMENT if name in self.runs)
         measures = (self.comparison.final_measure(self.first, arm) for arm in [*self._typical_first[1:], self.first])

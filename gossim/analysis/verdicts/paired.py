@@ -21,6 +21,7 @@ from ..diagnosis import Finding, unraised, untrained_arms
 from ..significance import Times, Verdict, compare_finals, compare_times, ended_early, median
 from ..summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed_with_notes
 from ..target import is_higher_better, missed_until_s, resolution_s
+from ..throughput import THROUGHPUTS
 from .communication import AgainstControls, against_controls
 
 STANDINGS = ["arm", "measure", "median", "seeds", "reached", *Verdict._fields]
@@ -92,7 +93,7 @@ class PairedTasks:
 
     def sign(self, measure: str) -> int:
         """Return 1 if lower values of a measure are better, and −1 otherwise."""
-        return -1 if is_higher_better(self.scenario, measure) or measure in ("goodput", "steps_per_s") else 1
+        return -1 if is_higher_better(self.scenario, measure) or measure in ("goodput", *THROUGHPUTS) else 1
 
     def signed(self, rows: pd.DataFrame, measure: str) -> np.ndarray:
         """Return the values of a measure, with the sign that makes lower ones better."""

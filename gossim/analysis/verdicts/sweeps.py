@@ -13,6 +13,7 @@ from ...scenario.sweep import Point
 from ...settings import AGREEMENT
 from ...tables.sweep_data import Conduct, SweepData
 from ..summary import TIME_TO_MODEL, TIME_TO_TARGET
+from ..throughput import THROUGHPUTS
 from .factors import time_ratio
 from .order import DISAGREEMENT, ArmOrder
 from .paired import PairedTasks
@@ -23,7 +24,7 @@ ENDED = ("complete", "diverged")
 SPEEDUPS = ["speedup", "at_least", "at_most"]
 
 FINAL_SCORES = ("suboptimality", "test_loss", "train_loss", *DISAGREEMENT)
-MEASURES = (TIME_TO_TARGET, *FINAL_SCORES, "steps_per_s")
+MEASURES = (TIME_TO_TARGET, *FINAL_SCORES, *THROUGHPUTS)
 """The candidates for `main_measure`, in order of preference."""
 
 

@@ -15,6 +15,7 @@ from pydantic import TypeAdapter
 
 from ...analysis.logged import logged_name
 from ...analysis.summary import final_columns, per_seed, spent_columns
+from ...analysis.throughput import THROUGHPUT, USEFUL_THROUGHPUT
 from ...analysis.verdicts.paired import conduct_of
 from ...columns import MEAN_DISTANCE
 from ...errors import InputError, RunError
@@ -268,6 +269,8 @@ def point_rows(scenario: Scenario, results: RunData | None) -> list[dict[str, An
     else:
         status = pd.DataFrame(results.manifest["runs"], columns=["arm", "seed", "status"])
         rows = rows.merge(status, how="left").fillna({"status": "failed"}).merge(per_seed(results), how="left")
+        if not scenario.has_restarts and USEFUL_THROUGHPUT not in rows:  # other points of the sweep may have restarts
+            rows[USEFUL_THROUGHPUT] = rows[THROUGHPUT]
     return list(rows.to_dict("records"))
 
 
@@ -286,8 +289,10 @@ def sweep_table(sweep: Sweep, rows: dict[str, list[dict[str, Any]]]) -> pd.DataF
     columns = {column for point in sweep.points for row in rows.get(point.name, ())[:1] for column in row}
     measures = _measures(sweep)
     probed = [row for point in sweep.points for row in rows.get(point.name, ()) if pd.notna(row.get("time_s"))]
-    if probed and MEAN_DISTANCE not in measures and all(MEAN_DISTANCE in row for row in probed):
-        measures.append(MEAN_DISTANCE)
+    optional = [MEAN_DISTANCE]
+    if any(point.scenario.has_restarts for point in sweep.points):
+        optional.append(USEFUL_THROUGHPUT)
+    measures += [name for name in optional if probed and name not in measures and all(name in row for row in probed)]
     measures += sorted(column for column in columns if logged_name(column) is not None)
     table = pd.DataFrame(
         [{**at, **row} for at, point in zip(values, sweep.points, strict=True) for row in rows.get(point.name, ())],

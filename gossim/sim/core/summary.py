@@ -184,6 +184,7 @@ class Summary(NamedTuple):
         has_chosen_samples: Whether some gradient was not computed on a minibatch.
         gradient_staleness: The mean number of a server's updates by which the gradients that it used were behind.
         graph_parts: The number of parts into which the workers that are down have split the topology.
+        undone_steps: The time of each restart and the steps that it undid, or None if the job cannot restart.
     """
 
     duration_s: float
@@ -209,3 +210,4 @@ class Summary(NamedTuple):
     has_chosen_samples: bool = False
     gradient_staleness: float | None = None
     graph_parts: int = 1
+    undone_steps: list[tuple[float, int]] | None = None

@@ -30,7 +30,7 @@ class Restarts:
     """Saves and restores the checkpoints of a job.
 
     `lost` is the number of ticks spent on saving and on work that had to be repeated. `since` is the tick after which
-    work is not covered by a checkpoint.
+    work is not covered by a checkpoint. `undone` has the time of each restart, in seconds, and the steps that it undid.
     """
 
     def __init__(self, settings: Restart, clock: Clock, program: Program):
@@ -38,6 +38,7 @@ class Restarts:
         self.clock = clock
         self.program = program
         self.lost = self.since = 0
+        self.undone: list[tuple[float, int]] = []
         self._saved: dict[int, WorkerCheckpoint] = {}
         self._loading: set[int] = set()
         self._saving: simpy.Event | None = None
@@ -89,6 +90,7 @@ class Restarts:
                 worker.optimizer.steps = saved.optimizer_steps
             self._saved[worker.index] = saved._replace(taken=worker.taken)
             self._loading.add(worker.index)
+        self.undone.append((self.clock.now_s, steps))
         return steps
 
     def _save(self, worker: Any) -> None:
