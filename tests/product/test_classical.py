@@ -10,7 +10,7 @@ import yaml
 import gossim
 from gossim.analysis import per_seed
 from support.commands import gossim_command
-from support.shown import drawn_curves, printed_column, screen
+from support.shown import drawn_curves, drawn_text, printed_column, screen
 
 pytestmark = pytest.mark.system
 
@@ -179,7 +179,7 @@ def test_a_sweep_counts_useful_steps_at_points_with_and_without_restarts():
     without, repeated = swept.table["gradient_steps"]
     np.testing.assert_allclose(swept.table["useful_steps_per_s"] * swept.table["time_s"], [without, 2 * 500])
     assert repeated > 2 * 500
-    assert "Median useful steps per second" in screen(swept)
+    assert "useful steps per second" in drawn_text(swept.plot()["sweep"])
 
 
 def test_a_stored_run_says_if_its_undone_steps_are_unknown(tmp_path):

@@ -6,6 +6,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import textwrap
 
 import pytest
 
@@ -22,9 +23,14 @@ SMALL = {
 COMMAND = re.compile(r"^ {4,}((?:gossim|make|pip|python3?|torchrun|ping|iperf3) (?:.*\\\n)*.*)", re.MULTILINE)
 
 
+def with_indented_blocks(page):
+    text = page.read_text(encoding="utf-8")
+    return re.sub(r"(?s)```sh\n(.*?)```", lambda block: textwrap.indent(block[1], "    "), text)
+
+
 def commands_of_the_manual():
     pages = [*ROOT.glob("*.md"), *ROOT.glob("analysis/*.md"), *ROOT.glob("docs/**/*.md")]
-    found = [command for page in pages for command in COMMAND.findall(page.read_text(encoding="utf-8"))]
+    found = [command for page in pages for command in COMMAND.findall(with_indented_blocks(page))]
     assert len(found) > 30
     return [command.replace("\\\n", "") for command in found]
 
