@@ -205,7 +205,7 @@ def _setting_to_check(arm: Arm) -> str:
     if arm.optimizer is None:
         return ""
     rate = short(arm.optimizer.learning_rate)
-    if arm.byzantine:
+    if arm.has_byzantine_workers:
         return f"; the arm has Byzantine workers, and its learning rate is {rate}"
     return f"; the arm's learning rate is {rate}, and `gossim tune` can try others"
 

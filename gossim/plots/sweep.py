@@ -35,6 +35,7 @@ from .sweep_panels import (
     axis_label,
     crosses,
     line_with_bars,
+    nest_markers,
     number_axis,
     rows_at,
     shown_values,
@@ -195,6 +196,7 @@ def _draw_panel(
     for arm, look in looks.items():
         line_with_bars(axes, medians[medians["arm"] == arm].set_index(key), "median", rows[key].dropna(), **look)
         axes.plot([], [], **look, label=as_label(arm))
+    nest_markers(axes)
     _at_null(rows_at(medians, key, None).set_index("arm")["median"].dropna(), axes, colours)
     _mark_zeros(zeros, axes, key, colours)
     incomplete = rows[~is_complete]

@@ -113,21 +113,26 @@ def line_with_bars(axes: Axes, values: pd.DataFrame, column: str, positions: Ite
     """
     shown = values[values.index.notna()].reindex(sorted({*positions}))
     sizes: dict[str, Any] = {"linewidth": points(3), "markersize": points(9)}
-    (line,) = axes.plot(shown.index.to_numpy(), shown[column].to_numpy(), markeredgecolor="white", **sizes | look)
-    _nest_markers(line, axes.get_lines()[:-1])
+    axes.plot(shown.index.to_numpy(), shown[column].to_numpy(), markeredgecolor="white", **sizes | look)
     bars = shown.dropna(subset=["lowest", "highest"])
     if len(bars):
         axes.vlines(bars.index, bars["lowest"], bars["highest"], colors=[look["color"]], zorder=look.get("zorder", 2))
 
 
-def _nest_markers(line: Line2D, others: Sequence[Line2D]) -> None:
-    """Put a line behind those with the same points, and enlarge its markers, so that equal results remain visible."""
-    own = np.asarray(line.get_xydata())
-    for other in others:
-        theirs = np.asarray(other.get_xydata())
-        if own.shape == theirs.shape and np.allclose(own, theirs, rtol=SAME_RESULT, atol=0, equal_nan=True):
-            line.set_markersize(other.get_markersize() + points(6))
-            line.set_zorder(other.get_zorder() - 0.01)
+def nest_markers(axes: Axes) -> None:
+    """Give lines with the same points ever larger markers behind each other, so that equal results remain visible."""
+    remaining = [line for line in axes.get_lines() if np.size(line.get_xydata())]
+    while remaining:
+        front = remaining.pop(0)
+        hidden = [line for line in remaining if _have_same_points(line, front)]
+        for depth, line in enumerate(hidden, 1):
+            line.set_markersize(front.get_markersize() + points(18) * depth / max(len(hidden), 3))
+            line.set_zorder(front.get_zorder() - depth / 100)
+            remaining.remove(line)
+
+
+def _have_same_points(line: Line2D, other: Line2D) -> bool:
+    return np.allclose(line.get_xydata(), other.get_xydata(), rtol=SAME_RESULT, atol=0, equal_nan=True)
 
 
 def crosses(axes: Axes, missing: Sequence[tuple[float, Any]], label: str, marker: str = "x") -> None:

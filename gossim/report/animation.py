@@ -145,6 +145,8 @@ def _arm_caption(results: RunData, name: str) -> str:
     if not last["time_s"] or spent.empty:
         return ""
     rate = f"{round_significant(last.gradient_steps / last.time_s, 2):,g} steps per second"
+    if results.scenario.arms[name].can_restart:
+        rate += ", including those that a restart undoes"
     if len(spent) == 1:
         return f"The single worker takes {rate}."
     return f"Workers spend {describe_shares(time_shares(results, name))}; together they take {rate}."

@@ -41,6 +41,15 @@ class Arm(Settings):
         periods = [getattr(self.algorithm, name, 1) for name in ("period", "local_steps")]
         return math.prod(period for period in periods if isinstance(period, int) and period > 0)
 
+    @property
+    def can_restart(self) -> bool:
+        """Whether all workers return to a checkpoint after a failure."""
+        return self.restart is not None and self.algorithm.uses_restart()
+
+    @property
+    def has_byzantine_workers(self) -> bool:
+        return most_faulty(self.byzantine, self.workers) > 0
+
     def ending_at(self, time_s: float | None) -> Self:
         """Return the arm with this time limit, to replay a task that stopped at its target. None changes nothing."""
         if time_s is None:

@@ -280,7 +280,7 @@ class Scenario(Compared):
 
     @property
     def has_restarts(self) -> bool:
-        """Whether some arm returns to a checkpoint after a failure."""
+        """Whether some arm has the key `restart`. Unlike `Arm.can_restart`, this is known without custom code."""
         return any(arm.restart for arm in self.arms.values())
 
     @property

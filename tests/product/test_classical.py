@@ -45,7 +45,22 @@ def test_gradient_descent_is_stable_below_two_over_the_curvature():
     expected = {name: sum(a / 2 * (1 - rate * a) ** 140 for a in (1, 10)) for name, rate in rates.items()}
     assert printed_column(results, "loss") == pytest.approx(expected, rel=PRINTED)
     assert list(results.diagnosis()["arm"]) == ["beyond"]
-    assert "Rounding" not in screen(results)  # the smallest loss is still falling
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"until": {"steps": 100}, "probe": {"every_s": 0.5}},
+        {"problem": quadratic(spectrum=[1, 10], gradient_noise=0.005) | {"batch_size": 1}},
+        {"target": {"train_loss": 0.01}},
+        {"dtype": "float64"},
+    ],
+    ids=["still falling", "noise floor", "timed", "float64"],
+)
+def test_a_small_loss_is_not_always_due_to_rounding(keys):
+    scenario = training(["sgd"], quadratic(spectrum=[1, 10]), 0.1, 250, workers=1)
+    assert "Rounding" in screen(run(scenario))
+    assert "Rounding" not in screen(run(scenario, **keys))
 
 
 def test_the_noise_floor_falls_with_the_workers_even_if_they_average_only_once():
@@ -130,6 +145,11 @@ def test_the_median_survives_a_byzantine_minority_and_the_mean_does_not(tmp_path
     assert "gossim tune" not in printed
 
 
+def test_a_rule_that_selects_no_worker_is_not_blamed():
+    results = run(training(["allreduce"], quadratic(), 0.21, 50), byzantine=[{"name": "sign_flipped", "fraction": 0}])
+    assert "`gossim tune` can try others" in screen(results)
+
+
 @pytest.mark.parametrize("workers", [8, 16])
 def test_staleness_lowers_the_largest_stable_learning_rate(workers):
     """x ← x − ηx', where x' is τ = M − 1 updates old, is stable if η < 2 sin(π / (4τ + 2))."""
@@ -180,6 +200,12 @@ def test_a_sweep_counts_useful_steps_at_points_with_and_without_restarts():
     np.testing.assert_allclose(swept.table["useful_steps_per_s"] * swept.table["time_s"], [without, 2 * 500])
     assert repeated > 2 * 500
     assert "useful steps per second" in drawn_text(swept.plot()["sweep"])
+
+
+def test_all_steps_are_useful_in_an_arm_that_ignores_the_restart():
+    results = run(FAILING, until={"steps": 500}, restart=restarting(500)["restart"], arms=["allreduce", "sgd"])
+    summary = results.summary()
+    assert list(summary["useful_steps_per_s"] < summary["steps_per_s"]) == [True, False]
 
 
 def test_a_stored_run_says_if_its_undone_steps_are_unknown(tmp_path):

@@ -27,7 +27,8 @@ LONG_WAITING = 1 / 3
 
 def tune_command(scenario: Scenario, findings: Sequence[Finding], directory: str) -> str | None:
     """Return the command that tunes the run in `directory`, if an arm without Byzantine workers has a bad loss."""
-    if not any(finding.kind in ABOUT_THE_RATE and not scenario.arms[finding.arm].byzantine for finding in findings):
+    diagnosed = [scenario.arms[finding.arm] for finding in findings if finding.kind in ABOUT_THE_RATE]
+    if all(arm.has_byzantine_workers for arm in diagnosed):
         return None
     has_rates = all(arm.optimizer and np.any(arm.optimizer.learning_rate) for arm in scenario.arms.values())
     if not has_rates or any(map(SUFFIX.search, scenario.own_code())):  # only the script has its objects

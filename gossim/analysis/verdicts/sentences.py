@@ -19,6 +19,9 @@ from .paired import RunComparison
 FLOAT32_FLOOR = 1e-6
 """The share of the initial error, about ten times the machine epsilon, below which rounding errors may dominate."""
 
+FLOAT32_LOSS_FLOOR = 1e-9
+"""The same for a squared distance, which stops falling once a step is smaller than the spacing of the numbers."""
+
 SAME_SAMPLES = 0.01
 """Two arms need the same samples if these differ by less than this share."""
 
@@ -85,14 +88,22 @@ def further_sentences(comparison: RunComparison) -> list[str]:
 
 def _near_rounding_error(comparison: RunComparison) -> list[str]:
     """Return the arms in float32 whose distance from the exact solution has fallen to the size of rounding errors."""
-    measure = next((name for name in (SUBOPTIMALITY, "mean_error") if name in comparison.runs), "train_loss")
-    probes = pd.concat(comparison.results.pieces("probes", ["arm", "seed", measure]), ignore_index=True)
-    initial = probes.groupby("arm")[measure].first()
-    if measure == "train_loss":  # a loss can be negative, and can fall much further before rounding stops it
-        has_stopped = probes.groupby(["arm", "seed"])[measure].diff() >= 0
-        probes = probes[has_stopped & (probes[measure] > 0)]
-    is_small = probes.groupby("arm")[measure].min().lt(FLOAT32_FLOOR * initial)
+    measure = next((name for name in (SUBOPTIMALITY, "mean_error") if name in comparison.runs), None)
+    if measure:
+        by_arm = pd.concat(comparison.results.pieces("probes", ["arm", measure])).groupby("arm")[measure]
+        is_small = by_arm.min() < FLOAT32_FLOOR * by_arm.first()
+    elif comparison.time in comparison.runs and comparison.runs[comparison.time].notna().all():
+        return []  # the final losses decide nothing
+    else:
+        probes = pd.concat(comparison.results.pieces("probes", ["arm", "seed", "train_loss"]))
+        is_small = probes.groupby(["arm", "seed"])["train_loss"].apply(_stops_near_zero).groupby("arm").any()
     return [name for name, arm in comparison.scenario.arms.items() if arm.number_bits == 32 and is_small.get(name)]
+
+
+def _stops_near_zero(losses: pd.Series) -> bool:
+    """Return whether a loss has become tiny, and has not halved over the last fifth of the probes."""
+    earlier = losses.iloc[(len(losses) - 1) * 4 // 5]
+    return bool(0 < earlier / 2 < losses.iloc[-1] < FLOAT32_LOSS_FLOOR * losses.iloc[0])
 
 
 def _controls_sentence(comparison: RunComparison) -> str | None:
