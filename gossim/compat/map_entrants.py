@@ -59,7 +59,7 @@ class StoredMapRules(MapRules):
         return super().entrants(folder, cluster)
 
     def entrants_on(self, cluster: Scenario) -> Entrants:
-        return entrants_of_0_12(cluster) if 2 in self._revisions else entrants_of(cluster)
+        return entrants_of_0_12(cluster) if 2 in self._revisions else super().entrants_on(cluster)
 
 
 class _Builder011(Builder):
