@@ -7,6 +7,7 @@ from typing import Any
 from unittest.mock import Mock, patch
 
 from gossim.runner.checkpoint import Checkpoints
+from gossim.sim.state.probe_stats import ProbeStats
 from gossim.tables.parts import Parts
 from gossim.tables.recording import Recording
 from support.registry import ALL_TABLES, TABLES
@@ -71,7 +72,7 @@ def interrupted_at(line: int) -> Any:
         nonlocal calls
         if not frame.f_code.co_filename.endswith(("gossim/tables/probe_rows.py", "gossim/execute/recorder.py")):
             return None
-        calls += frame.f_code.co_name == "measure"
+        calls += frame.f_code.co_name == "measure" and isinstance(frame.f_locals["stats"], ProbeStats)  # not a sample
         return at_line if calls == 3 else None
 
     return at_call
