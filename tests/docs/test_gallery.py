@@ -45,12 +45,21 @@ FIRST_LINES = {
     "when_synchronous_wins": r'allreduce reaches [^,]*, \S+ faster than "push_often"\.',
     "own_models": r"allreduce reaches [^,]*, \S+ faster than dpsgd\. The mean model of dpsgd ends",
     "convex": r"gradient_tracking ends [^,]*, lower than dpsgd ",
-    "consensus_noise": r'"p_1" ends [^,]*, lower than "every_10" \S+ For comparison, the arm "p_0.0175" ends',
-    "crash_and_return": r'allreduce reaches [^,]*, \S+ faster than "back_with_its_own"\.',
+    "consensus_noise": r'"p_1" has a mean [^,]*, lower than "every_10" \S+ For comparison, the arm "p_0.0175" has',
+    "crash_and_return": r'allreduce reaches [^,]*, against \S+ s for "push_detecting", but the difference is not',
+    "partition": r'allreduce ends [^,]*, against \S+ for "push_detecting", but the difference is not',
     "stuck_worker": (
         r'"trimmed_stuck" ends [^,]*, lower than "clipping_stuck" \S+ For comparison, the arm "mean_stuck" ends'
     ),
 }
+
+
+DISTURBANCES = {"partition": r"From 20 s to 40 s, the network was split .* allreduce \S+ 0 0 0 "}
+"""What precedes the verdict."""
+
+
+def test_every_lesson_has_its_first_lines() -> None:
+    assert FIRST_LINES.keys() == set(WRITTEN["lessons"])
 
 
 @pytest.mark.sample("averaging")
@@ -58,6 +67,6 @@ FIRST_LINES = {
 def test_a_lesson_opens_with_its_subject(name: str) -> None:
     results = gossim.run(name, quiet=True)
     screen = " ".join(str(results).split())
-    assert re.match(f"The arm {FIRST_LINES[name]}", screen), screen
+    assert re.match(f"{DISTURBANCES.get(name, '')}The arm {FIRST_LINES[name]}", screen), screen
     assert "too coarse" not in screen
     assert not results.scenario.warnings
