@@ -178,8 +178,9 @@ class Results(RunData):
     def standings(self, reference: str | None = None) -> pd.DataFrame:
         """Rank the arms, and test each against one reference arm, with a correction for multiple tests.
 
-        The measure is `time_to_model_s` if the scenario has a target, and otherwise the final loss. A seed that
-        diverged or did not reach the target counts as infinitely bad.
+        The measure is `time_to_model_s` if the scenario has a target, and otherwise the final loss. A run without a
+        loss uses the measure of its printed table, such as the throughput. A seed that diverged or did not reach the
+        target counts as infinitely bad.
 
         Args:
             reference: The name of the arm to compare with; by default the first.

@@ -6,7 +6,6 @@ import math
 
 import pandas as pd
 
-from ...columns import MEAN_DISTANCE
 from ...problems.scoring.metrics import of_mean_model
 from ..significance import median
 from ..summary import TIME_TO_TARGET
@@ -14,9 +13,6 @@ from ..throughput import THROUGHPUTS
 from .baselines import Baselines
 from .factors import lacks
 from .paired import PairedTasks
-
-DISAGREEMENT = ("mean_error", MEAN_DISTANCE, "consensus_distance")
-"""The measures that compare arms without a loss, in order of preference."""
 
 
 class ArmOrder:
@@ -66,10 +62,8 @@ class ArmOrder:
         return sum(bool(self.scenario.unlike(loss, (arm, other))) for loss in losses for other in self.arms)
 
     def _final_measure(self) -> str:
-        if not self.comparison.has_gradients:
-            return next(name for name in THROUGHPUTS if name in self.runs)
-        if self.runs["train_loss"].isna().all():
-            return next(name for name in DISAGREEMENT if name in self.runs)
+        if self.comparison.instead_of_loss:
+            return self.comparison.instead_of_loss
         measures = (self.comparison.final_measure(self.first, arm) for arm in [*self._typical_first[1:], self.first])
         return next(filter(None, measures), "train_loss")
 

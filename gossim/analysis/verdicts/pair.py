@@ -8,12 +8,14 @@ from functools import cached_property
 
 import pandas as pd
 
+from ...columns import MEAN_DISTANCE
 from ...formatting import column_words, counted
 from ...settings import Target
 from ..diagnosis import UNTRAINED
 from ..shown_table import VISIBLE_CHARGE
 from ..significance import ROUNDING, Verdict, median
 from ..summary import TIME_TO_TARGET
+from ..throughput import THROUGHPUTS
 from .causes import differing_settings, slow_single_worker, where_time_went
 from .factors import lacks, speedup_of
 from .paired import RunComparison
@@ -130,7 +132,7 @@ class Pair:
         target = self.comparison.scenario.target if self.measure == self.comparison.time else None
         if unmeasured := self._unmeasured(target.measure if target else self.measure):
             return unmeasured
-        return self._times(target) if target else self._finals(column_words(self.measure))
+        return self._times(target) if target else self._finals(_final_words(self.measure))
 
     def _unmeasured(self, measure: str) -> str | None:
         """Return a sentence if an arm completed but its problem does not define `measure`."""
@@ -149,9 +151,10 @@ class Pair:
             f"{name}: {text} of {counted(self.seeds, 'seed')}" for name in self.names if (text := self._failures(name))
         ]
         if math.isnan(found.estimate):
-            return f"{first} and {second} cannot be compared ({'; '.join(failures) or f'no finite {words}'})."
+            reason = "; ".join(failures) or f"no finite {column_words(self.measure)}"
+            return f"{first} and {second} cannot be compared ({reason})."
         if not failures and self.runs[first][self.measure].equals(self.runs[second][self.measure]):
-            return f"{first} and {second} have the same final {words} ({counted(self.seeds, 'seed')})."
+            return f"{first} and {second} have the same {words} ({counted(self.seeds, 'seed')})."
         difference = -sign * found.estimate  # first − second
         direction = -sign * (-1 if difference < 0 else 1)
         interval = self._interval(direction * found.low, direction * found.high, "{:.3g}".format)
@@ -159,12 +162,12 @@ class Pair:
         details = "; ".join([interval, f"medians {medians}", *failures])
         size = f"{abs(difference):.3g}" if math.isfinite(difference) else ""
         if found.seeds_needed:
-            return self._untested(f"final {words}", "; ".join([f"{self._median_word}{medians}", *failures]))
+            return self._untested(words, "; ".join([f"{self._median_word}{medians}", *failures]))
         if found.outcome == "unresolved":
             details = f"a difference of {size}, {details}" if size else details
-            return self._unresolved(f"final {words}", details, "")
+            return self._unresolved(words, details, "")
         side = f"{size} {'lower' if difference < 0 else 'higher'}".lstrip()
-        return f"The final {words} of {first} is {side} than that of {second} ({details})."
+        return f"The {words} of {first} is {side} than that of {second} ({details})."
 
     def _times(self, target: Target) -> str:
         goal = target.words
@@ -278,6 +281,13 @@ class Pair:
             self.comparison.scenario.format_time(end_s) for end_s in self.runs[name]["time_s"].agg(["min", "max"])
         )
         return last if first == last else f"the end of its runs, at {first.rpartition(' ')[0]} to {last}"
+
+
+def _final_words(measure: str) -> str:
+    """Name a measure by which arms are compared at the end. A throughput and a mean cover the whole run."""
+    if measure in THROUGHPUTS:
+        return f"number of {THROUGHPUTS[measure]}"
+    return column_words(measure) if measure == MEAN_DISTANCE else f"final {column_words(measure)}"
 
 
 def too_few_seeds(found: Verdict) -> str:

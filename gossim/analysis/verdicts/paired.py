@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import math
+from functools import cached_property
 from typing import Any
 
 import numpy as np
 import pandas as pd
 
 from ...algorithms.allreduce import AllReduce
+from ...columns import MEAN_DISTANCE
 from ...errors import InputError, nearest
 from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...scenario.scenario import Scenario
@@ -25,6 +27,9 @@ from ..throughput import THROUGHPUTS
 from .communication import AgainstControls, against_controls
 
 STANDINGS = ["arm", "measure", "median", "seeds", "reached", *Verdict._fields]
+
+DISAGREEMENT = ("mean_error", MEAN_DISTANCE, "consensus_distance")
+"""The measures that compare arms without a loss, in order of preference."""
 
 
 def conduct_of(results: RunData, findings: list[Finding] | None = None) -> Conduct:
@@ -64,6 +69,15 @@ class PairedTasks:
         self._comparable: dict[str, list[str]] = {}
         self._by_arm = {arm: runs[runs["arm"] == arm].set_index("seed") for arm in scenario.arms}
 
+    @cached_property
+    def instead_of_loss(self) -> str | None:
+        """The column that compares the arms if none has a loss: a throughput, or else the workers' disagreement."""
+        if not self.has_gradients:
+            return next(name for name in THROUGHPUTS if name in self.runs)
+        if self.runs[["train_loss", "test_loss"]].isna().all(axis=None):
+            return next(name for name in DISAGREEMENT if name in self.runs)
+        return None
+
     def paired(self, first: str, second: str) -> tuple[pd.DataFrame, pd.DataFrame]:
         """Return the rows of two arms for the seeds that have finished in both."""
         one = self._by_arm[first]
@@ -77,7 +91,7 @@ class PairedTasks:
         pair = (first, second)
         if self.paired(*pair)[0].empty:
             return None
-        if scenario.target and not scenario.unlike(scenario.target.measure, pair):
+        if scenario.target and self.has_gradients and not scenario.unlike(scenario.target.measure, pair):
             return self.time
         return self.final_measure(first, second)
 
@@ -86,7 +100,9 @@ class PairedTasks:
         scenario = self.scenario
         pair = (first, second)
         finals = ["test_loss", "train_loss", "test_accuracy", *scenario.metric_columns]
-        if scenario.has_suboptimality:
+        if self.instead_of_loss:
+            finals = [self.instead_of_loss]
+        elif scenario.has_suboptimality:
             finals.insert(0, SUBOPTIMALITY)
         measured = (name for name in finals if any(self._by_arm[arm][name].notna().any() for arm in pair))
         return next((name for name in measured if not scenario.unlike(name, pair)), None)

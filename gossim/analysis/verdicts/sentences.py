@@ -31,6 +31,7 @@ def sentences(results: RunData) -> list[str]:
 
     It compares the time to the model if the scenario has a target, and the final loss otherwise, or if too few seeds
     reach it. If the losses of two arms are not comparable, it uses the first comparable metric, or omits the arm.
+    A run without a loss compares the throughputs or the workers' disagreement.
     Further sentences say why a final average is not charged, what the controls show, and what the diagnosis has found.
     """
     comparison = RunComparison(results)

@@ -15,8 +15,8 @@ from ...tables.sweep_data import Conduct, SweepData
 from ..summary import TIME_TO_MODEL, TIME_TO_TARGET
 from ..throughput import THROUGHPUTS
 from .factors import time_ratio
-from .order import DISAGREEMENT, ArmOrder
-from .paired import PairedTasks
+from .order import ArmOrder
+from .paired import DISAGREEMENT, PairedTasks
 
 ENDED = ("complete", "diverged")
 """The statuses that say something about an arm. A task that failed may have lacked memory, or never have started."""

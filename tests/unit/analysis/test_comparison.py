@@ -353,11 +353,13 @@ def test_no_claim_is_made_about_an_arm_without_losses(goal: float | None) -> Non
         assert ratios["at_most"].isna().all()
 
 
-def test_an_arm_without_a_loss_has_no_sentence() -> None:
+def test_arms_without_gradients_are_compared_by_their_throughput() -> None:
     two = {"a": {"algorithm": {"name": "sgd"}}, "b": {"algorithm": {"name": "allreduce"}}}
     results = gossim.run(Scenario.parse({**BASE, "arms": two}), gradients=False)
     assert results.compare().empty
-    assert results.sentences() == []
+    (sentence,) = results.sentences()
+    assert "number of gradient steps per second" in sentence
+    assert results.standings()["median"].to_dict() == results.summary()["steps_per_s"].to_dict()
 
 
 def test_the_details_include_the_sentences(tmp_path: Any) -> None:
