@@ -204,14 +204,6 @@ def test_the_details_compare_checkpoint_intervals_as_the_table_does():
     assert results.sentences()[0].startswith("every_10 vs every_100, number of useful steps per second:")
 
 
-def test_the_details_compare_arms_without_a_loss_by_their_distance():
-    scenario = training(["sgd", "allreduce"], {"model": {"name": "noise", "dim": 2}}, 0.1, 20)
-    results = run(scenario, compute={"time_s": 1}, network=FREE_LINKS, prices={"worker_per_hour": 1})
-
-    assert list(results.standings().index) == ["allreduce", "sgd"]
-    assert results.sentences()[0].startswith("sgd vs allreduce, mean consensus distance:")
-
-
 def test_a_sweep_counts_useful_steps_at_points_with_and_without_restarts():
     scenario = FAILING | {"until": {"steps": 500}, "arms": ["allreduce"]}
     swept = gossim.sweep(scenario, {"restart": [None, restarting(500)["restart"]]}, quiet=True, jobs=1)

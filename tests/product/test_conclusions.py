@@ -1,6 +1,7 @@
 """The screen and the figures suggest no wrong conclusion, and have a note only where it applies."""
 
 import re
+from dataclasses import replace
 
 import pytest
 
@@ -109,3 +110,39 @@ def test_the_staleness_of_gradients_omits_those_that_the_server_drops():
     (entry,) = run({"arms": arms, "compute.time_s": {"distribution": "expon", "scale": 1}}).manifest["runs"]
     assert entry["discarded"]["updates"] > 0
     assert entry["gradient_staleness"] == 0
+
+
+DRIFTING = {
+    "problem": {"model": {"name": "noise", "dim": 8}},
+    "arms": {"local": {"algorithm": {"name": "local_sgd", "period": 40}}, "dpsgd": "dpsgd"},
+}
+
+
+def test_arms_without_a_loss_are_compared_by_their_mean_distance_and_not_their_cost():
+    results = run({"prices": {"worker_per_hour": 1}}, ON_CLUSTER | DRIFTING)
+    assert list(results.standings().index) == ["dpsgd", "local"]
+    assert results.sentences()[0].startswith("local vs dpsgd, mean consensus distance:")
+
+
+def test_a_run_without_samples_says_what_its_final_distances_favor():
+    note = "These are final distances, which favors an arm that ends just after an average."
+    results = run({}, ON_CLUSTER | DRIFTING)
+    assert note not in screen(results)
+
+    earlier = replace(results, probes=results.probes.assign(mean_consensus_distance=float("nan")))
+    assert note in screen(earlier)
+    assert earlier.standings().empty
+
+
+def test_a_first_arm_without_a_loss_does_not_hide_the_others():
+    results = run({"arms.push.problem": "none", "network.message_bytes": 100})
+    assert screen(results).startswith("The arm allreduce ends at test loss")
+
+
+def test_arms_that_have_all_diverged_are_not_called_insignificant():
+    diverging = {"problem": {"model": "quadratic"}, "optimizer": {"learning_rate": 1e9}, "repeats": 4}
+    with pytest.raises(gossim.RunError) as raised:
+        run({}, ON_CLUSTER | diverging)
+    printed = screen(raised.value.results)
+    assert printed.startswith("No arm has a usable result.")
+    assert "n.s." not in printed

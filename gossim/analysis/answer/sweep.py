@@ -22,7 +22,7 @@ from ..throughput import THROUGHPUTS
 from ..verdicts.sweeps import PointRows, main_measure, measures_target, rows_by_point
 from .scores import error_of, number, why_no_time, words
 from .screen import table_text, wrapped
-from .table import STOPPED, about_batches, about_restarts
+from .table import STOPPED, about_batches, about_measure
 
 MAX_SHOWN_POINTS = 24
 
@@ -54,7 +54,7 @@ def sweep_warnings(results: SweepData) -> Iterator[str]:
     yield from _unused_values(results.sweep)
     scenarios = [point.scenario for point in results.sweep.points]
     yield from about_batches(scenarios)
-    yield from about_restarts(scenarios, main_measure(results.table))
+    yield from about_measure(scenarios, main_measure(results.table))
     if any(scenario.stops_at_target for scenario in scenarios) and by_time[TIME_TO_TARGET].count():
         yield STOPPED
 

@@ -188,6 +188,8 @@ def _versus(scores: Scores, arm: str) -> str:
         return f"{'better' if pair.fallback.verdict.outcome == 'higher' else 'worse'} at the end"
 
     found = pair.verdict
+    if not scores.is_timed and min(pair.medians.values()) == math.inf and found.outcome == "unresolved":
+        return "–"
     if not scores.is_timed:
         direction = -scores.comparison.sign(scores.measure)  # so that the interval is that of arm − baseline
         word = {"higher": "better", "lower": "worse"}.get(found.outcome, "n.s.")
@@ -229,7 +231,7 @@ def _notes(scores: Scores, columns: Columns) -> Iterator[str]:
     has_losses = scores.runs["train_loss"].count()
     yield " ".join([*_about_statistics(scores, columns), *(_about_rates(scores) if has_losses else ())])
     yield from about_batches([scores.scenario])
-    yield from about_restarts([scores.scenario], scores.final)
+    yield from about_measure([scores.scenario], scores.final)
     if scores.results.has_stopped_tasks:
         yield STOPPED
     if has_losses:
@@ -259,14 +261,19 @@ def about_batches(scenarios: Iterable[Scenario]) -> Iterator[str]:
         )
 
 
-def about_restarts(scenarios: Iterable[Scenario], measure: str | None) -> Iterator[str]:
-    """Say whether the throughput by which arms are compared counts the steps that a restart has undone."""
+def about_measure(scenarios: Iterable[Scenario], measure: str | None) -> Iterator[str]:
+    """Say what the measure by which arms are compared leaves out, if that can reverse their order."""
     if measure == USEFUL_THROUGHPUT:
         yield "A step is useful unless a restart has undone it."
     elif measure == THROUGHPUT and any(scenario.has_restarts for scenario in scenarios):
         yield (
             "These steps include those that a restart has undone, which favors rare checkpoints. "
             "To count only the useful steps of an earlier version's run, repeat it with --force."
+        )
+    elif measure == "consensus_distance":
+        yield (
+            "These are final distances, which favors an arm that ends just after an average. "
+            "To compare the mean distances of an earlier version's run, repeat it with --force."
         )
 
 

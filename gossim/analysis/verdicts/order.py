@@ -56,8 +56,10 @@ class ArmOrder:
         self.silent = [arm for arm in several if self.median(arm, "bytes_sent") == 0]
         self.baselines = Baselines(self.scenario, self.order, self.synchronous, self.silent)
 
-    def _mismatches(self, arm: str) -> int:
-        """Count the losses of other arms that cannot be compared with those of this one."""
+    def _mismatches(self, arm: str) -> float:
+        """Count the losses of other arms that cannot be compared with those of this one. Having none is worst."""
+        if lacks(self.rows(arm), "train_loss"):
+            return math.inf
         losses = filter(self.scenario.unlike, ("train_loss", "test_loss"))
         return sum(bool(self.scenario.unlike(loss, (arm, other))) for loss in losses for other in self.arms)
 

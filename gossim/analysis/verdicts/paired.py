@@ -20,6 +20,7 @@ from ...tables.sweep_data import Conduct
 from ..comparison import finished_tasks
 from ..controls.names import WITHOUT_COMMUNICATION, controls_in
 from ..diagnosis import Finding, unraised, untrained_arms
+from ..sampled_distance import DISTANCE
 from ..significance import Times, Verdict, compare_finals, compare_times, ended_early, median
 from ..summary import TIME_TO_MODEL, TIME_TO_TARGET, per_seed_with_notes
 from ..target import is_higher_better, missed_until_s, resolution_s
@@ -28,7 +29,7 @@ from .communication import AgainstControls, against_controls
 
 STANDINGS = ["arm", "measure", "median", "seeds", "reached", *Verdict._fields]
 
-DISAGREEMENT = ("mean_error", MEAN_DISTANCE, "consensus_distance")
+DISAGREEMENT = ("mean_error", MEAN_DISTANCE, DISTANCE)
 """The measures that compare arms without a loss, in order of preference."""
 
 
@@ -100,6 +101,8 @@ class PairedTasks:
         scenario = self.scenario
         pair = (first, second)
         finals = ["test_loss", "train_loss", "test_accuracy", *scenario.metric_columns]
+        if self.instead_of_loss == DISTANCE:  # without samples, it shows only where in its round a run has ended
+            return None
         if self.instead_of_loss:
             finals = [self.instead_of_loss]
         elif scenario.has_suboptimality:

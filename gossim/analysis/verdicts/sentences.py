@@ -31,7 +31,7 @@ def sentences(results: RunData) -> list[str]:
 
     It compares the time to the model if the scenario has a target, and the final loss otherwise, or if too few seeds
     reach it. If the losses of two arms are not comparable, it uses the first comparable metric, or omits the arm.
-    A run without a loss compares the throughputs or the workers' disagreement.
+    A run without a loss uses the measure of its printed table, such as the throughput.
     Further sentences say why a final average is not charged, what the controls show, and what the diagnosis has found.
     """
     comparison = RunComparison(results)
@@ -110,8 +110,7 @@ def _stops_near_zero(losses: pd.Series) -> bool:
 def _controls_sentence(comparison: RunComparison) -> str | None:
     """Say whether some arm beats both no communication and one worker. Returns None if the run has no controls."""
     arms = comparison.scenario.arms
-    is_timing_only = comparison.runs["consensus_distance"].isna().all()
-    if NO_COMMUNICATION not in arms or is_timing_only:
+    if NO_COMMUNICATION not in arms or comparison.instead_of_loss:
         return None
     found = comparison.against_controls()
     own = [arm for arm in found.verdicts if arm not in CONTROLS]
