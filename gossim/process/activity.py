@@ -8,12 +8,12 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import timedelta
 from functools import wraps
 from typing import ParamSpec, TypeVar
 
-from .call_cache import call_cache, warn_once
+from .call_cache import call_state, is_first_time, warn_once
 
 Arguments = ParamSpec("Arguments")
 Result = TypeVar("Result")
@@ -93,8 +93,7 @@ def is_quiet() -> bool:
 
 def tell_once(text: str) -> None:
     """Print a line on standard error, unless the call is quiet or has already printed it."""
-    if not is_quiet() and (tell_once, text) not in call_cache():
-        call_cache()[tell_once, text] = True
+    if not is_quiet() and is_first_time((tell_once, text)):
         print(text, file=sys.stderr, flush=True)
 
 
@@ -102,15 +101,14 @@ def tell_once(text: str) -> None:
 class ProbeTimer:
     """The wall time of this process's probes since the first one. Their `share` of it is 0 in a short run."""
 
-    begun_s: float
+    begun_s: float = field(default_factory=time.monotonic)
     spent_s: float = 0.0
     count: int = 0
     share: float = 0.0
 
     @classmethod
     def current(cls) -> ProbeTimer:
-        timer: ProbeTimer = call_cache().setdefault(cls, cls(time.monotonic()))
-        return timer
+        return call_state(cls)
 
     @contextmanager
     def timing(self) -> Iterator[None]:

@@ -1,6 +1,7 @@
-"""A cache for the results of user-defined functions that lasts for one top-level call, such as `gossim.run`.
+"""The cache and the state of one top-level call, such as `gossim.run`.
 
-Results are not reused in the next call, because the function's code or a file that it reads may have changed.
+The cache holds only what can be computed again, such as the results of user-defined functions. They are not reused in
+the next call, because the function's code or a file that it reads may have changed.
 """
 
 from __future__ import annotations
@@ -9,24 +10,54 @@ import logging
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from dataclasses import dataclass, field
 from functools import wraps
 from typing import Any, TypeVar, cast
 
 Cache = dict[Any, Any]
 Result = TypeVar("Result")
+State = TypeVar("State")
 
-_current: ContextVar[Cache | None] = ContextVar("call_cache", default=None)
 
-_last: Cache = {}
-"""The cache of the most recent call. It is used between calls, for example to draw the figures of a run."""
+@dataclass
+class _Call:
+    cache: Cache = field(default_factory=dict)
+    states: dict[type, object] = field(default_factory=dict)
+    occasions: set[Hashable] = field(default_factory=set)
+    cleanups: list[Callable[[], object]] = field(default_factory=list)
+
+
+_current: ContextVar[_Call | None] = ContextVar("call", default=None)
+
+_last = _Call()
+"""The most recent call. It is used between calls, for example to draw the figures of a run."""
 
 _of_own_classes: Cache = {}
 
 
+def _call() -> _Call:
+    return _current.get() or _last
+
+
 def call_cache() -> Cache:
     """Return the cache of the current call, as a dictionary that the caller may add to."""
-    cache = _current.get()
-    return _last if cache is None else cache
+    return _call().cache
+
+
+def call_state(kind: type[State]) -> State:
+    """Return the current call's only object of a class, which is created on first use."""
+    states = _call().states
+    if kind not in states:
+        states[kind] = kind()
+    return cast(State, states[kind])
+
+
+def is_first_time(occasion: Hashable) -> bool:
+    """Return True only the first time that the current call asks about an occasion, such as a warning."""
+    occasions = _call().occasions
+    is_new = occasion not in occasions
+    occasions.add(occasion)
+    return is_new
 
 
 def is_in_call() -> bool:
@@ -70,29 +101,29 @@ def one_call() -> Iterator[None]:
     if _current.get() is not None:
         yield
         return
-    cache: Cache = {}
-    token = _current.set(cache)
+    call = _Call()
+    token = _current.set(call)
     try:
         yield
     finally:
-        _last = cache
+        _last = call
         _current.reset(token)
-        for cleanup in cache.pop(at_end_of_call, ()):
+        while call.cleanups:
+            cleanup = call.cleanups.pop(0)
             cleanup()
 
 
 def at_end_of_call(cleanup: Callable[[], object]) -> None:
     """Call a function when the current call ends, also after an exception."""
-    call_cache().setdefault(at_end_of_call, []).append(cleanup)
+    _call().cleanups.append(cleanup)
 
 
 def use_process_wide_cache() -> None:
     """Use a single cache for everything that this process does from now on."""
-    _current.set({})
+    _current.set(_Call())
 
 
 def warn_once(message: str) -> None:
     """Log a warning, unless the current call has already logged it."""
-    if ("warned", message) not in call_cache():
-        call_cache()["warned", message] = True
+    if is_first_time((warn_once, message)):
         logging.getLogger("gossim").warning(message)

@@ -16,7 +16,7 @@ from .._version import __version__
 from ..errors import RunError, error_line
 from ..estimates.recorded_values import OF_TRIALS, records_values
 from ..files.trust import Trust, trusting
-from ..process.call_cache import call_cache
+from ..process.call_cache import is_first_time
 from ..process.copies import SUFFIX
 from ..process.file_audit import EDITED
 from ..profiling import Stopwatch
@@ -277,8 +277,7 @@ def warn_of_another_gossim(path: Path, manifest: Mapping[str, Any]) -> None:
     """Log a warning if another version of gossim started the run in `path`, at most once per call."""
     was = (manifest.get("versions") or {}).get("gossim")
     current = versions().get("gossim")
-    if was != current and ("gossim", was) not in call_cache():
-        call_cache()["gossim", was] = current
+    if was != current and is_first_time(("gossim", was)):
         rule = "the changelog lists the results that have changed, and --force recomputes them"
         log_warnings([f"{path}: was begun by gossim {was}, and this is gossim {current}: {rule}"])
 

@@ -10,6 +10,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from ..errors import InputError, RunError
@@ -19,7 +20,7 @@ from ..estimates.machine import cores
 from ..execute.planes import TrainingFactory
 from ..formatting import counted, duration
 from ..process.activity import is_quiet, tell_once
-from ..process.call_cache import call_cache
+from ..process.call_cache import call_cache, call_state, is_first_time
 from ..process.global_rng import GLOBAL_RNG_LOCK
 from ..scenario.arm import Arm
 from ..scenario.default_probes import scored_samples
@@ -112,16 +113,21 @@ class Workload(NamedTuple):
             tell(f"estimated: {self.summary}, {estimate}. To make it smaller, {self.remedy}.")
 
 
+@dataclass
+class _Expected:
+    workload: Callable[[], Workload] | None = None
+
+
 def expect_work(workload: Callable[[], Workload]) -> None:
     """Describe the work of the current call. The first description counts, because it covers all later stages."""
-    call_cache().setdefault(Workload, workload)
+    expected = call_state(_Expected)
+    expected.workload = expected.workload or workload
 
 
 def announce_work(device: str | None) -> None:
     """Announce the expected work once, when a task is about to start. A command that only shows results has none."""
-    workload = call_cache().get(Workload)
-    if workload and not is_quiet():
-        call_cache()[Workload] = None
+    workload = call_state(_Expected).workload
+    if workload and not is_quiet() and is_first_time(announce_work):
         workload().announce(tell_once, device)
 
 

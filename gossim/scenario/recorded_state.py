@@ -9,14 +9,14 @@ from __future__ import annotations
 import copy
 from collections import deque
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial, wraps
 from types import FunctionType, MethodType
 from typing import Any, ParamSpec, TypeVar
 
 from ..algorithms import Algorithm
 from ..algorithms._base import HANDED_BACK
-from ..process.call_cache import call_cache, warn_once
+from ..process.call_cache import call_state, warn_once
 from ..sim.inspection.effects import is_self_contained
 from ..sim.state.own_copy import namespaces_of, own_copy
 from .overrides import get_path, with_named_sections
@@ -28,6 +28,14 @@ LAST_TASK_ONLY = (
     "each task runs its own copy of an algorithm, so its attributes and callbacks show only what the last task has "
     "recorded; to keep the records of all arms and seeds, use `w.log`"
 )
+
+
+@dataclass
+class _Copies:
+    """The `latest` copy of each arm's algorithm, and the arm and seed of all `tasks` that have run a copy."""
+
+    latest: dict[str, object] = field(default_factory=dict)
+    tasks: set[tuple[str, int]] = field(default_factory=set)
 
 
 @dataclass
@@ -54,8 +62,9 @@ def objects_in(data: Any) -> dict[str, Algorithm]:
 def note_task(name: str, seed: int, given: Algorithm, running: object) -> None:
     """Remember the copy that the latest task of an arm runs, unless it cannot change."""
     if not is_self_contained(given):
-        call_cache().setdefault(note_task, {})[name] = running
-        call_cache().setdefault(LAST_TASK_ONLY, set()).add((name, seed))
+        copies = call_state(_Copies)
+        copies.latest[name] = running
+        copies.tasks.add((name, seed))
 
 
 def hands_state_back(function: Callable[Arguments, Result]) -> Callable[Arguments, Result]:
@@ -67,8 +76,12 @@ def hands_state_back(function: Callable[Arguments, Result]) -> Callable[Argument
         try:
             return function(*arguments, **options)
         finally:
+            copies = call_state(_Copies)
+            latest = copies.latest
+            copies.latest = {}
+
             pairs = []
-            for name, last in call_cache().pop(note_task, {}).items():
+            for name, last in latest.items():
                 objects = objects_in(source) if isinstance(source, Mapping) else getattr(source, "_objects", {})
                 if name in objects:
                     pairs.append((objects[name], last))
@@ -108,7 +121,7 @@ def _attributes(algorithm: object) -> dict[str, Any]:
 def _hand_back(pairs: list[tuple[Algorithm, object]]) -> None:
     """Give each algorithm the state of its copy. This has three passes, because algorithms may share a container."""
     pairs = [(algorithm, last) for algorithm, last in pairs if _differ(algorithm, last)]
-    if pairs and len(call_cache().get(LAST_TASK_ONLY, ())) > 1:
+    if pairs and len(call_state(_Copies).tasks) > 1:
         warn_once(LAST_TASK_ONLY)
     before = [_attributes(own_copy(as_given(algorithm), {})) for algorithm, _ in pairs]
     for (algorithm, last), given in zip(pairs, before, strict=True):

@@ -15,7 +15,7 @@ from ...compat.widened_inputs import warn_of_widened_inputs
 from ...errors import InputError, RunError
 from ...files.atomic import WriteFailed
 from ...files.schema_version import SCHEMA_VERSION
-from ...process.call_cache import call_cache
+from ...process.call_cache import is_first_time
 from ...process.copies import SUFFIX
 from ...results import Results
 from ...scenario.edits import EDITS
@@ -162,8 +162,7 @@ def stale_dependencies(path: Path, manifest: Mapping[str, Any], scenario: Scenar
         return changes
     current = initial_weights(scenario, scenario.seeds) if manifest.get("device", "none") != "none" else {}
     stored = manifest.get("initial_weights") or {}
-    if current and not stored and "unverified weights" not in call_cache():
-        call_cache()["unverified weights"] = True
+    if current and not stored and is_first_time("unverified weights"):
         advice = "if they have changed since, use --force"
         log_warnings([f"{path}: an earlier version wrote it without recording the model's initial weights; {advice}"])
     return changed_weights(stored, current)
