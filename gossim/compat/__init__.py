@@ -1,11 +1,11 @@
 """Code that is needed only for programs and stored work from earlier releases.
 
-Each command asks one module here which rules apply to its directory. For new work, these are always the current ones.
+One module here decides which rules apply to each kind of stored work. For new work, these are always the current ones.
 
 - `run` and `sweep` ask `stored_form`, which recognizes the earlier `forms` of the shipped scenarios.
 - `tune` and `--controls` ask `searches`, `advise` asks `advice`, `map` asks `maps`, and `rank` asks `rankings`.
 - The earlier rules themselves are in `controls`, `map_entrants`, `sampling_0_8` and `advice_0_2` to `advice_0_12`.
-- `releases` compares versions, and `earlier_work` keeps work that cannot continue beside its replacement.
+- `releases` recognizes a release, and `earlier_work` keeps work that cannot continue beside its replacement.
 - `unobserved` and `widened_inputs` interpret old tasks.
 
 `gossim.algorithms` imports the remaining modules when a program needs them:

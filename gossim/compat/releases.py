@@ -1,9 +1,9 @@
-"""Compare the version of gossim that has stored some work with a release."""
+"""Recognize the release that has stored some work."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import TypeVar
 
 Rules = TypeVar("Rules")
@@ -21,3 +21,8 @@ def is_up_to(version: object, release: Release) -> bool:
 def rules_of(version: object, by_last_release: Mapping[Release, Rules]) -> Rules | None:
     """Return the rules that applied in a version, or None if they are the current ones."""
     return next((by_last_release[last] for last in sorted(by_last_release) if is_up_to(version, last)), None)
+
+
+def has_controls_without_request(stored_arms: Collection[str], requested_arms: Collection[str]) -> bool:
+    """Return whether a stored run without trials has controls. Up to 0.6, a timing-only one stored no request."""
+    return "one_worker" in stored_arms and "one_worker" not in requested_arms

@@ -16,6 +16,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
+from ...compat.releases import has_controls_without_request
 from ...errors import InputError
 from ...files.atomic import delete, delete_drafts, make_folder, write_text
 from ...files.json_files import read_mapping
@@ -175,8 +176,8 @@ class Rerun:
                 stored = stored._replace(scenario=requested.to_data(), inputs=request["inputs"])
                 options = request["options"]
                 manifest = manifest | {ARM_KEYS: request.get(ARM_KEYS)}
-            elif self.search is not None and "one_worker" in stored.scenario["arms"].keys() - self.scenario.arms.keys():
-                return Edit("unknown", [])  # up to 0.6, controls without gradients left no request
+            elif self.search is not None and has_controls_without_request(stored.scenario["arms"], self.scenario.arms):
+                return Edit("unknown", [])
         except (InputError, KeyError):  # the command itself reports a damaged run
             return Edit("unknown", [])
         stale = outdated(directory.path, manifest, self.scenario)
