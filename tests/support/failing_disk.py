@@ -23,6 +23,7 @@ from gossim.decide.advice.candidates import timing_totals
 from gossim.decide.advice.selection import CandidateSelector
 from gossim.decide.map import cells
 from gossim.decide.ranking.benchmarks import benchmarks_file
+from gossim.process import file_audit
 from support.commands import gossim_command
 
 OUT = "out"
@@ -122,6 +123,10 @@ def before_changes(out: Path, action: Callable[[str, Path], None]) -> Iterator[N
         return change
 
     with pytest.MonkeyPatch.context() as patch:
+        # gossim takes the files that pass through `change` for inputs of a user's code. Later tests must not get them.
+        patch.setattr(file_audit, "_read", file_audit._read.copy())
+        patch.setattr(file_audit, "_written", file_audit._written.copy())
+
         for name in CHANGES:
             patch.setattr(os, name, watched(name))
         yield
