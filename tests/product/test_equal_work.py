@@ -101,6 +101,11 @@ def test_varied_values_keep_their_order_and_share_the_sentences_that_agree():
     assert "After 20 steps per worker with factor=4 and 10, allreduce has" in text
     assert "allreduce takes 3.2× to 7.7× as long as sgd." in text
 
+    start = results.probes["test_loss"][0]
+    finals = [f"{results.summary()['test_loss'][f'sgd (factor={factor})']:.3g}" for factor in (4, 10)]
+    interims = [f"{start * 0.9 ** (2 * steps):.3g}" for steps in (6, 2)]  # by the probe at 2.6 s
+    assert f"sgd ended at {' and '.join(finals)}. At those times, allreduce had {' and '.join(interims)}." in text
+
     _, durations = results.plot("sweep").axes
     drawn = [line.get_ydata() for line in durations.lines if len(line.get_ydata())]
     np.testing.assert_allclose(drawn, [[2, 8, 20], [2, 2.5, 2.6]])

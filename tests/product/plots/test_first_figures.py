@@ -41,7 +41,7 @@ def test_the_overview_and_the_report_show_the_winner_of_a_timing_only_run(tmp_pa
 def test_a_title_gives_the_share_of_discarded_gradients(figure, algorithm, share):
     """The fast workers take 120 steps. The slow one begins a gradient after every first, fourth or second of theirs."""
     arms = {"plain": "allreduce", "quick": algorithm}
-    titles = [axes.get_title() for axes in gossim.run(TIMING | {"arms": arms}).plot(figure).axes]
+    titles = [axes.get_title() for axes in gossim.run(TIMING | {"arms": arms, "repeats": 2}).plot(figure).axes]
     assert titles == ["plain", f"quick\n{share:.0%} of gradients discarded"]
 
 

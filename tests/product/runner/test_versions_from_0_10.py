@@ -98,7 +98,7 @@ def test_unfinished_work_ends_as_it_would_have(release, name):
     pd.testing.assert_frame_equal(found, expected)
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", [*RELEASES, "idle_clients"])
 def test_a_run_continues_from_its_checkpoint(release):
     progress = Stopped(NEVER)
     results = twice(gossim.run, "unfinished/scenario.yaml", "unfinished", progress=progress)

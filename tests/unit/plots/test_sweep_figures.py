@@ -317,6 +317,17 @@ def test_lines_of_a_sweep_are_interrupted_at_points_without_a_value() -> None:
         blended = axes.get_xaxis_transform()
         crosses = [marks for marks in axes.collections if marks.get_offset_transform() == blended]
         assert [marks.get_offsets().tolist() for marks in crosses if len(marks.get_offsets())] == [[[0.3, 0.0]]]
+        if name == "sweep":  # both seeds have missed the target when their runs end
+            assert [[0.1, 9.0]] in [marks.get_offsets().tolist() for marks in axes.collections]
+
+
+def test_a_diverged_seed_counts_as_the_lowest_accuracy():
+    def final(values, arm, seed):
+        return {"test_accuracy": 0.2 * seed, "status": "complete" if seed else "diverged"}
+
+    problem = {"model": "logistic", "data": "digits"}
+    results = results_of({LATENCY: [0.0, 0.1]}, final, repeats=3, problem=problem, target={"test_accuracy": 0.9})
+    assert list(figure_of(results, "sweep").axes[0].lines[0].get_ydata()) == [0.2, 0.2]
 
 
 @pytest.mark.parametrize(
