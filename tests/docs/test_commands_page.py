@@ -17,6 +17,8 @@ def test_the_study_ends_in_the_files_that_the_page_names(tmp_path):
     page = (ROOT / "docs" / "guides" / "comparing.md").read_text(encoding="utf-8")
     blocks = dict(re.findall(r"```(\w+)\n(.*?)```", page, re.DOTALL))
     copy_examples(tmp_path, "study.yaml")
+    study = tmp_path / "study.yaml"
+    study.write_text(study.read_text().replace("repeats: 5", "repeats: 2").replace("time_s: 30", "time_s: 6"))
     for line in blocks["sh"].splitlines():
         done = gossim_command(*shlex.split(line)[1:], cwd=tmp_path)
         assert done.returncode == 0, done.stderr

@@ -21,10 +21,10 @@ from matplotlib.figure import Figure
 from gossim.columns import OPTIONAL, TABLES
 from gossim.decide.advice.candidates import timing_totals
 from gossim.decide.advice.selection import CandidateSelector
-from gossim.decide.map import cells
 from gossim.decide.ranking.benchmarks import benchmarks_file
 from gossim.process import file_audit
 from support.commands import gossim_command
+from support.rankings import keep_entrants
 
 OUT = "out"
 
@@ -43,7 +43,6 @@ def shrink_commands(patch: pytest.MonkeyPatch, benchmark: dict) -> None:
     Growing tables are written once in between, whatever the time, so that a command always makes the same changes.
     """
     all_candidates = CandidateSelector.candidates
-    all_entrants = cells.entrants_of
     known_totals = {}
 
     def figures(*_, **__):
@@ -66,10 +65,7 @@ def shrink_commands(patch: pytest.MonkeyPatch, benchmark: dict) -> None:
             known_totals[key] = timing_totals(*arguments, **options)
         return known_totals[key].copy()
 
-    def entrants(cluster):
-        found = all_entrants(cluster)
-        return found._replace(by_name={name: found.by_name[name] for name in ("local_sgd", "sync_best")})
-
+    keep_entrants(patch, "local_sgd", "sync_best")
     for name, value in {
         "plots.draw": figures,
         "results.SweepResults.plot": figures,
@@ -85,7 +81,6 @@ def shrink_commands(patch: pytest.MonkeyPatch, benchmark: dict) -> None:
         "analysis.controls.synchronous.SAMPLE_STEPS": 8,
         "analysis.controls.synchronous.BUCKET_COUNTS": (4,),
         "decide.ranking.rules.benchmarks_file": benchmarks,
-        "decide.map.cells.entrants_of": entrants,
         "decide.study.search.MAX_ROUNDS": 0,
         "plots.comparison.draw_comparison": lambda *_: figures()["empty"],
         "decide.ranking.page.draw_chart": lambda *_: figures()["empty"],

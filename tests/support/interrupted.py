@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock, patch
@@ -57,13 +58,19 @@ def table_bytes(run: Path) -> dict[str, bytes]:
 
 
 def interrupted_at(line: int) -> Any:
-    """For sys.settrace: KeyboardInterrupt at that line of all that run in recording the third probe, and none later."""
+    """For sys.settrace: KeyboardInterrupt at that line of all that run in recording the third probe, and none later.
+
+    Only the first two passes through a line count, because the second one already interrupts a half-finished loop.
+    """
     calls, left = 0, line
+    passes = Counter()
 
     def at_line(frame: Any, event: str, _: Any) -> Any:
         nonlocal left
         if event == "line":
-            left -= 1
+            passes[frame.f_code, frame.f_lineno] += 1
+            if passes[frame.f_code, frame.f_lineno] <= 2:
+                left -= 1
             if left < 0 and calls == 3:
                 raise KeyboardInterrupt
         return at_line

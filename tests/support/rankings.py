@@ -1,4 +1,4 @@
-"""Small problems and known optima for the searches of `gossim rank`, and a way to shorten its list of benchmarks."""
+"""Small problems and known optima for the searches of `gossim rank`, and ways to shorten rankings and maps."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import math
 
 import pytest
 
+from gossim.decide.map.entrants import entrants_of
 from gossim.decide.ranking.benchmarks import benchmarks_file
 
 RATE = "optimizer.learning_rate"
@@ -44,3 +45,13 @@ def keep_benchmarks(patch: pytest.MonkeyPatch, *names: str, **of_small_size: obj
     patch.setattr("gossim.decide.ranking.rules.benchmarks_file", lambda: config)
     patch.setattr("gossim.analysis.controls.synchronous.SAMPLE_STEPS", 32)
     patch.setattr("gossim.analysis.controls.synchronous.BUCKET_COUNTS", (4,))
+
+
+def keep_entrants(patch: pytest.MonkeyPatch, *names: str) -> None:
+    """Give the cells of new maps only these entrants."""
+
+    def entrants(cluster):
+        found = entrants_of(cluster)
+        return found._replace(by_name={name: found.by_name[name] for name in names})
+
+    patch.setattr("gossim.decide.map.cells.entrants_of", entrants)

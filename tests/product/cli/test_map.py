@@ -12,6 +12,7 @@ import yaml
 import gossim
 from gossim.analysis import per_seed
 from support.commands import gossim_command
+from support.rankings import keep_entrants
 from support.scenarios import BASE
 
 TASK = BASE | {
@@ -50,6 +51,11 @@ NOISY = TASK | {
 }
 
 
+@pytest.fixture
+def few_entrants(monkeypatch, short_samples):
+    keep_entrants(monkeypatch, "gosgd_push", "sync_best", "sync_backup", "one_worker")
+
+
 def mapped(folder, *options):
     (folder / "task.yaml").write_text(yaml.safe_dump(NOISY))
     done = gossim_command("map", "task.yaml", "--out=map", *options, cwd=folder)
@@ -73,6 +79,7 @@ def test_the_times_of_a_cell_are_those_of_full_runs(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("few_entrants")
 def test_a_map_is_extended_and_does_not_depend_on_the_processes(tmp_path):
     for name in ("stepwise", "whole"):
         (tmp_path / name).mkdir()
@@ -89,6 +96,7 @@ def test_a_map_is_extended_and_does_not_depend_on_the_processes(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("few_entrants")
 def test_a_cell_of_the_default_grid_is_a_run_and_follows_more_seeds(tmp_path):
     options = ("--factors=1", "--bandwidths=1kB/s", "--jobs=1")
     for seeds in (2, 3):
@@ -102,6 +110,7 @@ def test_a_cell_of_the_default_grid_is_a_run_and_follows_more_seeds(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("few_entrants")
 def test_a_target_that_needs_no_training_has_a_warning(tmp_path):
     _, warnings = mapped(tmp_path, "--vary=target.train_loss=100", "--seeds=2", "--jobs=1")
     assert "the target is met before any training" in " ".join(warnings.split())

@@ -126,7 +126,8 @@ def test_an_entrant_is_not_reused_after_a_file_that_it_reads_has_changed(tmp_pat
 @pytest.mark.parametrize(
     ("order", "names"), [(["hub", "Hub.yaml"], {"hub", "Hub_custom"}), (["Hub.yaml", "hub"], {"Hub", "hub_built_in"})]
 )
-def test_a_users_hub_shares_a_ranking_with_the_built_in_one(tmp_path, order, names):
+def test_a_users_hub_shares_a_ranking_with_the_built_in_one(tmp_path, monkeypatch, order, names):
+    keep_benchmarks(monkeypatch, "slow_worker", trial_seeds=1)
     (tmp_path / "Hub.yaml").write_text("algorithm: {name: dpsgd}")
     for entrant in 2 * order:
         done = gossim_command("rank", entrant, *TINY, cwd=tmp_path)

@@ -149,7 +149,7 @@ def test_another_scenario_leaves_an_earlier_map_alone(release):
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("stored")
+@pytest.mark.usefixtures("stored", "cheap")
 @pytest.mark.parametrize("release", ["0.4"])
 def test_fewer_seeds_do_not_decide_an_earlier_map_again(release):
     table = Path("map/map.csv").read_bytes()

@@ -15,7 +15,7 @@ import yaml
 
 import gossim
 from gossim import InputError, Results
-from support.commands import ENVIRONMENT, GOSSIM, UNDRAWN
+from support.commands import ENVIRONMENT, UNDRAWN
 from support.files import written
 from support.interrupted import NEVER, Stopped, table_bytes
 from support.processes import ran, started
@@ -55,7 +55,7 @@ def test_the_same_bytes_with_any_number_of_jobs_and_threads(tmp_path: Path) -> N
     (tmp_path / "s.yaml").write_text(yaml.safe_dump(data))
     environment = {key: value for key, value in ENVIRONMENT.items() if not key.endswith("_NUM_THREADS")}
     for jobs, threads in (("1", "2"), ("1", "1"), ("3", "2")):
-        command = [*GOSSIM, "run", "s.yaml", "--out", jobs + threads, "--jobs", jobs, "--quiet"]
+        command = [*UNDRAWN, "run", "s.yaml", "--out", jobs + threads, "--jobs", jobs, "--quiet"]
         done = ran(command, tmp_path, {**environment, "OMP_NUM_THREADS": threads})
         assert done.returncode == 0, done.stderr
     assert table_bytes(tmp_path / "12") == table_bytes(tmp_path / "11") == table_bytes(tmp_path / "32")
