@@ -102,7 +102,8 @@ def test_a_small_ring_is_as_slow_as_its_slowest_worker(advise):
 
 
 @pytest.mark.slow
-def test_a_stand_in_pays_for_the_final_average_and_names_no_winner(advise):
+def test_a_stand_in_pays_for_the_final_average_and_names_no_winner(advise, monkeypatch):
+    keep_candidates(monkeypatch, "alone", "gosgd_push")
     advice = advise(step_time="1s", workers=2, latency=0, bandwidth="1MB/s", model_size="50MB", **DIGITS, seeds=3)
     frame = advice.frame()
     assert advice.winner is None
@@ -114,8 +115,9 @@ def test_a_stand_in_pays_for_the_final_average_and_names_no_winner(advise):
 
 
 @pytest.mark.slow
-def test_the_own_model_has_a_winner_only_if_the_seeds_resolve_it(advise):
+def test_the_own_model_has_a_winner_only_if_the_seeds_resolve_it(advise, monkeypatch):
     """One of two machines is 20 times slower, so the other is faster alone, in every seed."""
+    keep_candidates(monkeypatch, "alone", "balanced", "gosgd_push")
     options = {"latency": 0, "bandwidth": "1GB/s", **DIGITS, "optimizer": "{name: adam, learning_rate: 0.01}"}
     advice = advise(write_log(20, 1), **options, seeds=5)
     assert advice.winner in ("alone", "balanced")

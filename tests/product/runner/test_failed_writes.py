@@ -86,15 +86,20 @@ def undisturbed(home, name, *options):
 HOWS = ("once", "full", "killed")
 
 
+def turns_of(how, numbers):
+    """Return the changes that fail in this way if the ways take turns."""
+    return numbers[HOWS.index(how) :: len(HOWS)]
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("name", COMMANDS)
-def test_a_failure_at_each_write(home, name):
+@pytest.mark.parametrize("how", HOWS)
+def test_a_failure_at_each_write(home, name, how):
     """A plain run fails at each write in each way. The other commands repeat its writes, so the ways take turns."""
     command = undisturbed(home, name)
     assert command.files_not_renamed() == []
-    for turn, number in enumerate(command.writes() if name == "run" else command.distinct_writes()):
-        for how in HOWS if name == "run" else [HOWS[turn % len(HOWS)]]:
-            command.fail_at(number, how)
+    for number in command.writes() if name == "run" else turns_of(how, command.distinct_writes()):
+        command.fail_at(number, how)
 
 
 @pytest.mark.parametrize("is_stored", [False, True])
@@ -194,13 +199,14 @@ def test_a_lost_model_is_computed_again(home, name, lost, caplog):
 
 
 @pytest.mark.slow
-def test_a_failure_at_each_write_that_restores_a_deleted_model(home):
+@pytest.mark.parametrize("how", HOWS)
+def test_a_failure_at_each_write_that_restores_a_deleted_model(home, how):
     first = undisturbed(home, "run")
     shutil.rmtree(first.out / "models/1_dpsgd")
     command = undisturbed(home, "run")
     assert differences(first.expected, command.expected) == []
-    for turn, number in enumerate(command.writes()):
-        command.fail_at(number, HOWS[turn % len(HOWS)])
+    for number in turns_of(how, command.writes()):
+        command.fail_at(number, how)
 
 
 @pytest.mark.slow
