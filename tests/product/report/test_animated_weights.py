@@ -70,6 +70,7 @@ def test_messages_without_latency_wait_in_the_mailbox():
 
 @pytest.mark.parametrize("release", ["0.1", "0.2", "0.3"])
 @pytest.mark.slow
+@pytest.mark.release
 def test_runs_of_earlier_releases_are_replayed(release):
     runs = [gossim.Results.open(path.parent) for path in unpacked(release).glob("*/timeline.parquet")]
     arms = [arm for results in runs if not results.timeline.empty for arm in arms_of(results) if arm["weights"]]

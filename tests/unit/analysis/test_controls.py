@@ -205,6 +205,7 @@ def test_synchronous_sgd_gets_nesterov_momentum_if_an_arm_has_momentum(arm, is_a
 
 @pytest.mark.slow
 @pytest.mark.parametrize("gradients", [False, True])
+@pytest.mark.release
 def test_a_comparison_of_gossim_0_3_keeps_its_controls(gradients, tmp_path, monkeypatch, caplog):
     task = TASK | {"faults": [{"name": "crash", "workers": [1], "at_s": 1}]}
     task["arms"] = {"arm": {"algorithm": DILOCO["algorithm"] | {"timeout_s": 1}}}
