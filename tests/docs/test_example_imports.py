@@ -35,6 +35,7 @@ COMMITS = {
     "0.11": "2ef90f5e",
     "0.12": "a0fc1807",
     "0.13": "f200d816",
+    "0.14": "572bad65",
 }
 RELEASES = tuple(COMMITS)
 EXAMPLES = ("README.md", "docs/*.md", "analysis/*.ipynb", "analysis/*.py", "scenarios/**/*.py")
@@ -196,6 +197,7 @@ NEW_NOTEBOOKS = {
     "0.11": "3",
     "0.12": "4",
     "0.13": "4",
+    "0.14": "3",
 }
 """The numbers of the notebooks whose code no earlier release has."""
 
