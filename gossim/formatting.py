@@ -30,6 +30,32 @@ def format_score(value: float) -> str:
     return format_3_digits(value) if 1e-3 <= abs(value) < 1e6 else f"{value:.3g}"
 
 
+def format_ratio(ratio: float) -> str:
+    """Format a ratio with two significant digits, or with more if needed to show its difference from 1."""
+    if 0.9 < ratio < 1.1:
+        return f"{ratio:.2f}" if f"{ratio:.2f}" != "1.00" else _format_decimal(ratio, _ratio_decimals(ratio))
+    if ratio >= 10:
+        return f"{ratio:,.0f}" if ratio < 1e6 else f"{ratio:.2g}"
+    return f"{ratio:.1f}" if ratio > 1 else f"{ratio:.2g}"
+
+
+def format_lower_bound(ratio: float) -> str:
+    """Format a lower bound on a ratio above 1. It is rounded down, so that it remains a bound."""
+    decimals = 0 if ratio >= 10 else max(2, _ratio_decimals(ratio))
+    return _format_decimal(math.floor(ratio * 10**decimals) / 10**decimals, decimals)
+
+
+def _ratio_decimals(ratio: float) -> int:
+    """Return the number of decimals, at most ten, that show a ratio's difference from 1 with two significant digits."""
+    return 1 + math.ceil(-math.log10(max(abs(ratio - 1), 1e-9)))
+
+
+def _format_decimal(number: float, decimals: int) -> str:
+    """Format a number with at most `decimals` decimals, without trailing zeros."""
+    shown = f"{number:,.{decimals}f}"
+    return shown.rstrip("0").rstrip(".") if decimals else shown
+
+
 def format_seconds(seconds: float) -> str:
     """Format a result in seconds, with three significant digits."""
     return f"{format_3_digits(seconds)} s"

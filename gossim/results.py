@@ -243,9 +243,9 @@ class Results(RunData):
 
         Returns:
             One row per `arm` and `kind` of finding: `failed`, `diverged`, `learned_nothing`, `collapsed`,
-            `target_not_held`, `stalled`, `growing_distance`, `stays_apart`, `discarded_updates`, `unfair_share`,
-            `lost_weight` or `wrong_weight`. The column `seeds` lists the affected seeds. `label` has a short
-            description of the finding in the first of these seeds, and `text` has the full description.
+            `target_not_held`, `too_short`, `stalled`, `growing_distance`, `stays_apart`, `discarded_updates`,
+            `unfair_share`, `lost_weight` or `wrong_weight`. The column `seeds` lists the affected seeds. `label` has a
+            short description of the finding in the first of these seeds, and `text` has the full description.
         """
         from .analysis.diagnosis import Finding, diagnose
 
@@ -255,11 +255,13 @@ class Results(RunData):
         """Compare the first arm with each other arm in plain sentences, with the verdicts of `standings`.
 
         The list ends with the findings of `diagnosis`, except for errors. Note that `print(results)` makes a different
-        comparison, between the best arm and the baseline.
+        comparison, between the best arm and the baseline. In a varied run, each value of a condition is compared and
+        tested separately, as on the screen.
         """
+        from .analysis.varied import separate_comparisons
         from .analysis.verdicts.sentences import sentences
 
-        return sentences(self)
+        return sentences(*separate_comparisons(self))
 
     @overload
     def plot(self, name: str, **options: Any) -> Figure: ...
@@ -384,7 +386,7 @@ class ResultsSideBySide(SideBySide):
 
 @dataclass(frozen=True, eq=False, repr=False)
 class SweepResults(SweepData):
-    """The results of a sweep.
+    """The results of a sweep. Printing them gives the headline and the table of `gossim sweep`.
 
     `table` has one row per point, arm and seed. Its columns are the swept keys, `arm`, `seed`, `status` (`complete`,
     `diverged` or `failed`), and those of `gossim.analysis.per_seed` at the last probe. `errors` maps the `name`
@@ -392,10 +394,14 @@ class SweepResults(SweepData):
     """
 
     def __repr__(self) -> str:
-        return f"{self.scenario.shown_title}\n{self.table!r}".strip()
+        from .analysis.answer.screen import answer_text
+
+        return answer_text(self)
 
     def _repr_html_(self) -> str:
-        return f"<p>{html.escape(self.scenario.shown_title)}</p>{self.table.to_html(max_rows=20)}"
+        from .analysis.answer.screen import answer_html
+
+        return answer_html(self)
 
     def values(self, *_: object, **__: object) -> NoReturn:
         """Always raise InputError. The message explains how to get the workers' parameters from a point's own run."""

@@ -1,6 +1,7 @@
 """Run the first scenario, and copy its output into the README and the tutorial: `python -m tools.first_run`."""
 
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -8,20 +9,27 @@ from tempfile import TemporaryDirectory
 
 ROOT = Path(__file__).resolve().parents[1]
 
-PARAGRAPHS = {"README.md": 2, "docs/tutorials/first_run.md": 3}
-"""How many paragraphs of the output each page shows. They are the answer, the table and its notes."""
+VARIED = "--vary=compute.stragglers.0.factor=1,5,20"
+
+
+def printed_paragraphs(*options: str) -> list[str]:
+    with TemporaryDirectory() as out:
+        command = [sys.executable, "-m", "gossim", "run", "scenarios/straggler.yaml", f"--out={out}", *options]
+        printed = subprocess.check_output(command, cwd=ROOT, env=os.environ | {"COLUMNS": "80"}, encoding="utf-8")
+    return printed.split("\n\n")
+
+
+def replace_outputs(name: str, *outputs: list[str]) -> None:
+    """Replace the blocks of text in a page, each by some paragraphs."""
+    blocks = (f"```text\n{text}\n```" for text in map("\n\n".join, outputs))
+    page = (ROOT / name).read_text(encoding="utf-8")
+    (ROOT / name).write_text(re.sub(r"(?s)```text\n.*?```", lambda _: next(blocks), page), encoding="utf-8")
 
 
 def main() -> None:
-    with TemporaryDirectory() as out:
-        command = [sys.executable, "-m", "gossim", "run", "scenarios/straggler.yaml", "--jobs=1", f"--out={out}"]
-        printed = subprocess.check_output(command, cwd=ROOT, env=os.environ | {"COLUMNS": "80"}, encoding="utf-8")
-
-    for name, count in PARAGRAPHS.items():
-        before, rest = (ROOT / name).read_text(encoding="utf-8").split("```text\n")
-        after = rest.partition("```")[2]
-        shown = "\n\n".join(printed.split("\n\n")[:count])
-        (ROOT / name).write_text(f"{before}```text\n{shown}\n```{after}", encoding="utf-8")
+    answer, table, notes, *_ = printed_paragraphs("--jobs=1")
+    replace_outputs("README.md", [answer, table])
+    replace_outputs("docs/tutorials/first_run.md", [answer, table, notes], printed_paragraphs(VARIED)[:3])
 
 
 if __name__ == "__main__":

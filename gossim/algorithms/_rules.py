@@ -34,7 +34,9 @@ GOSSIP_METHODS = methods_with(Trait.WAITS_FOR_ROUND)
 WAITS_FOR_ALL = "starts before the participants are known, so it cannot be combined with faults, timeout_s or backup"
 TOLERATE_FAILURES = "gosgd_push, and adpsgd or dpsgd with a timeout_s, continue without failed workers"
 NEEDS_REPLY_TIMEOUT = "must have a timeout_s if workers can fail or messages can be lost: a reply may never arrive"
-OR_HEARTBEATS = "; alternatively, set heartbeat_timeout_s in the scenario"
+OR_HEARTBEATS = (
+    "; alternatively, set heartbeat_timeout_s in the scenario, which lets all arms continue without failed workers"
+)
 LOSES_EVERY_MESSAGE = "retransmits until every message arrives, but the network loses every message"
 
 

@@ -52,8 +52,4 @@ def coarse_time(scenario: Scenario, arm: Settings, time_s: float, step_s: float)
     every_s = max(step_s, (time_s - interval_s) / SUGGESTED_PROBES) or interval_s / SUGGESTED_PROBES
     remedy = probe_settings(scenario, arm, {EVERY: round_significant(every_s, 1), THIN_AFTER: SUGGESTED_PROBES})
     every = scenario.format_time(interval_s)
-    return (
-        f"The times are rounded up to the next evaluation, which can add {every}. "
-        "This is too coarse for such short times. "
-        f"To evaluate the model more often, {remedy}."
-    )
+    return f"Times are rounded up to the next evaluation, by up to {every}. This is too coarse, so {remedy}."

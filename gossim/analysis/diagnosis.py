@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final, Literal, NamedTuple
 
 import numpy as np
@@ -64,6 +64,7 @@ Kind = Literal[
     "learned_nothing",
     "collapsed",
     "target_not_held",
+    "too_short",
 ]
 
 ERRORS: Final = ("failed", "diverged")
@@ -71,6 +72,9 @@ ERRORS: Final = ("failed", "diverged")
 
 UNTRAINED = ("learned_nothing", "collapsed")
 """The kinds that leave an arm without a trained model. No speedup involves such an arm."""
+
+ABOUT_THE_TARGET = ("target_not_held", "too_short")
+"""The kinds of an arm that has reached its target, and misses it again."""
 
 
 class Symptom(NamedTuple):
@@ -134,11 +138,12 @@ def diagnose(results: RunData) -> list[Finding]:
         if arm in unfair:
             findings.append(unfair[arm])
         for finding in _loss_findings(results, arm, completed[arm], seeds[arm]):
-            findings.append(finding._replace(text=finding.text + _setting_to_check(results.scenario.arms[arm])))
+            hint = "" if finding.kind == "too_short" else _setting_to_check(results.scenario.arms[arm])
+            findings.append(finding._replace(text=finding.text + hint))
     return findings
 
 
-def untrained_arms(findings: list[Finding]) -> dict[str, str]:
+def untrained_arms(findings: Iterable[Finding]) -> dict[str, str]:
     """Return the arms that learned nothing or collapsed, each with the labels of these findings."""
     return labels_by_arm([finding for finding in findings if finding.kind in UNTRAINED])
 

@@ -49,7 +49,7 @@ State = Literal["learned", "slow", "learned_nothing", "collapsed"]
 class Trouble(NamedTuple):
     """How the training of a task went wrong. `label` says it in a few words, and `text` in full."""
 
-    kind: Literal["learned_nothing", "collapsed", "target_not_held"]
+    kind: Literal["learned_nothing", "collapsed", "target_not_held", "too_short"]
     label: str
     text: str
 
@@ -107,7 +107,25 @@ def target_not_held(scenario: Scenario, by_seed: Mapping[int, pd.DataFrame]) -> 
         return None
     text = f"does not stay at {target.goal_words}: it misses it at {missed / later:.0%} of {later:,} later probes"
     seeds = [seed for seed, count in misses.items() if count]
+    improving = sum(_is_improving(by_seed[seed], target.measure, higher) for seed in seeds)
+    if 2 * improving > len(seeds):
+        text = (
+            f"its runs are too short: the score wavers around {target.goal_words}, and still improves at the end; "
+            "raise `until`"
+        )
+        return seeds, Trouble("too_short", "ends too early to stay at the target", text)
     return seeds, Trouble("target_not_held", "does not stay at the target", text)
+
+
+def _is_improving(probes: pd.DataFrame, measure: str, higher: bool) -> bool:
+    """Return whether a score is better in the last third of a task than in the middle third, by more than its noise."""
+    probes = probes.dropna(subset=measure)
+    scores = probes[measure].to_numpy(dtype=float)[_evenly_spaced(probes["time_s"].to_numpy(dtype=float))]
+    _, middle, last = np.array_split(scores if higher else -scores, 3)
+    if len(last) < LAST_PROBES:
+        return False
+    noise = np.diff(last).std() / math.sqrt(2)  # the difference of two scores has twice their variance
+    return bool(last.mean() - middle.mean() > noise and _end(np.concatenate([middle, last])) > middle.mean())
 
 
 def _has_earned_target(scenario: Scenario, curve: _Curve) -> bool:

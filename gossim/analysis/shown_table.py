@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import html
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
@@ -79,8 +79,10 @@ class ShownTable(NamedTuple):
         return shown.map(_in_one_line).rename(index=_in_one_line, columns=_in_one_line)
 
 
-def terminal_table(table: ShownTable, name: str = "", has_rules: bool = True) -> Table:
-    """Convert a formatted table to a rich table with the title `name`."""
+def terminal_table(
+    table: ShownTable, name: str = "", has_rules: bool = True, labels: Sequence[str] = ("arm",)
+) -> Table:
+    """Convert a formatted table to a rich table with the title `name`. `labels` head the columns that name a row."""
     from rich import box
     from rich.markup import escape
     from rich.table import Table
@@ -89,11 +91,10 @@ def terminal_table(table: ShownTable, name: str = "", has_rules: bool = True) ->
     rendered = Table(title=escape(printable(name)) or None, caption=escape(caption) or None, pad_edge=False)
     rendered.box = box.HORIZONTALS if has_rules else None
     rendered.padding = (0, 1 if has_rules else 2, 0, 0)
-    rendered.add_column("arm")
-    for heading in headings:
-        rendered.add_column(escape(printable(heading)), justify="right")
+    for place, heading in enumerate([labels[0], *headings]):
+        rendered.add_column(escape(printable(heading)), justify="left" if place < len(labels) else "right")
     for label, cells in rows:
-        rendered.add_row(escape(printable(label)), *map(escape, cells))
+        rendered.add_row(*(escape(printable(text)) for text in (label, *cells)))
     return rendered
 
 
@@ -227,15 +228,16 @@ def _target_cell(row: Any, name: str) -> str:
     return _format_cell(row, name, "{:.1f}", 1)
 
 
-def html_table(table: ShownTable) -> str:
-    """Render a formatted table as an HTML `<table>`, escaping all text."""
+def html_table(table: ShownTable, labels: Sequence[str] = ("arm",)) -> str:
+    """Render a formatted table as an HTML `<table>`, escaping all text. `labels` head the columns that name a row."""
     headings = ["\n".join(WORDS.get(line, line) for line in heading.split("\n")) for heading in table.headings]
-    heads = "".join(f'<th scope="col">{_escape_multiline(heading)}</th>' for heading in ["arm", *headings])
-    rows = "".join(
-        f'<tr><th scope="row">{_escape_multiline(label)}</th>'
-        f"{''.join(f'<td>{_escape_multiline(cell)}</td>' for cell in cells)}</tr>"
-        for label, cells in table.rows
-    )
+    heads = "".join(f'<th scope="col">{_escape_multiline(heading)}</th>' for heading in [labels[0], *headings])
+    rows = ""
+    for label, cells in table.rows:
+        texts = [_escape_multiline(text) for text in (label, *cells)]
+        names = [f'<th scope="row">{text}</th>' if text else "<td></td>" for text in texts[: len(labels)]]
+        values = [f"<td>{text}</td>" for text in texts[len(labels) :]]
+        rows += f"<tr>{''.join([*names, *values])}</tr>"
     caption = html.escape(table.caption)
     return f"<table><caption>{caption}</caption><thead><tr>{heads}</tr></thead><tbody>{rows}</tbody></table>"
 

@@ -1,58 +1,111 @@
-"""View a run whose arms were made by `vary` as a sweep, so that it gets the columns and the figure of one."""
+"""View a run whose arms were made by `vary` as a sweep, so that it gets the answer and the figure of one."""
 
 from __future__ import annotations
 
 import itertools
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
 
 import pandas as pd
+from pydantic import BaseModel
 
 from ..scenario.edits import VariedArm
+from ..scenario.scenario import Scenario
 from ..scenario.sweep import Point, Sweep
 from ..tables.run_data import RunData
-from ..tables.sweep_data import Conduct, SweepData
-from .comparison import finished_tasks
-from .summary import per_seed_with_notes
-from .verdicts.paired import conduct_of
+from ..tables.sweep_data import SweepData
+from .verdicts.blocks import Block, blocks_of
+from .verdicts.paired import RunComparison
 
 
-def as_sweep(results: RunData) -> SweepData | None:
+class VariedRun(NamedTuple):
+    """A varied run as a `sweep`, the `comparison` of all its variants, and the `names` of each point's arms in it."""
+
+    sweep: SweepData
+    comparison: RunComparison
+    names: list[dict[str, str]]
+
+    def variants_in(self, block: Block) -> dict[str, str]:
+        """Return the name of each entrant of a block in the run."""
+        return {name: self.names[entrant.points[0]][entrant.arm] for name, entrant in block.entrants.items()}
+
+    def comparison_in(self, block: Block) -> RunComparison:
+        """Return the comparison of a block, with the probes of the run, and with the names that the run gives."""
+        scenario = block.tasks.scenario
+        arms = {variant: scenario.arms[name] for name, variant in self.variants_in(block).items()}
+        return self.comparison.restricted(scenario.model_copy(update={"arms": arms}))
+
+
+def as_sweep(results: RunData) -> VariedRun | None:
     """Return the varied values as the points of a sweep, or None if nothing was varied.
 
     As in a sweep, an arm that a key does not affect has the same results at all its values.
     """
-    shown = {variant.arm for variant in results.scenario.variants.values()}
-    if not shown:
+    if not results.scenario.variants:
         return None
-    whole = results.whole_scenario
-    edits = whole.edits
-    values = {key: edits.values(key) for key in edits.grid}
+    points, names = zip(*_points(results), strict=True)
+    sweep = Sweep(tuple(results.whole_scenario.edits.grid), points, {})
+    comparison = RunComparison(results)
 
-    points = []
-    names_by_point = []
+    rows = []
+    conduct = {}
+    for point, variants, *cells in zip(points, names, *map(sweep.cells, sweep.keys), strict=True):
+        values = dict(zip(sweep.keys, cells, strict=True))
+        for arm, variant in variants.items():
+            tasks = comparison.runs[comparison.runs["arm"] == variant]
+            rows += [values | row | {"arm": arm} for row in tasks.to_dict("records")]
+        conduct[point.name] = {
+            arm: comparison.conduct[each] for arm, each in variants.items() if each in comparison.conduct
+        }
+    table = pd.DataFrame(rows, columns=[*sweep.keys, *comparison.runs.columns])
+    return VariedRun(SweepData(sweep, table, {}, conduct), comparison, list(names))
+
+
+def separate_comparisons(results: RunData) -> tuple[RunComparison, list[RunComparison]]:
+    """Return the comparison of all arms of a run, and those of its blocks. A run without rivals in a block is one."""
+    varied = as_sweep(results)
+    if varied is None:
+        comparison = RunComparison(results)
+        return comparison, [comparison]
+    blocks = [varied.comparison_in(block) for block in blocks_of(varied.sweep) if len(block.entrants) > 1]
+    return varied.comparison, blocks or [varied.comparison]
+
+
+def _points(results: RunData) -> Iterator[tuple[Point, dict[str, str]]]:
+    """Yield each combination of the varied values, and the variant of each shown arm that runs with it."""
+    whole = results.whole_scenario
+    shown = {variant.arm for variant in results.scenario.variants.values()}
+    values = {key: whole.edits.values(key) for key in whole.edits.grid}
     for combination in itertools.product(*(range(len(each)) for each in values.values())):
         indices = dict(zip(values, combination, strict=True))
-        names = {name: arm for name, arm in _arms_at(whole.variants, indices).items() if arm in shown}
-        scenario = whole.model_copy(update={"arms": {arm: whole.arms[name] for name, arm in names.items()}})
-        points.append(Point({key: values[key][index] for key, index in indices.items()}, scenario))
-        names_by_point.append(names)
-    sweep = Sweep(tuple(values), tuple(points), {})
-
-    tasks = finished_tasks(results, per_seed_with_notes(results)[0])
-    conduct = conduct_of(results)
-    by_point = {point.name: _renamed(conduct, names) for point, names in zip(points, names_by_point, strict=True)}
-    parts = []
-    for names, *cells in zip(names_by_point, *map(sweep.cells, sweep.keys), strict=True):
-        rows = tasks[tasks["arm"].isin(list(names))]
-        at = dict(zip(sweep.keys, cells, strict=True))
-        parts += [at | row | {"arm": names[row["arm"]]} for row in rows.to_dict("records")]
-    return SweepData(sweep, pd.DataFrame(parts, columns=[*sweep.keys, *tasks.columns]), {}, by_point)
+        variants = _arms_at(whole.variants, indices)
+        names = {arm: name for name, arm in variants.items() if arm in shown}
+        scenario = _with_shared_values(whole, list(variants))
+        scenario = scenario.model_copy(update={"arms": {arm: whole.arms[name] for arm, name in names.items()}})
+        yield Point({key: values[key][index] for key, index in indices.items()}, scenario), names
 
 
-def _renamed(conduct: Conduct, names: Mapping[str, str]) -> Conduct:
-    """Return the conduct of some variants, under the names of their original arms."""
-    untrained = {names[name]: label for name, label in conduct.untrained.items() if name in names}
-    return Conduct(untrained, [names[name] for name in conduct.stepping_with_means if name in names])
+def _with_shared_values(scenario: Scenario, names: Sequence[str]) -> Scenario:
+    """Give the shared sections the varied values of some variants. The baselines depend on who differs from these.
+
+    The values are copied from an arm, because a stored run may not load the files or the code that validation needs.
+    """
+    largest_first = sorted(names, key=lambda name: -scenario.arms[name].workers)  # it has the rules for all workers
+    variants = scenario.variants
+    for key in (key for key in scenario.edits.grid if not key.startswith("arms.")):
+        if source := next((name for name in largest_first if key in variants[name].indices), None):
+            scenario = _with_value(scenario, scenario.arms[source], key.split("."))
+    return scenario
+
+
+def _with_value(section: Any, source: Any, path: Sequence[str]) -> Any:
+    """Return a copy of a section with the value that `source` has at a path. A list on the path is copied whole."""
+    if not (path and isinstance(section, BaseModel) and path[0] in type(section).model_fields):
+        return source
+    if type(section) is not type(source) and not isinstance(section, Scenario):
+        return source
+    key, *rest = path
+    return section.model_copy(update={key: _with_value(getattr(section, key), getattr(source, key), rest)})
 
 
 def typical_arms(results: RunData) -> list[str]:

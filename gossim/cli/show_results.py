@@ -45,20 +45,20 @@ def _show_details(console: Console, results: Results) -> None:
     from ..analysis.controls.arms import describe_control
     from ..analysis.controls.names import controls_in
     from ..analysis.shown_table import shown_table, terminal_table
-    from ..analysis.verdicts.paired import RunComparison
+    from ..analysis.varied import separate_comparisons
     from ..analysis.verdicts.sentences import paragraphs
     from ..schema.violations import short
 
     scenario = results.scenario
     summary = results.summary()
-    comparison = RunComparison(results)
+    comparison, blocks = separate_comparisons(results)
     classes = dict.fromkeys(map(short, results.manifest.get("classes", {}).values()))
     is_trained = results.manifest.get("device") != "none"
     lines = [
         *(f"classes, numbered from 0: {names}" for names in classes),
         *(f"{name}: {describe_control(scenario.arms[name], is_trained)}" for name in controls_in(scenario)),
         *(f"Diagnosis of {finding.sentence}" for finding in comparison.findings),
-        *paragraphs(comparison),
+        *paragraphs(comparison, blocks),
         *_about_staleness(results),
         *filter(None, [weight_note(results), distance_note(results, summary)]),
     ]
@@ -88,7 +88,7 @@ def show_next_step(console: Console, results: Results, directory: Path, with_con
     elif with_controls and (advice := controls_advice(results)):
         text = f"{advice}\n  {with_controls}"
     else:
-        text = f"For a page with all curves:\n  {shell_line(['gossim', 'report', as_argument(directory)])}"
+        text = f"For a page with all curves: {shell_line(['gossim', 'report', as_argument(directory)])}"
     console.print(text, highlight=False, markup=False, soft_wrap=True)
 
 
@@ -116,8 +116,8 @@ def show_overview(console: Console, store: RunDirectory, details: bool) -> None:
 
 def show_further_figures(console: Console, store: RunDirectory) -> None:
     for name, subject in FURTHER_FIGURES.items():
-        if (path := store.figures / name).is_file():
-            console.print(f"{subject}: {path}", highlight=False, markup=False, soft_wrap=True)
+        if (store.figures / name).is_file():
+            console.print(f"{subject}: {name}, in the same folder", highlight=False, markup=False, soft_wrap=True)
 
 
 def write_files(
@@ -139,7 +139,6 @@ def write_files(
     where = ""
     if on_overview:
         draw_run(results, store, jobs or (1 if under_torchrun() else cores()), on_overview)
-        where = f"figures in {store.figures}, "
     if report and not results.is_empty:
         try:
             with store.reserved():
@@ -147,4 +146,5 @@ def write_files(
         except InputError as error:
             raise RunError(f"{error}; the tables are complete, and `gossim report` writes it") from None
         where += f"report in {store.report}, "
-    return where + "".join(f"scalars in {folder}, " for folder in write_logs(results, dict.fromkeys(trackers), store))
+    where += "".join(f"scalars in {folder}, " for folder in write_logs(results, dict.fromkeys(trackers), store))
+    return f"{where}figures and " if on_overview else where

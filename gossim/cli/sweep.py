@@ -115,17 +115,17 @@ def sweep_command(
 
 
 def show_sweep(results: SweepResults, store: Path, quiet: bool) -> None:
-    """Print the main result of each point, and where the whole table is.
+    """Print the answer of a sweep, and where the whole table is.
 
     Raises:
         RunError: If points failed, with the error of each.
     """
-    from ..analysis.answer.sweep import sweep_answer
+    from ..analysis.answer.screen import answer_text
     from ..runner.stored.sweep_directory import SweepDirectory
 
     if not quiet:
-        for block in sweep_answer(results, new_console().width):
-            print(block)
+        show_warnings(list(results.warnings))
+        print(answer_text(results, new_console().width, errors_follow=True), end="\n\n")
         drawn = f", figures in {store / 'figures'}" if any((store / "figures").glob("*.png")) else ""
         directory = SweepDirectory(store)
         device = computed_on(filter(None, map(directory.ended, results.sweep.points)))

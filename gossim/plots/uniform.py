@@ -1,4 +1,4 @@
-"""Determine which figures of plain averaging would be uniform, and are therefore omitted."""
+"""Determine which figures would be uniform, and are therefore omitted."""
 
 from __future__ import annotations
 
@@ -10,6 +10,14 @@ def only_computes(results: RunData) -> bool:
     return not results.activities[["waiting_s", "sending_s", "down_s"]].to_numpy().any()
 
 
+def has_equal_steps(results: RunData) -> bool:
+    """Return whether all recorded intervals are equally long."""
+    timeline = results.timeline
+    lengths_s = (timeline["end_s"] - timeline["start_s"]).round(9)
+    is_whole = timeline["end_s"] < timeline.groupby("arm")["end_s"].transform("max")  # the end may cut a step short
+    return lengths_s[is_whole].nunique() <= 1
+
+
 def uniform_figures(results: RunData) -> set[str]:
     """Return the figures that would be uniform, in a run of plain averaging."""
     if not all(arm.measures("mean_error") for arm in results.scenario.arms.values()):
@@ -17,10 +25,7 @@ def uniform_figures(results: RunData) -> set[str]:
     omitted = set()
     if only_computes(results):
         omitted.add("time_shares")
-    timeline = results.timeline
-    lengths_s = (timeline["end_s"] - timeline["start_s"]).round(9)
-    is_whole = timeline["end_s"] < timeline["end_s"].max()  # the end of the run may cut a step short
-    if (timeline["activity"] == "computing").all() and lengths_s[is_whole].nunique() <= 1:
+    if (results.timeline["activity"] == "computing").all() and has_equal_steps(results):
         omitted.add("timeline")
     seed = results.scenario.seed
     pieces = (piece for arm in results.scenario.arms for piece in results.pieces_of_run("workers", arm, seed))

@@ -15,6 +15,9 @@ if TYPE_CHECKING:
 
 UNLIMITED_WIDTH = 10_000
 
+DEFAULTS = "defaults for omitted keys"
+"""The subject of the line that states a scenario's defaults. It is listed with the warnings, but is only a note."""
+
 
 def show_table(console: Console, table: Table, keys: int = 1) -> None:
     """Print a table within the width of the console. Columns that do not fit continue below, after the first `keys`."""
@@ -53,7 +56,8 @@ def show_warnings(warnings: list[str], quiet: bool = False) -> None:
     """Print warnings on the standard error stream."""
     console = new_console(stderr=True, quiet=quiet, soft_wrap=True)
     for warning in warnings:
-        console.print(f"warning: {warning}", highlight=False, markup=False)
+        kind = "note" if warning.startswith(DEFAULTS) else "warning"
+        console.print(f"{kind}: {warning}", highlight=False, markup=False)
 
 
 def configure_streams() -> None:

@@ -11,8 +11,9 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
+from ..analysis.conduct import time_shares
 from ..analysis.slow_workers import slow_in_first_seed
-from ..analysis.verdicts.causes import describe_shares, time_shares
+from ..analysis.verdicts.causes import describe_shares
 from ..analysis.weights.alpha_history import AlphaHistory, Changes, NoHistory, alpha_history
 from ..errors import RunError
 from ..files.trust import Trust, trusting
@@ -149,7 +150,7 @@ def _arm_caption(results: RunData, name: str) -> str:
         rate += ", including those that a restart undoes"
     if len(spent) == 1:
         return f"The single worker takes {rate}."
-    return f"Workers spend {describe_shares(time_shares(results, name))}; together they take {rate}."
+    return f"Workers spend {describe_shares(time_shares(results)[name])}; together they take {rate}."
 
 
 def _typical_step_s(results: RunData, arms: list[str]) -> float | None:

@@ -52,12 +52,16 @@ class Choice(dict[str, Any]):
 
 
 class Entry(NamedTuple):
-    """A field of a table: its `value` for programs, its plain `text`, its `latex`, and the `marks` that follow them."""
+    """A field of a table: its `value` for programs, its plain `text`, its `latex`, and the `marks` that follow them.
+
+    `duration_s` is the duration that the text gives with a final score, or NaN.
+    """
 
     value: Any
     text: str
     latex: str
     marks: tuple[Mark, ...] = ()
+    duration_s: float = math.nan
 
     @property
     def marked_text(self) -> str:
@@ -97,9 +101,15 @@ class Table(NamedTuple):
         return pd.DataFrame(rows, columns=[*self.headings, *names]).set_index(list(self.headings))
 
     def csv(self) -> str:
-        """Return the unrounded values, followed by a column for each cell with its marks in words."""
+        """Return the unrounded values, followed by a column for each cell with its marks in words.
+
+        If the table shows the durations of the runs, these follow last, in seconds.
+        """
         marks = self._frame_of(lambda entry: "; ".join(mark.word for mark in entry.marks))
         frame = pd.concat([self.frame(), marks.add_prefix("marks: ")], axis="columns")
+        durations_s = self._frame_of(lambda entry: entry.duration_s)
+        if durations_s.notna().any(axis=None):
+            frame = pd.concat([frame, durations_s.add_prefix("time_s: ")], axis="columns")
         return str(escape_formulas(frame.reset_index()).to_csv(index=False, lineterminator="\n"))
 
     def text(self) -> str:
@@ -189,8 +199,9 @@ def result_table(cells: Sequence[Cell], view: View) -> Table:
             else:
                 entry = _final(by_arm[arm], BEST_MEAN in marks)
             if shows_durations and math.isfinite(entry.value):
-                after = f" after {scenario.format_time(by_arm[arm].duration_s)}"
-                entry = entry._replace(text=entry.text + after, latex=entry.latex + after)
+                duration_s = by_arm[arm].duration_s
+                after = f" after {scenario.format_time(duration_s)}"
+                entry = entry._replace(text=entry.text + after, latex=entry.latex + after, duration_s=duration_s)
             rows[arm,].append(entry._replace(marks=tuple(marks)))
     seeds = counted(scenarios[0].repeats, "seed")
     if is_to_target:

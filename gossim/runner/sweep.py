@@ -11,8 +11,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from ..analysis.answer.sweep import sweep_warnings
-from ..analysis.diagnosis import log_diagnosis
+from ..analysis.answer.by_value import ValueAnswer
 from ..compat.stored_form import form_of_sweep
 from ..errors import InputError, RunError, error_line
 from ..estimates.limits import default_sweep_jobs, likely_device, require_feasible_points
@@ -123,7 +122,7 @@ def sweep(
             if figures and out is not None and part is None:
                 directory.draw(results)
     if not (quiet or isinstance(progress, SweepBar)):  # the command prints them with its table
-        log_warnings(list(sweep_warnings(results)))
+        log_warnings([*results.warnings, *ValueAnswer(results).warnings()])
     return results
 
 
@@ -258,8 +257,6 @@ class _Table:
             None if raised is None else str(raised) if isinstance(raised, InputError | RunError) else error_line(raised)
         )
         results = store.results() if store else None
-        if results is not None:
-            log_diagnosis(results, f"{point}: ")
         self.directory.add(point, results, error)
         self.progress.point(point, error)
         begun_s = time.monotonic()

@@ -11,6 +11,7 @@ from typing import Any
 
 from ..algorithms import ALGORITHMS
 from ..problems import MODELS
+from ..process.console import DEFAULTS
 from ..schema.describe import ASSUMED_DEFAULTS
 from ..schema.violations import Violation, short
 from .defaults import NO_CLUSTER, is_stated, is_timing_only, omits_cluster
@@ -134,4 +135,4 @@ def about_assumed(keys: Collection[str]) -> Iterator[Violation]:
     remarks = {BANDWIDTH: " (unlimited)", STEP_TIME: " (one second per step)"}
     values = [f"{key} = {short(value)}{remarks.get(key, '')}" for key, value in VALUES.items() if key in keys]
     if values:
-        yield Violation(("defaults for omitted keys",), None, ", ".join(values))
+        yield Violation((DEFAULTS,), None, ", ".join(values))

@@ -12,6 +12,10 @@ from ..schema.quantities import unit_of_key
 from .arm import Arm
 
 PARTITION = "problem.data.partition"
+STRAGGLER_FACTOR = "compute.stragglers.0.factor"
+
+KEY_OF_ARM = re.compile(rf"arms\.(.+?)\.((?:{'|'.join(Arm.model_fields)})(?:\..*)?)")
+"""Matches the name of an arm, and a key within it."""
 
 DESCRIBED = {
     r"compute\.stragglers\.0\.factor": "slowdown of the straggler [×]",
@@ -43,7 +47,7 @@ def key_label(key: str) -> str:
         >>> key_label("arms.gossip.algorithm.push_probability")
         'push probability, in gossip'
     """
-    if of_arm := re.fullmatch(rf"arms\.(.+?)\.((?:{'|'.join(Arm.model_fields)})(?:\..*)?)", key):
+    if of_arm := KEY_OF_ARM.fullmatch(key):
         return f"{key_label(of_arm[2])}, in {of_arm[1]}"
     for pattern, label in DESCRIBED.items():
         if re.fullmatch(pattern, key):
@@ -74,6 +78,18 @@ def key_words(key: str) -> str:
         return "data"
     label = key_label(key)
     return re.sub(r" \[[^]]*]$", "", label) if unit_of_key(key) else label
+
+
+def short_key_words(key: str, with_arm: bool = True) -> str:
+    """Return the name of a key that can stand before its value in a sentence, with or without the name of its arm.
+
+    Examples:
+        >>> short_key_words("arms.gossip.network.latency_s")
+        'latency in gossip'
+    """
+    if of_arm := KEY_OF_ARM.fullmatch(key):
+        return short_key_words(of_arm[2]) + (f" in {of_arm[1]}" if with_arm else "")
+    return "straggler factor" if key == STRAGGLER_FACTOR else key_words(key)
 
 
 def value_label(key: str, value: Any) -> str:

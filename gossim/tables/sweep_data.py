@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -13,18 +13,50 @@ from ..scenario.sweep import Sweep
 from .run_data import Origin, origins_of_one
 
 
-class Conduct(NamedTuple):
-    """What the verdicts need to know about the arms of a run, besides the final values of their tasks.
+class Weights(NamedTuple):
+    """The mixing weights of an arm.
 
     Attributes:
-        untrained: The arms that learned nothing or collapsed, each with those words.
-        stepping_with_means: The arms whose workers took all their steps with the mean of an all-reduce.
-        with_long_average: The arms whose durations a sweep shows, and which a final average would clearly lengthen.
+        total: The median of Σα at the end.
+        is_lost: Whether weight was lost in some seed.
+        error: The largest difference between 1 and the sum of Σα and the lost weight.
+        in_flight: The weight in unmerged messages, on average over time and seeds.
     """
 
-    untrained: Mapping[str, str] = {}
-    stepping_with_means: Collection[str] = ()
-    with_long_average: Collection[str] = ()
+    total: float
+    is_lost: bool
+    error: float
+    in_flight: float
+
+
+class Conduct(NamedTuple):
+    """What a comparison needs to know about an arm, besides the final values of its tasks.
+
+    Attributes:
+        untrained: The words that say that it learned nothing or collapsed, or an empty string.
+        findings: The texts of its diagnosis, by kind.
+        is_exact: Whether it has used no random number, so that all seeds give the same result.
+        stopped_at_target: Whether `until.target` ended a task.
+        steps_with_means: Whether its workers took all their steps with the mean of an all-reduce.
+        abandons_steps: Whether a late worker abandoned a gradient, in a group that does not state `stop`.
+        relies_on_detector: Whether only the failure detector kept it from waiting for workers that were down.
+        has_output: Whether a server's model or the algorithm's output is scored, instead of the mean model.
+        has_long_average: Whether a final average would clearly lengthen its runs. Only a sweep sets this.
+        time_shares: The share of each activity in the time of its workers.
+        weights: Its mixing weights, if it has any.
+    """
+
+    untrained: str = ""
+    findings: Mapping[str, str] = {}
+    is_exact: bool = False
+    stopped_at_target: bool = False
+    steps_with_means: bool = False
+    abandons_steps: bool = False
+    relies_on_detector: bool = False
+    has_output: bool = False
+    has_long_average: bool = False
+    time_shares: Mapping[str, float] = {}
+    weights: Weights | None = None
 
 
 @dataclass(frozen=True, eq=False)
@@ -36,13 +68,15 @@ class SweepData:
         table: One row per point, arm and seed. The columns are the swept keys, `arm`, `seed`, `status` (`complete`,
             `diverged` or `failed`), and those of `gossim.analysis.summary.per_seed` at the last probe.
         errors: The error message of each failed point, by the `name` of the point.
-        conduct: What was observed of the arms of each finished point, by the `name` of the point.
+        conduct: What was observed of each arm of a finished point, by the `name` of the point and by arm.
+        warnings: The warnings about the scenario that only its runs could give.
     """
 
     sweep: Sweep
     table: pd.DataFrame
     errors: Mapping[str, str]
-    conduct: Mapping[str, Conduct] = field(default_factory=dict)
+    conduct: Mapping[str, Mapping[str, Conduct]] = field(default_factory=dict)
+    warnings: Sequence[str] = ()
 
     @property
     def scenario(self) -> Scenario:

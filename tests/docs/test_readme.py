@@ -142,8 +142,7 @@ def test_the_straggler_scenario_ends_with_a_table_and_figures(straggler: tuple[g
         for text in (page("tutorials/first_run"), printed)
     )
     assert [*map(float, shown)] == pytest.approx([*map(float, found)], rel=0.1)
-    for sample in blocks(page("tutorials/first_run"), "text"):
-        assert without_numbers(sample) in without_numbers(printed)
+    assert without_numbers(blocks(page("tutorials/first_run"), "text")[0]) in without_numbers(printed)
     for name in USUAL_FIGURES - {"worker_distances"}:
         picture = matplotlib.image.imread(out / "figures" / f"{name}.png")
         assert picture.shape[0] > 500
@@ -159,6 +158,15 @@ def test_the_readme_shows_what_the_first_run_prints(straggler: tuple[gossim.Resu
     assert without_numbers(shown) == without_numbers(printed)
     assert numbers_in(shown) == pytest.approx(numbers_in(printed), rel=0.1)
     assert shown in page("tutorials/first_run")
+
+
+@pytest.mark.slow
+def test_the_tutorial_shows_what_the_varied_run_prints() -> None:
+    _, shown = blocks(page("tutorials/first_run"), "text")
+    results = gossim.run("straggler", vary={"compute.stragglers.0.factor": [1, 5, 20]}, quiet=True)
+    printed = "\n\n".join(str(results).split("\n\n")[:3])
+    assert without_numbers(shown) == without_numbers(printed)
+    assert numbers_in(shown) == pytest.approx(numbers_in(printed), rel=0.1)
 
 
 def numbers_in(text: str) -> list[float]:

@@ -51,7 +51,7 @@ def test_the_first_sentence_has_the_ratio_of_the_medians_and_controls_keep_it():
     medians_s = plain.standings()["median"]
     factor = re.match(r'The arm "pull" reaches test loss 1.7 in .*, (.*)× faster than allreduce\.', lead(plain))[1]
     assert float(factor) == pytest.approx(medians_s["allreduce"] / medians_s["pull"], abs=0.05)
-    assert "apply to the mean x̄ of the workers' models" in str(plain)
+    assert "Scores are for the mean model x̄" in str(plain)
     assert "Σα stayed 1" in " ".join(str(plain).split())
     assert run(controls=True).standings().loc["allreduce", "outcome"] == "worse"
 
@@ -156,13 +156,6 @@ def test_an_arm_that_ended_too_early_has_not_lost():
     assert "n.s." not in str(results)
 
 
-def test_each_varied_value_has_its_verdict():
-    results = gossim.run(SCENARIO | {"repeats": 5}, vary={"compute.stragglers.0.factor": [1, 5]}, jobs=1)
-    found = re.search(r'"pull \(factor=5\)" reaches [^,]*, (\S+) faster than allreduce \(factor=5\)', lead(results))
-    assert f"{found[1]} faster" in row(results, "pull (factor=5)")
-    assert all("baseline" in row(results, f"allreduce (factor={factor})") for factor in (1, 5))
-
-
 def test_a_varied_learning_rate_never_passes_over_the_best_baseline():
     fast = {"algorithm": "allreduce", "optimizer": {"learning_rate": 1.5}}
     results = run(arms={"pull (lr=0.5)": PULL, "sync (lr=0.5)": "allreduce", "sync (lr=1.5)": fast}, repeats=1)
@@ -174,7 +167,7 @@ def test_the_table_of_a_sweep_has_no_score_for_a_failed_arm(tmp_path):
     crash = {"faults": [{"name": "crash", "workers": [1], "at_s": 1}], "sweep": {"workers": [4]}}
     scenario = SCENARIO | crash | {"arms": ["sgd", "allreduce"], "target": None, "repeats": 1}
     (tmp_path / "s.yaml").write_text(yaml.safe_dump(scenario))
-    assert re.search(r"workers=4 +[\d.]+ +failed", gossim_command("sweep", "s.yaml", "--jobs=1", cwd=tmp_path).stdout)
+    assert re.search(r"allreduce +failed", gossim_command("sweep", "s.yaml", "--jobs=1", cwd=tmp_path).stdout)
 
 
 def test_a_narrowly_missed_target_does_not_look_reached():
@@ -233,14 +226,6 @@ def test_after_a_crash_the_report_has_the_same_answer_and_no_error_is_repeated_p
     assert "allreduce failed in 3 of 3 seeds" in done.stdout.splitlines()[0]
     assert done.stdout.splitlines()[0] in html.unescape(page)
     assert "faster than allreduce" not in page
-
-
-def test_a_sweep_ends_with_the_medians_of_its_points(tmp_path):
-    (tmp_path / "s.yaml").write_text(yaml.safe_dump(SCENARIO | {"sweep": {"workers": [2, 4]}}, sort_keys=False))
-    printed = gossim_command("sweep", "s.yaml", "--jobs", "1", cwd=tmp_path).stdout
-    cells = re.search(r"workers=4 (.*)", printed)[1].split()
-    assert cells[0].startswith("≤")  # pull reaches the target within a few probes
-    assert [float(cell.lstrip("≤")) for cell in cells] == pytest.approx(list(run().standings()["median"]), rel=0.01)
 
 
 def test_arms_that_miss_the_target_are_compared_by_its_measure():
@@ -321,15 +306,21 @@ def test_a_sweep_names_misses_divergences_and_arms_with_their_own_value(tmp_path
     arms = {"own": PULL | {"optimizer": {"learning_rate": 0.5}}, "allreduce": "allreduce"}
     grid = {"optimizer.learning_rate": [0.5, 0.01, 1e300], "target.test_loss": [1.7, 1.8]}
     text = printed_sweep(tmp_path, grid, arms=arms)
-    assert re.findall("missed|diverged", text) == ["missed", "missed", "diverged", "diverged"]
-    assert re.findall(r"(\S+) do not apply to (.*?):", text) == [("optimizer.learning_rate", "own")]
+    assert re.findall(r"allreduce (\S+) (missed|diverged) ", text) == 2 * [("0.01", "missed"), ("1e+300", "diverged")]
+    assert len(re.findall(r"\bown \S+ s ", text)) == 2  # one row in each block, without a rate
+    text = printed_sweep(
+        tmp_path,
+        {"network.latency_s": [0, 0.1]},
+        arms={"own": PULL | {"network": {"latency_s": 0.01}}, "allreduce": "allreduce"},
+    )
+    assert re.findall(r"(\S+) do not apply to (.*?):", text) == [("network.latency_s", "own")]
 
 
 def test_a_sweep_shows_the_durations_beside_final_losses_if_they_differ(tmp_path):
     grid = {"compute.stragglers.0.factor": [2, 50]}
     text = printed_sweep(tmp_path, grid, target=None, until={"steps": 4}, arms=["allreduce"])
-    assert float(re.search(r"duration .* factor=50 (\S+)", text)[1]) == 4 * 50 * 0.1
-    assert "duration" not in printed_sweep(tmp_path, grid, target=None)
+    assert float(re.search(r"after \S+ s and (\S+) s", text)[1]) == 4 * 50 * 0.1
+    assert "after" not in printed_sweep(tmp_path, grid, target=None)
 
 
 def test_a_stored_run_knows_that_its_model_only_predicts_the_mean(tmp_path):
@@ -357,5 +348,48 @@ def test_a_silent_loser_and_a_slow_ring_are_named():
     network = SCENARIO["network"] | {"latency_s": 0.05}
     text = " ".join(str(run(arms=arms, network=network, repeats=1, target=None)).split())
     assert "The workers of sgd never communicate" in text
-    assert "in a ring all-reduce, which does not overlap" in text
+    assert "The ring all-reduce of allreduce does not overlap" in text
     assert " ring" not in str(run())
+
+
+def test_the_arm_that_idles_most_is_explained_although_it_is_a_third_and_ends_early():
+    arms = SCENARIO["arms"] | {"backup": {"algorithm": {"name": "allreduce", "backup": 1}}}
+    results = run(arms=arms, target=None, until={"steps": 10}, repeats=1)
+    idle = results.summary().loc["allreduce", "idle_share"]
+    assert float(re.search(r"allreduce spends (\d+)% of the time waiting", lead(results))[1]) == pytest.approx(
+        100 * idle, abs=2
+    )
+
+
+def test_with_equal_work_a_third_arm_that_ends_first_is_named():
+    arms = {"allreduce": "allreduce", "local": {"name": "local_sgd", "period": 2}, "pull": PULL}
+    results = run(arms=arms, target=None, until={"steps": 10}, repeats=1)
+    assert f'"pull" ends first, after {results.summary().loc["pull", "time_s"]:.3g} s' in lead(results)
+
+
+@pytest.mark.parametrize(
+    ("other", "has_note"),
+    [
+        ({"algorithm": {"name": "gosgd_pull", "pull_probability": 0.1}}, True),
+        (PULL | {"workers": 2}, True),
+        (PULL | {"optimizer": {"momentum": 0.5}}, True),
+        (PULL | {"problem": {"batch_size": 8}}, True),
+        (PULL | {"network": {"latency_s": 0.1}}, False),
+    ],
+)
+def test_a_shared_rate_is_noted_if_the_arms_differ_in_what_moves_the_best_rate(other, has_note):
+    results = run(arms={"pull": PULL, "other": other}, repeats=1, until={"time_s": 1})
+    assert ("may favor" in " ".join(str(results).split())) == has_note
+
+
+@pytest.mark.parametrize(("at_s", "has_note"), [(1, True), (100, False)])
+def test_the_failure_detector_is_noted_if_it_has_kept_an_arm_going(at_s, has_note):
+    faults = [{"name": "crash", "workers": [1], "at_s": at_s}]
+    results = run(arms=["allreduce", "sgd"], faults=faults, heartbeat_timeout_s=0.5, repeats=1)
+    assert ("(heartbeat_timeout_s) lets allreduce continue" in " ".join(str(results).split())) == has_note
+
+
+@pytest.mark.parametrize(("names", "is_said"), [(("H1", "H10"), False), (("H1", "H100"), True), (("a", "b"), True)])
+def test_a_difference_that_the_names_show_is_not_repeated(names, is_said):
+    arms = {name: {"name": "local_sgd", "period": period} for name, period in zip(names, (1, 10), strict=True)}
+    assert ("differ in the setting period" in lead(run(arms=arms, repeats=1, until={"time_s": 1}))) == is_said

@@ -30,7 +30,7 @@ def sweep(changes, grid):
 
 
 @pytest.mark.parametrize(("gradients", "column"), [(True, "test_loss"), (False, "steps_per_s")])
-def test_an_interval_is_that_of_the_arm_minus_its_baseline(gradients, column):
+def test_an_interval_is_that_of_the_arm_against_its_baseline(gradients, column):
     arms = {f"rate_{rate}": {"algorithm": "adpsgd", "optimizer": {"learning_rate": rate}} for rate in (0.02, 1)}
     changes = {"repeats": 6, "probe.every_s": 100, "arms": arms | {"allreduce": "allreduce"}}
     results = run(changes | {"compute.time_s": {"distribution": "expon", "scale": 0.1}}, gradients=gradients)
@@ -38,7 +38,8 @@ def test_an_interval_is_that_of_the_arm_minus_its_baseline(gradients, column):
     rows = re.findall(r"^(rate\S+) .*\((-?[\d.]+)(?:–| to )(-?[\d.]+)\)", str(results), re.MULTILINE)
     assert len(rows) == 2
     for arm, low, high in rows:
-        assert float(low) <= means[arm] - means["allreduce"] <= float(high)
+        lead = means[arm] - means["allreduce"] if gradients else means[arm] / means["allreduce"]
+        assert float(low) <= lead <= float(high)
 
 
 def test_a_larger_batch_that_costs_no_time_is_named():
@@ -57,7 +58,8 @@ def test_a_single_worker_is_said_to_have_all_of_non_iid_data(partition):
 
 
 def test_the_measure_of_the_target_is_shown_beside_long_names():
-    results = run({"repeats": 3, "target": {"test_accuracy": 0.5}}, vary={"optimizer.learning_rate": [0.1, 0.5]})
+    arms = {f"{name}_{25 * letter}": name for name in ("adpsgd", "allreduce") for letter in "ab"}
+    results = run({"repeats": 3, "target": {"test_accuracy": 0.5}, "arms": arms})
     assert len(printed_column(results, "accuracy")) == 4
 
 
@@ -68,11 +70,14 @@ def test_much_weight_in_flight_is_named():
     assert "in flight" not in screen(run({}))
 
 
-def test_the_overview_has_no_timeline_without_a_cluster():
+def test_the_overview_has_no_timeline_if_all_workers_only_compute_equal_steps():
     results = run({}, TRAINING)
     assert "Timeline" not in drawn_text(results.plot("overview"))
     assert "Timeline" in drawn_text(results.plot("timeline"))
-    assert "Timeline" in drawn_text(run({}).plot("overview"))
+    assert "Timeline" not in drawn_text(run({}).plot("overview"))
+    assert "Timeline" in drawn_text(run({"network.latency_s": 0.01}).plot("overview"))
+    slow = {"compute.stragglers": [{"workers": [0], "factor": 2}], "arms": {"push": PUSH}}
+    assert "Timeline" in drawn_text(run(slow).plot("overview"))
 
 
 def test_the_distances_of_all_arms_have_one_colour_scale():

@@ -4,6 +4,7 @@ import json
 import re
 
 import numpy as np
+import pandas as pd
 import pytest
 
 import gossim
@@ -97,14 +98,17 @@ def test_unequal_work_is_not_called_equal(changes):
 def test_varied_values_keep_their_order_and_share_the_sentences_that_agree():
     results = run({FACTOR: [1, 4, 10]}, repeats=1)
     text = screen(results)
-    assert re.match(r"The arm \w+ \(factor=1\) ends at test loss \S+ after 2 s", text)
-    assert "After 20 steps per worker with factor=4 and 10, allreduce has" in text
-    assert "allreduce takes 3.2× to 7.7× as long as sgd." in text
+    assert re.match(r"With straggler factor 1, ", text)
+    assert "After 20 steps per worker with straggler factor 4 and 10, allreduce has" in text
+    assert "allreduce takes 3.2× and 7.7× as long as sgd." in text
 
     start = results.probes["test_loss"][0]
-    finals = [f"{results.summary()['test_loss'][f'sgd (factor={factor})']:.3g}" for factor in (4, 10)]
-    interims = [f"{start * 0.9 ** (2 * steps):.3g}" for steps in (6, 2)]  # by the probe at 2.6 s
-    assert f"sgd ended at {' and '.join(finals)}. At those times, allreduce had {' and '.join(interims)}." in text
+    for factor, steps in ((4, 6), (10, 2)):  # by the probe at 2.6 s
+        final = results.summary()["test_loss"][f"sgd (factor={factor})"]
+        assert (
+            f"sgd had {final:.3g}, and allreduce {start * 0.9 ** (2 * steps):.3g} (with straggler factor {factor})"
+            in text
+        )
 
     _, durations = results.plot("sweep").axes
     drawn = [line.get_ydata() for line in durations.lines if len(line.get_ydata())]
@@ -143,13 +147,18 @@ def test_a_sweep_says_that_a_miss_comes_from_a_short_run(folder):
     scenario = SCENARIO | {"repeats": 1, "target": {"test_loss": losses.mean()}, "sweep": {FACTOR: [4]}}
     (folder / "short.yaml").write_text(json.dumps(scenario))
     text = " ".join(gossim_command("sweep", "short.yaml", "--jobs=1", cwd=folder).stdout.split())
-    assert "a verdict needs longer runs of sgd" in text
-    assert "factor=4 8 2.5" in text
+    assert "needs longer runs of sgd" in text
+    assert re.search(r"allreduce \S+ s baseline 8 .* sgd missed runs too short 2.5 ", text)
 
 
-def test_a_tuned_sweep_has_the_durations():
+def test_a_tuned_sweep_has_the_durations(folder):
     scenario = SCENARIO | {"repeats": 1, "sweep": {FACTOR: [4]}}
-    text = screen(gossim.tune(scenario, {"optimizer.learning_rate": [0.05, 0.1]}, seeds=1, jobs=1, quiet=True))
+    text = screen(
+        gossim.tune(scenario, {"optimizer.learning_rate": [0.05, 0.1]}, out=folder / "out", seeds=1, jobs=1, quiet=True)
+    )
+    table = pd.read_csv(folder / "out/figures/results.csv")
+    assert list(table) == ["arm", "factor=4", "marks: factor=4", "time_s: factor=4"]
+    assert list(table["time_s: factor=4"]) == pytest.approx([8, 2.5])
     assert re.search(r"allreduce \S+ after 8 s.* sgd \S+ after 2.5 s", text)
 
 

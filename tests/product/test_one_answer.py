@@ -67,7 +67,7 @@ def test_an_arm_that_collapses_has_no_time_and_no_speedup_in_a_sweep():
     scenario = QUADRATIC | {"arms": {"forgets": Forgets, "allreduce": "allreduce"}}
     results = gossim.sweep(scenario, {"network.latency_s": [0.001, 0.002]}, jobs=1, quiet=True)
     assert results.table["time_to_target_s"].notna().all()
-    assert table_on_screen(results).count("collapsed") == 2
+    assert len(re.findall("forgets +collapsed", table_on_screen(results))) == 2
     assert speedups_in(results)["speedup"].isna().all()
     assert np.isnan(results.plot()["sweep"].axes[0].lines[0].get_ydata().astype(float)).all()
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from gossim.analysis.answer.sweep import sweep_answer
+from gossim.analysis.answer.screen import answer_text
 from gossim.analysis.some_arms import combine_runs
 from gossim.analysis.verdicts.sweeps import median_speedups
 from gossim.results import SweepResults
@@ -67,7 +67,7 @@ def speedups_in(results):
 
 
 def table_on_screen(results):
-    return "\n".join(sweep_answer(results, 120))
+    return answer_text(results, 120)
 
 
 def curves_of_points(folder):

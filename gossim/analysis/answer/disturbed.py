@@ -12,7 +12,7 @@ import pandas as pd
 from ...formatting import format_score, joined
 from ..disturbances import DIGITS, Disturbance, arms_by_disturbance, disturbance_table
 from ..shown_table import ShownTable
-from .scores import Scores
+from .scores import RunScores, Scores
 
 MAX_NAMED = 3
 """The number of further disturbances that each get a sentence. More are counted."""
@@ -28,13 +28,13 @@ class Effects(NamedTuple):
     table: ShownTable
 
 
-def first_effects(scores: Scores) -> Effects | None:
+def first_effects(scores: RunScores) -> Effects | None:
     """Describe each arm's first disturbance. Returns None if no task has lived to see one."""
     scenario = scores.scenario
     scheduled = arms_by_disturbance(scenario, scores.arms)
     if not scheduled:
         return None
-    table = disturbance_table(scores.results)
+    table = disturbance_table(scores.comparison.results)
     last_s = table.groupby("arm")["task_end_s"].max()
     happened = {each: arms for each, arms in scheduled.items() if each.start_s < last_s.reindex(arms).max()}
     firsts = {arm: each for each, arms in reversed(scheduled.items()) for arm in arms if arm in last_s.index}

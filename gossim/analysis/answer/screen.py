@@ -1,4 +1,4 @@
-"""Lay out the answer of a run, for a terminal and for a notebook."""
+"""Put together the answer of a run or a sweep, and lay it out for a terminal or for a notebook."""
 
 from __future__ import annotations
 
@@ -6,66 +6,112 @@ import html
 import io
 import re
 import textwrap
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
 from ...errors import printable
 from ...process.console import new_console, show_table
 from ...tables.run_data import RunData
+from ...tables.sweep_data import SweepData
 from ..sampled_distance import in_step_warning
 from ..shown_table import ShownTable, html_table, terminal_table
-from .disturbed import Effects, first_effects
+from ..varied import VariedRun, as_sweep
+from ..verdicts.paired import RunComparison
+from .by_value import ValueAnswer
+from .columns import Columns
+from .disturbed import first_effects
 from .lead import lead
-from .scores import Scores
-from .table import table_of
+from .notes import run_notes
+from .scores import RunScores
+from .table import run_columns
 
 WIDTH = 80
 
-UNBREAKABLE = re.compile(r"\d s\b|\b(?:[Ww]orker|seed) \d|‖x_m − x̄‖")
-"""The phrases in which a line must not break: a time such as `4 s`, a name such as `worker 7`, and a formula."""
+UNBREAKABLE = re.compile(r"\d (?:[mµ]?s|[kMGT]?B)\b|\b(?:[Ww]orker|seed) \d|‖x_m − x̄‖")
+"""The phrases in which a line must not break: a quantity such as `4 s`, a name such as `worker 7`, and a formula."""
 
 
-def answer_text(results: RunData, width: int = WIDTH, details: bool = False, errors_follow: bool = False) -> str:
+class Part(NamedTuple):
+    """Some `lines` of an answer, and the `table` below them, if any. Its first columns, the `labels`, name the rows."""
+
+    lines: Sequence[str]
+    table: ShownTable | None = None
+    labels: Sequence[str] = ("arm",)
+
+
+def answer_text(
+    results: RunData | SweepData, width: int = WIDTH, details: bool = False, errors_follow: bool = False
+) -> str:
     """Return who wins and why, the table of the arms, and its notes, in lines of at most `width` characters.
 
     With `details`, the notes also have the further definitions, and repeat settings of the scenario. With
     `errors_follow`, the caller prints the errors of failed tasks.
     """
-    if results.is_empty:
-        return results.scenario.shown_title
-    scores = Scores(results)
-    blocks = ["\n".join(wrapped(paragraph, width) for paragraph in lead(scores, errors_follow))]
-    if scores.arms and (table := table_of(scores, width, details)).headings:
-        heading = [wrapped(results.scenario.shown_title, width)] if results.scenario.shown_title else []
-        blocks += ["\n".join([*heading, table_text(table, width)]), wrapped(table.caption, width)]
-    if effects := first_effects(scores):
-        parts = [wrapped(effects.sentence, width), table_text(effects.table, width)]
-        block = "\n".join([*parts, wrapped(effects.table.caption, width)]).rstrip()
-        # Without a target, the disturbance is what the run is about.
-        blocks = [*blocks, block] if results.scenario.target else [block, *blocks]
-    if warning := _about_phases(results, effects):
-        blocks.append(wrapped(warning, width))
-    return "\n\n".join(blocks)
+    paragraphs = []
+    for lines, table, labels in answer_parts(results, width, details, errors_follow):
+        texts = [wrapped(line, width) for line in lines]
+        if table:
+            texts.append(table_text(table, width, labels))
+        paragraphs.append("\n".join(filter(None, texts)))
+        if table:
+            paragraphs.append(wrapped(table.caption, width))
+    return "\n\n".join(filter(None, paragraphs))
 
 
-def _about_phases(results: RunData, effects: Effects | None) -> str:
-    return in_step_warning(results, [arm for arm, _ in effects.table.rows] if effects else [])
-
-
-def answer_html(results: RunData, details: bool = False) -> str:
+def answer_html(results: RunData | SweepData, details: bool = False) -> str:
     """Return the same answer as an HTML fragment."""
-    title = f"<p>{html.escape(results.scenario.shown_title)}</p>"
+    fragments = []
+    for lines, table, labels in answer_parts(results, 2 * WIDTH, details):
+        if any(lines):
+            fragments.append(f"<p>{'<br>'.join(map(html.escape, lines))}</p>")
+        if table:
+            fragments.append(html_table(table, labels))
+    return "".join(fragments)
+
+
+def answer_parts(
+    results: RunData | SweepData, width: int, details: bool = False, errors_follow: bool = False
+) -> list[Part]:
+    """Return the parts of the answer, with tables that fit into `width` characters if possible."""
+    if isinstance(results, SweepData):
+        return _value_parts(results, None, width, errors_follow)
+    title = Part([results.scenario.shown_title])
     if results.is_empty:
-        return title
-    scores = Scores(results)
-    text = f"<p>{'<br>'.join(map(html.escape, lead(scores)))}</p>"
-    if not scores.arms:
-        return text
-    text += title + html_table(table_of(scores, 2 * WIDTH, details))
-    if effects := first_effects(scores):
-        block = f"<p>{html.escape(effects.sentence)}</p>{html_table(effects.table)}"
-        text = text + block if results.scenario.target else block + text
-    if warning := _about_phases(results, effects):
-        text += f"<p>{html.escape(warning)}</p>"
-    return text
+        return [title]
+
+    if varied := as_sweep(results):
+        scores = RunScores(varied.comparison)
+        parts = _value_parts(varied.sweep, varied, width, errors_follow)
+    else:
+        scores = RunScores(RunComparison(results))
+        parts = [Part(lead(scores, errors_follow))]
+        if scores.arms and len(columns := run_columns(scores, width)) > 1:
+            parts.append(_table_part(title.lines, columns, 1, run_notes(scores, columns, details)))
+
+    # Without a target, the disturbance is what a run is about.
+    effects = first_effects(scores)
+    if effects:
+        place = len(parts) if results.scenario.target or varied else 0
+        parts.insert(place, Part([effects.sentence], effects.table))
+    return [*parts, Part([in_step_warning(results, [arm for arm, _ in effects.table.rows] if effects else [])])]
+
+
+def _value_parts(results: SweepData, run: VariedRun | None, width: int, errors_follow: bool) -> list[Part]:
+    answer = ValueAnswer(results, run)
+    if not answer.blocks:
+        return [Part(["No task has finished."])]
+    table = answer.table(width)
+    return [
+        Part(answer.headline()),
+        Part(list(answer.remarks(errors_follow))),
+        _table_part([results.scenario.shown_title], table.columns, table.labels, answer.notes(table)),
+    ]
+
+
+def _table_part(lines: Sequence[str], columns: Columns, labels: int, notes: Iterable[str]) -> Part:
+    headings = list(columns)
+    rows = [(first, cells) for first, *cells in zip(*columns.values(), strict=True)]
+    return Part(lines, ShownTable("\n".join(filter(None, notes)), headings[1:], rows), headings[:labels])
 
 
 def wrapped(text: str, width: int) -> str:
@@ -74,11 +120,10 @@ def wrapped(text: str, width: int) -> str:
     return "\n".join(filled).replace("\0", " ")
 
 
-def table_text(table: ShownTable, width: int, label: str = "arm") -> str:
-    """Return a table without rules and without its caption."""
+def table_text(table: ShownTable, width: int, labels: Sequence[str] = ("arm",)) -> str:
+    """Return a table without rules and without its caption. `labels` head the columns that name a row."""
     text = io.StringIO()
     console = new_console(file=text, width=width, color_system=None, force_jupyter=False)
-    shown = terminal_table(table._replace(caption=""), has_rules=False)
-    shown.columns[0].header = label
-    show_table(console, shown)
+    shown = terminal_table(table._replace(caption=""), has_rules=False, labels=labels)
+    show_table(console, shown, keys=len(labels))
     return "\n".join(line.rstrip() for line in text.getvalue().splitlines())

@@ -2,22 +2,20 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
-from typing import Any
+from typing import Any, NamedTuple
 
 import pandas as pd
 
 from ...formatting import format_share, format_workers, joined, round_significant
 from ...scenario.arm import Arm
 from ...scenario.overrides import get_path, merged_arm
-from ...tables.run_data import RunData
 from ..samples import rows_at
 from ..slow_workers import SLOW_FACTOR, slow_by_seed
 from .factors import counted_until
 from .paired import RunComparison
-
-ACTIVITIES = ("computing", "waiting", "sending", "down")
 
 NOTABLE_SHARE = 0.05
 """A share of the workers' time below this explains nothing."""
@@ -38,14 +36,6 @@ EXPLAINED_KEYS = {"network.loss": "loss of messages", "faults.*.parameters": "mo
 """The keys that would be misread next to a model's loss and parameters, each with its meaning."""
 
 
-def time_shares(results: RunData, name: str) -> dict[str, float]:
-    """Return the share of each activity in the time of an arm's workers, over all seeds. Empty if it is not stored."""
-    columns = [f"{activity}_s" for activity in ACTIVITIES]
-    pieces = results.pieces("activities", ["arm", *columns])
-    seconds = pd.concat([piece.loc[piece["arm"] == name, columns].sum() for piece in pieces], axis=1).sum(axis=1)
-    return dict(zip(ACTIVITIES, seconds / seconds.sum(), strict=True)) if seconds.sum() else {}
-
-
 def describe_shares(shares: Mapping[str, float]) -> str:
     """Describe the shares of at least 1%, largest first, as in `62% of the time waiting and 38% computing`."""
     largest, *others = sorted(shares, key=lambda activity: -shares[activity])
@@ -64,7 +54,7 @@ def where_time_went(comparison: RunComparison, name: str, show: Callable[[str], 
     if not workers["time_s"].sum():
         return None
 
-    shares = time_shares(results, name)
+    shares = comparison.conduct[name].time_shares
     computing = workers["busy_s"].sum() / workers["time_s"].sum()
     if shares and abs(shares["computing"] - computing) < NOTABLE_SHARE:
         text = f"{show(name)} spends {describe_shares(shares)}"
@@ -74,6 +64,9 @@ def where_time_went(comparison: RunComparison, name: str, show: Callable[[str], 
         shares = {"computing": computing, "not computing": waiting}
         text = f"Until the target, {show(name)} spends {describe_shares(shares)}"
 
+    arm = results.scenario.arms[name]
+    if (at_once := arm.algorithm.training_at_once(arm.workers)) < arm.workers:
+        text += f", with {at_once:g} of its {arm.workers:,} workers training at a time"
     if any("discarded" in entry for entry in results.manifest["runs"] if entry["arm"] == name):
         return f"{text}."  # the time of discarded gradients belongs to no step
     if waiting < NOTABLE_SHARE:
@@ -145,10 +138,13 @@ def _format_factor(factor: float) -> str:
     return f"{round_significant(factor, 2):,g}"
 
 
-def differing_settings(first: Arm, second: Arm, omitted: Sequence[Sequence[str]] = ()) -> str | None:
+def differing_settings(
+    first: Arm, second: Arm, omitted: Sequence[Sequence[str]] = (), names: Sequence[str] = ()
+) -> str | None:
     """Name the settings in which two arms differ, except those at the `omitted` paths.
 
-    Parameters of algorithms count only if both arms have the same one.
+    Parameters of algorithms count only if both arms have the same one. The result is None if the arms do not differ,
+    or only in one setting whose values their `names` show.
     """
     ignored = IGNORED_SECTIONS if first.algorithm.name == second.algorithm.name else {*IGNORED_SECTIONS, "algorithm"}
     common = {"workers": min(first.workers, second.workers)}
@@ -163,23 +159,46 @@ def differing_settings(first: Arm, second: Arm, omitted: Sequence[Sequence[str]]
         sections.append(dumped)
 
     # With unequal numbers of workers, a list has been cut to the smaller cluster, and is not what the user wrote.
-    differences = _differences("", sections[0], sections[1], shows_lists=first.workers == second.workers)
+    differences = list(_differences("", sections[0], sections[1], shows_lists=first.workers == second.workers))
+    if not differences or (len(differences) == 1 and differences[0].is_shown_by(names)):
+        return None
+
     # Settings without values come last, so that a reader does not attach the values of another setting to them.
-    found = sorted(differences, key=lambda text: not text.endswith(")"))
+    found = [str(each) for each in sorted(differences, key=lambda each: not each.values)]
     if len(found) > MAX_SETTINGS:
         found[MAX_SETTINGS - 1 :] = [f"{len(found) - MAX_SETTINGS + 1} others"]
-    if not found:
-        return None
     return f"the {'setting' if len(found) == 1 else 'settings'} {joined(found)}"
 
 
-def _differences(key: str, first: Any, second: Any, shows_lists: bool) -> Iterator[str]:
+class _Difference(NamedTuple):
+    """A `key` in which two arms differ, with their `values` if these are short."""
+
+    key: str
+    values: Sequence[str] = ()
+
+    def __str__(self) -> str:
+        if not self.values:
+            return f'"{self.key}"'
+        meanings = [f"{meaning}: " for pattern, meaning in EXPLAINED_KEYS.items() if fnmatchcase(self.key, pattern)]
+        return f"{self.key} ({''.join(meanings)}{' vs '.join(self.values)})"
+
+    def is_shown_by(self, names: Sequence[str]) -> bool:
+        """Return whether each arm's name contains its value, as `ring` or `H10` does."""
+        parts = [re.findall(r"[^\W\d_]+|\d+(?:\.\d+)?", name) for name in names]
+        if not (parts and self.values):
+            return False
+        return all(
+            value in (name, *its_parts) for value, name, its_parts in zip(self.values, names, parts, strict=True)
+        )
+
+
+def _differences(key: str, first: Any, second: Any, shows_lists: bool) -> Iterator[_Difference]:
     if first == second:
         return
     if isinstance(first, dict) and isinstance(second, dict):
         inner_keys = list(first | second)
         if first.get("name") != second.get("name"):
-            yield _with_values(key, first.get("name"), second.get("name"))
+            yield _Difference(key, [str(first.get("name")), str(second.get("name"))])
             inner_keys = ["learning_rate"]
         for inner in inner_keys:
             # The keys of these sections are clear without their section.
@@ -189,7 +208,7 @@ def _differences(key: str, first: Any, second: Any, shows_lists: bool) -> Iterat
             path = inner if is_clear else f"{key}.{inner}"
             yield from _differences(path, first.get(inner), second.get(inner), shows_lists)
     elif not shows_lists and (isinstance(first, list) or isinstance(second, list)):
-        yield f'"{key}"'
+        yield _Difference(key)
     elif _is_list_of_sections(first) and _is_list_of_sections(second) and len(first) == len(second):
         for index, (one, other) in enumerate(zip(first, second, strict=True)):
             yield from _differences(f"{key}.{index}", one, other, shows_lists)
@@ -197,14 +216,7 @@ def _differences(key: str, first: Any, second: Any, shows_lists: bool) -> Iterat
         values = [_format_value(first), _format_value(second)]
         has_short_values = all(0 < len(value) <= LONGEST_SUMMARY for value in values)
         is_scalar = not any(isinstance(value, dict | list) for value in (first, second))
-        yield _with_values(key, *values) if is_scalar or has_short_values else f'"{key}"'
-
-
-def _with_values(key: str, first: object, second: object) -> str:
-    for pattern, meaning in EXPLAINED_KEYS.items():
-        if fnmatchcase(key, pattern):
-            return f"{key} ({meaning}: {first} vs {second})"
-    return f"{key} ({first} vs {second})"
+        yield _Difference(key, values if is_scalar or has_short_values else ())
 
 
 def _is_list_of_sections(value: object) -> bool:

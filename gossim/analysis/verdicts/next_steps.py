@@ -14,7 +14,6 @@ from ...tables.run_data import RunData
 from ..controls.arms import ControlRules
 from ..controls.names import CONTROLS
 from ..diagnosis import Finding
-from .causes import time_shares
 from .order import ArmOrder
 from .paired import RunComparison
 
@@ -47,6 +46,7 @@ def controls_advice(results: RunData) -> str | None:
         return None
     order = ArmOrder(RunComparison(results))
     baseline = order.baselines.of(order.first)
-    if baseline in order.synchronous and time_shares(results, baseline).get("waiting", 0) >= LONG_WAITING:
+    waiting = order.comparison.conduct[baseline].time_shares.get("waiting", 0) if baseline in order.synchronous else 0
+    if waiting >= LONG_WAITING:
         return "To compare with synchronous SGD that does not wait for slow workers:"
     return "To try stronger baselines, such as well-run synchronous SGD:"

@@ -10,7 +10,7 @@ from typing import Any
 import pandas as pd
 
 from ...analysis.cells import Cell
-from ...analysis.verdicts.paired import conduct_of
+from ...analysis.verdicts.sweeps import conduct_at_point
 from ...errors import InputError
 from ...files import yaml12
 from ...files.atomic import write_text
@@ -80,7 +80,7 @@ def stored_sweep(path: Path, cells: list[Cell], imports: bool) -> SweepData:
     for point, cell in zip(sweep.points, cells, strict=True):
         if cell.results and cell.results.manifest["status"] in ENDED:
             rows[point.name] = point_rows(point.scenario, cell.results)
-            conduct[point.name] = conduct_of(cell.results)
+            conduct[point.name] = conduct_at_point(cell.results)
     return SweepData(sweep, sweep_table(sweep, rows), {}, conduct)
 
 

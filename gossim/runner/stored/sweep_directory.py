@@ -13,6 +13,7 @@ from typing import Any
 import pandas as pd
 from pydantic import TypeAdapter
 
+from ...analysis.diagnosis import late_warnings
 from ...analysis.logged import logged_name
 from ...analysis.summary import final_columns, per_seed, spent_columns
 from ...analysis.throughput import THROUGHPUT, USEFUL_THROUGHPUT
@@ -73,7 +74,8 @@ class SweepDirectory:
         self._folders: dict[str, str] = {}  # for points stored under an earlier name
         self._rows: dict[str, list[dict[str, Any]]] = {}
         self._errors: dict[str, str] = {}
-        self._conduct: dict[str, Conduct] = {}
+        self._conduct: dict[str, dict[str, Conduct]] = {}
+        self._warnings: dict[str, list[str]] = {}
         self._kept: Path | None = None
 
     @contextmanager
@@ -250,13 +252,19 @@ class SweepDirectory:
         if results is not None:
             error = error or results.manifest.get("error")
             self._conduct[point.name] = conduct_at_point(results)
+            self._warnings[point.name] = late_warnings(results)
         self._rows[point.name] = point_rows(point.scenario, results)
         self._errors |= {point.name: error} if error else {}
 
     def write(self, sweep: Sweep) -> SweepResults:
         """Write the table of the points that were added, in the sweep's order."""
         table = write_table(self.path / "sweep.parquet", sweep, self._rows)
-        return SweepResults(sweep, table, self._errors, self._conduct)
+        first_points: dict[str, Point] = {}
+        for point in sweep.points:
+            for warning in self._warnings.get(point.name, ()):
+                first_points.setdefault(warning, point)
+        warnings = [f"{point}: {warning}" for warning, point in first_points.items()]
+        return SweepResults(sweep, table, self._errors, self._conduct, warnings)
 
     def draw(self, results: SweepResults) -> None:
         """Write the figures. Raises RunError if they cannot be written."""

@@ -10,10 +10,9 @@ import pytest
 from rich.console import Console
 
 import gossim
-from gossim.analysis.answer.lead import lead
-from gossim.analysis.answer.scores import Scores
-from gossim.analysis.answer.sweep import sweep_answer
-from gossim.analysis.answer.table import table_of
+from gossim.analysis.answer.scores import RunScores
+from gossim.analysis.answer.screen import answer_parts
+from gossim.analysis.verdicts.paired import RunComparison
 from gossim.cli.show_results import show_answer
 from support.known_winners import KINDS, TIME, run, variations, without_samples
 
@@ -71,14 +70,14 @@ class Audit:
         self.good = next(arm for arm in self.arms if "good" in arm)
         self.poor = next(arm for arm in self.arms if "poor" in arm)
 
-        self.scores = Scores(results)
+        self.scores = RunScores(RunComparison(results))
         assert self.scores.measure == measure
-        self.is_significant = self.scores.pair(self.good, self.poor).verdict.outcome != "unresolved"
+        self.is_significant = self.scores.pair(self.good, self.poor).is_significant
         durations_s = results.summary()["time_s"]
         self.is_slower = measure == "test_loss" and durations_s[self.good] > 2 * durations_s[self.poor]
 
     def check_text_and_tables(self):
-        self.check_headline(lead(self.scores))
+        self.check_headline([line for part in answer_parts(self.results, 80) for line in part.lines])
         self.check_table()
         self.check_sentences(self.results.sentences())
         self.check_details()
@@ -102,7 +101,11 @@ class Audit:
         assert any(re.search(r"as long as| after \S+ s", line) for line in lines) == self.is_slower
 
     def check_table(self):
-        frame = table_of(self.scores, 80, details=False).frame()
+        frame = next(
+            part.table
+            for part in answer_parts(self.results, 80)
+            if part.table and part.table.headings[0] != "steps per s\nbefore"
+        ).frame()
         self.check_values(frame.filter(regex=f"^{self.names.heading}").iloc[:, 0].map(number_in))
         if self.is_slower:
             assert number_in(frame.loc[self.good, "time [s]"]) > 2 * number_in(frame.loc[self.poor, "time [s]"])
@@ -204,7 +207,9 @@ class Audit:
     "timing-steps",
     "restart-steps",
 )
-@pytest.mark.parametrize(("name", "edit"), [(name, edit) for name in KINDS for edit in variations(name)])
+@pytest.mark.parametrize(
+    ("name", "edit"), [(name, edit) for name in KINDS for edit in variations(name) if edit != "varied"]
+)
 def test_the_outputs_of_a_run_agree(name, edit):
     kind = KINDS[name]
     audit = Audit(run(kind, variations(name)[edit]), kind.measure, "tie" if edit == "twin" else "good")
@@ -224,20 +229,33 @@ def test_a_stored_run_its_report_and_its_overview_agree(name, tmp_path):
     audit.check_overview()
 
 
-@pytest.mark.sample("accuracy_missed", "met_at_start", "equal_work")
+@pytest.mark.sample("accuracy_missed", "met_at_start", "equal_work", "quadratic")
 @pytest.mark.parametrize("name", KINDS)
-def test_a_sweep_agrees(name):
+def test_a_varied_run_and_a_sweep_agree(name):
     kind = KINDS[name]
-    scenario = variations(name)["plain"] | {"repeats": 1}
+    scenario = variations(name)["varied"] | {"repeats": 3}
     if not kind.gradients:
         scenario |= {"problem": "none", "target": None, "network": scenario["network"] | {"message_bytes": 40}}
-    results = gossim.sweep(scenario, {"network.latency_s": [0.05]}, jobs=1, quiet=True)
+    varied = run(kind, scenario)
+    sweep = gossim.sweep(scenario, scenario.pop("vary"), jobs=1, quiet=True)
+    (headline, _, table, *_), (swept_headline, _, swept_table) = (answer_parts(each, 200) for each in (varied, sweep))
+    assert headline == swept_headline
+    assert table.table[1:] == swept_table.table[1:]
 
-    scores, *durations = (text for text in sweep_answer(results, 1000) if text.startswith("Median"))
-    heading, _, row = scores.splitlines()
-    assert re.search(MEASURES[kind.measure].words, heading)
-    assert winner(kind.measure, *map(number_in, re.split(r"\s{2,}", row)[1:])) == "good"
-    assert bool(durations) == (name == "equal_work")
+    names = MEASURES[kind.measure]
+    claims = [line for line in headline.lines if roles(line)]
+    assert re.search("as fast|" + names.words, claims[0])
+    assert all(roles(line)[0] == "good" for line in claims)
+    assert ("as long as" in claims[0]) == (name == "equal_work")
+
+    # Each block has the winner, and the significance that the sentences give to its value.
+    frame = table.table.frame()
+    values = frame.filter(regex=f"^{names.heading}").iloc[:, 0].map(number_in).to_numpy()
+    assert list(frame["arm"]) == 2 * ["good", "poor"]
+    assert winner(kind.measure, *values[:2]) == winner(kind.measure, *values[2:]) == "good"
+    in_table = [not cell.startswith("n.s.") for cell in frame.filter(regex="^vs ").iloc[::2, 0]]
+    paragraphs = [line for line in varied.sentences() if {"good", "poor"} <= set(roles(line.split(". ")[0]))]
+    assert [bool(re.search(VERDICT, line.split(". ")[0])) for line in paragraphs[:2]] == in_table
 
 
 WITH_LOSS = [name for name, kind in KINDS.items() if kind.gradients and name != "noise"]

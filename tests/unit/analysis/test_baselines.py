@@ -8,7 +8,6 @@ from gossim.analysis.significance import compare_finals
 from gossim.analysis.verdicts.baselines import Baselines
 from gossim.analysis.verdicts.paired import synchronous_in
 from gossim.scenario.vary import vary_arms
-from gossim.tables.sweep_data import Conduct
 
 PUSH = {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}}
 SYNC = {"algorithm": {"name": "allreduce", "timeout_s": 1}}
@@ -32,7 +31,7 @@ def baselines(arms, vary=None, silent=()):
     """Return the main baseline, and that of each arm, if the arms finish in the order in which they are written."""
     scenario = gossim.load(SHARED | {"arms": arms})
     scenario = vary_arms(scenario, vary) if vary else scenario
-    found = Baselines(scenario, list(scenario.arms), synchronous_in(scenario, Conduct()), silent)
+    found = Baselines(scenario, list(scenario.arms), synchronous_in(scenario, {}), silent)
     return found.contests[0].baseline, {arm: found.of(arm) for arm in scenario.arms}
 
 

@@ -58,6 +58,14 @@ def test_a_target_is_not_held_if_over_a_third_of_the_later_probes_of_all_seeds_m
     assert target_not_held(task, {0: probes([3, 1, 2, 2])}) is None  # too few misses
 
 
+@pytest.mark.parametrize(("slope", "kind"), [(0, "target_not_held"), (0.005, "too_short")])
+def test_a_score_that_still_improves_through_the_target_shows_a_short_run(slope, kind):
+    steps = np.arange(60)
+    losses = 1 + slope * (55 - steps) + 0.03 * (-1) ** steps
+    losses[0] = 3
+    assert target_not_held(scenario(target={"test_loss": 1}), {0: probes(losses)})[1].kind == kind
+
+
 @pytest.mark.parametrize(
     ("curve", "is_reported"),
     [

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import colorsys
 import json
+import re
 
 import networkx as nx
 import numpy as np
@@ -13,7 +14,6 @@ from matplotlib.text import Text
 
 import gossim
 from gossim.analysis import per_seed
-from gossim.analysis.answer.sweep import sweep_answer
 from gossim.analysis.cells import Cell, Outcome, View
 from gossim.plots import arm_colours, draw
 from gossim.plots.drawing.layout import caption_of, named_in
@@ -124,7 +124,7 @@ def test_a_time_within_few_probes_is_marked_as_a_bound_and_claims_no_final_avera
     figure = results.plot()["sweep"]
     assert "upper bound: the probes\nare too coarse" in named_in(figure)[1]
     assert " ".join(figure.get_supylabel().split()) == "simulated seconds to mean squared error 0.01"
-    assert [line.split()[-1] for line in list(sweep_answer(results, 80))[-1].splitlines()[-2:]] == ["6", "≤20"]
+    assert re.findall(r"dpsgd .*?  (≤?\d+) s  ", str(results)) == ["6", "≤20"]
 
 
 @pytest.mark.draws
@@ -139,8 +139,7 @@ def test_a_sweep_compares_each_arm_under_its_own_conditions():
 
 def test_a_sweep_without_a_loss_prints_the_consensus_distance():
     scenario = SCENARIO | {"target": None, "repeats": 1, "problem": {"model": {"name": "noise", "dim": 3}}}
-    (table,) = sweep_answer(gossim.sweep(scenario, {"workers": [2, 4]}, quiet=True), 80)
-    assert table.startswith("Median of the mean consensus distance")
+    assert "mean consensus distance" in " ".join(str(gossim.sweep(scenario, {"workers": [2, 4]}, quiet=True)).split())
 
 
 @pytest.mark.draws

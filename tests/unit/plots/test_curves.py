@@ -87,7 +87,7 @@ def test_step_axes_are_labelled_and_the_target_is_drawn(learned: Results, drawn:
     assert per_worker.get_ylabel() == drawn["loss"].axes[0].get_ylabel() == "test loss of the mean model [nats]"
     assert figure.get_supxlabel() == "band: lowest to highest of 3 seeds"
     labels = [text.get_text() for text in together.get_legend().get_texts()]
-    assert [label.removesuffix(": does not stay at the target") for label in labels] == [
+    assert [label.removesuffix(": ends too early to stay at the target") for label in labels] == [
         *LEARNING["arms"],
         "target 1.5",
     ]
