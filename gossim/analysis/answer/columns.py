@@ -111,7 +111,7 @@ def counted_seeds(row: Row) -> tuple[int, int] | None:
 
 
 def time_cell(row: Row) -> str:
-    """Format the median time to the target, or say why there is none, with the `counted_seeds`."""
+    """Format the median time to the target, or say why it is missing, with the `counted_seeds`."""
     median_s = row.median(row.scores.measure)
     if math.isfinite(median_s):
         time = row.scores.scenario.format_time(median_s)
