@@ -12,6 +12,7 @@ from ..tables.run_data import RunData
 from ..tables.sweep_data import Conduct, Weights
 from .consensus_notes import weight_in_flight, weight_totals
 from .diagnosis import Finding, untrained_arms
+from .floors import floors_of
 from .scored_model import arms_with_output
 
 ACTIVITIES = ("computing", "waiting", "sending", "down")
@@ -23,6 +24,7 @@ def conduct_of(results: RunData, findings: Sequence[Finding]) -> dict[str, Condu
     with_output = arms_with_output(results)
     shares = time_shares(results)
     weights = _weights(results)
+    floors = floors_of(results)
 
     conduct = {}
     for name, arm in results.scenario.arms.items():
@@ -39,6 +41,7 @@ def conduct_of(results: RunData, findings: Sequence[Finding]) -> dict[str, Condu
             has_output=name in with_output,
             time_shares=shares.get(name, {}),
             weights=weights.get(name),
+            floors=floors.get(name, {}),
         )
     return conduct
 

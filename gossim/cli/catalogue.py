@@ -198,7 +198,9 @@ def _topic_entries(topic: str) -> Mapping[str, Any]:
     from ..algorithms._compression import COMPRESSIONS
     from ..cluster.byzantine import BYZANTINE
     from ..cluster.collectives.standard import COLLECTIVES
+    from ..cluster.compute.stragglers import STRAGGLERS
     from ..cluster.durations import DISTRIBUTIONS
+    from ..cluster.faults import FAULTS
     from ..cluster.scipy_distributions import continuous_distributions
     from ..cluster.topology import TOPOLOGIES
     from ..optimizers import OPTIMIZERS, SCHEDULES
@@ -217,6 +219,8 @@ def _topic_entries(topic: str) -> Mapping[str, Any]:
         "partitions": PARTITIONS,
         "optimizers": OPTIMIZERS,
         "schedules": SCHEDULES,
+        "stragglers": STRAGGLERS,
+        "faults": FAULTS,
         "compressions": COMPRESSIONS,
         "aggregates": AGGREGATES,
         "byzantine": BYZANTINE,

@@ -21,6 +21,8 @@ class Topic(StrEnum):
     OPTIMIZERS = "optimizers"
     SCHEDULES = "schedules"
     DISTRIBUTIONS = "distributions"
+    STRAGGLERS = "stragglers"
+    FAULTS = "faults"
     COMPRESSIONS = "compressions"
     AGGREGATES = "aggregates"
     BYZANTINE = "byzantine"

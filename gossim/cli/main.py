@@ -15,6 +15,7 @@ from ..formatting import once_per_cause
 from ..process.call_cache import one_call
 from ..process.console import configure_streams, new_console
 from ..process.gc_control import reduce_gc_frequency
+from ..process.signals import raise_if_interrupted
 from .advise import advise_command
 from .backend_choice import follow_rank_0
 from .calibrate import calibrate_command
@@ -53,6 +54,9 @@ class _Commands(MainHelp):
         except KeyboardInterrupt:  # typer would exit without a message
             _print_error("[bold]interrupted[/]")
             raise typer.Exit(INTERRUPTED) from None
+        except ValueError as error:
+            raise_if_interrupted(error)
+            raise
 
 
 app = typer.Typer(

@@ -144,6 +144,7 @@ def run_command(
             force=force,
             limits=not no_limits,
             jobs=jobs,
+            may_use_numpy=True,
             gradients=not no_gradients,
             stopwatch=stopwatch,
             checkpoint_every_s=checkpoint_every,

@@ -20,6 +20,15 @@ class Terminated(KeyboardInterrupt):
     """Raised on SIGTERM or SIGHUP, whose sender expects nothing but that the process exits."""
 
 
+def raise_if_interrupted(error: BaseException) -> None:
+    """Raise the Ctrl-C that has caused an error. pydantic turns one inside a serializer into an error of its own."""
+    cause = error.__cause__
+    if isinstance(cause, KeyboardInterrupt):
+        raise cause from None
+    if cause is not None and cause is not error:
+        raise_if_interrupted(cause)
+
+
 @contextmanager
 def signals_deferred() -> Iterator[None]:
     """Defer Ctrl-C, SIGTERM and SIGHUP to the end of a `with` block, which should be short."""

@@ -120,7 +120,7 @@ def _run(scenario: Scenario) -> Results:
         return run(scenario, executor=NUMPY, quiet=True)
     except NeedsTorch:
         pass  # outside the handler, so that an error of the second run is not chained to this one
-    return run(scenario, quiet=True)
+    return run(scenario, executor="batched", quiet=True)
 
 
 def _parse(data: dict[str, Any]) -> Scenario:

@@ -32,12 +32,13 @@ from .workload import Workload, expect_work
 
 
 class RunOptions(NamedTuple):
-    """How a scenario is run. Each is an argument of `gossim.run`, with the same default."""
+    """How a scenario is run. Each is an argument of `gossim.run`. `may_use_numpy` says that it names no executor."""
 
     force: bool = False
     limits: bool = True
     jobs: int | None = 1
     executor: str = "batched"
+    may_use_numpy: bool = False
     gradients: bool = True
     stopwatch: Stopwatch | None = None
     checkpoint_every_s: float = CHECKPOINT_EVERY_S
@@ -153,7 +154,7 @@ class RunPlan:
         expected_device = likely_device(scenario, identity.with_gradients)
         if self._jobs_on(expected_device)[1] > 1:  # early, so that their imports overlap with the checks
             require_named_classes(scenario)
-            preload_packages(identity.with_gradients)
+            preload_packages(identity.with_gradients and identity.executor != NUMPY)
         if expected_device == "cuda":
             select_gpu()  # `gossim rank` executes whole runs in pool processes
         is_remote = self.cluster is not None and not identity.real

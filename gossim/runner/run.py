@@ -12,6 +12,7 @@ from ..analysis.diagnosis import log_diagnosis
 from ..analysis.export.trackers import write_logs
 from ..compat.stored_form import form_of_run, form_of_trials, with_stored_names
 from ..errors import RunError
+from ..execute.planes import NUMPY
 from ..process.activity import shows_activity
 from ..process.call_cache import one_call
 from ..profiling import NullStopwatch, Stopwatch
@@ -23,6 +24,7 @@ from ..scenario.sweep import changed_scenario
 from ..scenario.vary import Values, loaded_and_varied
 from ..scenario.warnings import log_warnings, real_run_warnings
 from ..tables.run_directory import RunDirectory
+from .executor_choice import suits_numpy
 from .figures import draw_run
 from .plan import RunOptions, RunPlan, check_run, checked_directory, plan_run, with_times_of
 from .progress import PlainProgress, Progress
@@ -46,7 +48,7 @@ def run(
     controls: bool = False,
     device: str | None = None,
     force: bool = False,
-    executor: str = "batched",
+    executor: str | None = None,
     gradients: bool = True,
     progress: Progress | None = None,
     stopwatch: Stopwatch | None = None,
@@ -79,9 +81,9 @@ def run(
             `one_worker` and well-run synchronous SGD. Their learning rates are tuned first, on separate seeds.
         device: `auto`, `cpu` or `cuda`. Overrides the scenario's `device`.
         force: Whether to start over, replacing any run in `out`.
-        executor: How the tensor operations are computed. The default is `batched`. `reference` is slow and simple, and
-            gives the same results. `numpy` needs no PyTorch, but supports only plain averaging and quadratics in
-            float64.
+        executor: How the tensor operations are computed. `batched` is the usual one. `reference` is slow and simple,
+            and gives the same results. `numpy` needs no PyTorch, but supports only plain averaging and quadratics in
+            float64. With None, a new small run of plain averaging takes `numpy` if it can, and any other `batched`.
         gradients: If False, run a timing-only simulation, as with `problem: none`.
         progress: An object with the methods of `gossim.runner.progress.Progress`, which are called during the run.
         stopwatch: A `gossim.profiling.Stopwatch` that measures where the wall time goes.
@@ -122,7 +124,8 @@ def run(
             force=force,
             limits=limits,
             jobs=jobs,
-            executor=executor,
+            executor=executor or "batched",
+            may_use_numpy=executor is None,
             gradients=gradients,
             stopwatch=stopwatch,
             checkpoint_every_s=checkpoint_every_s,
@@ -196,6 +199,9 @@ def prepare_run(
     `tell` and `is_default` are as in `Rerun`. Raises InputError.
     """
     directory = checked_directory(out, options.log, options.checkpoint_every_s)
+    if _takes_numpy(scenario, out, options, is_default):
+        options = options._replace(executor=NUMPY)
+
     rerun = None
     if out is not None and not options.real:
         timed = with_times_of(scenario, options.times_of, directory)
@@ -217,6 +223,16 @@ def prepare_run(
     if rerun:
         rerun.record_search()
     return plan, rerun.sources if rerun else []
+
+
+def _takes_numpy(scenario: Scenario, out: str | Path | None, options: RunOptions, is_default: bool) -> bool:
+    """Return whether a run that names no executor gets that of NumPy. Stored work keeps its executor."""
+    is_local = options.cluster is None and not options.real
+    if not (options.may_use_numpy and is_local and options.gradients and options.stopwatch is None):
+        return False
+    if not suits_numpy(scenario):
+        return False
+    return out is None or options.force or not Rerun(scenario, Path(out), is_default).continues_with_torch()
 
 
 def _load(source: Source, changes: dict[str, Any], device: str | None) -> Scenario:

@@ -20,7 +20,7 @@ from ..files import yaml12
 from ..files.atomic import make_folder
 from ..process.activity import shows_activity
 from ..process.call_cache import one_call
-from ..process.signals import signals_deferred
+from ..process.signals import raise_if_interrupted, signals_deferred
 from ..results import SweepResults
 from ..scenario.edits import Edits
 from ..scenario.recorded_state import hands_state_back
@@ -234,6 +234,7 @@ class _Table:
                 identity = Identity.of(scenario)
                 device = check_arms(scenario, identity, self.limits, True, self.is_remote, stored_device(folder))
             except Exception as error:  # a user's model, or lack of memory: the other points continue
+                raise_if_interrupted(error)
                 self._ended(point, None, error)
                 continue
             with values_budget_of(DEFAULT_BYTES / len(self.sweep.points)):

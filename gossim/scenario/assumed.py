@@ -1,4 +1,4 @@
-"""The defaults of the links, the batch size and the hidden layers. They affect the answer, so they are printed.
+"""The defaults of the links, the batch size and the model. They affect the answer, so they are printed.
 
 A key is filled in after the arms are merged, and only where the scenario would be invalid without it. A scenario that
 needs no such value thus keeps its resolved form, by which its stored runs are found.
@@ -6,7 +6,7 @@ needs no such value thus keeps its resolved form, by which its stored runs are f
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any
 
 from ..algorithms import ALGORITHMS
@@ -22,6 +22,7 @@ BANDWIDTH = "network.bandwidth_bytes_per_s"
 SHARING = "network.sharing"
 BATCH_SIZE = "problem.batch_size"
 HIDDEN = "problem.model.hidden"
+AVERAGED = "problem.model.values"
 STEP_TIME = "compute.time_s"
 LINKS = (LATENCY, BANDWIDTH, SHARING)
 
@@ -31,6 +32,7 @@ VALUES: Sections = {
     SHARING: ASSUMED_DEFAULTS["NetworkSettings.sharing"],
     BATCH_SIZE: ASSUMED_DEFAULTS["ProblemSettings.batch_size"],
     HIDDEN: ASSUMED_DEFAULTS["MLP.hidden"],
+    AVERAGED: ASSUMED_DEFAULTS["Average.values"],
     STEP_TIME: get_path(NO_CLUSTER, STEP_TIME),
 }
 
@@ -55,6 +57,8 @@ def assumed_values(sections: Mapping[str, Any], of_shared: Collection[str] = ())
         needed.append(BATCH_SIZE)
     if model == "mlp":
         needed.append(HIDDEN)
+    if model == "average":
+        needed.append(AVERAGED)
     return {key: VALUES[key] for key in needed if not is_stated(sections, key)}
 
 
@@ -130,9 +134,9 @@ def inherited_from_no_cluster(given: Mapping[str, Any], arm: Mapping[str, Any]) 
     return [key for key in (STEP_TIME, LATENCY, BANDWIDTH) if not is_stated(arm, key)]
 
 
-def about_assumed(keys: Collection[str]) -> Iterator[Violation]:
-    """Yield one line with the values of these keys, unless there are none."""
+def about_assumed(keys: Collection[str], others: Iterable[str] = ()) -> Iterator[Violation]:
+    """Yield one line with the values of these keys, and with `others` that are already described, if there are any."""
     remarks = {BANDWIDTH: " (unlimited)", STEP_TIME: " (one second per step)"}
     values = [f"{key} = {short(value)}{remarks.get(key, '')}" for key, value in VALUES.items() if key in keys]
-    if values:
+    if values := [*values, *others]:
         yield Violation((DEFAULTS,), None, ", ".join(values))

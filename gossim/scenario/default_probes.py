@@ -2,7 +2,8 @@
 
 A small problem has evenly spaced probes. In a large one, measuring must not cost more than training, so the interval
 grows with time: an early target is still resolved, and an arm that waits adds only a few probes. The interval also
-grows with `until.target`, because the length of such a run is unknown.
+grows with `until.target`, because the length of such a run is unknown. Without data, a probe costs almost nothing,
+so the first ones resolve a step.
 """
 
 from __future__ import annotations
@@ -56,16 +57,33 @@ MIN_EVEN_PROBES = 16
 EVEN_PROBES_UNTIL_TARGET = 32
 """The default `probe.thin_after` with `until.target`. Each later interval is at most a sixteenth of the time."""
 
+EVEN_PROBES_WITHOUT_DATA = 128
+"""The default `probe.thin_after` of probes that resolve a step. Each later interval is at most 1.6% of the time."""
+
+MAX_RESOLVED_WORKERS = 1024
+"""With more workers, even a probe without data has a noticeable cost."""
+
 
 def default_probes(shared: Shared, arms: Collection[Settings]) -> dict[str, Any]:
     """Return the defaults of `PROBE_KEYS`. The arms matter only if the shared sections have no large problem."""
     large = [shared] if _is_large(shared) else list(filter(_is_large, arms))
     if large:
         return finest([_growing_probes(settings, shared.target) for settings in large])
+    if all(_has_cheap_probes(arm, shared.target) for arm in arms):
+        return {EVERY: min(map(_one_step_s, arms)), THIN_AFTER: EVEN_PROBES_WITHOUT_DATA}
     stopping = [arm for arm in arms if arm.until.target]
     if stopping:
         return {EVERY: min(map(_one_step_s, stopping)), THIN_AFTER: EVEN_PROBES_UNTIL_TARGET}
     return {EVERY: even_interval_s(shared)}
+
+
+def _has_cheap_probes(arm: Settings, target: Target | None) -> bool:
+    """Return whether the probes of an arm should resolve a step."""
+    if arm.problem is None or arm.problem.data or arm.workers > MAX_RESOLVED_WORKERS:
+        return False
+    if target and target.hold_probes > 1:  # denser probes would shorten the hold, and let an oscillating arm win
+        return False
+    return bool((target or not arm.problem.model.learns) and median_step_s(arm))
 
 
 def _one_step_s(arm: Settings) -> float:

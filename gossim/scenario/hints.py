@@ -146,6 +146,11 @@ def _value_hint(kind: str, path: KeyPath, value: Any) -> str:
     if kind == NOT_A_NUMBER and isinstance(value, list) and path == ("network", "bandwidth_bytes_per_s"):
         by_worker = "for one value per worker, write `{up: [...], down: [...]}`"
         return f"; {by_worker}; to compare several values, use --vary or `sweep`"
+    if isinstance(value, list) and path == ("compute", "time_s"):
+        factors = short(value) if all(isinstance(each, int | float) for each in value) else "[...]"
+        section = f"{{time_s: 1, stragglers: [{{name: per_worker, factor: {factors}}}]}}"
+        by_worker = f"for one time per worker, in seconds, write `compute: {section}`"
+        return f"; {by_worker}; to compare several values, use --vary or `sweep`"
     if kind == NOT_A_NUMBER and isinstance(value, list) and path[0] in Arm.model_fields:
         return "; to compare several values, use --vary or `sweep`"
     if kind == NOT_A_LIST and type(value) is int and ".".join(path) not in EXAMPLES and len(path) > 1:

@@ -29,7 +29,7 @@ def with_named_sections(data: Any) -> Any:
     """Return a scenario in which the bare name of an algorithm, optimizer, model or data set is `{name: ...}`.
 
     Likewise, an algorithm in place of an arm is `{algorithm: ...}`, and a list of arms is a mapping. Arms and overrides
-    can then change single keys of these sections. `data` is not modified.
+    can then change single keys of these sections. `problem: average` is the model of that name. `data` is not modified.
 
     Raises:
         ScenarioError: If an arm's bare name of another data set would discard the shared partition, or if two
@@ -95,6 +95,8 @@ def _reject_lost_split(path: str, name: str, replaced: Any, source: str) -> None
 
 
 def _with_names_expanded(sections: Any) -> Any:
+    if get_path(sections, "problem") == "average":
+        sections = {**sections, "problem": {"model": "average"}}
     for path in _NAMED_SECTIONS:
         name = get_path(sections, path)
         if isinstance(name, str):

@@ -19,9 +19,11 @@ from ..cluster.compute.replay import Replay
 from ..cluster.compute.work_time import ByOperations
 from ..cluster.durations import Empirical
 from ..cluster.faults import Availability, Crash
+from ..cluster.network.places import ByPlace
 from ..cluster.topology import Complete
 from ..errors import MANY, InputError, RunError
 from ..files import trust
+from ..formatting import joined
 from ..optimizers.schedules import Scheduler
 from ..problems.data._base import ReadSpec
 from ..problems.data.csv import CSV
@@ -34,7 +36,7 @@ from ..sim.state.recipe import Recipe
 from .arm import Arm
 from .assumed import BANDWIDTH, LATENCY, LINKS, about_assumed
 from .compared import SPLIT_LOSSES, Compared
-from .default_probes import EVERY, FINAL_TRAIN_SAMPLES, THIN_AFTER, TRAIN_SAMPLES
+from .default_probes import EVEN_PROBES_WITHOUT_DATA, EVERY, FINAL_TRAIN_SAMPLES, THIN_AFTER, TRAIN_SAMPLES
 from .derived import expected_steps
 from .loaders import loader_warnings
 from .overrides import get_path
@@ -127,22 +129,39 @@ def partition_inputs(scenarios: Sequence[Compared]) -> Iterator[Violation]:
 def _assumed_values(scenario: Compared) -> Iterator[Violation]:
     """State the values of omitted keys, except for links that measured times replace."""
     keys = set()
+    partly_measured = []
     for name, arm in scenario.arms.items():
         own = set(scenario._assumed.get(name, ())).difference(LINKS if arm.times_of else ())
         keys |= own
-        if arm.network and arm.network.places and own & {LATENCY, BANDWIDTH}:
+        if not (arm.network and arm.network.places):
+            continue
+
+        path = (
+            ("network", "places")
+            if scenario.network and scenario.network.places
+            else ("arms", name, "network", "places")
+        )
+        links = {LATENCY: arm.network.latency_s, BANDWIDTH: arm.network.bandwidth_bytes_per_s}
+        stated = [key for key, value in links.items() if not isinstance(value, ByPlace)]
+        if own & {LATENCY, BANDWIDTH}:
             rule = (
                 "gets free links instead of the measured ones, because the scenario describes no cluster; "
                 "add a top-level section such as `compute: {time_s: 0.1}`"
             )
             yield Violation(("arms", name, "network", "places"), None, rule)
-    yield from about_assumed(keys)
+        elif len(stated) == 2:
+            rule = f"gets neither measured value, because stated links take precedence; remove {joined(stated)}"
+            yield Violation(path, None, rule)
+        elif stated:
+            (measured,) = links.keys() - stated
+            partly_measured.append(f"{measured} = as measured between network.places (but {stated[0]} is as stated)")
+    yield from about_assumed(keys, dict.fromkeys(partly_measured))
 
 
 def _large_problem_defaults(scenario: Compared) -> Iterator[Violation]:
-    """State the probes that were chosen for a large problem."""
+    """State the probes that were chosen for a large problem. Those that resolve a step affect no conclusion."""
     defaults = scenario._defaults
-    if defaults.get(THIN_AFTER):
+    if defaults.get(THIN_AFTER) not in (None, EVEN_PROBES_WITHOUT_DATA):
         rule = f"the default for all arms; with thin_after = {defaults[THIN_AFTER]}, the interval grows with time"
         yield Violation((EVERY,), defaults[EVERY], rule)
     if samples := next((value for key, value in defaults.items() if key.endswith(FINAL_TRAIN_SAMPLES)), None):

@@ -27,6 +27,7 @@ ASSUMED_DEFAULTS: dict[str, Any] = {
     "NetworkSettings.sharing": "fair",
     "ProblemSettings.batch_size": 32,
     "MLP.hidden": [128],
+    "Average.values": {"linspace": [0, 1]},
 }
 """The values that `gossim.scenario.assumed` fills in. As defaults of the fields, they would change stored scenarios."""
 

@@ -164,7 +164,7 @@ class ProbeSettings(Frozen):
 Goal = Annotated[float, Bounds("in [-1e100, 1e100]", ge=-LARGEST_NUMBER, le=LARGEST_NUMBER)]
 
 
-AGREEMENT = ("mean_error", "consensus_variance")
+AGREEMENT = ("mean_error", "consensus_variance", "consensus_distance")
 """The columns of `probes` that measure the progress of plain averaging, which has no loss."""
 
 
@@ -177,7 +177,7 @@ class Target(Frozen):
     - A score on validation data, such as `validation_loss`.
     - A score of the workers' local models, such as `own_test_loss`.
     - `suboptimality`, for a convex problem.
-    - `mean_error` or `consensus_variance`, if the task is plain averaging.
+    - `mean_error`, `consensus_variance` or `consensus_distance`, if the task is plain averaging.
 
     Attributes:
         train_loss: The training loss to reach.

@@ -89,7 +89,7 @@ class Settings(Frozen):
     workers: Count
     problem: Annotated[
         ProblemSettings | None,
-        BeforeValidator(_none_is_null, json_schema_input_type=ProblemSettings | Literal["none"] | None),
+        BeforeValidator(_none_is_null, json_schema_input_type=ProblemSettings | Literal["none", "average"] | None),
     ]
     optimizer: AnyOptimizer | None = None
     compute: ComputeSettings

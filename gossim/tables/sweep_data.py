@@ -29,6 +29,22 @@ class Weights(NamedTuple):
     in_flight: float
 
 
+class Floor(NamedTuple):
+    """How close an error of plain averaging is to the level at which rounding keeps it from falling.
+
+    Attributes:
+        bound: The largest error that rounding may explain.
+        is_reached: Whether the error is below `bound` and has stopped falling, in most seeds.
+        level: The first power of ten above `bound`.
+        time_s: The median time at which the error fell to `level`, which may be infinite.
+    """
+
+    bound: float
+    is_reached: bool
+    level: float
+    time_s: float
+
+
 class Conduct(NamedTuple):
     """What a comparison needs to know about an arm, besides the final values of its tasks.
 
@@ -44,6 +60,7 @@ class Conduct(NamedTuple):
         has_long_average: Whether a final average would clearly lengthen its runs. Only a sweep sets this.
         time_shares: The share of each activity in the time of its workers.
         weights: Its mixing weights, if it has any.
+        floors: In plain averaging, the floor of each error.
     """
 
     untrained: str = ""
@@ -57,6 +74,7 @@ class Conduct(NamedTuple):
     has_long_average: bool = False
     time_shares: Mapping[str, float] = {}
     weights: Weights | None = None
+    floors: Mapping[str, Floor] = {}
 
 
 @dataclass(frozen=True, eq=False)

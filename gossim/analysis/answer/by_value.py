@@ -19,6 +19,7 @@ from ..verdicts.pair import Pair
 from ..verdicts.sentences import further_sentences, why_untimed
 from ..verdicts.sweeps import main_measure
 from . import remarks
+from .converged import SET_A_TARGET, wrong_values
 from .notes import notes
 from .scores import Row, RunScores, Scores, conditions_in_words, rows_of
 from .trend import MAX_SENTENCES, Step, followed_pairs, headline
@@ -48,7 +49,10 @@ class ValueAnswer:
         if not any(math.isfinite(row.median(row.scores.measure)) for row in rows_of(self.blocks)):
             return ["No arm has a usable result."]
         premises = [] if self.blocks[0].is_timed else self._by_value(lambda step: why_untimed(step.scores.comparison))
-        return [*premises, *headline(self.blocks, self.steps)]
+        lines = [*premises, *headline(self.blocks, self.steps), *self._by_value(lambda step: wrong_values(step.scores))]
+
+        converged = sum(len(scores.comparison.converged(scores.measure)) for scores in self.blocks)
+        return [*lines, SET_A_TARGET] if converged > 1 else lines
 
     def remarks(self, errors_follow: bool = False) -> Iterator[str]:
         """Yield what may undermine or explain the headline. With `errors_follow`, errors are not quoted."""

@@ -135,6 +135,8 @@ def verdict_cell(scores: Scores, pair: Pair, arm: str, with_interval: bool = Tru
     """Describe the result of a test for one arm of a pair, or return a dash if there was none."""
     if pair.outcome is Outcome.TOO_SHORT:
         return "runs too short"
+    if pair.outcome is Outcome.CONVERGED:
+        return "both converge"
     if pair.outcome is Outcome.SAME:
         return "same"
     low, high = pair.interval_for(arm) if with_interval else (math.nan, math.nan)

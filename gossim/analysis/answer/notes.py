@@ -191,7 +191,7 @@ def _about_statistics(blocks: Sequence[Scores], time_words: str) -> Iterator[str
         yield f"The table shows {seeds}{legend}. {NO_CLUSTER_NOTE}"
     else:
         yield f"The table shows {seeds}, in {time_words}{legend}."
-    if len(blocks) > 1 and any(not row.pair.seeds_needed for row in rows if row.pair):
+    if len(blocks) > 1 and (has_ties or any(row.pair.is_significant for row in rows if row.pair)):
         yield "Each value is tested separately."
     if not blocks[0].is_timed:
         return

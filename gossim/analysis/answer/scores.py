@@ -78,6 +78,8 @@ class Scores(ArmOrder):
     def better_third(self, pair: Pair) -> str | None:
         """Return the best of a pair's rivals, if that is a third arm whose median is visibly better."""
         best = self.rivals(pair)[0]
+        if pair.winner in self.comparison.converged(self.measure):
+            return None
         shown = {format_score(self.median(arm, self.measure)) for arm in (best, pair.winner)}
         return best if best not in pair.names and len(shown) > 1 else None
 

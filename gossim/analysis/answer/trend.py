@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby, permutations
 from typing import NamedTuple
 
-from ...formatting import format_score, joined
+from ...formatting import format_score, joined, joined_names
 from ..durations import are_unequal, needs_durations
 from ..verdicts.pair import Outcome, Pair
 from .scores import Row, Scores, conditions_in_words, rows_of, words
@@ -20,13 +20,14 @@ MAX_SENTENCES = 3
 UNTESTED = " (untested)"
 
 LEADS = (Outcome.AHEAD, Outcome.EXACT)
-WITHOUT_WINNER = (Outcome.SAME, Outcome.NOT_SIGNIFICANT, Outcome.BOTH_MISSED, Outcome.MET_AT_START)
+WITHOUT_WINNER = (Outcome.CONVERGED, Outcome.SAME, Outcome.NOT_SIGNIFICANT, Outcome.BOTH_MISSED, Outcome.MET_AT_START)
 NAMING_THE_TARGET = {*Outcome} - {Outcome.FAILED, Outcome.UNTRAINED, Outcome.MET_AT_START, Outcome.TOO_SHORT}
 
 COUNTED = {
     Outcome.FAILED: "a task failed",
     Outcome.UNTRAINED: "an arm did not learn",
     Outcome.MET_AT_START: "the target is met before the first step",
+    Outcome.CONVERGED: "both arms converge",
     Outcome.TOO_SHORT: "the runs are too short",
     Outcome.BOTH_MISSED: "neither arm has a result",
     Outcome.SAME: "the arms tie",
@@ -87,7 +88,11 @@ def _statement(step: Step) -> object:
     arms = [scores.quoted(name) for name in (pair.winner, pair.loser)]
     if pair.outcome in WITHOUT_WINNER and not pair.durations:
         arms.sort()
-    return arms, pair.outcome, claim_of(scores, pair), _troubles(scores, pair)
+    return arms, pair.outcome, claim_of(scores, pair), _troubles(scores, pair), _has_converged(Row(scores, pair.winner))
+
+
+def _has_converged(row: Row) -> bool:
+    return row.name in row.scores.comparison.converged(row.scores.measure)
 
 
 def _troubles(scores: Scores, pair: Pair, target: str = "the target") -> str:
@@ -108,7 +113,7 @@ def _sentences(group: Sequence[Step], names_target: bool) -> list[str]:
     scores, pair = group[0]
     where = _where([step.scores for step in group])
     pairs = [step.pair for step in group if step.pair]
-    if pair and pair.durations:
+    if pair and pair.durations and not _has_converged(Row(scores, pair.winner)):
         return verdict_with_durations(scores, pairs, where, UNTESTED)
 
     clause = _clause(group, names_target) if pair else "no two arms can be compared"
@@ -136,6 +141,8 @@ def _clause(group: Sequence[Step], names_target: bool) -> str:
             return _troubles(scores, pair)
         case Outcome.MET_AT_START:
             return COUNTED[pair.outcome]
+        case Outcome.CONVERGED:
+            return f"{both} both converge, up to rounding errors"
         case Outcome.TOO_SHORT:
             return f"a comparison with {winner} needs longer runs of {loser} (raise `until`)"
         case Outcome.BOTH_MISSED:
@@ -149,6 +156,9 @@ def _clause(group: Sequence[Step], names_target: bool) -> str:
             return f"{both} reach {goal} equally fast" if pair.is_timed else f"{both} have the same {measure}"
 
     is_untested = pair.outcome is Outcome.UNTESTED
+    if _has_converged(Row(scores, pair.winner)):
+        other = listed_numbers([each.loser_median for each in pairs], format_score)
+        return f"{winner} converges, whereas {loser} ends at {measure} {other}{UNTESTED if is_untested else ''}"
     if pair.compares_speeds:
         ratios = listed_numbers([each.ratio for each in pairs], format_factor)
         return f"{winner} is {ratios} as fast as {loser}{to_target}{UNTESTED if is_untested else ''}"
@@ -216,15 +226,34 @@ def _size_of_lead(step: Step) -> float:
 
 def _about_one_arm(blocks: Sequence[Scores]) -> Iterator[str]:
     """List the results of a few conditions. Otherwise, name the best and the worst value."""
-    rows = rows_of(blocks)
+    if converged := list(filter(_has_converged, rows_of(blocks))):
+        yield f"With {_values_of(converged)}, {_plain_name(converged[0])} converges, up to rounding errors."
+    rows = [row for row in rows_of(blocks) if row not in converged]
+    if not rows:
+        return
+
     has_settings = any(row.scores.entrants[row.name].settings for row in rows)
-    if not has_settings and len(rows) <= MAX_LISTED and all(map(_has_result, rows)):
-        arm = rows[0].scores.quoted(rows[0].name)
-        yield f"With {conditions_in_words(blocks)}, {arm} {_results(rows, _goal(blocks))}."
+    if (converged or not has_settings) and len(rows) <= MAX_LISTED and all(map(_has_result, rows)):
+        yield f"With {_values_of(rows)}, {_plain_name(rows[0])} {_results(rows, _goal(blocks))}."
     elif has_settings and len(blocks) <= MAX_SENTENCES:
-        yield from (_best_and_worst(rows_of([scores])) for scores in blocks)
+        yield from (_best_and_worst(list(group)) for _, group in groupby(rows, key=lambda row: row.scores))
     else:
         yield _best_and_worst(rows)
+
+
+def _plain_name(row: Row) -> str:
+    return row.scores.quoted(row.name, with_setting=False)
+
+
+def _values_of(rows: Sequence[Row], with_conditions: bool = True) -> str:
+    """Name the varied values of some rows of one arm."""
+    if not any(row.scores.entrants[row.name].settings for row in rows):
+        return conditions_in_words([row.scores for row in rows])
+    values = []
+    for scores, name in rows:
+        conditions = conditions_in_words([scores]) if with_conditions else ""
+        values.append(" at ".join(filter(None, [scores.entrants[name].setting_words, conditions])))
+    return joined_names(values)
 
 
 def _has_result(row: Row) -> bool:
@@ -236,17 +265,13 @@ def _best_and_worst(rows: Sequence[Row]) -> str:
     def place(row: Row) -> tuple[object, ...]:
         return not _has_result(row), bool(row.conduct.untrained), row.scores.comparison.place(row.name, measure)
 
-    def values(row: Row) -> str:
-        conditions = "" if is_one_block else conditions_in_words([row.scores])
-        return joined(list(filter(None, [conditions, row.scores.entrants[row.name].setting_words])))
-
     measure = rows[0].scores.measure
     best, worst = min(rows, key=place), max(reversed(rows), key=place)
     scores = best.scores
     is_one_block = all(row.scores is scores for row in rows)
     where = conditions_in_words([scores]) if is_one_block else ""
     start = f"With {where}, " if where else "The arm "
-    start += scores.quoted(best.name, with_setting=False)
+    start += _plain_name(best)
     if not _has_result(best):
         return f"{start} has no usable result."
     if best == worst:
@@ -258,7 +283,9 @@ def _best_and_worst(rows: Sequence[Row]) -> str:
 
     subject = f"time to {_goal([row.scores for row in rows])}" if scores.is_timed else words(measure)
     with_durations = _need_durations([best, worst])
-    first, last = (f"{values(row)} ({_result_in_short(row, with_durations)})" for row in (best, worst))
+    first, last = (
+        f"{_values_of([row], not is_one_block)} ({_result_in_short(row, with_durations)})" for row in (best, worst)
+    )
     return f"{start} has its best {subject} with {first}, and its worst with {last}{doubt}."
 
 

@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import math
 from functools import cached_property
-from statistics import median
+from statistics import fmean, median
 
 from ...algorithms import Algorithm
 from ...algorithms._preview import preview
 from ...algorithms.allreduce import AllReduce
+from ...cluster.durations import Distribution
 from ...cluster.faults import Churn, Crash, Failures
 from ...cluster.network.over_time import LatencyOverTime
 from ...estimates.cost import mean_gradient_s, run_length
@@ -26,6 +27,10 @@ HEARTBEAT = "heartbeat_timeout_s"
 
 MAX_DOUBLINGS = 20
 """A timeout is lengthened by at most a factor of a million."""
+
+TIMED_WORKERS = 1024
+TIMED_STEPS = 64
+"""The number of workers, and of the steps of each, among which the slowest worker is sought."""
 
 
 class Timeouts:
@@ -46,10 +51,14 @@ class Timeouts:
         moments = enumerate(moments_s(steady, draws_for(steady)))  # a replayed bandwidth still changes
         return median(average_over_links(steady, seed, time_s).time_s for seed, time_s in moments)
 
+    @cached_property
+    def slow_step_s(self) -> float:
+        """The mean time of a step of the slowest worker, while all its slowdowns apply."""
+        return max(_step_while_slow_s(self.cluster, worker) for worker in _distinct_workers(self.cluster))
+
     def of_round_s(self, steps: int = 1) -> float:
         """Return a timeout that a slow worker can meet, if it takes this many steps in a round."""
-        slow_step_s = self.step_s * _slowdown(self.cluster)
-        return round_timeout_s(steps * slow_step_s + self.exchange_s)
+        return round_timeout_s(steps * self.slow_step_s + self.exchange_s)
 
     @property
     def has_unreliable_replies(self) -> bool:
@@ -118,14 +127,34 @@ def loses_all_workers(arm: Arm, seeds: range) -> bool:
     return any(all(is_lost(worker, seed) for worker in range(arm.workers)) for seed in seeds)
 
 
-def _slowdown(arm: Arm) -> float:
-    """Return the largest factor that a straggler rule gives to all its workers in every seed, and at least 1."""
-    slowdown = 1.0
-    for rule in arm.compute.stragglers:
-        factors = {profile.factor for profile in rule.profiles(arm.workers)}
-        if len(factors) == 1:
-            slowdown = max(slowdown, *factors)
-    return slowdown
+def _distinct_workers(arm: Arm) -> set[int]:
+    """Return the workers whose steps are timed: the first ones, the last, and those that a rule names."""
+    named = {worker for rule in arm.compute.stragglers for worker in rule.workers or () if worker < arm.workers}
+    return {*range(min(arm.workers, TIMED_WORKERS)), arm.workers - 1, *named}
+
+
+def _step_while_slow_s(arm: Arm, worker: int) -> float:
+    """Return the mean time of a worker's step in the first seed, if its passing slowdowns all coincide."""
+    compute = arm.compute
+    healthy = arm.model_copy(update={"compute": compute.model_copy(update={"stragglers": ()})})
+    if isinstance(compute.time_s, Distribution) or compute.time_s == "measured":  # it is the same for all workers
+        step_s = mean_gradient_s(healthy, math.inf)
+    else:
+        pace = healthy.gradient_s(0, worker)
+        step_s = fmean(pace(0.0) for _ in range(TIMED_STEPS))
+
+    gradient_s = step_s / arm.accumulate
+    for number, rule in enumerate(compute.stragglers):
+        if not rule.applies_to(worker, arm.workers, 0, number):
+            continue
+        profile = rule.profile(worker)
+        if profile.drawn_from is not None:
+            gradient_s = rule.lengthen(0, number, worker)(gradient_s, 0.0)
+        elif profile.is_constant:
+            gradient_s = profile.factor * gradient_s + profile.extra_s
+        elif profile.share:
+            gradient_s = max(gradient_s, profile.factor * gradient_s + profile.extra_s)
+    return arm.accumulate * gradient_s
 
 
 def with_detector_of_arms(cluster: Scenario, scenario: Scenario) -> tuple[Scenario, list[str]]:

@@ -80,6 +80,8 @@ class Paragraph:
         if pair.outcome in (Outcome.FAILED, Outcome.BOTH_MISSED):
             reason = "; ".join(failures) or f"no finite {column_words(pair.measure)}"
             return f"{self.first} and {self.second} cannot be compared ({reason})."
+        if pair.outcome is Outcome.CONVERGED:
+            return f"{self.first} and {self.second} both converge, up to rounding errors."
         if pair.outcome is Outcome.SAME and not failures:
             return f"{self.first} and {self.second} have the same {words} ({seeds})."
 

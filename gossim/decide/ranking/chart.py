@@ -19,8 +19,9 @@ from ...formatting import format_3_digits
 from ...plots.drawing.layout import finish_figure
 from ...plots.names import as_text
 from ...plots.style import inches, points, style
+from ...scenario.overrides import get_path
 from ..family_colours import GOSSIP_COLOUR, LOCAL_COLOUR, SYNCHRONOUS_COLOUR
-from ..study.score import Scores, order
+from ..study.score import Score, Scores, order
 from .leads import leads
 from .rules import Rules
 
@@ -46,13 +47,15 @@ ROOM_FOR_LABELS = 1.5
 """The length of the time axis, relative to the longest bar."""
 
 
-def group_of(name: str) -> str:
-    """Return the group of `COLOURS` to which an entrant belongs."""
+def group_of(name: str, score: Score) -> str:
+    """Return the group of `COLOURS` to which an entrant belongs. A user's class may have a built-in name."""
     if name in SYNCHRONOUS:
         return SYNCHRONOUS_CONTROL
     if name == NO_COMMUNICATION:
         return ALONE
-    family = ALGORITHMS[name].family if name in ALGORITHMS else OTHER
+    arms = score.scenario.get("arms") or {}
+    algorithm = next((get_path(arm, "algorithm.name") for arm in arms.values()), name)
+    family = ALGORITHMS[name].family if name in ALGORITHMS and algorithm == name else OTHER
     return family if family in COLOURS else OTHER
 
 
@@ -60,8 +63,9 @@ def best_of_groups(scores: Scores) -> dict[str, str]:
     """Return the fastest algorithm of each group, fastest first. One worker alone is only in the tables."""
     best: dict[str, str] = {}
     for standing in order(scores):
-        if standing.arm not in CONTROLS or group_of(standing.arm) != OTHER:
-            best.setdefault(group_of(standing.arm), standing.arm)
+        group = group_of(standing.arm, scores[standing.arm])
+        if standing.arm not in CONTROLS or group != OTHER:
+            best.setdefault(group, standing.arm)
     return best
 
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from ...errors import InputError, RunError, located_error
+from ...process.signals import raise_if_interrupted
 from ...scenario.overrides import Sections
 from .axes import Grid
 from .score import SCORE, SCREENING, TUNING, Score
@@ -43,6 +44,7 @@ class Candidate(NamedTuple):
         except (InputError, RunError, OSError, MemoryError):  # problems with the machine or the request, not the arm
             raise
         except Exception as error:  # a user's code may raise anything
+            raise_if_interrupted(error)
             results[key] = Score(self.data, {}, [], [located_error(error)])
         return results
 

@@ -18,6 +18,21 @@ from .executor import NumpyExecutor
 from .problems import problem_of
 
 
+def require_supported(arm: Arm) -> None:
+    """Raise NeedsTorch if a setting of an arm, other than its problem and its algorithm, needs PyTorch."""
+    needs = {
+        "dtype": arm.dtype != "float64",
+        "device": arm.device == "cuda",
+        "save_models": arm.save_models != "none",
+        "probe.gradient_gap": arm.probe.gradient_gap,
+        "probe.running_average": arm.probe.running_average,
+        "probe.measures": arm.probe.measures,
+    }
+    for key, is_needed in needs.items():
+        if is_needed:
+            raise NeedsTorch(f"{key}: needs PyTorch; the executor 'numpy' only trains and probes, in float64")
+
+
 class NumpyFactory:
     """The counterpart of `TrainingFactory` without PyTorch."""
 
@@ -26,17 +41,7 @@ class NumpyFactory:
 
     def check(self, arm: Arm, seeds: Sequence[int]) -> None:
         """Raise NeedsTorch if the arm's problem or a measurement needs PyTorch."""
-        needs = {
-            "dtype": arm.dtype != "float64",
-            "device": arm.device == "cuda",
-            "save_models": arm.save_models != "none",
-            "probe.gradient_gap": arm.probe.gradient_gap,
-            "probe.running_average": arm.probe.running_average,
-            "probe.measures": arm.probe.measures,
-        }
-        for key, is_needed in needs.items():
-            if is_needed:
-                raise NeedsTorch(f"{key}: needs PyTorch; the executor 'numpy' only trains and probes, in float64")
+        require_supported(arm)
         problem_of(arm, seeds[0])
 
     def plane(self, arm: Arm, seed: int, observed: Observations) -> Plane:

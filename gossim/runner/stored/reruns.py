@@ -18,6 +18,7 @@ from typing import Any, Literal, NamedTuple
 
 from ...compat.releases import has_controls_without_request
 from ...errors import InputError
+from ...execute.planes import NUMPY
 from ...files.atomic import delete, delete_drafts, make_folder, write_text
 from ...files.json_files import read_mapping
 from ...files.trust import Trust, trusting
@@ -111,6 +112,18 @@ class Rerun:
             delete(*filter(os.path.isfile, [self.out / SUPERSEDED]))
         else:
             self.sources = [RunDirectory(path) for path in others]
+
+    def continues_with_torch(self) -> bool:
+        """Return whether the place holds this very run, or else only runs that the NumPy executor has not computed."""
+        paths = [run for path in self._existing() for run in (path, *earlier_runs(path))]
+        executors = set()
+        for directory in map(RunDirectory, paths):
+            with suppress(InputError):  # the command itself reports a damaged run
+                if manifest := directory.begun:
+                    executors.add(manifest.get("executor", "batched"))
+        if NUMPY not in executors:
+            return bool(executors)
+        return len(executors) > 1 and any(self.edit(RunDirectory(path)).kind == "none" for path in paths)
 
     def set_aside(self, changes: list[str]) -> bool:
         """Check the request, and move the stored run into `earlier/`. Returns False if it has to stay in place."""

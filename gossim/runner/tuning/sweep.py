@@ -27,6 +27,7 @@ from ...files.lock import locked
 from ...formatting import counted
 from ...process.activity import tell_once
 from ...process.console import new_console, show_warnings
+from ...process.signals import raise_if_interrupted
 from ...report.paper import comparison_files
 from ...results import Results
 from ...scenario.overrides import overlapping_keys
@@ -276,6 +277,7 @@ class _Rounds:
             except OSError:
                 raise
             except Exception as error:  # a user's model, or lack of memory
+                raise_if_interrupted(error)
                 tuning.fail(error)
                 continue
 

@@ -110,4 +110,6 @@ class LastRound:
 def _is_through(worker: Worker) -> bool:
     if worker.finished or worker.sits_out or not worker.up:
         return True
+    if worker.peers.servers and worker.request is not None and worker.request.is_open:
+        return False  # it reports its last steps in the background
     return worker.is_in_step and worker.activity.kind == "computing"

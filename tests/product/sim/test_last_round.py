@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 import gossim
+from gossim.algorithms import ALGORITHMS as REGISTRY
 from support.algorithms import ALGORITHMS
 from support.scenarios import BASE
 
@@ -92,3 +93,12 @@ def test_a_peer_that_cannot_answer_is_not_awaited(cause):
 
 def test_endless_communication_is_cut_off():
     assert last_probe(Endless, 0.001)["time_s"] < STEPS + 2
+
+
+@pytest.mark.parametrize("name", ALGORITHMS)
+def test_one_more_step_does_not_bring_in_a_whole_period(name):
+    """On a shallow bowl, every step makes the same progress, so the fall of the loss counts the steps in the model."""
+    section = ALGORITHMS[name] | {key: 6 for key in ("period", "local_steps") if key in REGISTRY[name].model_fields}
+    changes = {"problem": {"model": {"name": "quadratic", "condition_number": 1}}, "optimizer": {"learning_rate": 1e-4}}
+    start, exact, longer = (last_probe(section, 0.01, **changes, until={"steps": n})["train_loss"] for n in (1, 24, 25))
+    assert abs(exact - longer) <= 0.2 * abs(start - exact) + 1e-12  # a period would add a quarter or a third

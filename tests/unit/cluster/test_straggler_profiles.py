@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from gossim.analysis.controls.arms import describe_control, with_controls
-from gossim.analysis.controls.timeouts import _slowdown
+from gossim.analysis.controls.timeouts import Timeouts
 from gossim.analysis.disturbances import disturbances_of
 from gossim.decide.advice.selection import CandidateSelector
 from gossim.decide.advice.short_runs import is_repeatable, is_steady
@@ -78,7 +78,7 @@ def conclusions(rule, folder):
         "notes": notes,
         "candidates": {name: (each.label, each.arm["algorithm"]) for name, each in candidates.items()},
         "short runs": (is_steady(arm), is_repeatable(arm)),
-        "map": _slowdown(arm),
+        "timeouts": Timeouts(arm).slow_step_s,
         "cost": cost(arm),
         "disturbances": disturbances_of(arm),
         "playground": (list(_slowdowns(arm, 0)), controls_of(arm)),
@@ -108,3 +108,19 @@ def test_no_other_source_file_names_a_class_of_straggler():
     pattern = re.compile(rf"stragglers(\.| import (\([^)]*|.*))\b({classes})\b")
     files = [path.name for path in (ROOT / "gossim").rglob("*.py") if pattern.search(path.read_text(encoding="utf-8"))]
     assert not files
+
+
+@pytest.mark.parametrize(
+    "rules",
+    [
+        [{"workers": [2], "factor": 20}],
+        [{"name": "per_worker", "factor": [1, 1, 20, 1]}],
+        [{"name": "per_worker", "extra_s": [0, 0, 1.9, 0]}],
+        [{"workers": [2], "factor": 4}, {"workers": [1, 2], "factor": 5}],
+        [{"name": "temporary", "workers": [2], "factor": 20, "from_s": 5}],
+        [{"workers": [2], "factor": 20}, {"fraction": 0, "factor": 100}],
+    ],
+)
+def test_timeouts_follow_the_slowest_step_however_it_is_written(rules):
+    (arm,) = scenario(compute={"time_s": 0.1, "stragglers": rules}).arms.values()
+    assert Timeouts(arm).slow_step_s == pytest.approx(2)

@@ -1,0 +1,185 @@
+"""Six lines average some numbers, and neither the probes nor rounding errors distort the answer."""
+
+import json
+import re
+import sys
+
+import numpy as np
+import pytest
+
+import gossim
+from support.algorithms import ALGORITHMS
+from support.commands import ENVIRONMENT
+from support.processes import ran
+from support.shown import screen
+
+pytestmark = pytest.mark.system
+
+SIX_LINES = {
+    "workers": 9,
+    "problem": "average",
+    "until": {"steps": 200},
+    "arms": {name: {"algorithm": "dpsgd", "topology": name} for name in ("ring", "star")},
+}
+RING = SIX_LINES | {"topology": "ring", "until": {"steps": 500}, "arms": ["dpsgd"], "dtype": "float64"}
+
+
+def run(scenario, **options):
+    return gossim.run(scenario, quiet=True, **options)
+
+
+def rounds_needed(topology, workers, is_reached):
+    """Count the products with the Metropolis–Hastings matrix until the deviations from the mean meet a condition."""
+    eye = np.eye(workers)
+    if topology == "ring":
+        matrix = (eye + np.roll(eye, 1, 0) + np.roll(eye, -1, 0)) / 3
+    else:
+        matrix = eye * (1 - 1 / workers)
+        matrix[0] = matrix[:, 0] = 1 / workers
+    values = np.linspace(0, 1, workers)
+    rounds = 0
+    while not is_reached(values - 0.5):
+        values = matrix @ values
+        rounds += 1
+    return rounds
+
+
+def test_the_six_lines_say_that_the_ring_is_faster_and_the_floors_tie():
+    results = run(SIX_LINES)
+    ring, star = (rounds_needed(name, 9, lambda errors: np.mean(errors**2) <= 1e-7) for name in ("ring", "star"))
+    assert screen(results).startswith(
+        f'The arm "ring" reaches mean squared error 1e-07 in {ring} s, {star / ring:.1f}× faster than "star".'
+    )
+    assert gossim.load(SIX_LINES).warnings == ["defaults for omitted keys: problem.model.values = {linspace: [0, 1]}"]
+
+
+def test_arms_at_their_floors_tie_with_any_number_of_seeds():
+    results = run(SIX_LINES | {"repeats": 4})
+    standings = results.standings("star")
+    assert standings.loc["ring", "median"] > standings.loc["star", "median"]
+    assert list(standings.index) == ["ring", "star"]
+    assert standings.loc["ring", ["outcome", "estimate"]].tolist() == ["unresolved", 0]
+
+
+def test_an_arm_that_still_falls_above_the_bound_is_behind():
+    results = run(SIX_LINES | {"until": {"steps": 100}, "workers": 5, "arms": {"all": "dpsgd", "chain": CHAIN}})
+    assert re.match(r'The arm "all" reaches \S+ squared error 1e-07 in 1 s', screen(results))
+    results = run(SIX_LINES | {"until": {"steps": 30}, "arms": {"all": "dpsgd", "chain": CHAIN}})
+    assert re.match(r'The arm "all" converges .* in 1 s\), whereas "chain" ends at 0.00', screen(results))
+    assert "result of all;" in screen(results)
+
+
+CHAIN = {"algorithm": "dpsgd", "topology": "chain"}
+
+
+def test_the_floor_rises_with_the_values():
+    large = {"problem": {"model": {"name": "average", "values": {"linspace": [1000, 1100]}}}}
+    assert "converge up to rounding errors" in screen(run(SIX_LINES | large))
+
+
+def test_an_error_that_stalls_above_the_floor_is_a_result():
+    stuck = {"algorithm": "dpsgd", "byzantine": {"name": "stuck", "workers": [0]}}
+    text = screen(run(SIX_LINES | {"arms": {"stuck": stuck}}))
+    assert "ends at mean squared error 0.3" in text
+    assert "ounding" not in text
+
+
+def test_a_varied_run_only_says_that_both_converge():
+    text = screen(run(SIX_LINES, vary={"workers": [4, 9]}))
+    assert text.startswith('With 4 and 9 workers, "ring" and "star" both converge, up to rounding errors. To compare')
+
+
+@pytest.mark.parametrize(
+    ("target", "is_reached"),
+    [
+        ({"consensus_variance": 1e-6}, lambda errors: np.mean(errors**2) <= 1e-6),
+        ({"consensus_distance": 1e-3}, lambda errors: np.abs(errors).mean() <= 1e-3),
+    ],
+    ids=["variance", "distance"],
+)
+@pytest.mark.parametrize("stops", [False, True])
+def test_default_probes_give_the_times_of_matrix_powers(target, is_reached, stops):
+    scenario = RING | {"target": target, "until": {"steps": 500, "target": stops}}
+    grid = {"workers": [4, 8, 16, 32]}
+    exact = np.array([rounds_needed("ring", workers, is_reached) for workers in grid["workers"]])
+    assert exact[-1] / exact[-2] == pytest.approx(4, rel=0.05)
+    for table in (run(scenario, vary=grid).summary(), gossim.sweep(scenario, grid, quiet=True, jobs=1).table):
+        late = table["time_to_target_s"].to_numpy() - exact
+        assert ((late >= 0) & (late <= 0.02 * exact)).all()
+
+
+@pytest.mark.parametrize(
+    ("changes", "every_s"),
+    [
+        ({}, 1),
+        ({"workers": 1025}, 10),
+        ({"target": {"mean_error": 0.1, "hold_probes": 2}}, 10),
+        ({"problem": {"model": "quadratic"}, "optimizer": {"learning_rate": 0.1}}, 10),
+        ({"problem": {"model": "quadratic"}, "optimizer": {"learning_rate": 0.1}, "target": {"train_loss": 1}}, 1),
+    ],
+)
+def test_which_default_probes_resolve_a_step(changes, every_s):
+    assert gossim.load(RING | changes).probe.every_s == every_s
+
+
+@pytest.mark.parametrize("target", [{"consensus_variance": 1e-6}, {"consensus_distance": 1e-3}])
+def test_agreement_on_a_wrong_value_is_named(target):
+    problem = {"model": {"name": "average", "values": [0, 0, 0, 1, 9]}}
+    arms = {"mean": {"algorithm": "dpsgd", "topology": "ring"}, "median": {"name": "dpsgd", "aggregate": "median"}}
+    scenario = {"workers": 5, "problem": problem, "until": {"steps": 40}, "target": target, "arms": arms}
+    for results in (run(scenario), gossim.sweep(scenario, {"until.steps": [40]}, quiet=True)):
+        assert re.findall(r'"(\w+)" agrees on a wrong value, which is (\S+)', screen(results)) == [("median", "2")]
+
+
+class Mine(gossim.Algorithm):
+    def worker(self, w):
+        while True:
+            yield from w.local_steps(1)
+            w.x = yield from w.gossip(w.x)
+
+
+@pytest.mark.parametrize(
+    ("changes", "options", "executor"),
+    [
+        ({}, {}, "numpy"),
+        ({}, {"executor": "batched"}, "batched"),
+        ({"dtype": "float32"}, {}, "batched"),
+        ({"arms": [Mine]}, {}, "batched"),
+        (
+            {"arms": [ALGORITHMS["choco"]], "network": {"bandwidth_bytes_per_s": 1e6}, "compute": {"time_s": 1}},
+            {},
+            "batched",
+        ),
+        ({"save_models": "mean"}, {}, "batched"),
+        ({"workers": 1000, "until": {"steps": 60}}, {}, "batched"),
+    ],
+)
+def test_a_small_run_that_needs_no_torch_takes_numpy(changes, options, executor):
+    assert run(RING | {"until": {"steps": 5}} | changes, **options).manifest["executor"] == executor
+
+
+@pytest.mark.parametrize("name", ALGORITHMS)
+def test_the_chosen_executor_runs_every_algorithm_that_averages(name):
+    scenario = RING | {"topology": "complete", "workers": 4, "until": {"steps": 6}, "arms": [ALGORITHMS[name]]}
+    try:
+        expected = run(scenario, executor="reference").probes["mean_error"]
+    except gossim.InputError:  # it sends only gradients
+        with pytest.raises(gossim.InputError):
+            run(scenario)
+    else:
+        np.testing.assert_allclose(run(scenario).probes["mean_error"], expected, atol=1e-15)
+
+
+def test_a_directory_keeps_its_executor_until_it_is_replaced(folder):
+    short = RING | {"until": {"steps": 5}}
+    first = run(short, out=folder / "run", executor="batched", figures=False)
+    assert run(short, out=folder / "run", figures=False).manifest == first.manifest
+    assert run(short, out=folder / "run", figures=False, force=True).manifest["executor"] == "numpy"
+
+
+def test_the_command_does_not_import_torch(folder):
+    (folder / "s.yaml").write_text(json.dumps(RING | {"until": {"steps": 5}}))
+    done = ran([sys.executable, "-X", "importtime", "-m", "gossim", "run", "s.yaml"], folder, ENVIRONMENT)
+    assert done.returncode == 0
+    assert re.search(r"(?m)\| +pandas$", done.stderr)
+    assert not re.search(r"(?m)\| +torch$", done.stderr)
