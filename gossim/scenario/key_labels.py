@@ -83,13 +83,20 @@ def key_words(key: str) -> str:
 def short_key_words(key: str, with_arm: bool = True) -> str:
     """Return the name of a key that can stand before its value in a sentence, with or without the name of its arm.
 
+    A key whose words would not read as one name stays as it is written.
+
     Examples:
         >>> short_key_words("arms.gossip.network.latency_s")
-        'latency in gossip'
+        "gossip's latency"
+        >>> short_key_words("until.steps")
+        'until.steps'
     """
     if of_arm := KEY_OF_ARM.fullmatch(key):
-        return short_key_words(of_arm[2]) + (f" in {of_arm[1]}" if with_arm else "")
-    return "straggler factor" if key == STRAGGLER_FACTOR else key_words(key)
+        return (f"{of_arm[1]}'s " if with_arm else "") + short_key_words(of_arm[2])
+    if key == STRAGGLER_FACTOR:
+        return "straggler factor"
+    words = key_words(key)
+    return key if re.search("[:,]", words) or len(words.split()) > 3 else words
 
 
 def value_label(key: str, value: Any) -> str:

@@ -162,13 +162,31 @@ def test_many_values_get_a_short_headline_and_one_row_per_point():
     results = swept({FACTOR: [1, 3, 9], "workers": [2, 3, 4, 5, 6]}, TIMING)
     assert len(cells(results)) == 15
     assert cells(results)[-1][:2] == ["9", "6"]
-    assert cells(results)[-1][-1] == f"sgd vs allreduce: {(5 * 9 + 1) / 6:.1f}× faster"
+    assert cells(results)[-1][-1] == f"{(5 * 9 + 1) / 6:.1f}× faster"
 
     alternating = swept({"workers": [2, 4], FACTOR: [1, 9]}, TIMING)
     assert headline(alternating) == (
         "With workers 4 and straggler factor 9, sgd is 7.0× as fast as allreduce. "
-        "This is the largest lead of sgd, which is ahead at 2 points. Of all 4 points, the arms tie at 2."
+        "This is the largest of the 2 leads of sgd. Otherwise, the arms tie at 2 points."
     )
+
+
+def test_a_row_per_point_says_that_it_compares_with_the_best_setting_and_fits():
+    results = varied({RATE: [0.01, 0.03, 0.1, 0.2, 0.4], FACTOR: [1, 4, 10]}, repeats=1, **EQUAL_WORK)
+    assert re.search(r"vs\sbest\s(allreduce|adpsgd)", results._repr_html_().replace("<br>", " "))
+    assert str(results).count("factor  ") == 1  # the table is not split
+
+
+def test_an_arm_without_a_step_has_no_ratio():
+    results = swept({FACTOR: [2, 20]}, TIMING, until={"time_s": 1})
+    assert headline(results).endswith("factor 20, allreduce completes no step, unlike sgd.")
+    assert cells(results)[2][2:4] == ["0", "baseline"]
+    assert cells(results)[3][3] == "faster"
+
+
+def test_a_remark_that_holds_at_one_value_names_it():
+    results = varied({"until.time_s": [5, 0.3]}, repeats=1, target=None)
+    assert "allreduce never communicate (with until.time_s 300 ms)" in screen(results)
 
 
 def test_the_command_prints_the_answer_and_each_diagnosis_once(folder):

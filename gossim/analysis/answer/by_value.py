@@ -68,6 +68,7 @@ class ValueAnswer:
         yield from self._of_pairs(_better_third)
         yield from self._of_pairs(remarks.first_to_end)
         yield from self._of_pairs(remarks.unequal_probes)
+        yield from self._of_pairs(lambda scores, pair: remarks.silence(scores, *sorted(pair.names)))
         yield from self._differences()
         yield from self._by_value(lambda step: remarks.pooled_data(step.scores))
         yield from self._by_value(lambda step: remarks.unconfirmed(step.scores))
@@ -123,7 +124,7 @@ class ValueAnswer:
         tasks = len(sweep.scenario.arms) * sweep.scenario.repeats
         finished = (self.results.table.groupby(list(sweep.keys), dropna=False).size() == tasks).sum()
         if finished < len(sweep.points):
-            yield f"Only {finished:,} of {counted(len(sweep.points), 'point')} finished."
+            yield f"Tasks are missing at {len(sweep.points) - finished:,} of {counted(len(sweep.points), 'point')}."
 
     def _coarse_probes(self) -> Iterator[str]:
         """Warn of the probes at the fastest value that needs it, whose settings serve all."""
@@ -147,7 +148,9 @@ class ValueAnswer:
         by_arms: dict[frozenset[str], Iterable[str]] = {}
         for scores, pair in self.steps:
             if pair:
-                by_arms.setdefault(frozenset(map(scores.quoted, pair.names)), remarks.differences(scores, pair, varied))
+                by_arms.setdefault(
+                    frozenset(map(scores.quoted, pair.names)), remarks.settings_that_differ(scores, pair, varied)
+                )
         return dict.fromkeys(sentence for sentences in by_arms.values() for sentence in sentences)
 
     def _unaffected_arms(self) -> Iterator[str]:

@@ -58,10 +58,13 @@ def silence(scores: Scores, *arms: str) -> Iterator[str]:
             yield f"The workers of {scores.quoted(arm)} never communicate."
 
 
-def differences(scores: Scores, pair: Pair, varied: Sequence[Sequence[str]] = ()) -> Iterator[str]:
-    """Yield what distinguishes two arms, apart from their algorithms' names and the `varied` paths within an arm."""
-    yield from silence(scores, pair.winner, pair.loser)
+def differences(scores: Scores, pair: Pair) -> list[str]:
+    """Return what distinguishes two arms, apart from the names of their algorithms."""
+    return [*silence(scores, pair.winner, pair.loser), *settings_that_differ(scores, pair)]
 
+
+def settings_that_differ(scores: Scores, pair: Pair, varied: Sequence[Sequence[str]] = ()) -> Iterator[str]:
+    """Name the settings in which two arms differ, except those at the `varied` paths within an arm."""
     is_with_control = {*pair.names} & {*scores.controls} and pair.names[0] not in scores.baselines.ablations
     names = [scores.entrants[arm].arm for arm in (pair.winner, pair.loser)]
     if is_with_control or names[0] == names[1]:

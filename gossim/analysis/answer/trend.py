@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby, permutations
 from typing import NamedTuple
 
-from ...formatting import format_score, joined, joined_names
+from ...formatting import counted, format_score, joined, joined_names
 from ..durations import are_unequal, needs_durations
 from ..verdicts.pair import Outcome, Pair
 from .scores import Row, Scores, conditions_in_words, rows_of, words
@@ -88,7 +88,14 @@ def _statement(step: Step) -> object:
     arms = [scores.quoted(name) for name in (pair.winner, pair.loser)]
     if pair.outcome in WITHOUT_WINNER and not pair.durations:
         arms.sort()
-    return arms, pair.outcome, claim_of(scores, pair), _troubles(scores, pair), _has_converged(Row(scores, pair.winner))
+    return (
+        arms,
+        math.isinf(pair.ratio),
+        pair.outcome,
+        claim_of(scores, pair),
+        _troubles(scores, pair),
+        _has_converged(Row(scores, pair.winner)),
+    )
 
 
 def _has_converged(row: Row) -> bool:
@@ -123,7 +130,12 @@ def _sentences(group: Sequence[Step], names_target: bool) -> list[str]:
 def _where(blocks: Sequence[Scores]) -> str:
     if len(blocks) <= MAX_LISTED:
         return conditions_in_words(blocks)
-    return f"all {len(blocks)} values from {conditions_in_words(blocks[:1])} to {conditions_in_words(blocks[-1:])}"
+    first, last = (conditions_in_words([scores]) for scores in (blocks[0], blocks[-1]))
+    return f"{first}, and the next {len(blocks) - 1} {_noun(blocks[0])}s up to {last}"
+
+
+def _noun(scores: Scores) -> str:
+    return "value" if len(scores.conditions) == 1 else "point"
 
 
 def _clause(group: Sequence[Step], names_target: bool) -> str:
@@ -159,6 +171,8 @@ def _clause(group: Sequence[Step], names_target: bool) -> str:
     if _has_converged(Row(scores, pair.winner)):
         other = listed_numbers([each.loser_median for each in pairs], format_score)
         return f"{winner} converges, whereas {loser} ends at {measure} {other}{UNTESTED if is_untested else ''}"
+    if math.isinf(pair.ratio):
+        return f"{loser} completes no step, unlike {winner}"
     if pair.compares_speeds:
         ratios = listed_numbers([each.ratio for each in pairs], format_factor)
         return f"{winner} is {ratios} as fast as {loser}{to_target}{UNTESTED if is_untested else ''}"
@@ -208,15 +222,16 @@ def _largest_leads(steps: Sequence[Step]) -> Iterator[str]:
         else:
             others[COUNTED.get(pair.outcome) or _troubles(scores, pair)] += 1
 
-    noun = "values" if len(steps[0].scores.conditions) == 1 else "points"
+    noun = _noun(steps[0].scores)
+    scope = " where both arms have a result" if Outcome.MISSED in outcomes else ""
     for place, (arm, its_leads) in enumerate(leads.items()):
         sentences = _sentences([max(its_leads, key=_size_of_lead)], names_target=place == 0)
         if len(its_leads) > 1:
-            sentences.append(f"This is the largest lead of {arm}, which is ahead at {len(its_leads)} {noun}.")
+            sentences.append(f"This is the largest of the {len(its_leads)} leads of {arm}{scope}.")
         yield " ".join(sentences)
     if others:
-        counts = [f"{outcome} at {count}" for outcome, count in others.items()]
-        yield f"Of all {len(steps)} {noun}, {joined(counts)}."
+        counts = [f"{outcome} at {counted(count, noun)}" for outcome, count in others.items()]
+        yield f"{'Otherwise' if leads else 'In all'}, {joined(counts)}."
 
 
 def _size_of_lead(step: Step) -> float:

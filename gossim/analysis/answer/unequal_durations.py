@@ -84,7 +84,11 @@ def listed_numbers(numbers: Sequence[float], formatter: Callable[[float], str]) 
     shown = [formatter(number) for number in numbers]
     if len(set(shown)) == 1:
         return shown[0]
-    return joined(shown) if len(shown) <= MAX_LISTED else f"{formatter(min(numbers))} to {formatter(max(numbers))}"
+    return (
+        joined(shown)
+        if len(shown) <= MAX_LISTED
+        else f"between {formatter(min(numbers))} and {formatter(max(numbers))}"
+    )
 
 
 def format_factor(ratio: float) -> str:

@@ -70,17 +70,17 @@ def value_table(sweep: Sweep, steps: Sequence[Step], width: int) -> ValueTable:
         score_column[heading] = medians(rows, target.measure)
 
     # After a miss, the score shows how close the arm came.
-    essential = _durations(rows, pairs)
-    if scores.is_timed and not all(math.isfinite(row.median(scores.measure)) for row in rows):
-        essential |= score_column
-    essential |= weight_column(rows)
+    essential = _durations(rows, pairs) | weight_column(rows)
+    has_miss = not all(math.isfinite(row.median(scores.measure)) for row in rows)
     useful = {MEAN: medians(rows, MEAN_DISTANCE), IDLE: [_percent(row.median("idle_share")) for row in rows]}
     useful = {heading: cells for heading, cells in useful.items() if set(cells) - {"0", "–"}}
+    if has_miss:
+        useful = score_column | useful
 
     measure = {TIME if scores.is_timed else heading_of(scores.measure): [_measure_cell(row) for row in rows]}
-    columns = labels | measure | _versus(rows, pairs, with_interval=True) | essential
+    columns = labels | measure | _versus(rows, pairs, is_brief=False) | essential
     if width_of(columns | useful) > width:
-        columns = labels | measure | _versus(rows, pairs, with_interval=False) | essential
+        columns = labels | measure | _versus(rows, pairs, is_brief=True) | essential
     for heading, cells in useful.items():
         if width_of(columns | {heading: cells}) <= width:
             columns[heading] = cells
@@ -138,29 +138,41 @@ def _measure_cell(row: Row) -> str:
     return f"≤{time_cell(row)}" if is_bound else time_cell(row)
 
 
-def _versus(rows: Sequence[Row], pairs: Sequence[Pair], with_interval: bool) -> Columns:
+def _versus(rows: Sequence[Row], pairs: Sequence[Pair], is_brief: bool) -> Columns:
+    """Return the column of the comparisons. A brief one has no intervals, and says only once that none is tested."""
     if not pairs:
         return {}
-    has_intervals = with_interval and any(math.isfinite(pair.interval[0]) for pair in pairs)
-    heading = versus_heading({pair.names[1] for pair in pairs}, pairs, has_intervals)
-    cells = [versus_cell(row, partial(_describe, with_interval=has_intervals)) for row in rows]
-    return {heading.replace(OWN_BASELINE, BASELINE): cells}
+    has_intervals = not is_brief and any(math.isfinite(pair.interval[0]) for pair in pairs)
+    heading = versus_heading({pair.names[1] for pair in pairs}, pairs, has_intervals).replace(OWN_BASELINE, BASELINE)
+    marks_heading = is_brief and _are_untested(pairs)
+    if marks_heading:
+        heading = f"{heading.strip()}\n{UNTESTED.strip()}"
+    describe = partial(_describe, with_interval=has_intervals, untested="" if marks_heading else UNTESTED)
+    return {heading: [versus_cell(row, describe) for row in rows]}
 
 
-def _describe(scores: Scores, pair: Pair, arm: str, with_interval: bool = False) -> str:
+def _are_untested(pairs: Sequence[Pair]) -> bool:
+    outcomes = {pair.outcome for pair in pairs}
+    return Outcome.UNTESTED in outcomes and not outcomes & {Outcome.AHEAD, Outcome.EXACT, Outcome.NOT_SIGNIFICANT}
+
+
+def _describe(scores: Scores, pair: Pair, arm: str, with_interval: bool, untested: str) -> str:
     """Describe a pair for one of its arms. A bound would seem to continue the speedups of the other values."""
     if pair.outcome is Outcome.MISSED:
         reason = scores.why_no_median(pair.loser) or "no result"
-        return f"{BASELINE if pair.loser == pair.names[1] else 'rival'} {reason}" if arm == pair.winner else reason
+        return f"{BASELINE} {reason}" if arm == pair.winner else reason
     if pair.outcome not in (Outcome.EXACT, Outcome.UNTESTED):
         return verdict_cell(scores, pair, arm, with_interval)
 
-    doubt = UNTESTED if pair.outcome is Outcome.UNTESTED else ""
     if pair.compares_speeds:
-        return f"{format_factor(pair.ratio)} {side_of(scores, pair, arm)}{doubt}"
-    low, high = sorted((pair.winner_median, pair.loser_median))
-    size = f"{format_factor(high / low)} " if low > 0 else ""
-    return f"{size}{'lower' if pair.median(arm) == low else 'higher'}{doubt}"
+        ratio = pair.ratio
+        side = side_of(scores, pair, arm)
+    else:
+        low, high = sorted((pair.winner_median, pair.loser_median))
+        ratio = high / low if low > 0 else math.inf
+        side = "lower" if pair.median(arm) == low else "higher"
+    size = f"{format_factor(ratio)} " if math.isfinite(ratio) else ""
+    return f"{size}{side}{untested if pair.outcome is Outcome.UNTESTED else ''}"
 
 
 def _by_point(sweep: Sweep, steps: Sequence[Step]) -> ValueTable:
@@ -175,8 +187,8 @@ def _by_point(sweep: Sweep, steps: Sequence[Step]) -> ValueTable:
     labels = len(columns)
     for arm in sweep.scenario.arms:  # the line break keeps its name apart from that of a key
         columns[f"\n{arm}"] = [_point_cell(rows.get(arm), with_durations) for _, rows, _ in shown]
-    if any(step.pair for step in steps) and len(sweep.scenario.arms) > 1:
-        columns["comparison"] = [_point_comparison(rows, step) for _, rows, step in shown]
+    if len(sweep.scenario.arms) > 1:
+        columns |= _point_comparisons([_contender(rows, step) for _, rows, step in shown])
 
     scores = steps[0].scores
     note = f"The cells have the {'time to the target' if scores.is_timed else words(scores.measure)}."
@@ -204,11 +216,27 @@ def _point_cell(row: Row | None, with_duration: bool) -> str:
     return _measure_cell(row) + (f" after {row.scores.scenario.format_time(duration_s)}" if is_shown else "")
 
 
-def _point_comparison(rows: dict[str, Row], step: Step) -> str:
-    """Compare the headline's contender, with the settings of a point, with its baseline."""
-    scores, followed = step
-    row = rows.get(scores.entrants[followed.names[0]].arm) if followed else None
-    if row is None or row.pair is None:
-        return "–"
-    arm, baseline = (scores.entrants[name].arm for name in row.pair.names)
-    return f"{arm} vs {baseline}: {_describe(scores, row.pair, row.name)}"
+def _contender(rows: dict[str, Row], step: Step) -> Row | None:
+    """Return the row that the headline's contender has at a point."""
+    return rows.get(step.scores.entrants[step.pair.names[0]].arm) if step.pair else None
+
+
+def _point_comparisons(contenders: Sequence[Row | None]) -> Columns:
+    """Compare the contender of each point with its baseline. The heading names both if they are always the same."""
+    compared = {row: row.pair for row in contenders if row and row.pair}
+    if not compared:
+        return {}
+    subjects = {}
+    for row, pair in compared.items():
+        arm, baseline = (row.scores.entrants[name] for name in pair.names)
+        subjects[row] = f"{arm.arm} vs {'best ' if baseline.settings else ''}{baseline.arm}"
+
+    is_uniform = len(set(subjects.values())) == 1
+    heading = next(iter(subjects.values())) if is_uniform else "comparison"
+    marks_heading = _are_untested(list(compared.values()))
+    cells = {}
+    for row, pair in compared.items():
+        verdict = _describe(row.scores, pair, row.name, False, "" if marks_heading else UNTESTED)
+        cells[row] = verdict if is_uniform else f"{subjects[row]}: {verdict}"
+    heading = textwrap.fill(heading + (UNTESTED if marks_heading else ""), max(15, *map(len, cells.values())))
+    return {heading: [cells.get(row, "–") if row else "–" for row in contenders]}

@@ -16,7 +16,7 @@ import pandas as pd
 from ...scenario.key_labels import short_key_words, value_label
 from ...scenario.overrides import split_path
 from ...scenario.sweep import Sweep
-from ...scenario.vary import abbreviated, variant_of
+from ...scenario.vary import MAX_VALUE_LENGTH, abbreviated, variant_of
 from ...tables.sweep_data import SweepData
 from .conditions import METHOD
 from .paired import PairedTasks
@@ -48,7 +48,8 @@ class Block(NamedTuple):
 
 def label(key: str, value: Any) -> str:
     """Return a value of a key, with its unit, and abbreviated if it is long."""
-    return value_label(key, abbreviated(value))
+    whole = value_label(key, value)
+    return whole if len(whole) <= MAX_VALUE_LENGTH else value_label(key, abbreviated(value))
 
 
 def setting_keys(sweep: Sweep) -> list[str]:

@@ -82,7 +82,7 @@ class Paragraph:
             return f"{self.first} and {self.second} cannot be compared ({reason})."
         if pair.outcome is Outcome.CONVERGED:
             return f"{self.first} and {self.second} both converge, up to rounding errors."
-        if pair.outcome is Outcome.SAME and not failures:
+        if pair.outcome is Outcome.SAME and pair.winner_median == pair.loser_median and not failures:
             return f"{self.first} and {self.second} have the same {words} ({seeds})."
 
         one, other = map(pair.median, pair.names)
