@@ -24,7 +24,7 @@ def overload_cautions(
     time_s = settings.compute.time_s
     if isinstance(time_s, Distribution):
         time_s = time_s.quantile(0.5)
-    if network is None or network.shared == "none" or settings.workers == 1 or compressions(algorithm):
+    if network is None or network.sharing_mode == "none" or settings.workers == 1 or compressions(algorithm):
         return []
     bytes_per_s = network.bandwidth_bytes_per_s
     if not (isinstance(bytes_per_s, float) and isinstance(time_s, float) and isinstance(steps, int)):

@@ -266,7 +266,7 @@ def _invite(options: Options, algorithm: Algorithm, settings: Settings) -> Itera
         rule = "needs a timeout_s if workers can fail: a client's update may never arrive"
     elif problem and problem.starts_differ:
         rule = "clients train from the server's model, so all workers need the same start"
-    elif settings.network and settings.network.share_lost == 1:
+    elif settings.network and settings.network.loss_rate == 1:
         rule = LOSES_EVERY_MESSAGE
     else:
         return
@@ -308,7 +308,7 @@ def _simulated_messages(stated: Collective | None, settings: Settings) -> Iterat
     if stated is None or network is None or settings.workers == 1 or suited_to(settings, stated) is stated:
         return
     note = f"the messages of the collective '{stated.name}' are simulated one by one"
-    if network.share_lost or network.partitions:
+    if network.loss_rate or network.partitions:
         note += ", and lost ones are resent"
     if network.has_unshared_bandwidth:
         note += "; unlike its formula, they do not share the links, so set `sharing: fair`"
@@ -406,7 +406,7 @@ def unfit_group(group: GroupOptions, settings: Settings, gathers: bool | None = 
             f"collective = {collective.name}: is an analytical model, which does not support jitter, loss or "
             "partitions; use ring_events, or one with events: true"
         )
-    if settings.network and settings.network.share_lost == 1 and settings.workers > 1:
+    if settings.network and settings.network.loss_rate == 1 and settings.workers > 1:
         return LOSES_EVERY_MESSAGE
     return None
 

@@ -78,7 +78,7 @@ def average_over_links(arm: Arm, seed: int = 0, time_s: float = 0.0, members: It
     network = arm.network
     if len(members) < 2 or network is None:
         return Charge()
-    if network.share_lost == 1:
+    if network.loss_rate == 1:
         return NEVER
     is_uniform = not (network.has_heterogeneous_links or network.needs_messages)
     collectives = [Direct()] if is_uniform else lean_collectives(network, len(members))  # no formula beats Direct's

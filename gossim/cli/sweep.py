@@ -128,7 +128,7 @@ def show_sweep(results: SweepResults, store: Path, quiet: bool) -> None:
         print(answer_text(results, new_console().width, errors_follow=True), end="\n\n")
         drawn = f", figures in {store / 'figures'}" if any((store / "figures").glob("*.png")) else ""
         directory = SweepDirectory(store)
-        device = computed_on(filter(None, map(directory.ended, results.sweep.points)))
+        device = computed_on(filter(None, map(directory.finished_manifest, results.sweep.points)))
         print(f"{device}{len(results.table)} rows in {store / 'sweep.parquet'}{drawn}")
     if results.errors:
         points = {point.name: point for point in results.sweep.points}

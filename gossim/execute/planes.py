@@ -11,7 +11,7 @@ import numpy as np
 
 from ..errors import InputError, RunError
 from ..process.call_cache import call_cache, warn_once
-from ..process.gc_control import collector_resting
+from ..process.gc_control import gc_paused
 from ..process.global_rng import GLOBAL_RNG_LOCK
 from ..process.memory import collect_leftovers, expect_release
 from ..profiling import Stopwatch
@@ -54,7 +54,7 @@ class _ProbesOnly:
 
     def __init__(self, observed: Observations):
         self.observed = observed
-        self.run_context = collector_resting
+        self.run_context = gc_paused
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
         for op in ops:
@@ -292,7 +292,7 @@ class TrainingPlane:
 def training_context(problem: Problem, dtype: str) -> Iterator[None]:
     """Pause garbage collection in a `with` block. Raises RunError if a custom model or loss changed during it."""
     before = _fingerprint(problem, dtype)
-    with collector_resting():
+    with gc_paused():
         yield
     if before is not None and not problem.is_repetition(before, _fingerprint(problem, dtype)):
         raise RunError(

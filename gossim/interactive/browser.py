@@ -8,7 +8,7 @@ from contextlib import redirect_stdout
 from functools import lru_cache
 
 from ..files import yaml12
-from ..process.gc_control import collector_resting
+from ..process.gc_control import gc_paused
 from .engine import answer, to_json
 from .lessons import Lesson
 from .request import Request
@@ -26,7 +26,7 @@ def respond(definition: str, request: str, code: str | None = None) -> str:
         request: The request, as JSON.
         code: The source of an algorithm that replaces the arm's. It is executed.
     """
-    with collector_resting(), redirect_stdout(io.StringIO()) as printed:
+    with gc_paused(), redirect_stdout(io.StringIO()) as printed:
         try:
             parsed = Request.parse(json.loads(request))
             custom = None if code is None else load_algorithm(code)

@@ -62,7 +62,7 @@ _COLLECTOR = _Collector()
 
 
 @contextmanager
-def collector_resting() -> Iterator[None]:
+def gc_paused() -> Iterator[None]:
     """Pause Python's garbage collector for the `with` block.
 
     A window holds several hundred thousand small tuples without reference cycles, which it would scan repeatedly.

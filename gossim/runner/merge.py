@@ -54,13 +54,13 @@ def merge(directories: Sequence[str | Path], out: str | Path, imports: bool = Fa
         located = _locate_points(definition, stores)
     require_same_inputs(located)
 
-    def make_room() -> None:
+    def archive_outdated() -> None:
         stored = [(point, target.run_directory(point).begun) for point in definition.points]
         other = [point for (point, old), (_, new) in zip(stored, located, strict=True) if old not in (None, new)]
         if other or target.changes(definition):
             target.set_aside(other, target.changes(definition) or ["the parts have other runs of its points"])
 
-    with target.begin(definition, definition.points, make_room):
+    with target.begin(definition, definition.points, archive_outdated):
         for point, (store, _) in zip(definition.points, located, strict=True):
             _copy(store.run_directory(point).path, target.run_directory(point).path)
             target.add(point, target.run_directory(point).read(imports))
@@ -85,7 +85,7 @@ def _locate_points(definition: Sweep, stores: Sequence[SweepDirectory]) -> list[
     located: list[tuple[SweepDirectory, dict[str, Any]]] = []
     missing: list[Point] = []
     for point in definition.points:
-        ended = ((store, manifest) for store in stores if (manifest := store.ended(point)) is not None)
+        ended = ((store, manifest) for store in stores if (manifest := store.finished_manifest(point)) is not None)
         location = next(ended, None)
         if location is None:
             missing.append(point)

@@ -17,7 +17,7 @@ from ..process.activity import shows_activity
 from ..process.call_cache import one_call
 from ..profiling import NullStopwatch, Stopwatch
 from ..results import Results
-from ..scenario.recorded_state import hands_state_back
+from ..scenario.recorded_state import restores_state
 from ..scenario.scenario import Scenario
 from ..scenario.sources import Source
 from ..scenario.sweep import changed_scenario
@@ -38,7 +38,7 @@ ONLY_CONTROLS_TUNED = "Only the controls were tuned in this run, on separate see
 
 
 @one_call()
-@hands_state_back
+@restores_state
 @shows_activity
 def run(
     scenario: Source,

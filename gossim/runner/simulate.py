@@ -19,7 +19,7 @@ from ..execute.plane_protocol import Plane
 from ..execute.planes import NUMPY, TimingOnlyFactory, TrainingPlane, training_factory
 from ..files.atomic import delete
 from ..process.activity import tell_once
-from ..process.gc_control import collector_resting
+from ..process.gc_control import gc_paused
 from ..process.memory import is_out_of_memory, release_memory
 from ..profiling import NullStopwatch
 from ..program import Op
@@ -41,7 +41,7 @@ from ..tables.parts import Part
 from ..tables.recording import Recording
 from ..tables.utilisation import overload_warnings
 from . import lockstep
-from .checkpoint import Checkpoints, NotRepeated, OtherWorld, rows_in_use, rows_to_keep
+from .checkpoint import Checkpoints, IncompatibleCheckpointError, ReplayMismatchError, rows_in_use, rows_to_keep
 from .lockstep import OutOfStep
 from .progress import Progress
 from .target_stop import TargetStop
@@ -94,7 +94,7 @@ def simulate(
         entry |= {"status": "complete", **_further_results(task, record)}
     except (OutOfStep, SharedStateError) as error:
         return simulate(task, resources, progress, restart_reason=str(error))
-    except NotRepeated:
+    except ReplayMismatchError:
         _delete_checkpoint(task, resources)
         again = simulate(task, resources, progress)
         add_warnings(again.entry, WarningKind.RESTART, [RESTARTED], first=True)
@@ -170,7 +170,7 @@ def _run_planes(
                 raise
             _delete_checkpoint(task, resources)
             raise OutOfStep(str(error)) from None  # after an error, the totals depend on the event loop's windows
-        except OtherWorld:
+        except IncompatibleCheckpointError:
             if path != lockstep.LOCKSTEP:
                 raise
             raise OutOfStep("it resumes from a checkpoint of the event loop") from None
@@ -220,7 +220,7 @@ def _run_windows(
             if saved and saved.is_due():
                 saved.save(rows_in_use(world))
     if saved and saved.ahead:
-        raise NotRepeated
+        raise ReplayMismatchError
 
 
 def simulate_group(jobs: Sequence[Job], lanes: int) -> list[Outcome | None]:
@@ -231,7 +231,7 @@ def simulate_group(jobs: Sequence[Job], lanes: int) -> list[Outcome | None]:
     """
     members = [_Member(job) for job in jobs]
     try:
-        with collector_resting():
+        with gc_paused():
             _run_together([members[first : first + lanes] for first in range(0, len(members), lanes)])
     except KeyboardInterrupt as error:
         return [member.outcome or member.end({"status": "interrupted"}, error) for member in members]

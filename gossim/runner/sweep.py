@@ -23,7 +23,7 @@ from ..process.call_cache import one_call
 from ..process.signals import raise_if_interrupted, signals_deferred
 from ..results import SweepResults
 from ..scenario.edits import Edits
-from ..scenario.recorded_state import hands_state_back
+from ..scenario.recorded_state import restores_state
 from ..scenario.scenario import Scenario
 from ..scenario.sources import Source, content_of
 from ..scenario.sweep import Point, Sweep
@@ -45,7 +45,7 @@ from .workload import SHORTER, Workload, expect_work
 
 
 @one_call()
-@hands_state_back
+@restores_state
 @shows_activity
 def sweep(
     scenario: Sweep | Scenario | Mapping[str, Any] | str | Path,
@@ -106,7 +106,7 @@ def sweep(
         table = _Table(definition, directory, progress or NoSweepProgress(), force, limits, cluster is not None)
         with (
             open_backend(cluster, count, on_gpu) as backend,
-            directory.begin(definition, points if force else (), partial(table.make_room, points)),
+            directory.begin(definition, points if force else (), partial(table.archive_outdated, points)),
         ):
             table.begin(points)
             scenarios = [point.scenario for point in table.todo.values()]
@@ -118,7 +118,7 @@ def sweep(
             finally:
                 with signals_deferred():
                     results = directory.write(definition)
-            warn_of_mixed_versions(filter(None, map(directory.ended, points)))
+            warn_of_mixed_versions(filter(None, map(directory.finished_manifest, points)))
             if figures and out is not None and part is None:
                 directory.draw(results)
     if not (quiet or isinstance(progress, SweepBar)):  # the command prints them with its table
@@ -183,7 +183,7 @@ class _Table:
     running: dict[TaskStore, Point] = field(default_factory=dict)
     due_s: float = 0.0
 
-    def make_room(self, points: Sequence[Point]) -> None:
+    def archive_outdated(self, points: Sequence[Point]) -> None:
         """Find the points that are not done, and set aside what they replace. Raises InputError if none can start."""
         directory = self.directory
         self.todo = {point.name: point for point in points if self.force or not directory.is_done(point)}

@@ -15,7 +15,7 @@ from ..estimates.limits import likely_device
 from ..process.activity import shows_activity
 from ..process.call_cache import one_call
 from ..process.console import new_console, show_warnings
-from ..scenario.recorded_state import hands_state_back
+from ..scenario.recorded_state import restores_state
 from ..scenario.scenario import Scenario
 from ..scenario.sources import Source, content_of, scenario_of
 from ..scenario.sweep import Sweep
@@ -34,7 +34,7 @@ from .tuning.sweep import tune_sweep
 
 
 @one_call()
-@hands_state_back
+@restores_state
 @shows_activity
 def tune(
     scenario: Source | Sweep,

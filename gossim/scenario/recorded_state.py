@@ -67,7 +67,7 @@ def note_task(name: str, seed: int, given: Algorithm, running: object) -> None:
         copies.tasks.add((name, seed))
 
 
-def hands_state_back(function: Callable[Arguments, Result]) -> Callable[Arguments, Result]:
+def restores_state(function: Callable[Arguments, Result]) -> Callable[Arguments, Result]:
     """Decorate a function that runs its first argument, `scenario`."""
 
     @wraps(function)

@@ -308,7 +308,7 @@ def _without_effect(arm: Arm) -> Iterator[Violation]:
     if network is not None and network.efficiency != 1 and not network.is_bandwidth_limited:
         rule = "has no effect, because no bandwidth is limited"
         yield Violation(("network", "efficiency"), network.efficiency, rule)
-    if network is not None and network.resend and not (network.share_lost or network.partitions):
+    if network is not None and network.resend and not (network.loss_rate or network.partitions):
         yield Violation(("network", "resend"), True, "has no effect, because no message is lost")
     if network is not None and network.noise and arm.problem is None:
         rule = "has no effect without a problem, because it changes no times"

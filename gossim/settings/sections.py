@@ -309,7 +309,7 @@ class Settings(Frozen):
     @property
     def loses_at_random(self) -> bool:
         """Whether the network can lose a message permanently, even without a partition."""
-        return self.loses_messages and self.network is not None and self.network.share_lost > 0
+        return self.loses_messages and self.network is not None and self.network.loss_rate > 0
 
     @property
     def steps_per_round(self) -> int:

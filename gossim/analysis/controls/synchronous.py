@@ -102,7 +102,7 @@ def best_allreduce(
         InputError: If the network loses every message.
     """
     assert arm.network is not None
-    if arm.network.share_lost == 1:
+    if arm.network.loss_rate == 1:
         raise InputError("the network loses every message")
     size_bytes = message_bytes(arm)
     can_overlap = overlap and not fixed.get("backup")
@@ -284,7 +284,7 @@ def _mean_time_s(arm: Arm, collective: Collective, size_bytes: int, members: Seq
     """Return the mean time of a collective over the first seeds, and over the run. Several controls ask for it."""
     quiet = _undisturbed(arm)
     assert quiet.network is not None
-    if quiet.network.share_lost == 1:
+    if quiet.network.loss_rate == 1:
         return math.inf
     cache = call_cache()
     times_s = tuple(moments_s(quiet, draws))
@@ -338,7 +338,7 @@ def _simulated(arm: Arm, algorithm: dict[str, Any], steps: int, timeout_s: float
         return
 
     for seed, time_s in enumerate(moments_s(quiet, MOMENTS)):
-        later = quiet.model_copy(update={"network": quiet.network.later(time_s)})
+        later = quiet.model_copy(update={"network": quiet.network.shifted(time_s)})
         yield timing_of(later, parsed, max(steps // MOMENTS, ROUNDS * arm.workers), seed)
 
 

@@ -23,7 +23,7 @@ class MessageLoss(Frozen):
         raise NotImplementedError
 
     @property
-    def share_lost(self) -> float:
+    def loss_rate(self) -> float:
         """The long-run fraction of messages that are lost."""
         raise NotImplementedError
 
@@ -43,7 +43,7 @@ class Independent(MessageLoss):
     probability: Probability
 
     @property
-    def share_lost(self) -> float:
+    def loss_rate(self) -> float:
         return self.probability
 
     def losses(self, seed: int, sender: int, receiver: int) -> Iterator[bool]:
@@ -71,7 +71,7 @@ class GilbertElliott(MessageLoss):
     loss_bad: Probability = 1.0
 
     @property
-    def share_lost(self) -> float:
+    def loss_rate(self) -> float:
         bad = self.good_to_bad / (self.good_to_bad + self.bad_to_good)
         return bad * self.loss_bad + (1 - bad) * self.loss_good
 

@@ -62,9 +62,9 @@ class OverTime(FromFile):
         return self
 
     def read(self) -> Reading[_Series]:
-        return _read(self.replay, self.later(0) if self._skipped else self)
+        return _read(self.replay, self.shifted(0) if self._skipped else self)
 
-    def later(self, time_s: float) -> Self:
+    def shifted(self, time_s: float) -> Self:
         """Return the measurements as a simulation meets them that begins at this time of a run."""
         shifted = self.model_copy()
         shifted._skipped = ticks(time_s)

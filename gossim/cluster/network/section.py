@@ -103,7 +103,7 @@ class NetworkSettings(Frozen):
 
     @model_validator(mode="after")
     def _reject_endless_resending(self) -> NetworkSettings:
-        if self.resend and self.share_lost == 1:
+        if self.resend and self.loss_rate == 1:
             loss = self.loss.model_dump(mode="json") if isinstance(self.loss, MessageLoss) else self.loss
             raise broken_at(("loss",), loss, "loses every message, but network.resend sends them until they arrive")
         return self
@@ -147,13 +147,13 @@ class NetworkSettings(Frozen):
         """Whether controls, entrants and timeouts are chosen at several moments of a run, instead of at its start."""
         return self.changes
 
-    def later(self, time_s: float) -> NetworkSettings:
+    def shifted(self, time_s: float) -> NetworkSettings:
         """Return the network with its replayed series advanced to this time."""
 
         def advanced(value: Any) -> Any:
             if isinstance(value, UpDown):
                 return value.model_copy(update={"up": advanced(value.up), "down": advanced(value.down)})
-            return value.later(time_s) if isinstance(value, OverTime) else value
+            return value.shifted(time_s) if isinstance(value, OverTime) else value
 
         links = {"latency_s": advanced(self.latency_s), "bandwidth_bytes_per_s": advanced(self.bandwidth_bytes_per_s)}
         return self.model_copy(update=links)
@@ -180,19 +180,19 @@ class NetworkSettings(Frozen):
         return not (is_uniform(self.latency_s) and is_uniform(self.bandwidth_bytes_per_s))
 
     @property
-    def shared(self) -> str:
+    def sharing_mode(self) -> str:
         """How concurrent transfers share links; `none` if `sharing` is not set."""
         return self.sharing or "none"
 
     @property
-    def share_lost(self) -> float:
+    def loss_rate(self) -> float:
         """The long-run fraction of messages that are lost, not counting partitions."""
-        return self.loss.share_lost if isinstance(self.loss, MessageLoss) else (self.loss or 0.0)
+        return self.loss.loss_rate if isinstance(self.loss, MessageLoss) else (self.loss or 0.0)
 
     @property
     def can_lose_messages(self) -> bool:
         """Whether a message can be lost permanently."""
-        return (self.share_lost > 0 or bool(self.partitions)) and not self.resend
+        return (self.loss_rate > 0 or bool(self.partitions)) and not self.resend
 
     @property
     def has_jitter_or_loss(self) -> bool:
@@ -202,7 +202,7 @@ class NetworkSettings(Frozen):
     @property
     def has_random_delays(self) -> bool:
         """Whether chance decides when a message arrives, through jitter or through loss."""
-        return self.jitter_s is not None or self.share_lost > 0
+        return self.jitter_s is not None or self.loss_rate > 0
 
     def unfit(self, workers: int, servers: int = 0) -> tuple[str, str] | None:
         """Return the key that is incompatible with these numbers of nodes and the reason, or None."""

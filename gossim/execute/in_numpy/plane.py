@@ -8,7 +8,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from ...errors import NeedsTorch
-from ...process.gc_control import collector_resting
+from ...process.gc_control import gc_paused
 from ...program import Op
 from ...scenario.arm import Arm
 from ...tables.probe_rows import Observations
@@ -53,7 +53,7 @@ class _NumpyPlane:
     def __init__(self, executor: NumpyExecutor):
         self.executor = executor
         self.read = executor.read
-        self.run_context = collector_resting
+        self.run_context = gc_paused
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
         self.executor.run(ops)

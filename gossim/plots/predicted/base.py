@@ -82,7 +82,7 @@ def nonuniform_links(arm: Arm) -> str | None:
     network = arm.network
     if network is None or not isinstance(network.latency_s, float | int):
         return "the network is not uniform"
-    uniform = network.shared == "none" and not network.after_idle_s and network.tcp_window_bytes is None
+    uniform = network.sharing_mode == "none" and not network.after_idle_s and network.tcp_window_bytes is None
     if uniform and isinstance(network.bandwidth_bytes_per_s, float | int | None):
         return None
     return "the network is not uniform"

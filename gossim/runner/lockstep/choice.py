@@ -40,7 +40,7 @@ def obstacle(task: Task) -> str | None:
         return "it has one worker"
     if not isinstance(arm.compute.time_s, int | float) or arm.compute.stragglers or arm.times_of:
         return "the step times are not one constant"
-    if arm.network.shared != "none" or arm.network.model_dump(include=set(_FREE)) | {"sharing": None} != _FREE:
+    if arm.network.sharing_mode != "none" or arm.network.model_dump(include=set(_FREE)) | {"sharing": None} != _FREE:
         return "messages are not free"
     for key in ("faults", "byzantine", "restart", "prices", "watts"):
         if getattr(arm, key):

@@ -79,13 +79,13 @@ class SweepDirectory:
         self._kept: Path | None = None
 
     @contextmanager
-    def begin(self, sweep: Sweep, replaced: Iterable[Point], make_room: Callable[[], None]) -> Iterator[None]:
+    def begin(self, sweep: Sweep, replaced: Iterable[Point], archive_outdated: Callable[[], None]) -> Iterator[None]:
         """Prepare the directory, and reserve it for this process until the `with` block ends.
 
         Args:
             sweep: The sweep to store.
             replaced: The points whose folders will be deleted even if they have finished.
-            make_room: Called before the stored definition and figures are replaced. It may call `set_aside`.
+            archive_outdated: Called before the stored definition and figures are replaced. It may call `set_aside`.
 
         Raises:
             InputError: If the directory cannot be used, or if a sweep is running in it.
@@ -102,7 +102,7 @@ class SweepDirectory:
                 require_replaceable(points, self.run_directory(point).path)
             make_folder(self.path)
         with locked(self.path, RUNNING):
-            make_room()
+            archive_outdated()
             with path_errors(self.path):
                 delete_drafts(self.path, self.figures)
                 delete(
@@ -222,7 +222,7 @@ class SweepDirectory:
     def run_directory(self, point: Point) -> RunDirectory:
         return RunDirectory(self.path / "points" / self._folders.get(point.name, point.name), lasting=False)
 
-    def ended(self, point: Point) -> dict[str, Any] | None:
+    def finished_manifest(self, point: Point) -> dict[str, Any] | None:
         """Return the manifest of a point, or None if it has not finished."""
         directory = self.run_directory(point)
         tasks = len(point.scenario.arms) * point.scenario.repeats
@@ -240,7 +240,7 @@ class SweepDirectory:
 
     def is_done(self, point: Point) -> bool:
         """Return whether a point has completed or diverged with the current files, code, weights and versions."""
-        manifest = self.ended(point)
+        manifest = self.finished_manifest(point)
         if manifest is None or {entry["status"] for entry in manifest["runs"]} - {"complete", "diverged"}:
             return False
         with suppress(InputError):

@@ -21,7 +21,7 @@ from ...analysis.target import is_higher_better
 from ...errors import RunError
 from ...estimates.grouping import batching_key, groups_of
 from ...execute.planes import TrainingFactory, TrainingPlane
-from ...process.gc_control import collector_resting
+from ...process.gc_control import gc_paused
 from ...process.memory import is_out_of_memory, release_memory
 from ...program import Op
 from ...scenario.derived import parameter_bytes, window_size
@@ -31,7 +31,7 @@ from ...sim.inspection.watch import SharedStateError
 from ...sim.vectors.readings import Evaluate
 from ...sim.world import World
 from .. import lockstep
-from ..checkpoint import NotRepeated, rows_in_use
+from ..checkpoint import ReplayMismatchError, rows_in_use
 from ..plan import RunOptions, plan_run
 from ..progress import NoProgress
 from ..simulate import Job, needs_own_buffer, new_world, task_threads, world_in_group
@@ -165,7 +165,7 @@ class _Race:
             active.extend(itertools.islice(waiting, at_once - len(active)))
             if not active:
                 return
-            with collector_resting():
+            with gc_paused():
                 simulation = active.popleft()
                 world = next(simulation, None)
             if world:
@@ -215,8 +215,8 @@ class _Race:
                 if trial.state != "running":
                     return
             if saved.ahead:
-                raise NotRepeated
-        except NotRepeated:
+                raise ReplayMismatchError
+        except ReplayMismatchError:
             if restart_reason:
                 trial.delete_checkpoint()
             yield from self._alone(trial, "its checkpoint may be one of the event loop")

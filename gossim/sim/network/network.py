@@ -60,7 +60,7 @@ class Network:
         rates = settings.bandwidth_bytes_per_s
         self.links = LinkRates(rates, seed, devices, settings.efficiency, lambda: clock.now, settings.window(seed))
         self.rates: Callable[[int], Rates] = self.links.worker
-        self.sharing = SHARING[settings.shared](
+        self.sharing = SHARING[settings.sharing_mode](
             clock, self.links, settings.jitter_s is not None or settings.latency_changes, seed
         )
         self._same_latency_s = float(settings.latency_s) if isinstance(settings.latency_s, int | float) else None
@@ -116,7 +116,7 @@ class Network:
         """Return whether a message or request is on its way to a node that it can reach now."""
         now = self.clock.now
         reachable = (not self.is_partitioned(each.sender, each.receiver, now) for each in self._transfers)
-        return self.settings.share_lost < 1 and any(reachable)
+        return self.settings.loss_rate < 1 and any(reachable)
 
     @property
     def changes(self) -> bool:

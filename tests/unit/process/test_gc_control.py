@@ -10,7 +10,7 @@ import pytest
 from torch import nn
 
 import gossim
-from gossim.process.gc_control import MAX_YOUNG_OBJECTS, collector_resting
+from gossim.process.gc_control import MAX_YOUNG_OBJECTS, gc_paused
 from gossim.sim.world import World
 from support.speed import LONGEST_S
 
@@ -19,12 +19,12 @@ def test_gc_stays_paused_until_the_last_run_finishes() -> None:
     inside, leave = threading.Event(), threading.Event()
 
     def other() -> None:
-        with collector_resting():
+        with gc_paused():
             inside.set()
             leave.wait(LONGEST_S)
 
     thread = threading.Thread(target=other)
-    with collector_resting():
+    with gc_paused():
         thread.start()
         assert inside.wait(LONGEST_S)
     assert not gc.isenabled()
@@ -82,7 +82,7 @@ def test_collections_between_windows_do_not_change_the_rows(cyclic):
 
     def operations(collects):
         found = []
-        with collector_resting():
+        with gc_paused():
             for window in World(arm, arm.algorithm, 0, 100, gradient_steps=100).checked_windows(8, 1000):
                 found.append(repr(window))
                 if collects:
