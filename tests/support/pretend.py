@@ -70,7 +70,8 @@ class Pretend:
 
     def checkpoints_after(self, gradients):
         """Let runs with `checkpoint_every_s=0` save their state each time that they have computed these gradients."""
-        self._set("gossim.runner.simulate.window_size", lambda *_: (gradients, 10**6))
+        for module in ("simulate", "group"):
+            self._set(f"gossim.runner.{module}.window_size", lambda *_: (gradients, 10**6))
         self.limits(checkpoint_share=math.inf)
 
     def pairs_are_counted_up_to(self, workers):
@@ -137,10 +138,8 @@ class Pretend:
     def short_runs_share_banks(self):
         """Returns a list that gets the number of timing planes and of lanes of each group that finished together."""
         self.limits(steps_to_share=0, step_s_to_share=math.inf)
-        real, shapes = resolve_name("gossim.runner.simulate._run_together"), []
-        self._set(
-            "gossim.runner.simulate._run_together", lambda own: (real(own), shapes.append((len(own), len(own[0]))))
-        )
+        real, shapes = resolve_name("gossim.runner.group._run_together"), []
+        self._set("gossim.runner.group._run_together", lambda own: (real(own), shapes.append((len(own), len(own[0])))))
         return shapes
 
     def arithmetic_is(self, work):

@@ -19,8 +19,9 @@ from ...scenario.inputs.value_hashes import is_ignored, is_value, label_of, sour
 from ...scenario.scenario import Scenario
 from ...tables.manifest import TaskEntry
 from ...tables.recording import Recording
+from ..group import simulate_group
 from ..progress import NoProgress, Progress, announce
-from ..simulate import Job, simulate, simulate_group
+from ..simulate import Job, simulate
 from ..task import Identity, Outcome, OutOfMemory, Resources, Task, list_changes
 
 

@@ -29,8 +29,9 @@ from ...process.children import end_with_parent, kill_pool, this_process
 from ...process.signals import TERMINATION_SIGNALS, signal_blocked_in_children, signals_deferred
 from ...profiling import SHARES, NullStopwatch, Stopwatch
 from ...scenario.typed_code import define_code, packed_code
+from ..group import simulate_group
 from ..progress import NoProgress, Progress, announce
-from ..simulate import Job, simulate, simulate_group
+from ..simulate import Job, simulate
 from ..task import Outcome, Resources, Task, list_changes
 from .base import Backend, SerializedTask
 

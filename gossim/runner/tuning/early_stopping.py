@@ -32,9 +32,10 @@ from ...sim.vectors.readings import Evaluate
 from ...sim.world import World
 from .. import lockstep
 from ..checkpoint import ReplayMismatchError, rows_in_use
+from ..group import needs_own_buffer, world_in_group
 from ..plan import RunOptions, plan_run
 from ..progress import NoProgress
-from ..simulate import Job, needs_own_buffer, new_world, task_threads, world_in_group
+from ..simulate import Job, new_world, task_threads
 from ..task import OutOfMemory, Resources, Task
 from .search import SortKey, sort_key
 from .trial import Trial, TrialProgress

@@ -102,7 +102,7 @@ def test_a_group_that_does_not_fit_is_freed_and_its_tasks_run_alone(tmp_path, mo
     shared, buffers, alive = resolve_name("gossim.execute.shared_buffer.SharedBuffer"), weakref.WeakSet(), []
     create, simulate = shared.__init__, resolve_name("gossim.runner.simulate.simulate")
     monkeypatch.setattr(shared, "__init__", lambda self, *args: (buffers.add(self), create(self, *args))[1])
-    monkeypatch.setattr("gossim.runner.simulate.simulate", lambda *job: (alive.append(len(buffers)), simulate(*job))[1])
+    monkeypatch.setattr("gossim.runner.group.simulate", lambda *job: (alive.append(len(buffers)), simulate(*job))[1])
     monkeypatch.setattr("logging.Logger.debug", lambda *_, **__: None)  # pytest would keep the logged traceback
     gc.collect()
     exhaust_memory(monkeypatch, 170, times=1)

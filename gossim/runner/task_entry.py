@@ -1,0 +1,89 @@
+"""Fill in the entry that a task has in the manifest."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ..analysis.contraction import spectral_factor
+from ..analysis.trivial_predictor import constant_scores
+from ..analysis.weights.shares import shares_entry
+from ..errors import Diverged
+from ..rng import Purpose
+from ..sim.core.summary import Summary
+from ..tables.manifest import TaskEntry, WarningKind, add_warnings
+from ..tables.recording import Recording
+from ..tables.utilisation import overload_warnings
+from .task import Task
+
+if TYPE_CHECKING:  # torch
+    pass
+
+
+def is_exact(task: Task, purposes: set[str]) -> bool:
+    """Return whether a task without training has used no random number, so that every seed gives the same result."""
+    arm = task.arm
+    if task.with_gradients and arm.problem and arm.problem.model.learns:
+        return False
+
+    if arm.topology.is_random or (arm.problem and arm.problem.data):  # these may have been drawn before the task
+        return False
+    return purposes <= {Purpose.GRADIENT_NOISE}  # averaging prepares this stream, but has no gradients
+
+
+def final_results(task: Task, recording: Recording) -> TaskEntry:
+    """Return the final scores of local models, and what a reader could only compute with files or code."""
+    results: TaskEntry = {}
+    if task.with_gradients:
+        factor = spectral_factor(task.arm, task.seed)
+        if factor is not None:
+            results["spectral_factor"] = factor
+        constant = constant_scores(task.arm)
+        if constant is not None:
+            results["constant_scores"] = constant
+
+    observed = recording.observed
+    if observed.final_scores is not None:
+        results["final_own_models"] = observed.final_scores
+    if observed.stopped_s is not None:
+        results["stopped_at_target_s"] = observed.stopped_s
+
+    if task.has_shares:
+        arm = task.arm.ending_at(observed.stopped_s)
+        results |= shares_entry(arm, task.seed, lambda table: recording.probed().of(table))
+    return results
+
+
+def diverged_entry(task: Task, error: Diverged) -> TaskEntry:
+    return {"status": "diverged", "error": f"{task}: {error}; earlier results are kept"}
+
+
+def add_totals(summary: Summary, entry: TaskEntry) -> None:
+    """Add the final statistics of the timing plane to the manifest's `entry`."""
+    steps = summary.gradient_steps
+    entry["staleness_steps"] = summary.staleness_steps
+    entry["staleness_s"] = summary.staleness_s
+    entry["messages_lost"] = summary.messages_lost
+    entry["messages_per_step"] = summary.messages_sent / steps if steps else None
+    add_warnings(entry, WarningKind.OVERLOAD, overload_warnings(summary))
+    add_warnings(entry, WarningKind.MISTAKE, summary.mistakes)
+    entry["observed"] = summary.observed
+
+    # The remaining keys exist only if there is something to report.
+    if summary.gradient_staleness is not None:
+        entry["gradient_staleness"] = summary.gradient_staleness
+    if summary.graph_parts > 1:
+        entry["graph_parts"] = summary.graph_parts
+    if summary.undone_steps is not None:
+        entry["undone_steps"] = [list(restart) for restart in summary.undone_steps]
+    if summary.cautions:
+        entry["cautions"] = summary.cautions
+    if summary.discarded:
+        entry["discarded"] = summary.discarded._asdict()
+    if summary.discarded_gradients:
+        entry["discarded_gradients"] = summary.discarded_gradients
+    if summary.waits:
+        entry["waits"] = [wait._asdict() for wait in summary.waits]
+    if summary.has_chosen_samples:
+        entry["chosen_samples"] = True
+    if summary.stranded_weight:
+        entry["stranded_weight"] = summary.stranded_weight
