@@ -8,7 +8,7 @@ The command `gossim run straggler` has these stages. A task is one arm with one 
 
 1. `Scenario.parse` in `scenario/scenario.py` validates the input, and resolves its defaults.
 2. `prepare_run` in `runner/run.py` plans the tasks, and `run_tasks` in `runner/scheduler.py` hands them to processes.
-3. `simulate_group` in `runner/simulate.py` alternates the next two stages, for several small tasks at once.
+3. `simulate_group` in `runner/group.py` alternates the next two stages, for several small tasks at once.
 4. `World.event_loop` in `sim/world.py` is the SimPy event loop. Each worker runs its algorithm, such as
    `GoSGDPull.worker` in `algorithms/gosgd_pull.py`. Its calls take simulated time, and emit operations, but touch no
    tensor.

@@ -49,7 +49,7 @@ class OverTime(FromFile):
     worker: str | None = None
     repeat_every_s: Lasting | None = None
     start: Literal["first", "random"] = "first"
-    _skipped: int = 0  # in ticks; see `later`
+    _skipped: int = 0  # in ticks; see `shifted`
 
     @model_validator(mode="after")
     def _check_repeat_period(self) -> OverTime:

@@ -161,7 +161,7 @@ class NetworkSettings(Frozen):
     @property
     def has_unshared_bandwidth(self) -> bool:
         """Whether concurrent messages each get the whole of a limited link, unlike those in a collective's formula."""
-        return self.shared == "none" and self.is_bandwidth_limited
+        return self.sharing_mode == "none" and self.is_bandwidth_limited
 
     @property
     def needs_messages(self) -> bool:
