@@ -57,10 +57,10 @@ MISUSES = {
 DELEGATIONS = ("GET_", "RETURN_", "JUMP_", "CALL", "PRECALL")
 """The instructions that delegate to a generator or pass it on."""
 
-RULED = {*GroupOptions._fields, "skip_after_s", "weights", "reliable", "part", "group"}
+ARGUMENTS_WITH_RULES = {*GroupOptions._fields, "skip_after_s", "weights", "reliable", "part", "group"}
 """The arguments that rules depend on."""
 
-KINDS = {
+OBJECT_ARGUMENTS = {
     "collective": ("in_front", "a collective, such as `RingCollective()` or a field of the type `AnyCollective`"),
     "compression": ("compress", "a compression, such as a field of the type `AnyCompression`"),
     "aggregate": ("is_robust", "an aggregation rule, such as a field of the type `AnyAggregate`"),
@@ -146,24 +146,29 @@ def _check_site(
 ) -> None:
     """Check the first call at one place in the code. Raises RunError."""
     call = f"w.{name}({'…' if arguments or options else ''})"
-    following = _following(caller.f_code, caller.f_lasti)
+    following = _next_instructions(caller.f_code, caller.f_lasti)
+
     if keyword is not None and "wait" not in options and _is_misused(name, keyword, following[0]):
-        reason = "suspends the worker" if name == "read" else "takes simulated time"
-        mistake = f"`{call}` {reason}: write `{keyword} {call}`"
-        if not keyword:
+        if keyword:
+            reason = "suspends the worker" if name == "read" else "takes simulated time"
+            mistake = f"`{call}` {reason}: write `{keyword} {call}`"
+        else:
             mistake = f"`{call}` takes no simulated time: call it without `yield`"
         raise RunError(f"the algorithm '{worker.context.algorithm.name}': {place_of(caller)}: {mistake}")
+
     if not options.get("wait", True) and following[0] == "GET_YIELD_FROM_ITER":
         advice = f"write `pending = w.{name}(…, wait=False)`, and later `yield from pending`"
         raise AlgorithmError(f"with `wait=False`, `{call}` returns at once: {advice}")
+
     averages_vector = name in methods_with(Trait.AVERAGES) and isinstance(arguments and arguments[0], Vector)
     if averages_vector and _drops_result(following):
         advice = f"it returns the average and changes nothing, so assign it, as in `w.x = yield from {call}`"
         worker.context.mistakes[f"{place_of(caller)}: the result of `{call}` is not used; {advice}"] = None
-    worker.context.check_call(name, options_of(name, caller, arguments, options))
+
+    worker.context.check_call(name, _arguments_for_rules(name, caller, arguments, options))
 
 
-def options_of(name: str, caller: FrameType, arguments: Any, options: dict[str, Any]) -> dict[str, Any]:
+def _arguments_for_rules(name: str, caller: FrameType, arguments: Any, options: dict[str, Any]) -> dict[str, Any]:
     """Return the arguments of a call of a worker's method by name, with their defaults, for the rules of that method.
 
     `is_awaited` is false if the caller drops the result. Vectors are left out. Raises AlgorithmError.
@@ -173,12 +178,14 @@ def options_of(name: str, caller: FrameType, arguments: Any, options: dict[str, 
     except TypeError as error:
         raise TypeError(f"w.{name}(): {error}") from None
     bound.apply_defaults()
-    named = {key: value for key, value in bound.arguments.items() if key in RULED}
-    for key, (attribute, kind) in KINDS.items():
+
+    named = {key: value for key, value in bound.arguments.items() if key in ARGUMENTS_WITH_RULES}
+    for key, (attribute, kind) in OBJECT_ARGUMENTS.items():
         if named.get(key) is not None and not hasattr(named[key], attribute):
             raise AlgorithmError(f"w.{name}(): {key} = {named[key]!r:.60}: must be {kind}")
+
     named["group"] = named.get("group") is not None  # a recorded call must not keep vectors alive
-    return named | {"is_awaited": _following(caller.f_code, caller.f_lasti)[0] != "POP_TOP"}
+    return named | {"is_awaited": _next_instructions(caller.f_code, caller.f_lasti)[0] != "POP_TOP"}
 
 
 @cache
@@ -196,7 +203,7 @@ def _require_progress(worker: CheckedWorker, caller: FrameType) -> None:
 
 
 @lru_cache(maxsize=4096)
-def _following(code: CodeType, offset: int) -> tuple[str, ...]:
+def _next_instructions(code: CodeType, offset: int) -> tuple[str, ...]:
     """Return the names of the next few instructions after the call at `offset`."""
     later = (each.opname for each in dis.get_instructions(code) if each.offset > offset)
     return (*itertools.islice((name for name in later if name != "EXTENDED_ARG"), 9), "")
@@ -228,12 +235,13 @@ def find_missing_yield_from(algorithm: Any) -> str | None:
     This inspects `worker` and the generators that it calls as methods of `self` or by a global name.
     """
     functions: list[Any] = [algorithm.worker]
-    for function in functions:
+    for function in functions:  # the list grows as helpers are found
         try:
             lines, first = inspect.getsourcelines(function)
             tree = ast.parse(textwrap.dedent("".join(lines)))
         except (OSError, TypeError, SyntaxError):  # no source, as for code typed at a prompt
             continue
+
         for node in ast.walk(tree):
             if isinstance(node, ast.Expr | ast.Yield | ast.YieldFrom | ast.Return) and isinstance(node.value, ast.Call):
                 name = ast.unparse(node.value.func)
