@@ -100,7 +100,7 @@ class Clients:
         self._may_fail = bool(server.context.settings.faults or server.context.machines)
         self._draws = 0
         self._replaced: set[int] = set()  # clients that are done, but are probed until another client has the model
-        self._of_round: list[Invitation] = []
+        self._round_invitations: list[Invitation] = []
         server.context.steps.is_collecting = self._is_collecting
         for worker in self.workers:
             worker.sits_out = True
@@ -114,45 +114,49 @@ class Clients:
         Returns:
             How often each client was drawn. Without replacement, there are fewer than `count` if too few are available.
         """
-        while len(absent := self._absent()) == len(self.workers):
+        while len(absent := self._absent_workers()) == len(self.workers):
             yield self.clock.deadline(self.timeout_s or 0.0)
+
         random = stream(self.server.context.seed, Purpose.CLIENTS, self._draws)
         self._draws += 1
+
         if self.by_samples:
-            samples = self._samples.copy()
+            samples = self._sample_counts.copy()
             samples[list(absent)] = 0
             clients = random.choice(len(samples), count, p=samples / samples.sum())
-            return self._reported(Draw(Counter(clients.tolist()), absent, self._samples))
+            return self._report_draw(Draw(Counter(clients.tolist()), absent, self._sample_counts))
+
         drawn: Counter[int] = Counter()
         while len(drawn) < min(count, len(self.workers) - len(absent)):
             client = int(random.integers(len(self.workers)))
             if client not in absent:
                 drawn[client] = 1
-        return self._reported(Draw(drawn, absent, None))
+        return self._report_draw(Draw(drawn, absent, None))
 
-    def _reported(self, draw: Draw) -> Counter[int]:
+    def _report_draw(self, draw: Draw) -> Counter[int]:
         if draw.clients:
             self.server.context.on_draw(draw)
         return draw.clients
 
-    def _available(self, chosen: set[int]) -> Generator[simpy.Event, Any, Counter[int]]:
+    def _select_available(self, chosen: set[int]) -> Generator[simpy.Event, Any, Counter[int]]:
         """Return the chosen clients that are up, like `draw`. If none is, one timeout passes first."""
-        if chosen <= self._absent():
+        if chosen <= self._absent_workers():
             yield self.clock.deadline(self.timeout_s or 0.0)
         self._draws += 1
-        absent = self._absent()
-        return self._reported(Draw(Counter(chosen - absent), absent, None))
+        absent = self._absent_workers()
+        return self._report_draw(Draw(Counter(chosen - absent), absent, None))
 
     def _is_collecting(self) -> bool:
         """Return whether a round is open in which no client is training any more."""
-        return bool(self._of_round) and all(each.is_answered or each.ended.triggered for each in self._of_round)
+        invitations = self._round_invitations
+        return bool(invitations) and all(each.is_answered or each.ended.triggered for each in invitations)
 
-    def _absent(self) -> set[int]:
+    def _absent_workers(self) -> set[int]:
         may_be_down = self.workers if self._may_fail else ()
         return {*self.invited, *(worker.index for worker in may_be_down if not worker.takes_part)}
 
     @cached_property
-    def _samples(self) -> np.ndarray:
+    def _sample_counts(self) -> np.ndarray:
         context = self.server.context
         assert context.settings.problem is not None
         return np.array(context.settings.problem.sample_counts(len(self.workers), context.seed), dtype=float)
@@ -167,10 +171,10 @@ class Clients:
         size_bytes = sum(map(self.server.size_of, vectors))
         context.network.send(message, size_bytes, self.workers[client].take_in, reliable=True)
         if self.timeout_s is not None and self._may_fail:
-            self.clock.process(self._watch(invitation, self.workers[client].running, self.timeout_s))
+            self.clock.process(self._end_after_crash(invitation, self.workers[client].running, self.timeout_s))
         return invitation
 
-    def _watch(self, invitation: Invitation, process: simpy.Process, timeout_s: float) -> Process:
+    def _end_after_crash(self, invitation: Invitation, process: simpy.Process, timeout_s: float) -> Process:
         """End an invitation at the first check after the client's process has crashed, even if it has recovered."""
         watches = self.server.context.watches
         watch = watches.begin((invitation.client,), timeout_s)
@@ -205,14 +209,19 @@ class Clients:
         Returns:
             A pair `(weight, update)` for each update that was in time, sorted by client. The weights sum to 1.
         """
-        self._of_round = []
+        self._round_invitations = []
         steps = self.server.context.steps
         if steps.are_over:
             steps.end()
             yield self.clock.event()  # never occurs
-        drawn = yield from (self.draw(count) if chosen is None else self._available(chosen))
+
+        if chosen is None:
+            drawn = yield from self.draw(count)
+        else:
+            drawn = yield from self._select_available(chosen)
         invitations = [self.invite(client, self._draws - 1, vectors) for client in sorted(drawn)]
-        self._of_round = invitations
+        self._round_invitations = invitations
+
         complete = self.clock.all_of([invitation.ended for invitation in invitations])
         if self.timeout_s is None:
             yield complete
@@ -225,8 +234,12 @@ class Clients:
         for invitation in invitations:
             self._end(invitation)
         self._replaced.update(drawn)
+
         updates = [update for update in map(Invitation.take_update, invitations) if update]
-        weights = [drawn[u.sender] if self.by_samples else self.workers[u.sender].counts_for for u in updates]
+        if self.by_samples:
+            weights = [drawn[update.sender] for update in updates]
+        else:
+            weights = [self.workers[update.sender].counts_for for update in updates]
         total = sum(weights)
         return [(weight / total, update) for weight, update in zip(weights, updates, strict=True)]
 
@@ -250,17 +263,21 @@ class Clients:
         w.activity.enter("waiting")
         while not w.mailbox:
             yield w.news()
+
         *outdated, model = sorted(w.receive(), key=lambda message: message.note.round)
         for message in outdated:
             w.discard(message)
+
         if w.optimizer:
             w.skip_schedule_to(model.note.round * steps)
             w.skipped_steps = model.note.round * steps - w.taken
+
         if not model.note.ended.triggered:
             for client in self._replaced - self.invited.keys():
                 self.workers[client].sits_out = True
             self._replaced.clear()
             w.sits_out = False
+
         w.version = model.version
         if self.timeout_s is not None:
             w.called_work = RoundWork(w, model.note.ended, lambda: steps)
