@@ -21,15 +21,16 @@ def compressed(node: Node, vector: Vector, compression: Compression | None, part
     part = unless_whole(part)
     if part is None and compression is None:
         return vector
+
     row = node._copy_of(vector)
     if part is None and compression is not None:
         compression.compress(node, row)
-        return _sized(node, row, compression.sent_bytes(node))
+        return _sized_vector(node, row, compression.sent_bytes(node))
     if part is not None:
         node.apply(row, part, (row,))
         if compression is not None:
             compression.compress(node, row, part)
-    return _sized(node, row, _sent_bytes(node, compression, part))
+    return _sized_vector(node, row, _sent_bytes(node, compression, part))
 
 
 def unless_whole(part: Part | None) -> Part | None:
@@ -43,7 +44,7 @@ def _sent_bytes(node: Node, compression: Compression | None, part: Part | None) 
     return None if part is None else part.sent_bytes(node)
 
 
-def _sized(node: Node, row: int, size_bytes: int | None) -> Vector:
+def _sized_vector(node: Node, row: int, size_bytes: int | None) -> Vector:
     """Return a vector that takes over a row, and has this size unless that is no smaller than a whole vector."""
     vector = Vector.stored_in(node.context.leases.adopt(row))
     if size_bytes is not None and size_bytes < node.context.message_bytes:
@@ -51,7 +52,7 @@ def _sized(node: Node, row: int, size_bytes: int | None) -> Vector:
     return vector
 
 
-class _Memories:
+class _LostFeedbackCheck:
     """Notices if a node replaces its compressors again and again, so that their errors are never fed back."""
 
     def __init__(self, node: Node):
@@ -94,13 +95,19 @@ class RowCompressor:
         self.compression = compression if is_active else None
         self.feedback = feedback if is_active else 0.0
         self.sums_factors = sums_factors and is_active
+
         if self.sums_factors and not (droppable or settings.faults or settings.byzantine):
             self.memory = None  # every row counts, so the all-reduce keeps the mean of all e
+        elif self.feedback:
+            self.memory = node.draft()
         else:
-            self.memory = node.draft() if self.feedback else None
+            self.memory = None
         if self.memory is not None:
-            node.state(_Memories).add(self)
-        self.before = node.draft() if self.feedback and droppable else None
+            node.state(_LostFeedbackCheck).add(self)
+        self.previous_memory = None  # for `take_back`
+        if self.feedback and droppable:
+            self.previous_memory = node.draft()
+
         self._mean: Any = None
         self._compress = None
         if self.compression is not None and not self.sums_factors:
@@ -116,13 +123,15 @@ class RowCompressor:
         """Replace the row by Q(e), after adding it to e. An all-reduce that sums factors applies Q itself, later."""
         if self.sums_factors and self._mean is None:
             raise RunError("low_rank is summed by the all-reduce; call attach(group) on the Compressor before using it")
+
         if self.memory is not None:
-            if self.before is not None:
-                self.w.combine(self.before, (1.0, self.memory))
+            if self.previous_memory is not None:
+                self.w.combine(self.previous_memory, (1.0, self.memory))
             self.w.combine(row, (1.0, row), (self.feedback, self.memory))
             self.w.combine(self.memory, (1.0, row))
             if self._mean is not None:
                 self._mean.memories[row] = self.memory
+
         if self._compress is not None:
             self._compress(row)
             if self.memory is not None:
@@ -130,8 +139,8 @@ class RowCompressor:
 
     def take_back(self) -> None:
         """Restore e to its value before the last call, because that row was discarded."""
-        if self.memory is not None and self.before is not None:
-            self.w.combine(self.memory, (1.0, self.before))
+        if self.memory is not None and self.previous_memory is not None:
+            self.w.combine(self.memory, (1.0, self.previous_memory))
 
 
 class VectorCompressor:
@@ -150,11 +159,12 @@ class VectorCompressor:
         part = self._rows.part
         if self._rows.compression is None and part is None:
             return vector
+
         row = self._node._copy_of(vector)
         if part is not None:
             self._node.apply(row, part, (row,))
         self._rows(row)
-        return _sized(self._node, row, self._rows.size_bytes)
+        return _sized_vector(self._node, row, self._rows.size_bytes)
 
     def take_back(self) -> None:
         """Restore the error feedback to its state before the last call, because that vector was discarded."""
