@@ -44,7 +44,7 @@ class Computing(Recovering):
     computed_s = 0.0  # total compute time of the gradients started so far
     _computed_at = 0  # the tick at which the work that was started last ends
     _step_ends = 0  # the same for the last gradient on a new batch
-    _taken_before = -1  # the counted steps when that gradient began
+    _steps_before_gradient = -1  # the counted steps when that gradient began
     _computation: Computation | None = None  # of a gradient with `wait=False`, until other work starts
     _is_stepped = False  # whether `step` has been called other than for local steps
     skipped_steps = 0  # the steps of the schedule for which the worker has sat out
@@ -75,6 +75,7 @@ class Computing(Recovering):
             if settings.problem and settings.problem.l2:
                 self._l2 = settings.problem.l2
                 self.optimizer.plain = None
+
         self.taken = 0  # steps counted so far; `steps` also includes finished planned steps
         self.gradients = 0
         self.activity = Activity(context.timeline, index)
@@ -111,7 +112,7 @@ class Computing(Recovering):
     @property
     def holds_gradient(self) -> bool:
         """Whether it has finished a gradient on a new batch that has not counted as a step yet."""
-        return self.up and self.taken == self._taken_before and not self.is_in_step
+        return self.up and self.taken == self._steps_before_gradient and not self.is_in_step
 
     @property
     def mean_gradient_s(self) -> float:
@@ -131,21 +132,23 @@ class Computing(Recovering):
     def _schedule_position(self) -> float:
         """The schedule follows the counted steps until the first `step`, and the optimizer from then on."""
         self._has_read_rate = True
-        return self._position_of(self.optimizer.steps + self._unscheduled_steps) if self.optimizer else 0
+        return self._position_in_schedule(self.optimizer.steps + self._unscheduled_steps) if self.optimizer else 0
 
-    def _position_of(self, step: int) -> int:
+    def _position_in_schedule(self, step: int) -> int:
         """Return the position in the schedule of one of its own steps. They are equal if all workers keep pace."""
         in_run, own = self._pace_in_run
-        return step if self.context.has_rounds else max(0, (step + 1) * in_run // own - 1)
+        if self.context.has_rounds:
+            return step
+        return max(0, (step + 1) * in_run // own - 1)
 
     def _follow_run(self) -> None:
         """Under `optimizer.progress: run`, give the step that counts next the position ⌊n/M⌋."""
         context = self.context
         if self.optimizer and self.optimizer.settings.progress == "run":
             self._pace_in_run = context.steps.taken // self.workers + 1, self.taken + 1
-            context.has_shifted_rates |= self._position_of(self.taken) != self.taken
+            context.has_shifted_rates |= self._position_in_schedule(self.taken) != self.taken
             if context.positions is not None and not context.has_rounds:
-                context.positions[self.index, self.gradients - 1] = self._position_of(self.taken)
+                context.positions[self.index, self.gradients - 1] = self._position_in_schedule(self.taken)
 
     def _follow_schedule(self) -> None:
         """Continue the schedule where the others are, because workers with rounds share one learning rate."""
@@ -215,7 +218,7 @@ class Computing(Recovering):
         Returns:
             The row of the gradient.
         """
-        self._require_idle()
+        self._prepare_for_work()
         row = self._gradient_row()
         at = self.row if at is None else at
         self._write_gradient(row, at, self.minibatches)
@@ -226,7 +229,9 @@ class Computing(Recovering):
     def _gradient_row(self) -> int:
         spare = self._spare_row
         self._spare_row = None
-        return self.context.program.rows.allocate() if spare is None else spare
+        if spare is None:
+            return self.context.program.rows.allocate()
+        return spare
 
     def _write_gradient(self, row: int, at: int, first: int) -> None:
         """Set `row` to the gradient of the step whose minibatches begin with number `first`."""
@@ -264,7 +269,7 @@ class Computing(Recovering):
         Raises:
             RunError: If the time is less than a picosecond.
         """
-        self._require_idle()
+        self._prepare_for_work()
         return self._compute()
 
     def _compute(self) -> simpy.Event:
@@ -352,19 +357,19 @@ class Computing(Recovering):
         except RecordingExhausted:
             self.context.steps.end()
             return NEVER
-        lasts = ticks(seconds)
-        if not lasts:
+        duration = ticks(seconds)
+        if not duration:
             raise RunError(f"a gradient of {seconds} s is shorter than a picosecond, the resolution of the clock")
 
         begins = max(clock.now, self.busy_until)
         if share is not None:
-            lasts = max(1, round(lasts * share))
+            duration = max(1, round(duration * share))
         else:
             self.computed_s += seconds
-        self._computed_at = begins + lasts
+        self._computed_at = begins + duration
         if is_step:
             self._step_ends = self._computed_at
-            self._taken_before = self.taken
+            self._steps_before_gradient = self.taken
         return self._computed_at
 
     def _record_work(self, begins_iteration: bool = True) -> None:
@@ -376,7 +381,7 @@ class Computing(Recovering):
                 context.call_sites.begin_iteration(self.index, self.crashed_at)
             self.computed_unrestored |= not self.takes_part
 
-    def _require_idle(self) -> None:
+    def _prepare_for_work(self) -> None:
         """Prepare for other work: abandon an unfinished pending gradient. Raises RunError during local steps."""
         self._record_work()
         if self._computation is not None:
@@ -405,7 +410,7 @@ class Computing(Recovering):
             if not self._is_stepped:
                 self._follow_optimizer()
             if self.optimizer:
-                self.optimizer.step(lease.row, as_factor(scale), self._position_of(self.optimizer.steps))
+                self.optimizer.step(lease.row, as_factor(scale), self._position_in_schedule(self.optimizer.steps))
 
             if self.shared_mean is not None and self.shared_mean() is gradient and scale == 1:
                 self.context.observed.stepped_with_mean = True
@@ -416,13 +421,14 @@ class Computing(Recovering):
             self.shared_mean = None
             return
 
+        # The gradient is a row of the low-level interface.
         self.context.record_step()
         if self.takes_part:  # otherwise its group is restoring it
             self.context.record_own_update()
         if own:
             self._follow_run()
         if self.optimizer:
-            self.optimizer.step(gradient, scale, self._position_of(self.optimizer.steps))
+            self.optimizer.step(gradient, scale, self._position_in_schedule(self.optimizer.steps))
         self.give_back(gradient)
 
         if own:

@@ -138,7 +138,7 @@ class WithGradients(WithLocalSteps):
 
     def _start_gradient(self, at: Vector | None, batch: BatchChoice) -> tuple[Lease, simpy.Event]:
         """Return a gradient, and the event that it is finished."""
-        self._require_idle()
+        self._prepare_for_work()
         context = self.context
         if context.leases.sums:
             context.leases.add_up_sums()
@@ -198,7 +198,7 @@ class WithGradients(WithLocalSteps):
             batch: As in `compute_gradient`. With `"next"`, the loss is evaluated on the minibatch that the next
                 gradient will use.
         """
-        self._require_idle()
+        self._prepare_for_work()
         self._require_simulation("`w.loss`")
         leases = self.context.leases
         point = as_vector(self.x if at is None else at, "`w.loss`", leases).lease()

@@ -135,7 +135,7 @@ class WithLocalSteps(RowMethods):
 
     def _begin_steps(self, limit: int | None) -> PlannedSteps | OneStep:
         """Start as many steps as can be planned together, from one to `limit`, and return their event."""
-        self._require_idle()
+        self._prepare_for_work()
         self.context.record_step()  # now, because planned steps take effect before their event
         self.context.record_own_update()
         if self.context.leases.sums:
