@@ -34,6 +34,7 @@ def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[si
     outages = heapq.merge(*(worker._outages() for worker in workers))
     for worker in workers:
         _start_process(worker, _run_worker(worker))
+
     outage = next(outages, None)
     while outage:
         yield clock.until(max(clock.now, ticks(outage.down_s)))
@@ -46,6 +47,7 @@ def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[si
             worker.allreduces.crashed(worker)
         workers[0].allreduces.by_members.clear()
         workers[0].context.steps.limit += restarts.go_back(workers)
+
         ready = clock.now
         while outage and ticks(outage.down_s) <= ready:
             yield clock.until(max(clock.now, ticks(outage.down_s)))
@@ -53,9 +55,11 @@ def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[si
                 raise RunError(f"at {clock.now_s:g} s a worker has failed permanently, but a restart needs all workers")
             ready = max(ready, ticks(outage.up_s + restarts.settings.load_s))
             outage = next(outages, None)
+
         yield clock.until(ready)
         for worker in workers:
-            worker.up = worker.takes_part = True
+            worker.up = True
+            worker.takes_part = True
             _start_process(worker, _run_worker(worker))
         restarts.since = clock.now
 
@@ -68,6 +72,7 @@ def _start_worker(worker: Worker) -> None:
         context.detector.absent(worker.index)
     if first and first.down_s == 0:  # it must not answer a request that arrives at this very instant
         worker.takes_part = False
+
     if first is None:
         _start_process(worker, context.recipe.algorithm_of(worker.index).worker(worker._for_algorithm()))
     else:
@@ -83,11 +88,13 @@ def _process_ended(worker: Worker, crashed_at: int | None, process: simpy.Event)
     """Let the others continue without a worker whose code has returned. `crashed_at` is its last crash before that."""
     if not process.ok or not worker.up or worker.crashed_at != crashed_at or process is not worker.running:
         return
+
     context = worker.context
     worker.finished = True
     context.finished_workers += 1
     worker.activity.enter("waiting")
     worker.allreduces.finished(worker)
+
     if context.awaited_round > worker.told_round:
         for other in cast(list[Worker], worker.peers.workers):
             other.skip_finished_senders()
@@ -98,12 +105,14 @@ def lose_worker(worker: Worker, permanently: bool = True) -> None:
     """Crash a worker at the current instant."""
     if worker.gone:
         return
+
     if worker.finished:  # it starts again if it recovers
         worker.finished = False
         worker.context.finished_workers -= 1
     if worker.running.is_alive:
         worker.running.defused = True  # the interrupt need not be caught
         worker.running.interrupt()
+
     if worker.context.stalls:
         worker.context.stalls.mark(worker.index, is_down=True)
     worker.context.detector.failed(worker.index, partial(worker.allreduces.failure_noticed, worker))
@@ -117,7 +126,11 @@ def _run_with_outages(
 ) -> Generator[simpy.Event, Any, None]:
     """Start the worker's process, and stop and restart it at its outages."""
     clock = worker.context.clock
-    _start_process(worker, _run_worker(worker) if worker.takes_part else _stay_idle(worker))
+    if worker.takes_part:
+        _start_process(worker, _run_worker(worker))
+    else:
+        _start_process(worker, _stay_idle(worker))
+
     while outage:
         yield clock.until(max(clock.now, ticks(outage.down_s)))
         lose_worker(worker, permanently=outage.up_s == math.inf)
@@ -125,6 +138,7 @@ def _run_with_outages(
             if all(other.gone for other in worker.peers.workers):
                 raise RunError(f"at {clock.now_s:g} s every worker is down, and none will recover")
             return
+
         yield clock.until(max(clock.now, ticks(outage.up_s)))
         if worker.gone:
             return
