@@ -104,12 +104,14 @@ class Gossiping(WithGradients):
             raise AlgorithmError("`w.gossip` takes either `timeout_s` or `skip_after_s`")
         if peers is not None and weights is None:
             raise AlgorithmError("`peers` needs `weights`, which name the workers that send to this one")
+
         if compression is not None and compression.is_identity:
             compression = None
         if aggregate is not None and not aggregate.is_robust:
             aggregate = None
         if aggregate is not None and keeps_rest:
             raise AlgorithmError("with an `aggregate`, add `v - w.compress(v, part=part)` instead of `keeps_rest`")
+
         options = GossipOptions(
             timeout_s, size_bytes, skip_after_s, compression, aggregate, weights, peers, wait, part, keeps_rest
         )
@@ -118,6 +120,7 @@ class Gossiping(WithGradients):
             raise AlgorithmError(TAKE_THE_RESULT)
         if wait:
             return gossiping
+
         pending = PendingAverage(gossiping)
         self._unanswered = self.crashed_at, self._round
         if self._first_pending is None:
@@ -141,6 +144,7 @@ class Gossiping(WithGradients):
         size_bytes = None if options.size_bytes is None else checked_size(options.size_bytes)
         if options.part is not None and not options.keeps_rest:
             values = [self.compress(v, part=options.part) if isinstance(v, Vector) else v for v in values]
+
         pauses = not options.wait
         context.observed.averaged = True
         if self.alone:
@@ -149,16 +153,21 @@ class Gossiping(WithGradients):
                 self._unanswered = None
             self.round += 1
             return tuple(values) if len(values) > 1 else values[0]
+
         if self.busy_until and not pauses:
             yield from self._finish_losses()
         sent = values
         if options.compression is not None or options.part is not None:
             sent = [self.compress(v, options.compression, options.part) if isinstance(v, Vector) else v for v in values]
+
         skips = options.skip_after_s is not None
-        timeout_s = options.timeout_s if context.may_miss_messages and not skips else options.skip_after_s
+        timeout_s = options.skip_after_s
+        if context.may_miss_messages and not skips:
+            timeout_s = options.timeout_s
         sites = context.call_sites
         call = None if sites is None else sites.here(self, values)
-        while True:
+
+        while True:  # it repeats only if failures have left the neighbours in different calls of `gossip`
             number = self._round
             weights, own_weight, peers = self._links(options)
             self._tell_values(sent, peers, size_bytes, _Note(call, skips))
@@ -168,6 +177,7 @@ class Gossiping(WithGradients):
                 if self._round != number:
                     raise AlgorithmError(TAKE_THE_RESULT)
                 self._unanswered = None
+
             self.activity.enter("waiting")
             self._begin_round(number, weights)
             if self.rounds.awaited:
@@ -176,6 +186,7 @@ class Gossiping(WithGradients):
                 yield from self._pause_if_isolated(weights, size_bytes or sum(map(self.size_of, sent)))
             messages = self._take_gossip(weights)
             self.round = self._round + 1
+
             if sites is None or call is None:
                 break
             is_in_step = sites.is_in_step(call, [message.note.call for message in messages])
@@ -184,6 +195,7 @@ class Gossiping(WithGradients):
                 break
             for message in messages:
                 self.discard(message)
+
         results = self._weighted_sums(values, sent, messages, weights, own_weight, options.aggregate)
         if sites is not None:
             sites.returned(self.index, results[0])
@@ -193,7 +205,9 @@ class Gossiping(WithGradients):
         """Return the weights of the senders in this round, the worker's own weight, and its receivers."""
         weights = options.weights
         if weights is not None:
-            return weights, 1 - sum(weights.values()), weights if options.peers is None else options.peers
+            receivers = weights if options.peers is None else options.peers
+            return weights, 1 - sum(weights.values()), receivers
+
         topology = self.context.graph(with_weights=True)
         index = self.index
         number = self._round
@@ -223,6 +237,7 @@ class Gossiping(WithGradients):
         scalars = tuple([isinstance(value, Scalar) for value in values])
         if size_bytes is None:
             size_bytes = sum(map(self.size_of, values))
+
         # The messages share the rows, unless something overwrites them or moves them to another process.
         needs_copies = self.corrupt or context.network.add_noise or context.machines
         self.told_round = self._round
@@ -234,6 +249,7 @@ class Gossiping(WithGradients):
             else:
                 for row in rows:
                     program.rows.hold(row)
+
             receiver: Any = self.peers.workers[peer]
             if self.busy_until or context.may_miss_messages:
                 self._post(message, size_bytes, receiver, receiver._arrive)
@@ -257,6 +273,7 @@ class Gossiping(WithGradients):
         self._after_average()
         arrived = [message for message in self._inbox if message in self.in_hand]
         self._inbox.clear()
+
         taken = {}
         for message in arrived:
             if cast(int, message.round) > self._round:
@@ -295,9 +312,11 @@ class Gossiping(WithGradients):
                     f"worker {message.sender} has passed other kinds of values to this round of `w.gossip`: all "
                     "workers must make the same calls in the same order"
                 )
+
         if len(messages) < len(weights):
             senders = {message.sender for message in messages}
             own_weight += sum(weight for sender, weight in weights.items() if sender not in senders)
+
         program = self.context.program
         results: list[Vector | Scalar] = []
         for place, value in enumerate(values):
@@ -313,6 +332,7 @@ class Gossiping(WithGradients):
                 program.combine(row, [(1.0, own.row), (-total, sent[place].lease().row), *received])
             lease = self.context.leases.adopt(row)
             results.append(Scalar.stored_in(lease) if scalars[place] else Vector.stored_in(lease))
+
         for message in messages:
             self.use_up(message)
         return results
