@@ -37,10 +37,12 @@ class LastRound:
         if self.is_over():
             self.finish(clock.now_s)
             return
+
         computing = [worker for worker in self.workers if worker.is_in_step]
         for worker in computing:
             worker.halt_step()
         clock.cancel_completions({worker.index for worker in computing})
+
         self.context.steps.stepwise = True
         self.context.steps.is_closed = True
         self._last_timeout = clock.last_deadline()
@@ -64,8 +66,9 @@ class LastRound:
             return True
         if self._unfinished is None and any(map(self._awaits_count, self.workers)):
             return True  # the algorithm counts a step after its communication, so waiting would add further steps
+
         unfinished = list(self.workers) if self._unfinished is None else self._unfinished
-        while unfinished and _is_through(unfinished[-1]):
+        while unfinished and _has_finished_round(unfinished[-1]):
             unfinished.pop()
         return not (unfinished and self._can_progress(unfinished))
 
@@ -96,18 +99,19 @@ class LastRound:
             is_in_collective = worker.activity.kind == "sending" and context.network.is_idle
             if is_in_collective or worker.has_other_work:
                 return True
-        if not self._are_level():  # the others wait for a step that will not finish, so a timeout would be artificial
-            return False
+
+        if not self._have_equal_steps():
+            return False  # the others wait for a step that will not finish, so a timeout would be artificial
         last_timeout = context.clock.last_deadline() if self._last_timeout is None else self._last_timeout
         if context.may_miss_messages and now < last_timeout:
             return True
         return now < context.asleep_until and context.network.is_idle and all(worker.up for worker in self.workers)
 
-    def _are_level(self) -> bool:
+    def _have_equal_steps(self) -> bool:
         return len({worker.steps for worker in self.workers if worker.up and worker.gradients}) == 1
 
 
-def _is_through(worker: Worker) -> bool:
+def _has_finished_round(worker: Worker) -> bool:
     if worker.finished or worker.sits_out or not worker.up:
         return True
     if worker.peers.servers and worker.request is not None and worker.request.is_open:
