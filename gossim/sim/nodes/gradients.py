@@ -56,7 +56,7 @@ class WithGradients(WithLocalSteps):
     _selected_share = 0.0  # the same, before rounding up
     selections = 0  # the number of these gradients
     _last_selection: Selection | None = None  # of the last gradient, unless that used a minibatch
-    _selected_at = -1  # the value of `gradients` at that time
+    _gradients_at_selection = -1  # the value of `gradients` at that time
 
     def crash(self, permanently: bool) -> None:
         self.dropped_step = None
@@ -108,6 +108,7 @@ class WithGradients(WithLocalSteps):
             return self._compute_gradient(at, batch, counts, group)
         if group is not None:
             raise AlgorithmError("`w.compute_gradient` takes either a `group` or `wait=False`")
+
         gradient, computed = self._start_gradient(at, batch)
         self._last_gradient_row = gradient.row
         self._computation = Computation(self._computed_at, computed)
@@ -159,13 +160,14 @@ class WithGradients(WithLocalSteps):
             return context.leases.adopt(row), self._compute()
 
         selection = self._select(batch)
-        gradient = self._gradient_on(selection, point_row)
-        share = self._share_of(selection)
+        gradient = self._selection_gradient(selection, point_row)
+        share = self._share_of_step(selection)
         if not _is_same(batch):
-            self._remember(selection, share)
-        return gradient, Completion(context.clock, self._end_of_gradient(share, not _is_same(batch)), self.index)
+            self._record_selection(selection, share)
+        ends = self._end_of_gradient(share, is_step=not _is_same(batch))
+        return gradient, Completion(context.clock, ends, self.index)
 
-    def _gradient_on(self, selection: Selection, at: int) -> Lease:
+    def _selection_gradient(self, selection: Selection, at: int) -> Lease:
         program = self.context.program
         row = program.rows.allocate()
         if selection.minibatches:
@@ -177,9 +179,9 @@ class WithGradients(WithLocalSteps):
             self._modify_gradient(row, at)
         return self.context.leases.adopt(row)
 
-    def _remember(self, selection: Selection, share: float) -> None:
+    def _record_selection(self, selection: Selection, share: float) -> None:
         self._last_selection = selection
-        self._selected_at = self.gradients
+        self._gradients_at_selection = self.gradients
         self.selections += 1
         self._selected_share += share
         self.selected_minibatches = math.ceil(round(self._selected_share, 6))
@@ -203,7 +205,7 @@ class WithGradients(WithLocalSteps):
         leases = self.context.leases
         point = as_vector(self.x if at is None else at, "`w.loss`", leases).lease()
         selection = self._select(batch)
-        self.busy_until = self._end_of_gradient(FORWARD_SHARE * self._share_of(selection), is_step=False)
+        self.busy_until = self._end_of_gradient(FORWARD_SHARE * self._share_of_step(selection), is_step=False)
         loss = Loss.stored_in(leases.apply(LossFunction(self.index, selection), (point,)))
         loss.worker = self
         return loss
@@ -222,24 +224,26 @@ class WithGradients(WithLocalSteps):
         if not isinstance(batch, str):
             return Selection(indices=self._checked_indices(batch), number=self.selections)
         if batch == "next":
-            return self._minibatches_from(self.minibatches)
+            return self._select_minibatches(self.minibatches)
         if batch == "all":
             return Selection(number=self.selections)
         if batch != "same":
             raise AlgorithmError(f"batch = {batch!r}: is not a batch{nearest(batch, BATCHES)}, or a list of indices")
-        if self._last_selection is not None and self._selected_at == self.gradients:
+
+        if self._last_selection is not None and self._gradients_at_selection == self.gradients:
             return self._last_selection
         if not self.gradients:
             raise AlgorithmError("batch = 'same': the worker has not computed a gradient yet")
-        return self._minibatches_from(self.minibatches - self._accumulate)
+        return self._select_minibatches(self.minibatches - self._accumulate)
 
-    def _minibatches_from(self, first: int) -> Selection:
+    def _select_minibatches(self, first: int) -> Selection:
         return Selection(tuple(range(first, first + self._accumulate)))
 
     def _checked_indices(self, batch: Any) -> tuple[int, ...]:
         indices = batch.tolist() if hasattr(type(batch), "tolist") else batch
         if not isinstance(indices, Sequence):
             raise AlgorithmError(f"batch = {batch!r:.60}: must be one of {', '.join(BATCHES)}, or a list of indices")
+
         count = self._sample_count()
         wrong = [i for i in indices if not (_is_integer(i) and 0 <= i < count)]
         if wrong or not indices:
@@ -249,7 +253,7 @@ class WithGradients(WithLocalSteps):
             )
         return tuple(map(int, indices))
 
-    def _share_of(self, selection: Selection) -> float:
+    def _share_of_step(self, selection: Selection) -> float:
         """Return the number of selected samples, divided by that of a step."""
         if selection.minibatches:
             return 1.0
