@@ -117,15 +117,17 @@ class WithLocalSteps(RowMethods):
             return bool(self.rng.random() < probability)
         if self.alone:
             yield from WithLocalSteps.local_steps(self)
+
         self.listens = True
         while True:
-            until, will_stop = self.rng.ahead_until(probability)
-            steps = self._begin_steps(1 if self.mailbox else until)
+            count, will_stop = self.rng.ahead_until(probability)
+            steps = self._begin_steps(1 if self.mailbox else count)
             yield steps
             taken = self._end_steps(steps)
+
             if isinstance(steps, PlannedSteps) and steps.draws is None:
                 self.rng.skip(taken)
-                stops = will_stop and taken == until
+                stops = will_stop and taken == count
             else:  # a request handler may have drawn from `rng` during the last step
                 stops = self.rng.random() < probability
             if stops:
@@ -140,12 +142,15 @@ class WithLocalSteps(RowMethods):
         self.context.record_own_update()
         if self.context.leases.sums:
             self.context.leases.add_up_sums()
-        max_plannable_steps = self.context.steps.max_plannable_steps(self)
-        known = min(self.pace.ahead(), limit or max_plannable_steps, max_plannable_steps) if max_plannable_steps else 0
-        if known and self.busy_until <= self.context.clock.now:
+
+        plannable = self.context.steps.max_plannable_steps(self)
+        if plannable:
+            plannable = min(self.pace.ahead(), limit or plannable, plannable)
+        if plannable and self.busy_until <= self.context.clock.now:
             self.activity.enter("computing")
-            self.step_plan = PlannedSteps(self, known)
+            self.step_plan = PlannedSteps(self, plannable)
             return self.step_plan
+
         gradient = (self.hooks or self).gradient()
         return OneStep(self, self._end_of_gradient(), gradient, limit == 1)
 
