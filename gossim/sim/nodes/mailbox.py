@@ -86,7 +86,7 @@ class Mailbox(Valued):
     def _send_in_round(self, message: Message, size_bytes: int, receiver: Mailbox) -> None:
         raise AlgorithmError("only a worker can send a message of a `round`")
 
-    def _about_no_peer(self) -> str:
+    def _no_peer_hint(self) -> str:
         cause = "the worker has no neighbour"
         if self.context.detector.has_outage:
             cause = "the failure detector (heartbeat_timeout_s) finds all neighbours unreachable"
@@ -97,9 +97,10 @@ class Mailbox(Valued):
         workers = self.peers.workers
         if type(peer) is int and 0 <= peer < len(workers):
             return cast(Mailbox, workers[peer])
+
         count = len(workers) + len(self.peers.servers)
         if not (isinstance(peer, Integral) and 0 <= int(peer) < count):
-            hint = self._about_no_peer() if peer is None else ""
+            hint = self._no_peer_hint() if peer is None else ""
             raise AlgorithmError(f"the peer must be an index from 0 to {count - 1}, but is {peer!r:.60}{hint}")
         receiver = cast(Mailbox, self.peers.node(int(peer)))
         if not receiver.has_process:
@@ -115,9 +116,9 @@ class Mailbox(Valued):
         if not arrived:
             return []
         self.mailbox = ()
-        return self._handed_over(arrived)
+        return self._hand_over_all(arrived)
 
-    def _handed_over(self, messages: list[Message]) -> list[Message]:
+    def _hand_over_all(self, messages: list[Message]) -> list[Message]:
         for message in messages:
             self._hand_over(message)
         return messages
@@ -150,6 +151,7 @@ class Mailbox(Valued):
             self.heard()
             if self._news is not None and not self._news.triggered:
                 self._news.succeed()
+
         if message.round is not None:
             self._note_arrival(message, message.round)
 

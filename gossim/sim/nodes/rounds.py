@@ -68,7 +68,7 @@ class Rounds(Messaging):
             The messages, in order of arrival.
         """
         yield from self._wait_for_round(senders, timeout_s, overlap, missing)
-        return self._handed_over(self._take_in_round())
+        return self._hand_over_all(self._take_in_round())
 
     def _wait_for_round(
         self,
@@ -134,7 +134,7 @@ class Rounds(Messaging):
             yield self.rounds.arrival | self.context.clock.deadline()
             if self.rounds.awaited:
                 return None
-        return sorted(self._handed_over(self._take_in_round()), key=lambda message: (message.round, message.sender))
+        return sorted(self._hand_over_all(self._take_in_round()), key=lambda message: (message.round, message.sender))
 
     @traits(Trait.WAITS_FOR_ROUND)
     def mix(
