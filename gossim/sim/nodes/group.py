@@ -132,12 +132,13 @@ class Group:
         self._round: Any = None  # the one that the worker has entered, until it has the mean
         self.work: RoundWork | None = None  # for that round, if it may close without the worker
         self._earlier_gradients = 0  # those that the worker had begun when it entered
-        self._uncounted = 0  # the gradients that count as steps if this round uses them
-        self._next_number = -1  # of the round after the last one whose mean the worker has taken
-        self._life = worker.crashed_at
+        self._uncounted_steps = 0  # the gradients that count as steps if this round uses them
+        self._next_round_number = -1  # of the round after the last one whose mean the worker has taken
+        self._crashed_at_joining = worker.crashed_at  # it differs from the worker's after another crash
         self._gradient: ref[Vector] | None = None  # the last gradient that was computed for this group
         self._computing: _Computing | None = None  # that gradient, until its round ends
         self._compressors: dict[Any, RowCompressor] = {}
+
         if options.aggregate is not None and averaging.decode is None:
             averaging.decode = options.aggregate.reduction(worker.context.program, worker.workers)
         self._compressor(None).attach(averaging)
@@ -157,8 +158,9 @@ class Group:
     def _enter(self, enter: Callable[[Any], Any]) -> int:
         if self.options.trigger:
             raise AlgorithmError("a group with a `trigger` has no rounds to enter: use `group.contribute(v)`")
-        if self._life != self._worker.crashed_at:
+        if self._crashed_at_joining != self._worker.crashed_at:
             raise AlgorithmError("a worker leaves its groups when it fails: call `w.group` at the start of `worker`")
+
         round_ = enter(self._worker)
         if round_ is not self._round:
             self._earlier_gradients = self._worker.gradients
@@ -221,36 +223,40 @@ class Group:
     def await_gradient(self, gradient: Vector, computed: simpy.Event, counts: bool) -> simpy.Event:
         """Return the event that the worker's gradient is finished, or is no longer needed."""
         self._gradient = ref(gradient)
-        self._uncounted += counts
+        self._uncounted_steps += counts
         if self.options.buckets is not None:
             self.overlap_with_gradient()
-        if not self._drops_late:
-            return computed if self.work is None else computed | self._round.closed
-        self._computing = _Computing(self._worker.context.clock.now, computed)
+
+        if self._drops_late:
+            self._computing = _Computing(self._worker.context.clock.now, computed)
+        elif self.work is None:
+            return computed
         return computed | self._round.closed
 
     def mean(self, vector: Vector, part: Part | None, keeps_rest: bool, wait: bool) -> Generator[Any, Any, Vector]:
         """Implement `Worker.all_mean`. Without `wait`, it yields None once the vector has been contributed."""
         worker = self._worker
-        averaging = worker.state(_PendingAverages)
-        if self._averaging in averaging:
+        pending = worker.state(_PendingAverages)
+        if self._averaging in pending:
             raise AlgorithmError("take the result of `w.all_mean(…, wait=False)` before these members average again")
         if not wait:
-            averaging.add(self._averaging)
+            pending.add(self._averaging)
         if part is not None:
             part = unless_whole(part)
 
         if self._round is None:
             number = self._enter(self._averaging.enter if wait else self._averaging.enter_open_round)
-            if self.options.backup and 0 <= self._next_number < number:
+            if self.options.backup and 0 <= self._next_round_number < number:
                 worker.warn(MISSED_ROUND)
         round_ = self._round
+
         if self.work is not None or (self._may_have_guests and self.options.size is None):
             round_.steps = max(round_.steps, worker.gradients - self._earlier_gradients)
         if self.work is not None:
             self.work.hand_in()
             self.work = None
-        if 0 <= self._next_number < round_.number:  # it has missed a mean
+
+        if 0 <= self._next_round_number < round_.number:  # it has missed a mean
             worker.context.record_own_update()
         if worker.context.call_sites is not None and self.options.size is None:
             worker.context.call_sites.check_round(worker, round_, vector)
@@ -275,7 +281,7 @@ class Group:
         averaged = self._averaging.arrive(round_, worker, row, self.options.weighted, size_bytes, meanwhile)
         if not wait:
             yield None
-            averaging.remove(self._averaging)
+            pending.remove(self._averaging)
         elif computed is not None:  # until then, the worker counts as computing
             yield averaged | computed
         if meanwhile:
@@ -302,10 +308,11 @@ class Group:
         has_missed_some = self._drops_late and members is not None and len(self._round.entered) < len(members)
         is_out_of_step = has_missed_some and self._has_met_outage()
 
-        steps = 0 if is_late else self._uncounted
-        self._next_number = self._round.number + 1
+        steps = 0 if is_late else self._uncounted_steps
+        self._next_round_number = self._round.number + 1
         self._round = None
-        self._uncounted = 0
+        self._uncounted_steps = 0
+
         if is_late:
             compressor.take_back()
         if is_late or is_out_of_step:
@@ -353,10 +360,12 @@ class Group:
                 "compressed vectors cannot be summed in transit: pass the `compression` to `w.group`, or the `part` to "
                 "`w.all_mean`, and the vector as it is"
             )
+
         lease = vector.lease()
         if part is None and compressor.compression is None and not (worker.corrupt or self._averaging.decode):
             worker.context.program.rows.hold(lease.row)  # nothing overwrites it, so it needs no copy
             return lease.row
+
         row: int = worker.draft(lease.row)
         if part is not None:
             worker.apply(row, part, (row,))
@@ -367,11 +376,13 @@ class Group:
         """Return the compressor of a part. Each fragment has its own error feedback, and a random part has none."""
         if part in self._compressors:
             return self._compressors[part]
+
         options = self.options
         is_random = part is not None and not hasattr(part, "parts")
         if is_random and options.error_feedback:
             raise AlgorithmError("`error_feedback` cannot be combined with a random `part`")
-        may_be_late = options.drops_late or (self._may_have_guests and self._life is not None)
+
+        may_be_late = options.drops_late or (self._may_have_guests and self._crashed_at_joining is not None)
         compressor = RowCompressor(
             self._worker, options.compression, options.error_feedback, part, may_be_late, options.sums_factors
         )
