@@ -84,13 +84,15 @@ class Messaging(Mailbox):
         kept = None if self.alpha is None else self.alpha / (len(peers) + 1)
         parts: list[Any] = [kept] * len(peers)
         if kept is not None and self.context.topology.settings.gives_weights:
-            parts = [self.alpha * type(kept)(share) for share in self._shares(peers, round)]  # α may be a fraction
+            shares = self._weight_shares(peers, round)
+            parts = [self.alpha * type(kept)(share) for share in shares]  # α may be a fraction
             kept = self.alpha - sum(parts)
+
         for peer, part in zip(peers, parts, strict=True):
             self.post(self.pack(peer, self.row if row is None else row, alpha=part, round=round), size_bytes)
         self.alpha = kept
 
-    def _shares(self, peers: Sequence[int], round: int | None) -> list[float]:
+    def _weight_shares(self, peers: Sequence[int], round: int | None) -> list[float]:
         """Return the share of α that W gives to each peer. A random graph is known only once the run has started."""
         column = self.context.graph(with_weights=True).shares(self.index, self._round if round is None else round)
         shares = [column.get(peer, 0.0) for peer in peers]
@@ -112,7 +114,7 @@ class Messaging(Mailbox):
             self.told_round = message.round
         if self.busy_until or self.context.may_miss_messages:
             self._post(message, total_bytes, receiver, receiver.take_in)
-        else:  # the common case, in which that only passes the message on
+        else:  # the common case, in which `_post` would only pass the message on
             self.context.network.send(message, total_bytes, receiver.take_in)
 
     def _post(self, message: Message, size_bytes: int, receiver: Messaging, deliver: Callable[[Message], None]) -> None:
@@ -139,8 +141,14 @@ class Messaging(Mailbox):
         total = self.alpha + message.alpha
         # Weights may be exact fractions, but the program's coefficients are floats. If both weights have underflowed
         # to 0, they count equally.
-        mine, theirs = (float(self.alpha / total), float(message.alpha / total)) if total else (0.5, 0.5)
-        self.combine(self.row, (mine, self.row), (theirs, message.row))
+        if total:
+            own_share = float(self.alpha / total)
+            sender_share = float(message.alpha / total)
+        else:
+            own_share = 0.5
+            sender_share = 0.5
+
+        self.combine(self.row, (own_share, self.row), (sender_share, message.row))
         self.alpha = total
         self.use_up(message)
 
