@@ -12,7 +12,7 @@ from ..inspection.code import accesses
 from ..state.context import Context
 from .worker import Worker
 
-LIKE_X = ("X", "model", "parameters", "params", "theta", "w", "weights")
+NAMES_MISTAKEN_FOR_X = ("X", "model", "parameters", "params", "theta", "w", "weights")
 
 FAR_APART = 1.25
 """The ratio above which the steps and the learning rates of two workers differ enough for a warning."""
@@ -39,7 +39,7 @@ def observed_mistakes(context: Context, workers: Sequence[Worker]) -> list[str]:
 
 def _misnamed_parameters(context: Context, worker: Worker) -> Iterator[str]:
     """Name each attribute that was set on a worker in place of `w.x`."""
-    for name in LIKE_X:
+    for name in NAMES_MISTAKEN_FOR_X:
         if name in vars(worker) and (name == "X" or not worker.has_set_x):
             places = (f"{each.place}: " for each in accesses(type(context.algorithm)) if each[:2] == (name, True))
             yield f"{next(places, '')}`w.{name} = …` has no effect on the run; the parameters are `w.x`"
@@ -50,6 +50,7 @@ def _unused_settings(context: Context) -> Iterator[str]:
     optimizer = context.settings.optimizer
     if observed.used_graph and not context.algorithm.uses_topology:
         yield "the algorithm used the topology, but its class says `uses_topology = False`; delete that line"
+
     if optimizer is None or not context.with_gradients or context.steps.taken < 2 * context.settings.workers:
         return
     if not observed.stepped and (optimizer.groups or not optimizer.rests_at_zero_gradient):
@@ -82,11 +83,15 @@ def _uneven_schedule(context: Context, workers: Sequence[Worker]) -> Iterator[st
     steps = [w.optimizer.steps for w in workers if w.up and w.optimizer and w.optimizer.steps]
     if not steps or any(worker.skipped_steps or worker.sits_out for worker in workers):
         return
-    ends = (min(steps), sum(steps) // len(steps), max(steps)) if max(steps) - 2 > FAR_APART * min(steps) else ()
+
+    compared_steps = []
+    if max(steps) - 2 > FAR_APART * min(steps):
+        compared_steps = [min(steps), sum(steps) // len(steps), max(steps)]
     try:
-        factors = [optimizer.schedule.at(step - 1, context.clock.now_s) for step in ends]
+        factors = [optimizer.schedule.at(step - 1, context.clock.now_s) for step in compared_steps]
     except RunError:  # a user's schedule has failed, which the run reports
         return
+
     mean = context.steps.limit / context.settings.workers
     if factors and max(factors) > FAR_APART * min(factors):
         remedy = "give a schedule in seconds" if context.has_rounds else "set `optimizer.progress: run`"
@@ -140,6 +145,7 @@ def _lost_periods(context: Context) -> Iterator[str]:
     has_ended = context.steps.taken >= (settings.gradients_in_epochs() or math.inf)
     if not (has_ended and (period := context.recipe.period_in_epochs())):
         return
+
     epochs, steps = period
     expected = Fraction(repr(settings.until.epochs)) // epochs
     completed = context.steps.taken // steps
@@ -159,6 +165,7 @@ def _uncounted_minibatches(context: Context, workers: Sequence[Worker]) -> Itera
     has_ended = context.steps_in_epochs is not None and context.steps.taken >= context.steps_in_epochs
     if not (counted and has_ended and context.is_strict) or context.algorithm.discards_by_design():
         return
+
     computed = sum(worker.gradients + worker.selected_minibatches for worker in workers)
     unfinished = sum(1 + worker.crashes for worker in workers)  # one at the end, and one in each crash
     counted = max(counted, context.steps.taken)  # the last round is completed
@@ -176,12 +183,14 @@ def _recoveries(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
             "`brings_back` is set, but a recovered worker went on without joining a group, so it did not get the "
             "others' parameters, and probes left it out; delete `brings_back`, or call `w.group` first"
         )
+
     uses_otherwise = not observed.stepped_with_mean or any(worker.has_altered_mean for worker in workers)
     if context.has_restored and uses_otherwise and not workers[0].hooks:
         yield (
             "`brings_back` gives a recovering worker the others' parameters and calls `w.step` with the round's mean, "
             "but the algorithm uses that mean otherwise, so the workers may differ from then on"
         )
+
     if observed.steps_only_with_means and len(workers) > 1 and any(worker.is_outdated for worker in workers):
         yield (
             "averages only gradients, so a worker that has recovered stays apart from the others; average in a "
