@@ -22,7 +22,7 @@ def compressed(node: Node, vector: Vector, compression: Compression | None, part
     if part is None and compression is None:
         return vector
 
-    row = node._copy_of(vector)
+    row = node._copy_to_row(vector)
     if part is None and compression is not None:
         compression.compress(node, row)
         return _sized_vector(node, row, compression.sent_bytes(node))
@@ -160,7 +160,7 @@ class VectorCompressor:
         if self._rows.compression is None and part is None:
             return vector
 
-        row = self._node._copy_of(vector)
+        row = self._node._copy_to_row(vector)
         if part is not None:
             self._node.apply(row, part, (row,))
         self._rows(row)

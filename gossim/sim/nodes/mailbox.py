@@ -60,7 +60,7 @@ class Mailbox(Valued):
         context = self.context
         receiver = self._receiver(peer)
         if len(values) == 1 and type(values[0]) is Vector and values[0].leases is context.leases:  # the common case
-            rows = (self._copy_of(values[0]),)
+            rows = (self._copy_to_row(values[0]),)
             now = context.clock.now
             message = Message(self.index, receiver.index, rows, alpha, now, round, None, note, self, (False,))
             message.size_bytes = self.size_of(values[0])
@@ -71,7 +71,7 @@ class Mailbox(Valued):
             message.scalars = message.scalars or (False,) * len(values)
         else:
             message = Message(self.index, receiver.index, (), alpha, context.clock.now, round, None, note, self)
-            self._load(message, [as_value(context.leases, value) for value in values])
+            self._put_values(message, [as_value(context.leases, value) for value in values])
             self._prepare(message)
 
         size_bytes = self._total_bytes(message) if size_bytes is None else checked_size(size_bytes)

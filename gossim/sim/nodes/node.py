@@ -35,7 +35,8 @@ class Node:
     workers.
     """
 
-    up, gone = True, False  # gone: failed permanently
+    up = True
+    gone = False  # it has failed permanently
     finished = False  # the algorithm's method `worker` has returned
     takes_part = True  # false while it is down or recovering
     crashed_at: int | None = None  # the tick of its last crash
@@ -54,6 +55,7 @@ class Node:
         self._go_to_own_start()
         if context.starts:
             self.has_set_x = False
+
         rules = context.settings.byzantine
         workers = context.settings.workers
         if rules and index < workers and (own := rules_of(rules, index, workers, context.seed)):
@@ -199,7 +201,7 @@ class Node:
         message = Message(self.index, receiver, (), alpha, context.clock.now, round, version, note, self)
         for row in rows:
             if not isinstance(row, ROW_TYPES):
-                self._fill(message, rows)
+                self._put_contents(message, rows)
                 break
         else:
             message.rows = tuple(map(context.program.copy, rows))
@@ -214,18 +216,18 @@ class Node:
             # The sender may not have subtracted the weight yet.
             self.context.clock.at_deadline(0, partial(enlarge_weights, self.context, self.peers.workers))
 
-    def _fill(self, message: Message, contents: Sequence[Any]) -> None:
+    def _put_contents(self, message: Message, contents: Sequence[Any]) -> None:
         """Give a message copies of vectors, scalars, numbers or rows, and their size. An `int` is a number here."""
         leases = self.context.leases
         values = [self.vector(item) if isinstance(item, Row) else as_value(leases, item) for item in contents]
-        self._load(message, values)
+        self._put_values(message, values)
 
-    def _load(self, message: Message, values: Sequence[Vector | Scalar]) -> None:
-        message.rows = tuple([self._copy_of(value) for value in values])
+    def _put_values(self, message: Message, values: Sequence[Vector | Scalar]) -> None:
+        message.rows = tuple([self._copy_to_row(value) for value in values])
         message.scalars = tuple([isinstance(value, Scalar) for value in values])
         message.size_bytes = sum(map(self.size_of, values))
 
-    def _copy_of(self, value: Vector | Scalar) -> int:
+    def _copy_to_row(self, value: Vector | Scalar) -> int:
         lease = value.lease()
         return self.context.program.copy(lease.row)
 
@@ -251,6 +253,7 @@ class Node:
                     "this message has been released: use `message.vectors` before you merge or release it"
                 )
             self.context.network.merged(message)
+
             leases = map(self.context.leases.adopt, message.rows)
             pairs = zip(leases, message.scalars or repeat(False), strict=False)
             message.values = tuple([(Scalar if is_scalar else Vector).stored_in(lease) for lease, is_scalar in pairs])
@@ -286,7 +289,8 @@ class Node:
         """Return the size of a message. If `size_bytes` is given, it is that of each row."""
         if size_bytes is None and message.size_bytes is not None:
             return message.size_bytes
-        return len(message.rows) * (self.context.message_bytes if size_bytes is None else size_bytes)
+        row_bytes = self.context.message_bytes if size_bytes is None else size_bytes
+        return len(message.rows) * row_bytes
 
     def transmit(
         self,
