@@ -71,8 +71,11 @@ class PlannedSteps(Completion):
         self.draws: int | None = None  # the numbers taken from the worker's `rng`, if they were taken early
         self.gradient: int | None = None  # the row of the last step's gradient, after `give_up_row`
         self.first = worker.gradients
-        self.origin = context.clock.now - (int(pace.sums[pace.place - 1]) if pace.place else 0)
+        self.origin = context.clock.now
+        if pace.place:
+            self.origin -= int(pace.sums[pace.place - 1])
         super().__init__(context.clock, self._end_tick(count - 1), worker.index)
+
         worker.gradients += 1  # the first gradient starts now
         context.steps.ahead += count
         if context.with_gradients:  # a run without gradients has no rows
@@ -84,11 +87,11 @@ class PlannedSteps(Completion):
         pace = self.worker.pace
         begin = pace.place + self.done
         end = pace.place + self.planned
-        over = bisect_right(pace.sums, clock.now - self.origin, begin, end) - pace.place
-        if over > self.done and not clock.over(self._end_tick(over - 1), self.worker.index):
-            over -= 1
-        if over > self.done:
-            self._commit(over)
+        finished = bisect_right(pace.sums, clock.now - self.origin, begin, end) - pace.place
+        if finished > self.done and not clock.over(self._end_tick(finished - 1), self.worker.index):
+            finished -= 1
+        if finished > self.done:
+            self._commit(finished)
 
     def cut(self) -> None:
         """End the planned steps after the current one."""
@@ -129,23 +132,30 @@ class PlannedSteps(Completion):
         self.worker.context.program.gradients += self.planned
         self._detach()
 
-    def _commit(self, over: int) -> None:
-        """Add the first `over` steps to the program and to the step count, unless they were added before."""
+    def _commit(self, finished: int) -> None:
+        """Add the first `finished` steps to the program and to the step count, unless they were added before."""
         worker = self.worker
         pace = self.worker.pace
         begin = self.done
-        count = over - self.done
-        self.done = over  # first, because counting the steps may call `cut`
+        count = finished - self.done
+        self.done = finished  # first, because counting the steps may call `cut`
+
         if worker.optimizer and self.gradient is not None:
             worker.optimizer.step(self.gradient)
         elif worker.optimizer and worker.optimizer.plain:
             program = worker.context.program
             program.local_steps(worker.row, worker.index, self.first + begin, count, *worker.optimizer.plain)
             worker.optimizer.steps += count
+
         worker.taken += count
-        worker.gradients = self.first + over + (over < self.planned)
-        ends = pace.sums[pace.place + begin : pace.place + over]
-        followed = count - (over == self.planned)  # the worker's next activity closes the last step's interval
+        worker.gradients = self.first + finished
+        if finished < self.planned:  # the next gradient has started
+            worker.gradients += 1
+
+        ends = pace.sums[pace.place + begin : pace.place + finished]
+        followed = count
+        if finished == self.planned:  # the worker's next activity closes the last step's interval
+            followed -= 1
         if followed and worker.activity.since <= worker.context.timeline.open_until:
             worker.activity.stepped((ends[:followed] + self.origin).tolist())
         worker.context.steps.stepped_at(ends, self.origin)
