@@ -46,17 +46,20 @@ class Recovering(Asking):
         context.has_had_crash = True
         context.watches.changed(self.index)
         self.activity.enter("down")
+
         for row in sorted(self.drafts):
             context.program.rows.release(row)
         self.drafts.clear()
         for process in self.handlers:
             process.interrupt()
         self.busy_until = 0
+
         unread = self.mailbox
         self.mailbox = ()
         for message in (*self.in_hand, *unread):
             context.network.lose(message)
         self.in_hand.clear()
+
         self.rounds.forget()
         self._states.clear()
         self._mixed_round = -1
@@ -68,7 +71,10 @@ class Recovering(Asking):
 
     def come_back(self) -> Generator[simpy.Event, Any, None]:
         """Recover, with parameters that are kept, reset, or fetched from a random active worker."""
-        answer = (yield from self._fetch()) if self.returns == "fetched" else None
+        answer = None
+        if self.returns == "fetched":
+            answer = yield from self._fetch()
+
         if answer is not None:
             self._lose_weight()
             self.combine(self.row, (1.0, answer.row))
@@ -79,6 +85,7 @@ class Recovering(Asking):
                 self.optimizer.restart()
         else:
             self.begin_alone()
+
         self._choose_round()
         if not self.takes_part:  # this method also runs at the start
             self.is_outdated = True
@@ -126,15 +133,16 @@ class Recovering(Asking):
         Returns:
             The reply, or None if no other worker is active and this one was chosen at random to start first.
         """
-        first: object = None
+        lottery_winner: object = None
         while True:
             peers = [worker for worker in self.peers.workers if worker.takes_part]
-            if not peers and first is self:
+            if not peers and lottery_winner is self:
                 return None
             if not peers:
-                first = yield self.context.lottery.enter(self)
+                lottery_winner = yield self.context.lottery.enter(self)
                 continue
-            first = None
+
+            lottery_winner = None
             peers = [worker for worker in peers if not self._is_cut_off_from(worker.index)] or peers
             peer = peers[int(self._random.random() * len(peers))]
             answer = yield self.ask(peer.index, "give_half", reliable=True)
