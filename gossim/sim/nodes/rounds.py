@@ -68,7 +68,7 @@ class Rounds(Messaging):
             The messages, in order of arrival.
         """
         yield from self._wait_for_round(senders, timeout_s, overlap, missing)
-        return self._hand_over_all(self._take_in_round())
+        return self._hand_over_all(self._take_round_messages())
 
     def _wait_for_round(
         self,
@@ -134,7 +134,9 @@ class Rounds(Messaging):
             yield self.rounds.arrival | self.context.clock.deadline()
             if self.rounds.awaited:
                 return None
-        return sorted(self._hand_over_all(self._take_in_round()), key=lambda message: (message.round, message.sender))
+
+        messages = self._hand_over_all(self._take_round_messages())
+        return sorted(messages, key=lambda message: (message.round, message.sender))
 
     @traits(Trait.WAITS_FOR_ROUND)
     def mix(
@@ -157,16 +159,18 @@ class Rounds(Messaging):
         if self._round == self._mixed_round:
             self.context.mistakes[REPEATED_ROUND] = None
         self._mixed_round = self._round
+
         weights = self.weights() if weights is None else weights
         may_repeat = self.context.may_miss_messages
         taken: list[Message] = []
         yield from self._wait_for_round(weights, timeout_s, missing=missing)
-        for message in self._take_in_round():
+        for message in self._take_round_messages():
             if message.round == self._round and not (may_repeat and self._is_repeated(message, taken)):
                 self._hand_over(message)
                 taken.append(message)
             else:
                 self.discard(message)
+
         # Sort by sender, so that floating-point rounding does not depend on the order of arrival.
         return [(weights[message.sender], message) for message in sorted(taken, key=attrgetter("sender"))]
 
@@ -206,15 +210,21 @@ class Rounds(Messaging):
 
         patience = self.context.detector.patience(timeout_s)
         self.activity.enter("waiting")
-        watch = None if patience.check_after_s is None else self.context.watches.begin(behind, patience.check_after_s)
         awaited = behind
+        watch = None
+        if patience.check_after_s is not None:
+            watch = self.context.watches.begin(awaited, patience.check_after_s)
+
         try:
             while behind:
                 rounds.advance = self.context.clock.event()
-                yield rounds.advance if watch is None else rounds.advance | watch.next()
+                if watch is None:
+                    yield rounds.advance
+                else:
+                    yield rounds.advance | watch.next()
                 behind = tuple(sender for sender in behind if latest.get(sender, -1) < self.round - gap)
                 if watch is not None and watch.event.triggered:
-                    behind = tuple(sender for sender in behind if self._holds_back(sender, gap, patience))
+                    behind = tuple(sender for sender in behind if self._must_wait_for(sender, gap, patience))
         finally:
             if watch is not None:
                 self.context.watches.end(watch, awaited)
@@ -231,7 +241,7 @@ class Rounds(Messaging):
     def _is_left_to_detector(self, peer: int, patience: Patience) -> bool:
         return patience.awaits_detection and self.context.detector.is_silent(self.index, peer)
 
-    def _holds_back(self, sender: int, gap: int, patience: Patience) -> bool:
+    def _must_wait_for(self, sender: int, gap: int, patience: Patience) -> bool:
         """Return whether a check finds that the worker must still wait for news of a sender's progress."""
         if self._is_excused(sender, self.round - gap):
             return False
@@ -248,18 +258,25 @@ class Rounds(Messaging):
         timeout_s = patience.check_after_s
         if timeout_s == 0 and not self.context.may_miss_messages:
             timeout_s = None
+
         rounds = self.rounds
         watches = self.context.watches
         awaited = tuple(rounds.awaited)
-        watch = None if timeout_s is None or len(awaited) <= rounds.missing else watches.begin(awaited, timeout_s)
+        watch = None
+        if timeout_s is not None and len(awaited) > rounds.missing:
+            watch = watches.begin(awaited, timeout_s)
         detects_loss = watch is not None and (
             is_exact or timeout_s == 0 or self.context.network.settings.can_lose_messages
         )
         rounds.loss_watch = watch if detects_loss else None
+
         try:
             while len(rounds.awaited) > rounds.missing:
                 rounds.arrival = self.context.clock.event()
-                yield rounds.arrival if watch is None else rounds.arrival | watch.next()
+                if watch is None:
+                    yield rounds.arrival
+                else:
+                    yield rounds.arrival | watch.next()
                 if watch is not None:
                     self._skip_unavailable_senders(detects_loss, patience)
         finally:
@@ -291,16 +308,17 @@ class Rounds(Messaging):
             if unavailable:
                 del rounds.awaited[sender]
 
-    def _take_in_round(self) -> list[Message]:
+    def _take_round_messages(self) -> list[Message]:
         """End the round and take what is in the mailbox. Messages of later rounds stay there."""
         self.rounds.end()
         self._after_average()
-        ahead = []
+
+        later = []
         arrived = []
         for message in self.mailbox:
             if message.round is not None and message.round > self._round:
-                ahead.append(message)
+                later.append(message)
             else:
                 arrived.append(message)
-        self.mailbox = ahead
+        self.mailbox = later
         return arrived
