@@ -101,13 +101,13 @@ class Asking(Rounds):
         """
         answer = handler_for(self.context.algorithm, question)
         is_monitored = self.context.detector.is_on and not reliable and peer < len(self.peers.workers)
-        kind = MonitoredRequest if is_monitored else Request
-        asked = kind(self, cast(Node, self.peers.node(peer)), answer, reliable, by_lot)
-        return self._send_request(asked, rows, timeout_s, version, meanwhile, size_bytes, note)
+        request_type = MonitoredRequest if is_monitored else Request
+        request = request_type(self, cast(Node, self.peers.node(peer)), answer, reliable, by_lot)
+        return self._send_request(request, rows, timeout_s, version, meanwhile, size_bytes, note)
 
     def _send_request(
         self,
-        asked: Request,
+        request: Request,
         rows: Sequence[Any] | Value,
         timeout_s: float | None,
         version: int | None,
@@ -120,20 +120,22 @@ class Asking(Rounds):
             self.activity.progress()
         if not meanwhile:
             self.activity.enter("waiting")
-        peer = asked.node.index
-        reliable = asked.reliable
-        self.request = asked
+
+        peer = request.node.index
+        reliable = request.reliable
+        self.request = request
         network = self.context.network
         rows = [rows] if isinstance(rows, Value) else rows
         if rows:
             message = self.pack(peer, *rows, version=version, note=note)
             size = self._total_bytes(message) if size_bytes is None else size_bytes
-            self.transmit(message, size, asked.reach, reliable, asked.close)
+            self.transmit(message, size, request.reach, reliable, request.close)
         else:
-            network.transfer(self.index, peer, 0, lambda: asked.reach(None), asked.close, reliable)
+            network.transfer(self.index, peer, 0, lambda: request.reach(None), request.close, reliable)
+
         if timeout_s is not None:
-            self.context.clock.at_deadline(timeout_s, asked.expire)
-        return asked.answered
+            self.context.clock.at_deadline(timeout_s, request.expire)
+        return request.answered
 
     def answered(self, asked: simpy.Event, computed: Any) -> Generator[simpy.Event, Any, Message | None]:
         """Wait for the reply to a request while a gradient is being computed. Use `yield from`.
@@ -222,7 +224,7 @@ class Request:
         """Send copies of `rows` to the requester. `size_bytes` is the size per row, or the total without rows."""
         asker = self.asker
         message = self.node.pack(asker.index, *rows, alpha=alpha, version=version, note=note)
-        size = asker._total_bytes(message, size_bytes) if rows else size_bytes or 0
+        size = asker._total_bytes(message, size_bytes) if rows else (size_bytes or 0)
         self.node.transmit(message, size, self.arrive, self.reliable, self.fail)
 
     def arrive(self, answer: Message) -> None:
@@ -231,6 +233,7 @@ class Request:
         self.close()
         is_last = self.asker.request is self
         self.asker.was_answered |= is_last
+
         if self.answered.triggered and self.reliable:
             self.asker.context.network.lose(answer)
         elif self.answered.triggered:
