@@ -54,6 +54,7 @@ class Server(Mailbox):
             shared = optimizer_settings.of_worker(0)
             self.optimizer = optimizer_for(shared, context.program, self.row, context.clock, context.recipe.shapes)
             self.optimizer.clips = context.clips_mean
+
         self.version = 0
         self.known = dict.fromkeys(range(settings.workers), 0)
         self.clocks = dict.fromkeys(range(settings.workers), 0)
@@ -103,6 +104,7 @@ class Server(Mailbox):
             count = min(self.workers, max(0, self._received - self._gradients_used))
         else:
             count = self.workers
+
         self._step(lease.row, as_factor(scale), count)
         self.version += 1
         for worker in senders or ():
@@ -174,11 +176,13 @@ class Server(Mailbox):
         """
         if clients is not None and (count is not None or by_samples):
             raise AlgorithmError("`clients` replaces the draw: write `server.invite(None, server.x, clients=…)`")
+
         chosen = None if clients is None else checked_clients(clients, self.workers)
-        rounds = self._clients("invite", count, by_samples, timeout_s)
-        updates = yield from rounds.round(count or self.workers, vectors, chosen)
+        sampler = self._configure_clients("invite", count, by_samples, timeout_s)
+        updates = yield from sampler.round(count or self.workers, vectors, chosen)
         if reduction_s_per_byte:
             yield self.wait(reduction_s_per_byte * len(updates) * self.context.message_bytes)
+
         for _, update in updates:
             self.open(update)
         self.version += 1
@@ -195,12 +199,12 @@ class Server(Mailbox):
                 its calls of `reply` have no effect.
             timeout_s: The interval at which the server checks for failed clients, and replaces them.
         """
-        clients = self._clients("keep_inviting", count, False, timeout_s)
+        sampler = self._configure_clients("keep_inviting", count, False, timeout_s)
         count = min(count, self.workers)  # a preview has not rejected a larger count yet
         clock = self.context.clock
-        yield clock.all_of([clock.process(clients.keep_one_training(count, handler)) for _ in range(count)])
+        yield clock.all_of([clock.process(sampler.keep_one_training(count, handler)) for _ in range(count)])
 
-    def _clients(self, method: str, count: int | None, by_samples: bool, timeout_s: float | None) -> Clients:
+    def _configure_clients(self, method: str, count: int | None, by_samples: bool, timeout_s: float | None) -> Clients:
         site = method, count, by_samples, timeout_s is None
         if site not in self.context.checked_sites:
             self.context.check_call(method, {"count": count, "by_samples": by_samples, "timeout_s": timeout_s})
@@ -287,11 +291,12 @@ class Server(Mailbox):
         held[message.sender] = message
         if earlier is not None:
             self.use_up(earlier)
+
         if self.context.settings.faults and len(held) < quorum:
             self._require_reachable_quorum(held, quorum)
         if earlier is None and len(held) in (quorum, len(self.known)):
             wait_s = 0.0 if len(held) == len(self.known) else grace_s
-            self.context.clock.at_deadline(wait_s, lambda: self._act_on(place, held, act))
+            self.context.clock.at_deadline(wait_s, lambda: self._process_held(place, held, act))
 
     def _require_reachable_quorum(self, held: dict[int, Message], quorum: int) -> None:
         lost = [worker.index for worker in self.peers.workers if worker.gone and worker.index not in held]
@@ -299,7 +304,9 @@ class Server(Mailbox):
             rule = f"with {format_workers(lost)} down permanently, a quorum of {quorum} is out of reach"
             raise RunError(f"at {self.context.clock.now_s:g} s, {rule}")
 
-    def _act_on(self, place: int, held: dict[int, Message], act: Callable[[Server, int, list[Message]], None]) -> None:
+    def _process_held(
+        self, place: int, held: dict[int, Message], act: Callable[[Server, int, list[Message]], None]
+    ) -> None:
         if self._held.get(place) is not held:
             return  # already processed, because all workers sent before the grace period ended
         messages = [message for _, message in sorted(self._held.pop(place).items())]
@@ -408,7 +415,7 @@ class Server(Mailbox):
                 indefinitely.
         """
         self._waiting[worker] = lambda: self.answer(worker, reply)
-        self._release(staleness)
+        self._answer_waiting(staleness)
         if worker in self._waiting and timeout_s is not None:
             self.context.clock.at_deadline(timeout_s, lambda: self._on_timeout(staleness))
 
@@ -422,9 +429,9 @@ class Server(Mailbox):
 
     def _on_timeout(self, staleness: int) -> None:
         self._missing |= {worker.index for worker in self.peers.workers if not worker.up}
-        self._release(staleness)
+        self._answer_waiting(staleness)
 
-    def _release(self, staleness: int) -> None:
+    def _answer_waiting(self, staleness: int) -> None:
         slowest = min((clock for worker, clock in self.clocks.items() if worker not in self._missing), default=0)
         for worker in [worker for worker in self._waiting if self.clocks[worker] - slowest <= staleness]:
             self._waiting.pop(worker)()
