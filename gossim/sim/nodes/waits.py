@@ -38,7 +38,7 @@ def long_waits(workers: Sequence[Worker]) -> list[Wait]:
     computing = [worker.taken for worker in workers if worker.activity.kind == "computing"]
     fewest_steps = min(computing, default=None)
 
-    barriers = _barriers(workers[0])
+    barriers = _missing_at_barriers(workers[0])
     groups: dict[tuple[str, str], list[Worker]] = defaultdict(list)
     awaited: dict[tuple[str, str], set[int]] = defaultdict(set)
     for worker in workers:
@@ -50,7 +50,8 @@ def long_waits(workers: Sequence[Worker]) -> list[Wait]:
         # The first wait has nothing to be compared with. It is explained if a slower worker is catching up.
         if not activity.longest_wait and fewest_steps is not None and fewest_steps < worker.taken:
             continue
-        phrase, nodes = _awaited(worker, barriers)
+
+        phrase, nodes = _describe_wait(worker, barriers)
         if phrase or worker.gradients:  # otherwise it never computes, and only pauses
             key = phrase, waiting_place(worker)
             groups[key].append(worker)
@@ -60,12 +61,12 @@ def long_waits(workers: Sequence[Worker]) -> list[Wait]:
     for (phrase, place), group in groups.items():
         blocked = {worker.index for worker in group}
         since_s = min(worker.activity.entered for worker in group) / PER_SECOND
-        others = _named(workers, awaited[phrase, place] - blocked)
+        others = _describe_nodes(workers, awaited[phrase, place] - blocked)
         waits.append(Wait(format_workers(blocked), since_s, usual_s, phrase.format(others), place))
     return sorted(waits, key=lambda wait: wait.since_s)[:MAX_WAITS]
 
 
-def _barriers(any_worker: Worker) -> dict[Any, list[int]]:
+def _missing_at_barriers(any_worker: Worker) -> dict[Any, list[int]]:
     """Return the missing members for the workers at the barrier of an all-reduce. One worker lists them for all."""
     barriers: dict[Any, list[int]] = {}
     for group in any_worker.allreduces.by_members.values():
@@ -78,7 +79,7 @@ def _barriers(any_worker: Worker) -> dict[Any, list[int]]:
     return barriers
 
 
-def _awaited(worker: Worker, barriers: dict[Any, list[int]]) -> tuple[str, Collection[int]]:
+def _describe_wait(worker: Worker, barriers: dict[Any, list[int]]) -> tuple[str, Collection[int]]:
     """Return a phrase that says what a worker waits for, with `{}` in place of the nodes, and these nodes."""
     if worker in barriers:
         return "for {} to join an all-reduce", barriers[worker]
@@ -93,13 +94,20 @@ def _awaited(worker: Worker, barriers: dict[Any, list[int]]) -> tuple[str, Colle
     return "", ()
 
 
-def _named(workers: Sequence[Worker], nodes: Collection[int]) -> str:
+def _describe_nodes(workers: Sequence[Worker], nodes: Collection[int]) -> str:
     """Name some nodes, and say which of them are down or have finished."""
     by_state: dict[str, list[int]] = defaultdict(list)
     for index in nodes:
         if index < len(workers):
             worker = workers[index]
-            by_state[" (finished)" if worker.finished else "" if worker.up else " (down)"].append(index)
+            if worker.finished:
+                state = " (finished)"
+            elif worker.up:
+                state = ""
+            else:
+                state = " (down)"
+            by_state[state].append(index)
+
     names = [format_workers(indices) + state for state, indices in sorted(by_state.items())]
     if any(index >= len(workers) for index in nodes):
         names.append("the server")
