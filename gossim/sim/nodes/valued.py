@@ -36,7 +36,7 @@ class Valued(Node):
     """The part of a worker or a server that offers its parameters as a vector, and turns values into numbers."""
 
     optimizer: Optimizer | None = None
-    _own: dict[str, Any] | None = None  # see `_keep_own`
+    _user_attributes: dict[str, Any] | None = None  # see `_keep_user_attribute`
 
     @property
     def workers(self) -> int:
@@ -46,8 +46,8 @@ class Valued(Node):
     @property
     def x(self) -> Vector:
         """The parameters, as an immutable vector. Assign to it to set them."""
-        if self._own and "x" in self._own:
-            return cast(Vector, self._own["x"])
+        if self._user_attributes and "x" in self._user_attributes:
+            return cast(Vector, self._user_attributes["x"])
         leases = self.context.leases
         x = Vector(leases, ((1.0, leases.adopt(leases.program.copy(self.row))),))
         if self.context.call_sites is not None:
@@ -59,7 +59,7 @@ class Valued(Node):
         if type(vector) is Vector and vector.leases is self.context.leases:
             vector.write_to(self.row)
         elif isinstance(vector, Row) and not self.context.leases.count:
-            self._keep_own("x", vector)
+            self._keep_user_attribute("x", vector)
             return
         else:
             as_vector(vector, "`w.x`", self.context.leases).write_to(self.row)
@@ -74,28 +74,28 @@ class Valued(Node):
         A run has only one output. If several nodes assign to it, the most recent assignment counts, even if that node
         later crashes.
         """
-        if self._own and "output" in self._own:
-            return cast(Vector, self._own["output"])
+        if self._user_attributes and "output" in self._user_attributes:
+            return cast(Vector, self._user_attributes["output"])
         lease = self.context.output
         return None if lease is None else Vector.stored_in(lease)
 
     @output.setter
     def output(self, vector: Vector | None) -> None:
         context = self.context
-        if vector is None and not self._own:
+        if vector is None and not self._user_attributes:
             context.output = None
         elif isinstance(vector, Value) or context.leases.count:
             context.output = as_vector(vector, "`w.output`", context.leases).lease()
         else:
-            self._keep_own("output", vector)
+            self._keep_user_attribute("output", vector)
 
-    def _keep_own(self, name: str, value: object) -> None:
+    def _keep_user_attribute(self, name: str, value: object) -> None:
         """Store an attribute that an algorithm without vectors keeps under a name that now has a meaning."""
         warn_once(
             f"{user_place()}: `w.{name}` is kept as the algorithm's own attribute, and has no effect on the run; "
             "rename it, because an algorithm on vectors uses this name"
         )
-        self._own = {**(self._own or {}), name: value}
+        self._user_attributes = {**(self._user_attributes or {}), name: value}
 
     def zeros(self) -> Vector:
         """Return a vector of zeros."""
@@ -133,8 +133,8 @@ class Valued(Node):
     @property
     def learning_rate(self) -> float:
         """The learning rate of the next step, including the schedule's factor. It is NaN in a timing-only run."""
-        if self._own and "learning_rate" in self._own:
-            return cast(float, self._own["learning_rate"])
+        if self._user_attributes and "learning_rate" in self._user_attributes:
+            return cast(float, self._user_attributes["learning_rate"])
         if self.optimizer is None:
             return math.nan
         return float(self.optimizer.settings.learning_rate * self.schedule_factor())
@@ -143,13 +143,13 @@ class Valued(Node):
     def learning_rate(self, rate: float) -> None:
         if self.context.leases.count:
             raise AlgorithmError("`w.learning_rate` is set by the scenario: scale one step with `w.step(v, scale=…)`")
-        self._keep_own("learning_rate", rate)
+        self._keep_user_attribute("learning_rate", rate)
 
     @property
     def optimizer_state(self) -> OptimizerState:
         """The optimizer's state vectors, with the same keys as in PyTorch. Assign to an entry to set it."""
-        if self._own and "optimizer_state" in self._own:
-            return cast(OptimizerState, self._own["optimizer_state"])
+        if self._user_attributes and "optimizer_state" in self._user_attributes:
+            return cast(OptimizerState, self._user_attributes["optimizer_state"])
         return OptimizerState(self.context, self.optimizer)
 
     @optimizer_state.setter
@@ -159,7 +159,7 @@ class Valued(Node):
             for name, vector in value.items():
                 state[name] = vector
         else:  # up to version 0.6, an algorithm could keep its own state under this name
-            self._keep_own("optimizer_state", value)
+            self._keep_user_attribute("optimizer_state", value)
 
     def schedule_factor(self) -> float:
         """Return the factor by which the schedule multiplies the learning rate of the next step."""
@@ -193,6 +193,7 @@ class Valued(Node):
         if isinstance(row, Vector):
             own = self.draft(row)
             return VectorOptimizer(self, own, self.optimizer_on(own, settings, every))
+
         context = self.context
         if not (context.with_gradients and context.settings.optimizer):
             return None
@@ -261,13 +262,16 @@ class Valued(Node):
         if isinstance(value, list) and not more:
             results = (yield from Valued.read(self, *value)) if value else ()
             return [results] if len(value) == 1 else list(results)
+
         readings = self.context.readings
         values = [item if type(item) is float else as_value(self.context.leases, item) for item in (value, *more)]
         if readings.evaluate is None:
             raise AlgorithmError(CANNOT_READ)
+
         yield from self._finish_losses()
         started = [readings.start(item) if isinstance(item, Value) else None for item in values]
         yield readings.end_of_instant()
+
         numbers = [item if reading is None else reading.value for item, reading in zip(values, started, strict=True)]
         for item, number in zip(values, numbers, strict=True):
             if isinstance(item, Scalar):
@@ -294,6 +298,7 @@ class Valued(Node):
             raise AlgorithmError(
                 "`log` takes one number, but got a vector: log `v.norm()`, or show it with `w.print(v)`"
             )
+
         logs = self.context.logs
         if isinstance(value, Scalar):
             position = logs.add(self.now_s, self.index, name)
