@@ -123,7 +123,8 @@ class Worker(Gossiping):
         for left in range(len(others), max(0, len(others) - count), -1):
             place = int(self.rng.random() * left)  # among those not drawn yet
             for taken in sorted(places):
-                place += taken <= place
+                if taken <= place:
+                    place += 1
             places.append(place)
             if self.context.has_outages:
                 self._count_if_silent(others[place])
@@ -169,11 +170,14 @@ class Worker(Gossiping):
             if part is not None or keeps_rest or not wait:
                 raise AlgorithmError("`part`, `keeps_rest` and `wait=False` need a `group`; see `w.group`")
             return self._all_mean(value, more, timeout_s, collective)
+
         if more or timeout_s is not None or collective is not None:
             raise AlgorithmError("with a `group`, `w.all_mean` takes one vector, and its options from `w.group`")
         vector = as_vector(value, "`w.all_mean` with a group", self.context.leases)
         averaging = group.mean(vector, part, keeps_rest, wait)
-        return averaging if wait else PendingAverage(averaging)
+        if wait:
+            return averaging
+        return PendingAverage(averaging)
 
     @traits(Trait.RESULT)
     def group(
@@ -280,7 +284,8 @@ class Worker(Gossiping):
         if size is not None:
             if timeout_s is not None:
                 self.allreduces.groups.on_assigned = call_to_round
-            return Group(self, options, (yield Worker.find_group(self, size, lead, used, timeout_s)))
+            averaging = yield Worker.find_group(self, size, lead, used, timeout_s)
+            return Group(self, options, averaging)
 
         averaging = self.allreduce(used, backup, reduction_s_per_byte, timeout_s, members, options.overlap)
         averaging.expect(self)
@@ -327,16 +332,19 @@ class Worker(Gossiping):
         if self.alone:
             return tuple(values) if more else values[0]
         yield from self._finish_losses()
+
         if collective is None:
             is_compressed = any(isinstance(item, Vector) and item.size_bytes is not None for item in values)
             collective = self.allreduces.suited(RING_GATHER if is_compressed else RING)
         elif self.context.is_strict:  # other classes have always run with the formula, and a warning
             collective = self.allreduces.suited(collective)
+
         own, *further = [item.lease() for item in values]
         scalars = tuple([isinstance(item, Scalar) for item in values])
         sites = self.context.call_sites
         site = None if sites is None else sites.here(self, values)
         call = MeanCall(own.row, further, scalars, sum(map(self.size_of, values)), collective, site)
+
         self.is_at_barrier = sites is not None
         self.context.watches.changed(self.index)
         try:
@@ -344,9 +352,11 @@ class Worker(Gossiping):
         finally:
             self.is_at_barrier = False
         self._after_average()
+
         lease = own if mean is None else self.context.leases.adopt(mean)
         if sites is not None or self.context.finished_workers:
             yield from self._pause_if_isolated(range(self.workers), call.size_bytes)
+
         pairs = zip((lease, *call.more), scalars, strict=True)
         means = [(Scalar if is_scalar else Vector).stored_in(each) for each, is_scalar in pairs]
         if sites is not None:
@@ -433,18 +443,18 @@ class Worker(Gossiping):
         call returns these vectors as a tuple. After a restart, it returns their saved values instead.
         """
         if vectors:
-            return self._checkpoint_with(vectors)
+            return self._checkpoint_vectors(vectors)
         return self.context.restarts.between_rounds(self) if self.context.restarts else ()
 
-    def _checkpoint_with(self, vectors: Sequence[Vector]) -> Generator[simpy.Event, Any, Sequence[Vector]]:
+    def _checkpoint_vectors(self, vectors: Sequence[Vector]) -> Generator[simpy.Event, Any, Sequence[Vector]]:
         if not self.context.restarts:
             return vectors
         rows = [self.draft(as_vector(vector, "`w.checkpoint`", self.context.leases)) for vector in vectors]
         yield from self.context.restarts.between_rounds(self)
-        saved = tuple(map(self.vector, rows))
+        restored = tuple(map(self.vector, rows))
         for row in rows:
             self.drop(row)
-        return saved
+        return restored
 
     def take(self, row: int) -> None:
         """Set x ← `row`, and release the row."""
