@@ -18,7 +18,7 @@ OnProbe = Callable[[Rows, Any], None]
 """Called at each probe, in order, with the probed rows and the statistics of the timing plane."""
 
 
-def library_of(array: Array) -> Any:
+def array_library(array: Array) -> Any:
     """Return the module `numpy` or `torch`, which share the functions of the array API standard."""
     if isinstance(array, np.ndarray):
         return np
@@ -36,8 +36,10 @@ def stacked(rows: Rows) -> Array:
     """Return a copy of `rows` as one contiguous array."""
     if isinstance(rows, np.ndarray):
         return rows.copy()
-    torch = library_of(rows[0] if isinstance(rows, Sequence) else rows)
-    return torch.stack([*rows]) if isinstance(rows, Sequence) else rows.clone(memory_format=torch.contiguous_format)
+    if isinstance(rows, Sequence):
+        return array_library(rows[0]).stack([*rows])
+    torch = array_library(rows)
+    return rows.clone(memory_format=torch.contiguous_format)
 
 
 def is_on_gpu(array: Array) -> bool:
@@ -48,7 +50,7 @@ def is_on_gpu(array: Array) -> bool:
     return is_gpu(array.device)
 
 
-def one_thread_for(array: Array) -> AbstractContextManager[None]:
+def one_thread_context(array: Array) -> AbstractContextManager[None]:
     """Return a context in which the rounding of a sum does not depend on the number of cores."""
     if isinstance(array, np.ndarray):
         return nullcontext()
@@ -61,4 +63,4 @@ def pair_distances(rows: Array) -> Array:
     """Return the distance of each pair i < j of rows, in the order of `numpy.triu_indices`."""
     if isinstance(rows, np.ndarray):
         return np.concatenate([np.linalg.vector_norm(rows[i + 1 :] - row, axis=1) for i, row in enumerate(rows)])
-    return library_of(rows).pdist(rows)
+    return array_library(rows).pdist(rows)

@@ -12,7 +12,7 @@ import numpy as np
 from ..cluster.topology.mixing import ROUNDING
 from ..sim.state.probe_stats import Population
 from ..tables.probe_rows import Columns
-from .arrays import Array, Rows, is_on_gpu, library_of, one_thread_for, pair_distances, to_numpy
+from .arrays import Array, Rows, array_library, is_on_gpu, one_thread_context, pair_distances, to_numpy
 
 MAX_UNTILED_ELEMENTS = 2**22
 """Above this number of elements in total, rows are converted to float64 in tiles of some columns."""
@@ -32,8 +32,8 @@ class Modes:
     """
 
     def __init__(self, matrix: np.ndarray, like: Array):
-        xp = library_of(like)
-        with one_thread_for(like):
+        xp = array_library(like)
+        with one_thread_context(like):
             values, vectors = xp.linalg.eigh(xp.asarray(matrix))
         self.basis = xp.asarray(to_numpy(vectors).T[::-1].copy(), device=like.device)
         eigenvalues = to_numpy(values)[::-1]
@@ -95,7 +95,7 @@ def spread(rows: Rows, population: Population, extras: Extras) -> Spread:
         return Spread(rows[0] + 0.0, [0.0] * len(rows), {}, None, None, None)  # like any mean, it has no −0.0
 
     present = population.participants
-    xp = library_of(rows[0])
+    xp = array_library(rows[0])
     mean = xp.empty_like(rows[0])
     wide = {"dtype": xp.float64, "device": mean.device}
     count = len(rows)
@@ -119,7 +119,7 @@ def spread(rows: Rows, population: Population, extras: Extras) -> Spread:
     apart = xp.zeros(pairs if extras.pairwise else 0, **wide)
     along = xp.zeros(0 if extras.modes is None else count, **wide)
 
-    with one_thread_for(mean):
+    with one_thread_context(mean):
         for number, begin in enumerate(begins):
             columns = slice(begin, min(begin + width, dim))
             offsets = _fill(buffer[: count * (columns.stop - begin)].reshape(count, -1), rows, columns)
@@ -182,10 +182,10 @@ def _fill(tile: Array, rows: Rows, columns: slice) -> Array:
 
 def _joined(norms: Array) -> Array:
     """Return the norm of each row, given its norms on all tiles, `(tiles, rows)`."""
-    return norms[0] if len(norms) == 1 else library_of(norms).linalg.vector_norm(norms, axis=0)
+    return norms[0] if len(norms) == 1 else array_library(norms).linalg.vector_norm(norms, axis=0)
 
 
 def _pairs(workers: Sequence[int], squares: Array) -> Columns:
     """Return the columns of the table `pairwise`, given the squared distances in the order of `pair_distances`."""
     first, second = np.asarray(workers)[np.array(np.triu_indices(len(workers), 1))]
-    return {"worker": first, "other": second, "distance": to_numpy(library_of(squares).sqrt(squares))}
+    return {"worker": first, "other": second, "distance": to_numpy(array_library(squares).sqrt(squares))}
