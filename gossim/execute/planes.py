@@ -164,7 +164,7 @@ class TrainingFactory:
         from ..problems.device import suggesting_cpu
         from ..problems.trained import check_saving
         from .custom_measures import check_measures
-        from .runtime import repeatable, threads_for
+        from .runtime import repeatable, thread_context
 
         assert arm.problem is not None
         with GLOBAL_RNG_LOCK, repeatable(self.devices[arm.device], "float32"):  # TF32 would exceed the tolerances
@@ -174,7 +174,7 @@ class TrainingFactory:
                 warnings += check_saving(problem)
             for warning in warnings:
                 warn_once(warning)
-            with suggesting_cpu(problem.device), threads_for(problem):
+            with suggesting_cpu(problem.device), thread_context(problem):
                 check_measures(problem, arm, seed)
                 check_gradients(problem)
                 return unused_parameters(problem) if moves else None
@@ -252,12 +252,12 @@ class TrainingPlane:
     def __init__(self, problem: Problem, executor: Executor, dtype: str):
         from ..problems.device import is_gpu
         from .expressions import read
-        from .runtime import repeatable, threads_for
+        from .runtime import repeatable, thread_context
 
         self.problem = problem
         self.executor = executor
         self.dtype = dtype
-        self._threads = partial(threads_for, problem)
+        self._threads = partial(thread_context, problem)
         self._repeatable = partial(repeatable, problem.device, dtype) if is_gpu(problem.device) else nullcontext
         self._read = partial(read, problem, executor)
 

@@ -9,7 +9,7 @@ from ..problems.problem import Problem
 from ..problems.threads import one_thread
 
 
-def threads_for(problem: Problem) -> AbstractContextManager[None]:
+def thread_context(problem: Problem) -> AbstractContextManager[None]:
     """Return a context that uses all of PyTorch's threads if the problem has large operations, and one otherwise.
 
     For small operations, a second thread costs more than it gains (docs/findings/performance.md). On one thread, the

@@ -194,11 +194,11 @@ class Trial:
 
     def miss(self) -> None:
         """Record that the simulation has come to its end, if the trial is still running."""
-        from ...execute.runtime import repeatable, threads_for  # imports torch
+        from ...execute.runtime import repeatable, thread_context  # imports torch
 
         if self.state == "running":
             problem = self.evaluated.problem
-            with GLOBAL_RNG_LOCK, threads_for(problem), repeatable(problem.device, self.task.arm.dtype):
+            with GLOBAL_RNG_LOCK, thread_context(problem), repeatable(problem.device, self.task.arm.dtype):
                 losses = problem.losses(self.evaluated.last).columns() | {SUBOPTIMALITY: self.gap}
             self.final_loss = losses[self.loss]
             self.stop("missed")
