@@ -40,7 +40,7 @@ class ParameterBuffer:
         combines_in_turn: Whether linear combinations are computed one at a time, directly in their slots.
     """
 
-    watch: Stopwatch | NullStopwatch = NullStopwatch()
+    stopwatch: Stopwatch | NullStopwatch = NullStopwatch()
 
     def __init__(self, problem: Problem, lanes: int = 1):
         self.problem = problem
@@ -51,9 +51,10 @@ class ParameterBuffer:
         self._views: Sequence[torch.Tensor] = ()  # of each slot, if `combines_in_turn`
         self.used = 0
         self.tenants: list[Tenant] = []
+
         # `testing.trajectory` accepts any object with `initial` and `gradients` as a problem.
-        fitting = getattr(problem, "piece_bytes", Problem.piece_bytes) // (lanes * initial.nbytes)
-        self.width = max(1, fitting)
+        slots_per_piece = getattr(problem, "piece_bytes", Problem.piece_bytes) // (lanes * initial.nbytes)
+        self.width = max(1, slots_per_piece)
         self.combines_in_turn = lanes * initial.nbytes >= IN_TURN_BYTES and not is_gpu(initial.device)
 
     def admit(self, initial: torch.Tensor, measures: Sequence[OnProbe], first_worker: int = 0) -> Tenant:
@@ -78,7 +79,7 @@ class ParameterBuffer:
 
     def run(self, windows: Iterable[Window]) -> None:
         """Execute one window for each of the given tenants."""
-        with self.watch.share("scheduling"):
+        with self.stopwatch.share("scheduling"):
             schedule = Schedule(self.used)
             for tenant, ops, live in windows:
                 schedule.add(tenant, ops)
@@ -87,17 +88,19 @@ class ParameterBuffer:
             batches = schedule.batches(self.width)
             slots, lengths = schedule.place(batches, self.tenants, self.combines_in_turn)
             self._grow(schedule.slots)
+
         with torch.inference_mode(not getattr(self.problem, "needs_autograd", True)):  # reduces call overhead
             indices = iter(self._index(slots).split_with_sizes(lengths))
             self._execute(batches, indices, list(schedule.rates))
 
     def _execute(self, batches: list[Batch], indices: Any, rates: list[tuple[Any, Any]]) -> None:
+        """Run the batches in order. `indices` yields the input slots, and then the output slots, of each batch."""
         # One tensor holds the coefficients of the whole window, because creating one per batch is slow.
         sums = [batch for batch in batches if batch.kind is Combine]
-        numbers = self._by_lane([number for batch in sums for number in batch.details])
+        numbers = self._lane_values([number for batch in sums for number in batch.details])
         sizes = [len(batch.outs) for batch in sums for _ in range(len(batch.reads) // len(batch.outs))]
         coefficients = iter(numbers.split_with_sizes(sizes))
-        steps = [self._common(factors) for factors in zip(*rates, strict=True)]
+        step_factors = [self._scalar_or_lane_values(factors) for factors in zip(*rates, strict=True)]
 
         for (_, kind, values, read_values, details), reads, outs in zip(batches, indices, indices, strict=True):
             if kind is Combine:
@@ -107,23 +110,25 @@ class ParameterBuffer:
                     continue
                 result = self._combine(reads, columns, len(values))
             elif kind is LocalSteps:
-                result = self._descend(self.slots.index_select(0, reads), details, steps)
+                result = self._descend(self.slots.index_select(0, reads), details, step_factors)
             elif kind is Grad:
                 x = self.slots.index_select(0, reads)
-                workers, numbers_of_steps = zip(*[pair for pair in details for _ in range(self.lanes)], strict=True)
-                result = self.problem.gradients(x.flatten(0, 1), workers, numbers_of_steps).reshape_as(x)
+                workers, steps = zip(*[pair for pair in details for _ in range(self.lanes)], strict=True)
+                result = self.problem.gradients(x.flatten(0, 1), workers, steps).reshape_as(x)
             elif kind is Apply:
                 result = self._apply(self.slots.index_select(0, reads), details)
-            else:
+            else:  # a probe
+                tenant, stats = details
                 with torch.inference_mode(False):
-                    for lane, measure in enumerate(details[0].measures):
-                        measure(self._gather(reads, lane), details[1])
+                    for lane, measure in enumerate(tenant.measures):
+                        measure(self._gather(reads, lane), stats)
                 continue
             self._scatter(outs, result)
 
     def _gather(self, slots: torch.Tensor, lane: int) -> torch.Tensor:
         """Return one lane of some slots. Selecting from a view of that lane would first copy it for all slots."""
-        return self.slots.view(-1, self.dim).index_select(0, slots * self.lanes + lane if self.lanes > 1 else slots)
+        positions = slots * self.lanes + lane if self.lanes > 1 else slots
+        return self.slots.view(-1, self.dim).index_select(0, positions)
 
     def _scatter(self, slots: torch.Tensor, values: torch.Tensor) -> None:
         if is_gpu(values.device):
@@ -136,6 +141,7 @@ class ParameterBuffer:
         """Return `count` linear combinations. `coefficients` has one tensor `(count, lanes, 1)` per term."""
         if not coefficients:
             return self.slots.new_zeros(count, *self.slots.shape[1:])
+
         if len(coefficients) > MANY_TERMS:
             combinations = zip(torch.cat(coefficients, dim=2), reads.view(-1, count).T, strict=True)
             sums = [
@@ -144,6 +150,7 @@ class ParameterBuffer:
                 for lane, weights in enumerate(by_lane)
             ]
             return torch.stack(sums).view(count, self.lanes, -1)
+
         terms = self.slots.index_select(0, reads).chunk(len(coefficients))
         total = terms[0].mul_(coefficients[0])
         for term in range(1, len(terms)):
@@ -167,14 +174,15 @@ class ParameterBuffer:
             for term in range(1, len(rows)):
                 total = torch.addcmul(total, slots[rows[term]], weights[term], out=slots[out])
 
-    def _descend(self, x: torch.Tensor, details: np.ndarray, steps: list[float | torch.Tensor]) -> torch.Tensor:
-        workers, numbers, _ = details.repeat(self.lanes, axis=0).T
-        keep, rate = steps
+    def _descend(self, x: torch.Tensor, details: np.ndarray, step_factors: list[float | torch.Tensor]) -> torch.Tensor:
+        """Take one local step in each row of `x`, in place. `step_factors` holds `keep` and `rate` for the window."""
+        workers, steps, _ = details.repeat(self.lanes, axis=0).T
+        keep, rate = step_factors
         if isinstance(keep, torch.Tensor):
             keep = keep[self._index(details[:, 2])].view(-1, 1)
         if isinstance(rate, torch.Tensor):
             rate = rate[self._index(details[:, 2])].view(-1, 1)
-        self.problem.descend(x.flatten(0, 1), workers, numbers, keep, rate)
+        self.problem.descend(x.flatten(0, 1), workers, steps, keep, rate)
         return x
 
     def _apply(self, read: torch.Tensor, functions: Sequence[Any]) -> torch.Tensor:
@@ -187,23 +195,24 @@ class ParameterBuffer:
     def _index(self, numbers: Sequence[int] | np.ndarray) -> torch.Tensor:
         return torch.from_numpy(np.asarray(numbers, np.int64)).to(self.slots.device)
 
-    def _by_lane(self, numbers: Sequence[Any]) -> torch.Tensor:
+    def _lane_values(self, numbers: Sequence[Any]) -> torch.Tensor:
         """Return the value of each number in each lane, as a tensor `(numbers, lanes, 1)`."""
         if self.lanes > 1:
             numbers = [number.values if type(number) is ByLane else (number,) * self.lanes for number in numbers]
         return torch.from_numpy(np.array(numbers, dtype=float).reshape(-1, self.lanes, 1)).to(self.slots)
 
-    def _common(self, numbers: Sequence[Any]) -> float | torch.Tensor:
-        """Return a scalar if all numbers are equal in all lanes, which is faster, and otherwise `_by_lane`."""
+    def _scalar_or_lane_values(self, numbers: Sequence[Any]) -> float | torch.Tensor:
+        """Return a scalar if all numbers are equal in all lanes, which is faster, and otherwise `_lane_values`."""
         distinct: set[float] = set()
         for number in numbers:
             if type(number) is ByLane:
                 distinct.update(number.values)
             else:
                 distinct.add(number)
+
         first, *others = distinct
         if others or abs(first) > torch.finfo(self.slots.dtype).max:
-            return self._by_lane(numbers)
+            return self._lane_values(numbers)
         return first
 
     def _grow(self, used: int) -> None:
@@ -220,9 +229,9 @@ class ParameterBuffer:
 class Batched(Executor):
     """Executes the windows of one program, in a parameter buffer that it does not share."""
 
-    def __init__(self, problem: Problem, measure: OnProbe, watch: Stopwatch | NullStopwatch | None = None):
+    def __init__(self, problem: Problem, measure: OnProbe, stopwatch: Stopwatch | NullStopwatch | None = None):
         self.buffer = ParameterBuffer(problem)
-        self.buffer.watch = watch or NullStopwatch()
+        self.buffer.stopwatch = stopwatch or NullStopwatch()
         self.tenant = self.buffer.admit(problem.initial(), [measure])
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
@@ -239,12 +248,12 @@ class Batched(Executor):
 
 
 def batched_executor(
-    problem: Problem, measure: OnProbe, watch: Stopwatch | None = None, reads: bool = False
+    problem: Problem, measure: OnProbe, stopwatch: Stopwatch | None = None, reads: bool = False
 ) -> Executor:
     """Return the implementation that suits the size of the model, and whether the algorithm `reads` values."""
     if getattr(problem, "large_rows", False):
-        executor = LargeRows(problem, measure, watch)
+        executor = LargeRows(problem, measure, stopwatch)
         return JustInTime(executor) if reads else executor
     if reads:
         return OnDemand(problem, measure)
-    return Batched(problem, measure, watch)
+    return Batched(problem, measure, stopwatch)
