@@ -56,6 +56,7 @@ class MeasureFunction:
         if self.takes_active:
             options["active"] = torch.zeros(len(x), dtype=torch.bool, device=x.device)
             options["active"][list(active)] = True
+
         time_bits = int(np.float64(time_s).view(np.uint64))
         stream = key(self.seed, Purpose.MEASURES, zlib.crc32(self.name.encode()), time_bits)
         try:
@@ -64,7 +65,7 @@ class MeasureFunction:
         except (Exception, SystemExit) as error:  # user code may raise anything
             if is_out_of_memory(error):
                 raise
-            raise RunError(f"{self.place}: failed at {time_s:g} s: {_at_users_line(error)}") from None
+            raise RunError(f"{self.place}: failed at {time_s:g} s: {_format_user_error(error)}") from None
         return self._as_number(result)
 
     def _as_number(self, result: Any) -> float:
@@ -73,18 +74,20 @@ class MeasureFunction:
                 rule = "reduce it, as with .mean() or .max(); results.values() gives each worker's parameters"
                 raise RunError(f"{self.place}: returned the shape {tuple(result.shape)}, not one number; {rule}")
             result = result.item()
+
         if isinstance(result, Mapping | list | tuple):
             rule = "the columns are fixed before the run, so give each number its own entry in probe.measures"
             raise RunError(f"{self.place}: returned a {type(result).__name__}, not one number; {rule}")
         if not isinstance(result, numbers.Real):
             raise RunError(f"{self.place}: returned a value of type {type(result).__name__}, not a real number")
+
         try:
             return float(result)
         except OverflowError:
             raise RunError(f"{self.place}: returned an integer that is too large for a float") from None
 
 
-def _at_users_line(error: BaseException) -> str:
+def _format_user_error(error: BaseException) -> str:
     """Format an error with the last line in the file of the function that was called, not one in a library."""
     frames = traceback.extract_tb(error.__traceback__)[1:]
     if not frames:
@@ -99,10 +102,12 @@ def check_measures(problem: Problem, arm: Settings, seed: int) -> None:
     functions = [MeasureFunction(measure, seed) for measure in arm.probe.measures]
     if not functions:
         return
+
     rows = problem.initial().expand(arm.workers, -1)
     starts = start_functions(arm.problem, arm.workers, seed)
     if starts:
         rows = apply(starts, rows.clone())
+
     for function in functions:
         try:
             function.value(rows, range(arm.workers), 0.0)
