@@ -147,7 +147,7 @@ class Division:
             else:
                 rank = self._place(reads, op.out, lookahead)
             ready = [phases.written[row] for row in reads]
-            first = phases.of(op)
+            first = phases.assign(op)
             if isinstance(op, LocalSteps):
                 first -= (op.steps - 1) * WAVE
             elif isinstance(op, Probe) and lookahead.is_last:  # deferred, so that no process waits for it

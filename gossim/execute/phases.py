@@ -19,7 +19,8 @@ class Phases:
         self.read = [0] * rows
         self.last_probe = 0
 
-    def of(self, op: Op) -> int:
+    def assign(self, op: Op) -> int:
+        """Return the phase of the next operation. For local steps, it is the phase of the last step."""
         written = self.written
         read = self.read
 
@@ -34,15 +35,15 @@ class Phases:
             phase = (earliest // WAVE + 1) * WAVE
             read[op.at] = max(read[op.at], phase)
             written[op.out] = phase
-        elif not isinstance(op, Probe):
+        elif isinstance(op, Probe):
+            phase = max(self.last_probe, 1 + max(written[row] for row in op.rows))
+            self.last_probe = phase
+            for row in op.rows:
+                read[row] = max(read[row], phase)
+        else:
             reads = [row for _, row in op.terms] if isinstance(op, Combine) else op.rows
             phase = 1 + max(written[op.out], read[op.out], *[written[row] for row in reads])
             for row in reads:
                 read[row] = max(read[row], phase)
             written[op.out] = phase
-        else:
-            phase = max(self.last_probe, 1 + max(written[row] for row in op.rows))
-            self.last_probe = phase
-            for row in op.rows:
-                read[row] = max(read[row], phase)
         return phase

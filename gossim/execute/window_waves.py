@@ -19,7 +19,7 @@ class WindowWaves:
     def __init__(self, ops: Sequence[Op], rows: int):
         phases = Phases(rows)
         self.ops = ops
-        self.last_waves = [phases.of(op) // WAVE for op in ops]
+        self.last_waves = [phases.assign(op) // WAVE for op in ops]
         self.count = 1 + max(self.last_waves, default=0)
 
     def between(self, begin: int, end: int) -> list[Op]:
