@@ -33,7 +33,7 @@ from ..program.piecewise import Piecewise
 from .arrays import OnProbe
 from .executor import Executor
 from .functions import apply_in
-from .partitioning import rows_of
+from .partitioning import accessed_rows
 from .tiled import KERNELS, UNDIVIDED, Kernel, combine
 from .torch_steps import write_torch_step
 
@@ -160,7 +160,7 @@ class LargeRows(Executor):
             if type(op) is Combine and len(op.terms) == 1 and op.terms[0][0] == 1:
                 self._name(op.out, rows[op.terms[0][1]])
                 continue
-            reads, out = rows_of(op)
+            reads, out = accessed_rows(op)
             operands = [rows[row] for row in reads]
             identity: object = next(self._serials)
             tiled = self._kernel_of(op)

@@ -19,7 +19,7 @@ from ..program import INITIAL_ROW, MANY_TERMS, Apply, Combine, Grad, Op, Probe, 
 from .arrays import OnProbe
 from .executor import Executor
 from .functions import apply_in
-from .partitioning import rows_of
+from .partitioning import accessed_rows
 
 MAX_POSTPONED = 2**14
 """The number of operations beyond which postponed ones are computed even if nothing reads them."""
@@ -176,7 +176,7 @@ class JustInTime(Executor):
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
         due: list[Op] = []
         for op in ops:
-            reads, out = rows_of(op)
+            reads, out = accessed_rows(op)
             due += self._take(reads)
             if out is not None:
                 due += self._take([out, self._readers.get(out, out)])

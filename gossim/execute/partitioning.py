@@ -52,16 +52,16 @@ class SlotTable:
         self.free: list[int] = []
         self._released: list[tuple[int, int]] = []
 
-    def put(self, row: int, phase: int = 0) -> int:
+    def assign(self, row: int, phase: int = 0) -> int:
         """Return the slot of a row. If it has none, assign one that is free after `phase`."""
         if row not in self.slot_of:
             if self._released and self._released[0][0] <= phase:
                 self.slot_of[row] = heappop(self._released)[1]
-            else:
-                if not self.free:
-                    self.free.append(self.slots)
-                    self.slots += 1
+            elif self.free:
                 self.slot_of[row] = self.free.pop()
+            else:
+                self.slot_of[row] = self.slots
+                self.slots += 1
         return self.slot_of[row]
 
     def release(self, row: int) -> None:
@@ -105,13 +105,13 @@ class Lookahead(NamedTuple):
         rank: The process that uses the result next, or None.
         changes: Whether a row that the operation reads is overwritten later.
         spent: The input rows whose current content is not read again.
+        is_last: Whether none of the input rows is read or overwritten later in the window.
     """
 
     rank: int | None
     changes: bool
     spent: list[int]
     is_last: bool
-    """Whether none of the input rows is read or overwritten later in the window."""
 
 
 class Division:
@@ -135,8 +135,9 @@ class Division:
         placed: list[list[tuple[int, Op]]] = [[] for _ in self.slot_tables]
         self.transfers = {}
         probes = 0
+
         for op, lookahead in zip(ops, self._lookaheads(ops), strict=True):
-            reads, out = rows_of(op)
+            reads, out = accessed_rows(op)
             if isinstance(op, Grad | LocalSteps):
                 rank = self.rank_of[op.worker]
             elif isinstance(op, Probe):  # round-robin, because evaluating the model is expensive
@@ -145,7 +146,8 @@ class Division:
                 probes += 1
                 self._probes += 1
             else:
-                rank = self._place(reads, op.out, lookahead)
+                rank = self._choose_rank(reads, op.out, lookahead)
+
             ready = [phases.written[row] for row in reads]
             first = phases.assign(op)
             if isinstance(op, LocalSteps):
@@ -153,19 +155,25 @@ class Division:
             elif isinstance(op, Probe) and lookahead.is_last:  # deferred, so that no process waits for it
                 ready = [FINAL_PHASE] * len(reads)
                 first = FINAL_PHASE + 1
+
             slots = [self._read(rank, row, since, first) for row, since in zip(reads, ready, strict=True)]
-            if out is not None:
+            if out is None:
+                out_slot = -1
+            else:
                 self._write(rank, out)
-            out_slot = -1 if out is None else self.slot_tables[rank].put(out, first - 1)
+                out_slot = self.slot_tables[rank].assign(out, first - 1)
             local = renumber_rows(op, slots, out_slot)
+
             for row in lookahead.spent:
                 for table in self.slot_tables:
                     if row in table.received:
                         table.release(row)
+
             if isinstance(local, LocalSteps):
-                placed[rank] += steps_of(local, first)
+                placed[rank] += split_steps(local, first)
             else:
                 placed[rank].append((first, local))
+
         stages = [self._stages(rank, sorted(local, key=itemgetter(0))) for rank, local in enumerate(placed)]
         self._end_window()
         return stages
@@ -176,7 +184,8 @@ class Division:
         for table in self.slot_tables:
             table.drop(list(table.slot_of))
         return [
-            [table.put(row) for row in rows if self.owners[row] == rank] for rank, table in enumerate(self.slot_tables)
+            [table.assign(row) for row in rows if self.owners[row] == rank]
+            for rank, table in enumerate(self.slot_tables)
         ]
 
     def _lookaheads(self, ops: Sequence[Op]) -> Iterator[Lookahead]:
@@ -185,14 +194,17 @@ class Division:
         written: set[int] = set()
         read: set[int] = set()
         lookaheads = []
+
         for op in reversed(ops):
-            reads, out = rows_of(op)
+            reads, out = accessed_rows(op)
             if out is not None:
                 read.discard(out)
             changes = not written.isdisjoint(reads)
             spent = [row for row in reads if row not in read]
-            lookahead = Lookahead(None, changes, spent, not changes and len(spent) == len(reads))
+            is_last = not changes and len(spent) == len(reads)
+            lookahead = Lookahead(None, changes, spent, is_last)
             read.update(reads)
+
             if isinstance(op, Grad | LocalSteps):
                 if isinstance(op, Grad):
                     next_rank.pop(op.out, None)
@@ -202,12 +214,13 @@ class Division:
                 if lookahead.rank is not None:
                     for row in reads:
                         next_rank.setdefault(row, lookahead.rank)
+
             if out is not None:
                 written.add(out)
             lookaheads.append(lookahead)
         return reversed(lookaheads)
 
-    def _place(self, reads: Sequence[int], out: int, lookahead: Lookahead) -> int:
+    def _choose_rank(self, reads: Sequence[int], out: int, lookahead: Lookahead) -> int:
         """Return the process that computes `out`."""
         if len(reads) == 1 and lookahead.rank is not None and not lookahead.changes:
             return lookahead.rank  # copy a widely read row, such as a mean, in the process that needs it
@@ -226,12 +239,14 @@ class Division:
         table = self.slot_tables[rank]
         if owner == rank:
             return table.slot_of[row]
+
         if row not in table.received:
             transfer = self.transfers.setdefault((owner, rank, written), Transfer(owner, rank, written, phase))
             transfer.source_slots.append(self.slot_tables[owner].slot_of[row])
-            transfer.target_slots.append(table.put(row, written))
+            transfer.target_slots.append(table.assign(row, written))
             table.received[row] = transfer
             table.read[row] = phase
+
         transfer = table.received[row]
         transfer.needed = min(transfer.needed, phase)
         table.read[row] = max(table.read[row], phase)
@@ -254,6 +269,7 @@ class Division:
                 first = min(transfer.needed, needed.get(transfer.sender, transfer.needed))
                 needed[transfer.sender] = first
                 receives[first].insert(0, transfer)
+
         stages = [Stage()]
         by_phase = defaultdict(list)
         for phase, op in placed:
@@ -272,7 +288,7 @@ class Division:
             table.drop([row for row in table.slot_of if self.owners[row] != rank])
 
 
-def rows_of(op: Op) -> tuple[Sequence[int], int | None]:
+def accessed_rows(op: Op) -> tuple[Sequence[int], int | None]:
     """Return the rows that an operation reads, and the one that it writes."""
     if isinstance(op, LocalSteps):
         return (op.row,), op.row
@@ -298,6 +314,6 @@ def renumber_rows(op: Op, reads: Sequence[int], out: int) -> Op:
     return op._replace(rows=tuple(reads))
 
 
-def steps_of(op: LocalSteps, phase: int) -> list[tuple[int, Op]]:
+def split_steps(op: LocalSteps, phase: int) -> list[tuple[int, Op]]:
     """Split local steps into one operation per step, each with its phase, starting at `phase`."""
     return [(phase + step * WAVE, op._replace(first=op.first + step, steps=1)) for step in range(op.steps)]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from ..program import LocalSteps, Op
-from .partitioning import rows_of
+from .partitioning import accessed_rows
 from .phases import Phases
 from .schedule import WAVE
 
@@ -38,7 +38,7 @@ class WindowWaves:
     def rows_needed(self, begin: int, afterwards: Iterable[int]) -> list[int]:
         """Return the rows that are live at the start of wave `begin`, given the rows that are live after the window."""
         needed = set(afterwards)
-        for reads, out in map(rows_of, reversed(self.between(begin, self.count))):
+        for reads, out in map(accessed_rows, reversed(self.between(begin, self.count))):
             needed -= {out}
             needed.update(reads)
         return sorted(needed)
