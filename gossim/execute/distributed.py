@@ -87,6 +87,7 @@ class Divided(Executor):
         self._require_same_window(ops)
         self._probes = [op for op in ops if isinstance(op, Probe)]
         self._measured = {}
+
         failure: Exception | None = None
         for stage in self.division.divide(ops)[self.exchange.rank]:
             self._receive(stage.receives, failed=failure is not None)
@@ -96,8 +97,10 @@ class Divided(Executor):
             except Exception as error:  # reported after the window, because other processes wait for rows
                 failure = error
             self._send(stage.sends, failed=failure is not None)
-        result = WindowResult(self._measured, None)
-        if failure is not None:
+
+        if failure is None:
+            result = WindowResult(self._measured, None)
+        else:
             message = str(failure) if isinstance(failure, RunError) else error_line(failure)
             result = WindowResult(self._measured, message, is_out_of_memory(failure))
         self._record(self.exchange.all(result))
@@ -105,17 +108,18 @@ class Divided(Executor):
     def values(self, rows: Sequence[int]) -> torch.Tensor:
         """Gather these rows, `(rows, dim)`, on rank 0. Other ranks return an empty tensor."""
         rank = self.exchange.rank
-        places = self._places(rows)
+        places = self._positions_by_rank(rows)
         slots = [self.division.slot_tables[rank].slot_of[rows[place]] for place in places[rank]]
         local = self.local_executor.values(slots) if slots else self._empty(0)
-        if rank:
+        if rank != 0:
             if slots:
                 self.exchange.send(0, local)
             return self._empty(0)
+
         gathered = self._empty(len(rows))
         gathered[places[0]] = local
         for other, positions in enumerate(places):
-            if other and positions:
+            if other != 0 and positions:
                 part = self._empty(len(positions))
                 self.exchange.receive(other, part)
                 gathered[positions] = part
@@ -126,16 +130,16 @@ class Divided(Executor):
         rank = self.exchange.rank
         slots = self.division.move(rows)
         local = self._empty(len(slots[rank]))
-        if rank and slots[rank]:
-            self.exchange.receive(0, local)
-        elif not rank:
-            for other, places in enumerate(self._places(rows)):
-                if other and places:
+        if rank == 0:
+            for other, places in enumerate(self._positions_by_rank(rows)):
+                if other != 0 and places:
                     self.exchange.send(other, values[places])
             local = values[: len(local)]  # the rows of rank 0 come first
+        elif slots[rank]:
+            self.exchange.receive(0, local)
         self.local_executor.restore(slots[rank], local)
 
-    def _places(self, rows: Sequence[int]) -> list[list[int]]:
+    def _positions_by_rank(self, rows: Sequence[int]) -> list[list[int]]:
         """Return, for each process, the positions in `rows` of the rows that it owns."""
         owners = [self.division.owners[row] for row in rows]
         return [[place for place, owner in enumerate(owners) if owner == rank] for rank in range(self.exchange.ranks)]
@@ -195,6 +199,7 @@ class Divided(Executor):
                 self.recorder.observed.samples.append(numbers)
             else:
                 self.recorder.observed.add(probe.stats, self.recorder.with_average(numbers, probe.stats))
+
         failure = next((result.failure for result in results if result.failure is not None), None)
         if not failure:
             return
