@@ -88,6 +88,7 @@ def expression(functions: Sequence[Expression], *rows: torch.Tensor) -> torch.Te
         by_code[function.code].append(position)
     if len(by_code) == 1:
         return _as_rows(_evaluate(functions, rows, rows[0]), rows[0])
+
     out = torch.empty_like(rows[0])
     for positions in by_code.values():
         out[positions] = expression([functions[position] for position in positions], *[row[positions] for row in rows])
@@ -100,7 +101,8 @@ def mapped(functions: Sequence[MapFunction], *rows: torch.Tensor) -> torch.Tenso
     for function, result, *vectors in zip(functions, out, *rows, strict=True):
         with torch.inference_mode(False), seeded(function.key, out.device):
             arguments = [(v[0] if is_scalar else v).clone() for v, is_scalar in zip(vectors, function.scalars)]  # noqa: B905
-            values = _by_tensor(function, arguments) if function.shapes else _call(function, arguments)
+            call = _call_per_tensor if function.shapes else _call
+            values = call(function, arguments)
         if function.reduces:
             result[:1] = values
         else:
@@ -108,7 +110,7 @@ def mapped(functions: Sequence[MapFunction], *rows: torch.Tensor) -> torch.Tenso
     return out
 
 
-def _by_tensor(function: MapFunction, arguments: list[torch.Tensor]) -> torch.Tensor:
+def _call_per_tensor(function: MapFunction, arguments: list[torch.Tensor]) -> torch.Tensor:
     sizes = [math.prod(shape) for shape in function.shapes]
     parts = [argument.split(sizes) if argument.dim() else None for argument in arguments]
     results = []
@@ -124,6 +126,7 @@ def _call(function: MapFunction, arguments: list[torch.Tensor]) -> torch.Tensor:
     callback = function.callback
     like = arguments[0]
     shape = like.shape  # the function may change it in place
+
     try:
         result = callback.function(*arguments)
         callback.check()
@@ -132,15 +135,18 @@ def _call(function: MapFunction, arguments: list[torch.Tensor]) -> torch.Tensor:
             raise
         cause = str(error) if isinstance(error, RunError) else located_error(error)
         raise RunError(f"{callback.place}: the function that is passed here failed: {cause}") from error
+
     try:
         values = torch.as_tensor(result, dtype=like.dtype, device=like.device).detach()
     except (TypeError, ValueError, RuntimeError) as error:
         got = type(result).__name__
         raise RunError(f"{callback.place}: the function must return a tensor, but returns {got}") from error
+
     if function.reduces and values.numel() == 1:
         return values.reshape(())
     if not function.reduces and (values.shape == shape or values.numel() == 1 == shape.numel()):
         return values.reshape(shape)
+
     wanted = "one number" if function.reduces else f"a tensor of shape {tuple(shape)}"
     hint = "; for one number, use `v.reduce(function)`" if values.numel() == 1 and not function.shapes else ""
     raise RunError(f"{callback.place}: the function must return {wanted}, but returns {tuple(values.shape)}{hint}")
@@ -160,9 +166,11 @@ def read(problem: Problem, executor: Executor, requests: Sequence[Request]) -> l
     """Return a float, or an array `(dim,)`, for each request."""
     if len(requests) == 1:
         return _read_batch(problem, executor, requests)
+
     by_code = defaultdict(list)
     for position, request in enumerate(requests):
         by_code[request.expression.code].append(position)
+
     values: list[Any] = [None] * len(requests)
     width = max(1, READ_BYTES // (problem.dim * problem.dtype.itemsize))
     for positions in by_code.values():
@@ -178,6 +186,7 @@ def _read_batch(problem: Problem, executor: Executor, requests: Sequence[Request
     rows = [executor.peek(column) for column in zip(*[request.rows for request in requests], strict=True)]
     if rows and not len(rows[0]):  # in a divided run, only the first process gets values
         return [math.nan] * len(requests)
+
     like = rows[0] if rows else torch.empty(0, dtype=problem.dtype, device=problem.device)
     with one_thread():  # threads would divide a sum, which changes its rounding
         results = _evaluate([request.expression for request in requests], rows, like)
