@@ -75,15 +75,16 @@ def noise(functions: Sequence[NoiseFunction], v: torch.Tensor) -> torch.Tensor:
 
 
 def trimmed_mean(functions: Sequence[TrimmedMeanFunction], *vectors: torch.Tensor) -> torch.Tensor:
-    """NaN sorts last, so it is discarded like the largest number."""
+    """Return the coordinate-wise trimmed mean. NaN sorts last, so it is discarded like the largest number."""
     out = torch.zeros_like(vectors[0])
     count = len(vectors)
     trims = torch.tensor([[f.trim] for f in functions], device=out.device)
-    least = min(f.trim for f in functions)
+    min_trim = min(f.trim for f in functions)
     width = max(1, SORTED_AT_ONCE // (count * len(out)))
+
     for total, *parts in zip(*(tensor.split(width, dim=1) for tensor in (out, *vectors)), strict=True):
         ordered = torch.stack(parts, dim=2).sort(dim=2).values
-        for rank in range(least, count - least):
+        for rank in range(min_trim, count - min_trim):
             total += torch.where(trims <= min(rank, count - 1 - rank), ordered[:, :, rank], 0)
     return out.div_(count - 2 * trims)
 
@@ -93,6 +94,7 @@ def clipped_mean(
 ) -> torch.Tensor:
     radius = centre.new_tensor([[f.radius] for f in functions])
     weights = centre.new_tensor([f.weights for f in functions]).T.unsqueeze(2)
+
     moved = torch.zeros_like(centre)
     for weight, vector in zip(weights, vectors, strict=True):
         offset = vector - centre
@@ -113,7 +115,7 @@ def initial_weights(functions: Sequence[InitialWeightsFunction], like: torch.Ten
     problems = {text: ProblemSettings.model_validate(json.loads(text)) for text in {f.problem for f in functions}}
     rows = torch.empty_like(like)
     for f, row in zip(functions, rows, strict=True):
-        seed = key(f.seed, Purpose.START, f.worker) % 2**62 if f.worker else f.seed
+        seed = f.seed if f.worker == 0 else key(f.seed, Purpose.START, f.worker) % 2**62
         with torch.inference_mode(False), torch.enable_grad():
             network = problems[f.problem].built(seed)
             weights = torch.cat([p.detach().flatten() for p in network.parameters() if p.requires_grad])
