@@ -22,7 +22,7 @@ def power_step(functions: Sequence[PowerStepFunction], v: torch.Tensor, factors:
         for begin, height, width in f.matrices:
             middle = begin + height * f.rank
             matrix = _matrix(row, begin, height, width).clone()
-            start = _with_drawn_columns(_matrix(old, middle, width, f.rank), f.seed, begin)
+            start = _fill_zero_columns(_matrix(old, middle, width, f.rank), f.seed, begin)
             left = _basis(matrix @ torch.linalg.qr(start).Q)
             _matrix(new, begin, height, f.rank).copy_(left)
             _matrix(new, middle, width, f.rank).copy_(matrix.T @ left)
@@ -43,7 +43,7 @@ def _matrix(row: torch.Tensor, begin: int, height: int, width: int) -> torch.Ten
     return row[begin : begin + height * width].view(height, width)
 
 
-def _with_drawn_columns(right: torch.Tensor, seed: int, begin: int) -> torch.Tensor:
+def _fill_zero_columns(right: torch.Tensor, seed: int, begin: int) -> torch.Tensor:
     """Replace the columns of Q that are zero by standard normal ones, which `seed` and the matrix's place determine."""
     is_zero = (right == 0).all(dim=0)
     if not right.is_cuda and not is_zero.any():  # the CPU would have to wait for a GPU's answer

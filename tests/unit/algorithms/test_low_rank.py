@@ -12,7 +12,7 @@ import gossim
 from gossim.algorithms._low_rank import PowerStepFunction, ProjectionFunction
 from gossim.execute.functions import apply
 from gossim.execute.large_rows import LargeRows
-from gossim.execute.low_rank import _with_drawn_columns
+from gossim.execute.low_rank import _fill_zero_columns
 from gossim.testing import check_executors, trajectory
 from support import power_sgd
 from support.algorithms import ALGORITHMS, can_feed_errors_back
@@ -73,7 +73,7 @@ class Observed:
 
 def first_q(stream, rank=2, matrices=MATRICES):
     seed = random_key(0, "compression", stream)
-    return [_with_drawn_columns(torch.zeros(m, rank, dtype=torch.float64), seed, begin) for begin, _, m in matrices]
+    return [_fill_zero_columns(torch.zeros(m, rank, dtype=torch.float64), seed, begin) for begin, _, m in matrices]
 
 
 def power_sgd_round(vectors, qs):
