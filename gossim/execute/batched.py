@@ -16,7 +16,7 @@ from ..program import INITIAL_ROW, MANY_TERMS, Apply, Combine, Grad, LocalSteps,
 from ..program.lanes import ByLane, fields_in_lane
 from .arrays import OnProbe
 from .executor import Executor
-from .functions import apply_in
+from .functions import apply_with_data
 from .large_rows import LargeRows
 from .on_demand import JustInTime, OnDemand
 from .schedule import Batch, Schedule, Tenant
@@ -189,7 +189,7 @@ class ParameterBuffer:
         if self.lanes > 1:
             functions = [fields_in_lane(function, lane) for function in functions for lane in range(self.lanes)]
         with one_thread():  # threads would divide a sum over a single row, which changes its rounding
-            result = apply_in(self.problem, functions, *read.view(-1, len(functions), self.dim).unbind())
+            result = apply_with_data(self.problem, functions, *read.view(-1, len(functions), self.dim).unbind())
         return result.reshape(-1, self.lanes, self.dim)
 
     def _index(self, numbers: Sequence[int] | np.ndarray) -> torch.Tensor:

@@ -41,23 +41,25 @@ from .kernels import clip_norm, clipped_mean, initial_weights, muon_step, noise,
 from .low_rank import power_step, projection
 from .torch_steps import torch_step
 
+__all__ = ["FUNCTIONS", "columns"]
+
 DCT_ERROR_EPS = 32
 """The error bound of a DCT and its inverse, in units of machine epsilon times the largest entry of a block."""
 
 
 def cosine(functions: Sequence[CosineFunction], v: torch.Tensor) -> torch.Tensor:
-    return _by_tensor(_dct, functions, v)
+    return _apply_per_tensor(_dct, functions, v)
 
 
 def block_top_k(functions: Sequence[BlockTopKFunction], v: torch.Tensor) -> torch.Tensor:
-    return _by_tensor(_top_k_per_block, functions, v)
+    return _apply_per_tensor(_top_k_per_block, functions, v)
 
 
 def inverse_cosine(functions: Sequence[InverseCosineFunction], u: torch.Tensor, v: torch.Tensor) -> torch.Tensor:
-    return _by_tensor(_inverse_dct, functions, torch.where(v > 0, u / v, 0))
+    return _apply_per_tensor(_inverse_dct, functions, torch.where(v > 0, u / v, 0))
 
 
-def _by_tensor(compute: Callable[..., torch.Tensor], functions: Sequence[Any], v: torch.Tensor) -> torch.Tensor:
+def _apply_per_tensor(compute: Callable[..., torch.Tensor], functions: Sequence[Any], v: torch.Tensor) -> torch.Tensor:
     """Apply `compute` to each tensor of each row.
 
     Rows are processed one at a time, so that rounding, and hence the choice of top coefficients, does not depend on the
@@ -99,18 +101,17 @@ def _dct_basis(side: int, dtype: torch.dtype, device: torch.device) -> torch.Ten
     return (waves / torch.linalg.vector_norm(waves, dim=1, keepdim=True)).to(dtype)
 
 
-__all__ = ["FUNCTIONS", "columns"]
-
-
 def apply(functions: Sequence[Any], *rows: torch.Tensor) -> torch.Tensor:
     """Apply one function per row. All must have the same type; each argument and the result are `(count, dim)`."""
     return FUNCTIONS[type(functions[0])](functions, *rows)
 
 
-def apply_in(problem: Problem, functions: Sequence[Any], *rows: torch.Tensor) -> torch.Tensor:
+def apply_with_data(problem: Problem, functions: Sequence[Any], *rows: torch.Tensor) -> torch.Tensor:
     """Like `apply`, but the functions may also be those that use the workers' data."""
-    with_data = DATA_FUNCTIONS.get(type(functions[0]))
-    return with_data(problem, functions, *rows) if with_data else apply(functions, *rows)
+    data_function = DATA_FUNCTIONS.get(type(functions[0]))
+    if data_function:
+        return data_function(problem, functions, *rows)
+    return apply(functions, *rows)
 
 
 def squared_average(functions: Sequence[SquaredAverage], v: torch.Tensor, g: torch.Tensor) -> torch.Tensor:
@@ -137,10 +138,12 @@ def piecewise(functions: Sequence[Piecewise], *rows: torch.Tensor) -> torch.Tens
     forms = {(f.sizes, f.owners, *[(type(g), places) for g, places in f.pieces]) for f in functions}
     if len(forms) > 1:
         return torch.cat([piecewise([f], *[row[i : i + 1] for row in rows]) for i, f in enumerate(functions)])
+
     sizes, owners, pieces = functions[0]
     by_piece = [[f.pieces[number].function for f in functions] for number in range(len(pieces))]
     is_unchanged = [all(f.pieces[number] == UNCHANGED for f in functions) for number in range(len(pieces))]
     split_rows = [row.split_with_sizes(sizes, dim=1) for row in rows]
+
     results = []
     for owner, *segments in zip(owners, *split_rows, strict=True):
         if is_unchanged[owner]:
@@ -206,7 +209,10 @@ def fragment(functions: Sequence[FragmentFunction], v: torch.Tensor) -> torch.Te
     for f, out, row in zip(functions, kept, v, strict=True):
         begin, end = f.bounds(v.shape[1])
         part = row[begin:end]
-        out[begin:end] = part if f.function is None else apply([f.function], part.unsqueeze(0))[0]
+        if f.function is None:
+            out[begin:end] = part
+        else:
+            out[begin:end] = apply([f.function], part.unsqueeze(0))[0]
     return kept
 
 

@@ -32,7 +32,7 @@ from ..program import INITIAL_ROW, Apply, Combine, Grad, Op, Probe, expanded
 from ..program.piecewise import Piecewise
 from .arrays import OnProbe
 from .executor import Executor
-from .functions import apply_in
+from .functions import apply_with_data
 from .partitioning import accessed_rows
 from .tiled import KERNELS, UNDIVIDED, Kernel, combine
 from .torch_steps import write_torch_step
@@ -306,4 +306,4 @@ def _by_tile(kernel: Kernel, parameters: Any, *tiles: Sequence[torch.Tensor]) ->
 
 def _apply(problem: Problem, function: Any, out: torch.Tensor, rows: Sequence[torch.Tensor]) -> None:
     arguments = [row.unsqueeze(0).clone() for row in rows]  # as in `Batched`, a function may overwrite them
-    out.copy_(apply_in(problem, [function], *arguments)[0])
+    out.copy_(apply_with_data(problem, [function], *arguments)[0])

@@ -18,7 +18,7 @@ from ..problems.threads import one_thread
 from ..program import INITIAL_ROW, MANY_TERMS, Apply, Combine, Grad, Op, Probe, expanded
 from .arrays import OnProbe
 from .executor import Executor
-from .functions import apply_in
+from .functions import apply_with_data
 from .partitioning import accessed_rows
 
 MAX_POSTPONED = 2**14
@@ -148,7 +148,7 @@ class OnDemand(Executor):
         elif type(op) is Apply:
             arguments = [operand.unsqueeze(0).clone() for operand in operands]  # a function may overwrite them
             with one_thread():  # threads would divide a sum over the row, which changes its rounding
-                value.tensor = apply_in(self.problem, [op.function], *arguments)[0]
+                value.tensor = apply_with_data(self.problem, [op.function], *arguments)[0]
         value.operands = ()
 
     def _combine(self, coefficients: list[float], terms: list[torch.Tensor]) -> torch.Tensor:

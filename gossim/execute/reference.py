@@ -18,7 +18,7 @@ from ..program import (
     expanded,
 )
 from .executor import Executor
-from .functions import apply_in
+from .functions import apply_with_data
 
 
 class Reference(Executor):
@@ -44,7 +44,7 @@ class Reference(Executor):
                         total = total + coefficient * rows[row]
                     rows[out] = total
                 case Apply(out, function, read):
-                    rows[out] = apply_in(self.problem, [function], *[rows[row].unsqueeze(0) for row in read])[0]
+                    rows[out] = apply_with_data(self.problem, [function], *[rows[row].unsqueeze(0) for row in read])[0]
                 case Probe(probed, stats):
                     self.measure(torch.stack([rows[row] for row in probed]), stats)
 
