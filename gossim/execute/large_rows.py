@@ -94,33 +94,38 @@ class LargeRows(Executor):
 
     has_large_rows = True
 
-    def __init__(self, problem: Problem, measure: OnProbe, watch: Stopwatch | NullStopwatch | None = None):
+    def __init__(self, problem: Problem, measure: OnProbe, stopwatch: Stopwatch | NullStopwatch | None = None):
         self.problem = problem
         self.measure = measure
-        self.watch = watch or NullStopwatch()
+        self.stopwatch = stopwatch or NullStopwatch()
         self._serials = itertools.count()
         self._free: list[_Storage] = []
+
         initial = _Value(next(self._serials))
         initial.storage = _Storage(problem.initial())
         self.rows: dict[int, _Value] = {}
         self._known: dict[object, _Value] = {}  # the values that are in use, by identity
-        self._unnamed: dict[_Value, None] = {}  # the stored values that have lost their last row in this window
-        self._name(INITIAL_ROW, initial)
+        self._unbound: dict[_Value, None] = {}  # the stored values that have lost their last row in this window
+        self._bind(INITIAL_ROW, initial)
+
         scratch = torch.empty_like(initial.storage.tiles[0])
         self._scratch = [scratch[: len(tile)] for tile in initial.storage.tiles]
         self._template = scratch.new_empty(()).expand(initial.storage.row.shape)
-        self._concurrent = concurrent_gradients(getattr(problem, "activation_bytes", 0) + initial.storage.row.nbytes)
-        self._largest = torch.finfo(scratch.dtype).max
+        self._max_concurrent_gradients = concurrent_gradients(
+            getattr(problem, "activation_bytes", 0) + initial.storage.row.nbytes
+        )
+        self._dtype_max = torch.finfo(scratch.dtype).max
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
         """Execute a window. If `live` is given, all other rows are discarded afterwards."""
-        with self.watch.share("scheduling"):
-            pending = self._values_of(ops)
+        with self.stopwatch.share("scheduling"):
+            pending = self._trace(ops)
             if live is not None:
                 for row in self.rows.keys() - set(live):
-                    self._unname(self.rows.pop(row))
-            pending = self._needed(pending)
+                    self._unbind(self.rows.pop(row))
+            pending = self._prune(pending)
             calls = list(self._plan(pending))
+
         for is_serial, consecutive in itertools.groupby(calls, attrgetter("one_thread")):
             with one_thread() if is_serial else nullcontext():
                 for call in consecutive:
@@ -147,49 +152,54 @@ class LargeRows(Executor):
         """
         for row, content in zip(rows, values, strict=True):
             value = _Value(next(self._serials))
-            self._name(row, value)
-            value.storage = self._allocate() if self._free or is_gpu(self._template.device) else _Storage(content)
+            self._bind(row, value)
+            if self._free or is_gpu(self._template.device):
+                value.storage = self._allocate()
+            else:
+                value.storage = _Storage(content)
             value.storage.row.copy_(content)
 
-    def _values_of(self, ops: Sequence[Op]) -> list[_Value]:
+    def _trace(self, ops: Sequence[Op]) -> list[_Value]:
         """Point each row at its value after `ops`. Returns the values that are new, in program order."""
         rows = self.rows
         known = self._known
         pending = []
         for op in expanded(ops):
-            if type(op) is Combine and len(op.terms) == 1 and op.terms[0][0] == 1:
-                self._name(op.out, rows[op.terms[0][1]])
+            if type(op) is Combine and len(op.terms) == 1 and op.terms[0][0] == 1:  # a copy
+                self._bind(op.out, rows[op.terms[0][1]])
                 continue
+
             reads, out = accessed_rows(op)
             operands = [rows[row] for row in reads]
             identity: object = next(self._serials)
-            tiled = self._kernel_of(op)
+            tiled = self._tiled_kernel(op)
             if tiled:
                 # A digest, unlike a table of past operations, stays valid after the operands have been freed.
                 parameters = tiled[1][:2] if type(tiled[1]) is TorchStep else tiled[1]
                 described = repr((parameters, [operand.identity for operand in operands]))
                 identity = hashlib.blake2b(described.encode(), digest_size=16).digest()
+
             if identity not in known:
                 known[identity] = _Value(identity, op, operands)
                 known[identity].tiled = tiled
                 pending.append(known[identity])
             if out is not None:
-                self._name(out, known[identity])
+                self._bind(out, known[identity])
         return pending
 
-    def _name(self, row: int, value: _Value) -> None:
+    def _bind(self, row: int, value: _Value) -> None:
         """Point a row at a value."""
         value.uses += 1
         if row in self.rows:
-            self._unname(self.rows[row])
+            self._unbind(self.rows[row])
         self.rows[row] = value
 
-    def _unname(self, value: _Value) -> None:
+    def _unbind(self, value: _Value) -> None:
         value.uses -= 1
         if not value.uses and value.op is None:
-            self._unnamed[value] = None
+            self._unbound[value] = None
 
-    def _kernel_of(self, op: Op | None) -> tuple[Kernel, Any] | None:
+    def _tiled_kernel(self, op: Op | None) -> tuple[Kernel, Any] | None:
         """Return the tiled kernel of an operation and its parameters, or None if it has none."""
         if type(op) is Combine:
             return combine, [self._scalar(coefficient) for coefficient, _ in op.terms]
@@ -204,9 +214,9 @@ class LargeRows(Executor):
 
     def _scalar(self, number: Any) -> float:
         """Replace a number that overflows the dtype by infinity, because PyTorch rejects it as a scalar argument."""
-        return math.copysign(math.inf, number) if abs(number) > self._largest else float(number)
+        return math.copysign(math.inf, number) if abs(number) > self._dtype_max else float(number)
 
-    def _needed(self, pending: list[_Value]) -> list[_Value]:
+    def _prune(self, pending: list[_Value]) -> list[_Value]:
         """Return the `pending` values that something needs, and free the stored ones that nothing needs any more."""
         needed = []
         for value in reversed(pending):
@@ -216,10 +226,11 @@ class LargeRows(Executor):
                     operand.uses += 1
             if not value.uses:
                 del self._known[value.identity]
-        for value in self._unnamed:
+
+        for value in self._unbound:
             if not value.uses:
                 self._forget(value)
-        self._unnamed.clear()
+        self._unbound.clear()
         return needed[::-1]
 
     def _plan(self, pending: list[_Value]) -> Iterator[_Call]:
@@ -238,12 +249,15 @@ class LargeRows(Executor):
             value.missing = len(awaited)
             for operand in awaited:
                 operand.readers.append(position)
+
         ready = [(type(value.op) is Grad, position) for position, value in enumerate(pending) if not value.missing]
         heapify(ready)
         while ready:
-            count = min(len(ready), torch.get_num_threads(), self._concurrent) if ready[0][0] else 1
+            only_gradients = ready[0][0]
+            count = min(len(ready), torch.get_num_threads(), self._max_concurrent_gradients) if only_gradients else 1
             batch = [pending[heappop(ready)[1]] for _ in range(count)]
-            yield self._call_for(batch)
+            yield self._plan_call(batch)
+
             for value in batch:
                 value.op = None
                 value.operands = ()
@@ -253,12 +267,13 @@ class LargeRows(Executor):
                     if not reader.missing:
                         heappush(ready, (type(reader.op) is Grad, position))
 
-    def _call_for(self, batch: list[_Value]) -> _Call:
+    def _plan_call(self, batch: list[_Value]) -> _Call:
         """Assign memory to several gradients, or to one other operation, and release the operands."""
         first = batch[0]
         op = first.op
         operands = [operand for value in batch for operand in value.operands]
         rows = [operand.storage.row for operand in operands]
+
         if first.tiled:
             tiles = [operand.storage.tiles for operand in operands]
             self._release(operands[:1])  # so that the result can overwrite it
@@ -266,20 +281,22 @@ class LargeRows(Executor):
             operands = operands[1:]
             kernel, parameters = first.tiled
             if kernel in UNDIVIDED or kernel is write_torch_step:
-                call = _Call(partial(kernel, parameters, first.storage.row, self._scratch[0], rows), True)
+                compute = partial(kernel, parameters, first.storage.row, self._scratch[0], rows)
             else:
-                call = _Call(partial(_by_tile, kernel, parameters, first.storage.tiles, self._scratch, *tiles), True)
+                compute = partial(_apply_per_tile, kernel, parameters, first.storage.tiles, self._scratch, *tiles)
+            call = _Call(compute, one_thread=True)
         elif type(op) is Probe:
-            call = _Call(partial(self.measure, rows, op.stats), False)
+            call = _Call(partial(self.measure, rows, op.stats), one_thread=False)
         elif type(op) is Apply:
             first.storage = self._allocate()
-            call = _Call(partial(_apply, self.problem, op.function, first.storage.row, rows), True)
+            call = _Call(partial(_apply, self.problem, op.function, first.storage.row, rows), one_thread=True)
         else:
             for value in batch:
                 value.storage = self._allocate()
             _, _, workers, steps = zip(*[value.op for value in batch if value.op], strict=True)
             outs = [value.storage.row for value in batch]
-            call = _Call(partial(self.problem.write_gradients, rows, workers, steps, outs), False)
+            call = _Call(partial(self.problem.write_gradients, rows, workers, steps, outs), one_thread=False)
+
         self._release(operands)
         return call
 
@@ -298,7 +315,7 @@ class LargeRows(Executor):
         return self._free.pop() if self._free else _Storage(self._template.new_empty(self._template.shape))
 
 
-def _by_tile(kernel: Kernel, parameters: Any, *tiles: Sequence[torch.Tensor]) -> None:
+def _apply_per_tile(kernel: Kernel, parameters: Any, *tiles: Sequence[torch.Tensor]) -> None:
     """Call a kernel on each tile. `tiles` are those of the result, of the scratch row, and of each operand."""
     for out, scratch, *arguments in zip(*tiles, strict=True):
         kernel(parameters, out, scratch, arguments)
