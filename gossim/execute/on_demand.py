@@ -52,24 +52,25 @@ class OnDemand(Executor):
         self.initial = problem.initial()
         self.rows = {INITIAL_ROW: _Value(None, tensor=self.initial)}
         self.width = max(1, getattr(problem, "piece_bytes", Problem.piece_bytes) // self.initial.nbytes)
-        self._fixed = {worker: batch for batch in problem.fixed_batches() for worker in batch}
+        self._fixed_batches = {worker: batch for batch in problem.fixed_batches() for worker in batch}
         self._postponed: list[_Value] = []
-        self._largest = torch.finfo(self.initial.dtype).max
+        self._dtype_max = torch.finfo(self.initial.dtype).max
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
         """Add a window, and compute what its probes need. If `live` is given, all other rows are discarded."""
         rows = self.rows
         for op in expanded(ops):
-            if type(op) is Combine and len(op.terms) == 1 and op.terms[0][0] == 1:
+            if type(op) is Combine and len(op.terms) == 1 and op.terms[0][0] == 1:  # a copy
                 rows[op.out] = rows[op.terms[0][1]]
             elif type(op) is Combine:
-                rows[op.out] = self._add(_Value(op, [rows[row] for _, row in op.terms]))
+                rows[op.out] = self._compute_or_postpone(_Value(op, [rows[row] for _, row in op.terms]))
             elif type(op) is Grad:
-                rows[op.out] = self._add(_Value(op, [rows[op.at]]))
+                rows[op.out] = self._compute_or_postpone(_Value(op, [rows[op.at]]))
             elif type(op) is Apply:
-                rows[op.out] = self._add(_Value(op, [rows[row] for row in op.rows]))
+                rows[op.out] = self._compute_or_postpone(_Value(op, [rows[row] for row in op.rows]))
             elif type(op) is Probe:
                 self.measure(self.values(op.rows), op.stats)
+
         if live is not None:
             self.rows = {row: rows[row] for row in live}
         while len(self._postponed) > MAX_POSTPONED:
@@ -93,9 +94,9 @@ class OnDemand(Executor):
         for row, content in zip(rows, values, strict=True):
             self.rows[row] = _Value(None, tensor=content.clone())
 
-    def _add(self, value: _Value) -> _Value:
+    def _compute_or_postpone(self, value: _Value) -> _Value:
         """Compute a value now, unless it is a gradient or depends on a postponed one."""
-        operands = _tensors(value.operands)
+        operands = _computed_tensors(value.operands)
         if type(value.op) is Grad or len(operands) < len(value.operands):
             self._postponed.append(value)
         else:
@@ -105,26 +106,28 @@ class OnDemand(Executor):
     def _compute_wave(self) -> None:
         """Compute all gradients whose inputs are known, and then all other operations that have become possible."""
         postponed = self._postponed
-        gradients = [value for value in postponed if type(value.op) is Grad and _tensors(value.operands)]
-        if self._fixed:
+        gradients = [value for value in postponed if type(value.op) is Grad and _computed_tensors(value.operands)]
+        if self._fixed_batches:
             self._compute_in_fixed_batches(gradients)
         else:
             for first in range(0, len(gradients), self.width):
                 self._compute_gradients(gradients[first : first + self.width])
         del gradients  # so that each is freed after its last use
+
         self._postponed = []
         postponed.reverse()
         while postponed:
             value = postponed.pop()
             if value.tensor is None:
-                self._add(value)
+                self._compute_or_postpone(value)
 
     def _compute_in_fixed_batches(self, gradients: list[_Value]) -> None:
         """Compute gradients, and fill the places of other workers with ones that are not used."""
         queues: dict[int, list[_Value]] = defaultdict(list)
         for value in gradients:
             queues[cast(Grad, value.op).worker].append(value)
-        for batch in dict.fromkeys(self._fixed[worker] for worker in queues):
+
+        for batch in dict.fromkeys(self._fixed_batches[worker] for worker in queues):
             for values in itertools.zip_longest(*[queues.get(worker, ()) for worker in batch]):
                 some = next(filter(None, values))
                 step = cast(Grad, some.op).step
@@ -135,7 +138,7 @@ class OnDemand(Executor):
 
     def _compute_gradients(self, batch: list[_Value]) -> None:
         _, _, workers, steps = zip(*[value.op for value in batch if value.op], strict=True)
-        x = torch.stack(_tensors([value.operands[0] for value in batch]))
+        x = torch.stack(_computed_tensors([value.operands[0] for value in batch]))
         gradients = self.problem.gradients(x, workers, steps)
         for value, gradient in zip(batch, gradients, strict=True):
             value.tensor = gradient.clone() if len(batch) > 1 else gradient  # a view would keep the whole batch
@@ -155,7 +158,7 @@ class OnDemand(Executor):
         """Return Σ coefficient · term, with the same rounding as `ParameterBuffer`."""
         if not terms:
             return torch.zeros_like(self.initial)
-        if len(terms) > MANY_TERMS or max(map(abs, coefficients)) > self._largest:
+        if len(terms) > MANY_TERMS or max(map(abs, coefficients)) > self._dtype_max:
             return torch.tensor(coefficients, dtype=torch.float64).to(self.initial) @ torch.stack(terms)
         total = terms[0] if coefficients[0] == 1 else terms[0] * coefficients[0]
         for coefficient, term in zip(coefficients[1:], terms[1:], strict=True):
@@ -185,6 +188,7 @@ class JustInTime(Executor):
                 self._readers[op.at] = op.out
             else:
                 due.append(op)
+
         if live is not None:
             live = list({*live, *self._readers} - self._postponed.keys())
         self.executor.run(due, live)
@@ -198,25 +202,25 @@ class JustInTime(Executor):
             del self._readers[gradient.at]
         return taken
 
-    def _computed(self, rows: Sequence[int]) -> Executor:
-        """Return the executor, after it has computed these rows."""
+    def _flush(self, rows: Sequence[int]) -> Executor:
+        """Compute the postponed gradients that write these rows, and return the executor."""
         if due := self._take(rows):
             self.executor.run(due)
         return self.executor
 
     def values(self, rows: Sequence[int]) -> torch.Tensor:
-        return self._computed(rows).values(rows)
+        return self._flush(rows).values(rows)
 
     def peek(self, rows: Sequence[int]) -> torch.Tensor:
-        return self._computed(rows).peek(rows)
+        return self._flush(rows).peek(rows)
 
     def copies(self, rows: Sequence[int]) -> dict[int, int]:
-        return self._computed(rows).copies(rows)
+        return self._flush(rows).copies(rows)
 
     def restore(self, rows: Sequence[int], values: torch.Tensor) -> None:
-        self._computed(list(self._postponed)).restore(rows, values)
+        self._flush(list(self._postponed)).restore(rows, values)
 
 
-def _tensors(values: Sequence[_Value]) -> list[torch.Tensor]:
+def _computed_tensors(values: Sequence[_Value]) -> list[torch.Tensor]:
     """Return the tensors of those values that have been computed."""
     return [value.tensor for value in values if value.tensor is not None]
