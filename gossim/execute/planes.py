@@ -109,12 +109,13 @@ class TrainingFactory:
         self.exchange = exchange
         self.executor_name = executor
         self.stopwatch = stopwatch
+
         names = {"auto": auto or "auto", "cpu": "cpu", "cuda": "cuda"}
         self.devices = {name: device_named(names[name]) for name in {arm.device for arm in arms.values()}}
         main = max(self.devices.values(), key=is_gpu)
         self.device = main.type
         self.device_name = device_name(main)
-        self.partitioned: list[tuple[Any, int]] = []  # the pairs of data and worker count already checked
+        self._checked_partitions: list[tuple[Any, int]] = []  # the pairs of data and worker count already checked
 
     def executor(self, problem: Problem, measure: OnProbe, reads: bool = False) -> Executor:
         """Return an executor for the problem, and for an algorithm that `reads` values or not."""
@@ -136,22 +137,25 @@ class TrainingFactory:
         device = self.devices[arm.device]
         if arm.dtype == "tf32" and device.type != "cuda":
             raise InputError(f"dtype = tf32: requires a GPU, but the device is {device.type}; use float32")
+
         partitioning = (arm.problem.data, arm.workers)
-        if partitioning not in self.partitioned:
+        if partitioning not in self._checked_partitions:
             check_partitions(arm.problem, arm.workers, seeds)
-            self.partitioned.append(partitioning)
+            self._checked_partitions.append(partitioning)
+
         moves = arm.optimizer is not None and not arm.optimizer.rests_at_zero_gradient
         saves = arm.save_models != "none"
-        key = ("checked", self._key(arm, seeds[0]), arm.workers, moves, saves, arm.probe.measures)
+        key = ("checked", self._problem_key(arm, seeds[0]), arm.workers, moves, saves, arm.probe.measures)
         if key not in call_cache():
             call_cache()[key] = self._check_model(arm, seeds[0], moves, saves)
         if call_cache()[key] is not None:
             _reject_unused(call_cache()[key], Recipe(arm, arm.algorithm, seeds[0]))
-        gap_of(arm, seeds[0])
+
+        gap_of(arm, seeds[0])  # raises InputError if the minimum is not found
 
     def measure(self, arm: Arm, seed: int) -> None:
         """Try a custom model on two samples, so that the estimates know its footprint."""
-        if ("method", self._key(arm, seed)) not in call_cache():
+        if ("method", self._problem_key(arm, seed)) not in call_cache():
             self.problem(arm, seed)
 
     def _check_model(self, arm: Arm, seed: int, moves: bool, saves: bool) -> Unused | None:
@@ -174,25 +178,29 @@ class TrainingFactory:
                 warnings += check_saving(problem)
             for warning in warnings:
                 warn_once(warning)
+
             with suggesting_cpu(problem.device), thread_context(problem):
                 check_measures(problem, arm, seed)
                 check_gradients(problem)
                 return unused_parameters(problem) if moves else None
 
-    def _key(self, arm: Arm, seed: int) -> tuple[Any, ...]:
+    def _problem_key(self, arm: Arm, seed: int) -> tuple[Any, ...]:
         """Return the cache key of an arm's problem. The structure of a custom model may depend on the seed."""
         assert arm.problem is not None
         settings = repr(arm.problem.model_dump())  # in JSON, a model's arguments inf, NaN and None would all be null
-        return settings, arm.dtype, self.devices[arm.device].type, None if arm.problem.model.known else seed
+        model_seed = None if arm.problem.model.known else seed
+        return settings, arm.dtype, self.devices[arm.device].type, model_seed
 
     def plane(self, arm: Arm, seed: int, observed: Observations) -> Plane:
         from .distributed import Divided
 
         problem = self.problem(arm, seed)
         recorder = Recorder.of(problem, observed, arm, seed)
-        if self.exchange is not None:
-            return TrainingPlane(problem, Divided(self.executor, recorder, arm.workers, self.exchange), arm.dtype)
-        return TrainingPlane(problem, self.executor(problem, recorder.measure, arm.algorithm.reads_values()), arm.dtype)
+        if self.exchange is None:
+            executor = self.executor(problem, recorder.measure, arm.algorithm.reads_values())
+        else:
+            executor = Divided(self.executor, recorder, arm.workers, self.exchange)
+        return TrainingPlane(problem, executor, arm.dtype)
 
     def problem(self, arm: Arm, seed: int, like: Problem | None = None) -> Problem:
         """Build the problem of an arm. It shares the samples of `like`, a problem with the same settings, if given."""
@@ -210,7 +218,7 @@ class TrainingFactory:
             if like is None:
                 collect_leftovers()
 
-            key = ("method", self._key(arm, seed))
+            key = ("method", self._problem_key(arm, seed))
             device = self.devices[arm.device]
             with suggesting_cpu(device):
                 problem = build(arm.problem, arm.workers, seed, arm.dtype, device, like, call_cache().get(key))
