@@ -180,7 +180,7 @@ class Divided(Executor):
             self._measured[number] = consensus_distance(rows, stats)
             return
         try:
-            self._measured[number] = self.recorder.measured_alone(rows, stats)
+            self._measured[number] = self.recorder.evaluate_rows(rows, stats)
         except Diverged:
             self._measured[number] = None
 
@@ -198,7 +198,7 @@ class Divided(Executor):
             if isinstance(numbers, float):
                 self.recorder.observed.samples.append(numbers)
             else:
-                self.recorder.observed.add(probe.stats, self.recorder.with_average(numbers, probe.stats))
+                self.recorder.observed.add(probe.stats, self.recorder.update_average(numbers, probe.stats))
 
         failure = next((result.failure for result in results if result.failure is not None), None)
         if not failure:

@@ -21,7 +21,7 @@ from ..scenario.arm import Arm
 from ..sim.state.recipe import Recipe
 from ..tables.probe_rows import Observations
 from .plane_protocol import Plane, Snapshot
-from .recorder import Recorder, gap_of
+from .recorder import Recorder, suboptimality_function
 
 if TYPE_CHECKING:  # these import torch
     from ..problems.checks.check import Unused
@@ -151,7 +151,7 @@ class TrainingFactory:
         if call_cache()[key] is not None:
             _reject_unused(call_cache()[key], Recipe(arm, arm.algorithm, seeds[0]))
 
-        gap_of(arm, seeds[0])  # raises InputError if the minimum is not found
+        suboptimality_function(arm, seeds[0])  # raises InputError if the minimum is not found
 
     def measure(self, arm: Arm, seed: int) -> None:
         """Try a custom model on two samples, so that the estimates know its footprint."""
@@ -195,7 +195,7 @@ class TrainingFactory:
         from .distributed import Divided
 
         problem = self.problem(arm, seed)
-        recorder = Recorder.of(problem, observed, arm, seed)
+        recorder = Recorder.from_arm(problem, observed, arm, seed)
         if self.exchange is None:
             executor = self.executor(problem, recorder.measure, arm.algorithm.reads_values())
         else:

@@ -33,8 +33,8 @@ CHEAP_PARAMETERS = 50_000
 """The last probe scores that many local models. Of an expensive model, it scores at most one for every two probes."""
 
 
-def gap_of(arm: Settings, seed: int) -> Callable[[np.ndarray], float] | None:
-    """Return the argument `gap` of a recorder. Raises InputError if the minimum is not found."""
+def suboptimality_function(arm: Settings, seed: int) -> Callable[[np.ndarray], float] | None:
+    """Return x ↦ f(x) − f⋆, the argument `gap` of a recorder. Raises InputError if the minimum is not found."""
     if not (arm.probe.suboptimality and arm.problem and arm.problem.data):
         return None
     from ..problems.convex import suboptimality_of  # imports SciPy
@@ -72,7 +72,7 @@ class Recorder:
         seed: int = 0,
     ):
         self.seed = seed
-        self._latest: dict[bytes, Losses] = {}  # by the digest of the model that the last probe scored
+        self._cached_losses: dict[bytes, Losses] = {}  # by the digest of the model that the last probe scored
         self.gap = gap
         self.functions = functions
         self.problem: Any = problem
@@ -81,23 +81,27 @@ class Recorder:
         self.probe = probe
         self.scored = set(scored)
         self.scores = scores or {}
+
         layers = problem.layers if probe.layers else {}
         true_mean = getattr(problem, "true_mean", None)
         self.extras = Extras(layers, true_mean, probe.pairwise, modes)
 
     @classmethod
-    def of(cls, problem: Problem | ArrayProblem, observed: Observations, arm: Settings, seed: int) -> Recorder:
+    def from_arm(cls, problem: Problem | ArrayProblem, observed: Observations, arm: Settings, seed: int) -> Recorder:
         scored = arm.probe.scored_workers(arm.workers, seed)
         if arm.byzantine:
             problem = problem.among(sound_workers(arm.byzantine, arm.workers, seed))
+
         matrix = arm.topology.build(arm.workers, seed).entries() if arm.probe.modes else None
         modes = None if matrix is None else Modes(matrix.toarray(), problem.initial())
+
         functions = []
         if arm.probe.measures:
             from .custom_measures import MeasureFunction
 
             functions = [MeasureFunction(measure, seed) for measure in arm.probe.measures]
-        gap = gap_of(arm, seed)
+
+        gap = suboptimality_function(arm, seed)
         return cls(problem, observed, arm.probe, scored, arm.own_measures, arm.save_models, modes, functions, gap, seed)
 
     def measure(self, rows: Rows, stats: ProbeStats | Population) -> None:
@@ -108,21 +112,21 @@ class Recorder:
 
         with ProbeTimer.current().timing():
             average = self.observed.running_average
-            measured = self.measured(rows, stats)
+            measured = self.evaluate(rows, stats)
 
             # Only its values show that a probe confirms the target. The last probe measures more, so it is repeated.
             if self.observed.stops_at(stats, measured):
                 self.observed.running_average = average
                 stats = stats._replace(is_last=True)
                 custom = {function.name: measured.losses[function.name] for function in self.functions}
-                measured = self.with_average(self.measured_alone(rows, stats, custom), stats)
+                measured = self.update_average(self.evaluate_rows(rows, stats, custom), stats)
             self.observed.add(stats, measured)
 
-    def measured(self, rows: Rows, stats: ProbeStats) -> Measurements:
+    def evaluate(self, rows: Rows, stats: ProbeStats) -> Measurements:
         """Return all measurements of the next probe. Probes must come in order, for the running average."""
-        return self.with_average(self.measured_alone(rows, stats), stats)
+        return self.update_average(self.evaluate_rows(rows, stats), stats)
 
-    def with_average(self, measured: Measurements, stats: ProbeStats) -> Measurements:
+    def update_average(self, measured: Measurements, stats: ProbeStats) -> Measurements:
         """Add the model of the next probe to the running average, if there is one, and score that average."""
         model = measured.scored_model
         settings = self.probe.running_average
@@ -133,12 +137,13 @@ class Recorder:
         before = self.observed.running_average or RunningAverage(model, 0.0, stats.time_s)
         average = before.after(model, stats.time_s, settings.half_life_s)
         self.observed.running_average = average
+
         x = torch.tensor(average.values, dtype=self.problem.dtype, device=self.problem.device)
-        scores = self._problem_at(stats).losses(x).columns()
+        scores = self._probed_problem(stats).losses(x).columns()
         columns = {f"averaged_{column}": value for column, value in scores.items() if value is not None}
         return measured._replace(losses={**measured.losses, **columns}, scored_model=None)
 
-    def measured_alone(self, rows: Rows, stats: ProbeStats, custom: dict[str, Any] | None = None) -> Measurements:
+    def evaluate_rows(self, rows: Rows, stats: ProbeStats, custom: dict[str, Any] | None = None) -> Measurements:
         """Measure `rows`, `(workers, dim)`, or `(workers + 1, dim)` with a server's, without the running average.
 
         The result has each worker's distance from the weighted mean of the workers that are up, and the losses of this
@@ -151,7 +156,7 @@ class Recorder:
         mean, distances, layers, squared_bias, pairwise, modes = spread(rows, stats.population, self.extras)
 
         model = mean if server is None else server
-        problem = self._problem_at(stats)
+        problem = self._probed_problem(stats)
         losses = self._losses(problem, model, stats)
         if losses.diverged or not all(math.isfinite(distances[worker]) for worker in present):
             raise Diverged(stats.time_s, stats.gradient_steps)
@@ -162,11 +167,11 @@ class Recorder:
         if self.probe.running_average:
             measured = measured._replace(scored_model=model.to("cpu", copy=True).numpy())
         if self.probe.gradient_gap:
-            measured = measured._replace(gaps=self._gaps(rows, mean, stats))
+            measured = measured._replace(gaps=self._gradient_gaps(rows, mean, stats))
         scored = sorted(self.scored.intersection(present)) if self.scored else []
         if scored:
             local = {m: problem.local_losses(stacked(rows[m]), m).columns() for m in scored}
-            columns = losses.columns() | self._over_workers(local)
+            columns = losses.columns() | self._summarize_scores(local)
             measured = measured._replace(losses=columns, own_models=[*local.items()])
 
         if self.probe.suboptimality:
@@ -193,11 +198,11 @@ class Recorder:
         if self.probe.thin_after is None or stats.is_last:
             return problem.losses(model)
         digest = hashlib.sha256(np.ascontiguousarray(to_numpy(model)).data).digest()
-        if digest not in self._latest:
-            self._latest = {digest: problem.losses(model)}
-        return self._latest[digest]
+        if digest not in self._cached_losses:
+            self._cached_losses = {digest: problem.losses(model)}
+        return self._cached_losses[digest]
 
-    def _problem_at(self, stats: ProbeStats) -> Any:
+    def _probed_problem(self, stats: ProbeStats) -> Any:
         """Return the problem that a probe evaluates. The last probe ignores `probe.train_samples`."""
         count = self.probe.train_samples
         return self.problem.with_train_samples(count) if count and not stats.is_last else self.problem
@@ -207,6 +212,7 @@ class Recorder:
         part = next((part for part in ("test", "train") if measured.losses.get(f"{part}_loss") is not None), None)
         if part is None:
             return None
+
         local = [scores for _, scores in measured.own_models]
         if not local:
             count = MAX_FINAL_MODELS
@@ -216,11 +222,12 @@ class Recorder:
                 count = min(count, max(1, probes // 2))
             workers = stream(self.seed, Purpose.SCORED).permutation(sorted(set(stats.participants)))[:count]
             local = [self.problem.local_losses(stacked(rows[m]), m, part).columns() for m in sorted(workers.tolist())]
+
         columns = [name for name, value in local[0].items() if name.startswith(f"{part}_") and value is not None]
         means = {name: sum(scores[name] for scores in local) / len(local) for name in columns}
         return {"workers": len(local)} | {name: mean for name, mean in means.items() if math.isfinite(mean)}
 
-    def _over_workers(self, local: dict[int, dict[str, float | None]]) -> dict[str, float]:
+    def _summarize_scores(self, local: dict[int, dict[str, float | None]]) -> dict[str, float]:
         """Return the mean of each score over all workers, and over the worst tenth (rounded up) of them."""
         summary = {}
         for column, measure in self.scores.items():
@@ -233,7 +240,7 @@ class Recorder:
                 summary[f"worst_{column}"] = sign * float(worst.mean())
         return summary
 
-    def _gaps(self, rows: Rows, mean: Array, stats: ProbeStats) -> list[tuple[float, float]]:
+    def _gradient_gaps(self, rows: Rows, mean: Array, stats: ProbeStats) -> list[tuple[float, float]]:
         """Return ‖∇L^m(x_m) − ∇L^m(x̄)‖ and ‖∇L^m(x̄)‖ on each worker's next minibatch.
 
         Gradients depend only on (seed, worker, step), so this does not affect the gradient that the worker later
@@ -243,20 +250,24 @@ class Recorder:
 
         present = stats.participants
         steps = [stats.by_worker.gradients[worker] for worker in present]
+
         # Two calls with the same shape, so that equal parameters have exactly equal gradients.
         count = 1 if self.problem.large_rows else len(present)
         gaps: list[tuple[float, float]] = []
         for first in range(0, len(present), count):
             workers = present[first : first + count]
             next_steps = steps[first : first + count]
+
             local_rows = torch.stack([rows[worker] for worker in workers])
             local = self.problem.gradients(local_rows, workers, next_steps).double()
             if self.problem.l2:
                 local = local + self.problem.l2 * local_rows
             del local_rows  # as large as the model
+
             common = self.problem.gradients(mean.expand(len(workers), -1).contiguous(), workers, next_steps).double()
             if self.problem.l2:
                 common = common + self.problem.l2 * mean
+
             differences = torch.linalg.vector_norm(local - common, dim=1).tolist()
             norms = torch.linalg.vector_norm(common, dim=1).tolist()
             gaps += zip(differences, norms, strict=True)

@@ -66,7 +66,7 @@ class Plane:
 class _WithRows(Plane):
     def __init__(self, arm: Arm, seed: int, problem: Any, executor_for: Callable[[Any], Any]):
         super().__init__(seed)
-        recorder = Recorder.of(problem, self.observed, arm, seed)
+        recorder = Recorder.from_arm(problem, self.observed, arm, seed)
         self.problem = recorder.problem  # it leaves out faulty workers
         self.executor = executor_for(recorder.measure)
         self.direction: np.ndarray | None = None

@@ -82,7 +82,7 @@ class _Member:
         """Return the function that records a probe in the task's tables."""
         from ..execute.recorder import Recorder  # imports torch
 
-        return Recorder.of(problem, self.recording.observed, self.task.arm, self.task.seed).measure
+        return Recorder.from_arm(problem, self.recording.observed, self.task.arm, self.task.seed).measure
 
     def begin(self, world: World, lane: Any) -> None:
         """Connect the task to the world of its subgroup, and to its lane of the buffer."""

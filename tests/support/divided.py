@@ -81,12 +81,12 @@ class Seen:
         self.probes: list[tuple[Any, torch.Tensor]] = []
 
     def measure(self, rows: torch.Tensor, stats: Any) -> None:
-        self.add(stats, self.measured_alone(rows, stats))
+        self.add(stats, self.evaluate_rows(rows, stats))
 
-    def with_average(self, measured: Measurements, stats: Any) -> Measurements:
+    def update_average(self, measured: Measurements, stats: Any) -> Measurements:
         return measured
 
-    def measured_alone(self, rows: torch.Tensor, stats: Any) -> Measurements:
+    def evaluate_rows(self, rows: torch.Tensor, stats: Any) -> Measurements:
         distances: Any = rows.clone()
         return Measurements(distances, {})
 

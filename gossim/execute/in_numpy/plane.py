@@ -46,7 +46,7 @@ class NumpyFactory:
 
     def plane(self, arm: Arm, seed: int, observed: Observations) -> Plane:
         problem = problem_of(arm, seed)
-        return _NumpyPlane(NumpyExecutor(problem, Recorder.of(problem, observed, arm, seed).measure))
+        return _NumpyPlane(NumpyExecutor(problem, Recorder.from_arm(problem, observed, arm, seed).measure))
 
 
 class _NumpyPlane:

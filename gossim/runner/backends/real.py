@@ -90,7 +90,7 @@ class RealProcesses(ThisProcess):
         problem = _problem(task)
         folder = resources.parts.folder.parent if resources.parts else None
         controller = None
-        recorder = Recorder.of(problem, record.observed, task.arm, task.seed) if problem else None
+        recorder = Recorder.from_arm(problem, record.observed, task.arm, task.seed) if problem else None
         _warm_up(task)
         with closing(Journal(folder, problem.initial() if problem else torch.zeros(1))) as journal:
             try:
@@ -184,7 +184,7 @@ def _add_timing(controller: Controller, record: Recording, entry: TaskEntry) -> 
 
 def _add_probes(controller: Controller, record: Recording, recorder: Recorder | None) -> None:
     for rows, stats in controller.journal.probes({*controller.lost}):
-        record.observed.add(stats, recorder.measured(torch.stack(rows), stats) if recorder else None)
+        record.observed.add(stats, recorder.evaluate(torch.stack(rows), stats) if recorder else None)
         record.spill()
 
 

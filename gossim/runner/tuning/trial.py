@@ -109,7 +109,7 @@ class Trial:
 
     def begin(self, problem: Problem) -> OnProbe:
         """Start from the beginning, and return the function to call at each probe."""
-        from ...execute.recorder import Recorder, gap_of  # imports torch
+        from ...execute.recorder import Recorder, suboptimality_function  # imports torch
 
         arm = self.task.arm
         seed = self.task.seed
@@ -124,7 +124,7 @@ class Trial:
         self.evaluated = _OnePart(problem, part_of(of_mean) or "train", arm.probe.train_samples)
         self.record = Recording(self.task.name, seed, self.parts, self.task.place)
         self.recorder = Recorder(
-            self.evaluated, self.record.observed, probe, scored, arm.own_measures, gap=gap_of(arm, seed)
+            self.evaluated, self.record.observed, probe, scored, arm.own_measures, gap=suboptimality_function(arm, seed)
         )
         return self.measure
 
@@ -159,11 +159,11 @@ class Trial:
             self.record.parts = None  # no further checkpoint, because `miss` needs the model of this probe
         try:
             self.evaluated.is_skipped = self.column.startswith("averaged_")  # only the running average counts
-            measured = self.recorder.measured_alone(rows, stats)
+            measured = self.recorder.evaluate_rows(rows, stats)
             self.evaluated.is_skipped = False
             self.gap = measured.losses.get(SUBOPTIMALITY)
             scored = self.evaluated.last  # the final loss is not that of the running average
-            losses = self.recorder.with_average(measured, stats).losses
+            losses = self.recorder.update_average(measured, stats).losses
             self.evaluated.last = scored
             if not all(math.isfinite(losses.get(f"averaged_{part}_loss", 0)) for part in ("train", "test")):
                 raise Diverged(stats.time_s, stats.gradient_steps)

@@ -125,10 +125,10 @@ def test_all_processes_stop_at_a_diverged_probe() -> None:
         time_s, gradient_steps = 2.5, 30
 
     class Endless(Seen):
-        def measured_alone(self, rows: torch.Tensor, stats: Any) -> Any:
+        def evaluate_rows(self, rows: torch.Tensor, stats: Any) -> Any:
             if stats is not None:
                 raise Diverged(stats.time_s, stats.gradient_steps)
-            return super().measured_alone(rows, stats)
+            return super().evaluate_rows(rows, stats)
 
     def run(exchange: ThreadExchange) -> tuple[str, int]:
         kept: Any = Endless(Curved())

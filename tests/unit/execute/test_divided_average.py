@@ -19,7 +19,7 @@ def test_a_divided_run_records_the_same_tables() -> None:
 
     def tables(exchange: Any = None) -> dict[str, Any]:
         record, problem = Recording("arm", 0, with_values=True), gradients_of(arm)
-        recorder = Recorder.of(problem, record.observed, arm, 0)
+        recorder = Recorder.from_arm(problem, record.observed, arm, 0)
         executor = Divided(Batched, recorder, arm.workers, exchange) if exchange else Batched(problem, recorder.measure)
         for ops in world_of(arm).event_loop(20, 10**9):
             executor.run(ops)
