@@ -81,9 +81,9 @@ class Schedule:
         rows = tenant.rows
         phases = self._phases
         groups = self._groups
-        first = tenant.first_worker
+        first_worker = tenant.first_worker
         waves: dict[int, int] = defaultdict(int)  # the last wave of each worker
-        probed = 0  # the phase of the last probe
+        probe_phase = 0  # of the last probe
         sums: dict[tuple[Any, ...], int] = {}  # the value of each linear combination
 
         # Each result is a new value, and `rows` maps a row to its latest one. Nothing is overwritten, so an operation
@@ -119,13 +119,13 @@ class Schedule:
                 wave = max(phases[rows[at]] // WAVE, waves[worker]) + 1
                 waves[worker] = wave
                 phase = wave * WAVE
-                groups[phase, Grad, 1].append((value, (rows[at],), (first + worker, step)))
+                groups[phase, Grad, 1].append((value, (rows[at],), (first_worker + worker, step)))
 
             elif type(op) is LocalSteps:
                 out, worker, step, count = op[:4]
                 wave = phases[rows[out]] // WAVE
                 rates = self.rates.setdefault(op[4:], len(self.rates))
-                self._local.append((wave + 1, count, value, rows[out], first + worker, step, rates))
+                self._local.append((wave + 1, count, value, rows[out], first_worker + worker, step, rates))
                 phase = (wave + count) * WAVE
 
             elif type(op) is Apply:
@@ -136,8 +136,8 @@ class Schedule:
 
             elif type(op) is Probe:
                 reads = [rows[row] for row in op.rows]
-                probed = max(probed, 1 + max([phases[read] for read in reads]))
-                self._probes.append(Batch(probed, Probe, (), reads, (tenant, op.stats)))
+                probe_phase = max(probe_phase, 1 + max([phases[read] for read in reads]))
+                self._probes.append(Batch(probe_phase, Probe, (), reads, (tenant, op.stats)))
                 continue
 
             rows[out] = value
@@ -145,31 +145,35 @@ class Schedule:
 
     def batches(self, width: int) -> list[Batch]:
         """Return the batches in order, each of at most `width` operations."""
-        batches = [*self._probes, *self._waves(width)]
+        batches = [*self._probes, *self._local_step_batches(width)]
         for (phase, kind, _), ops in self._groups.items():
             gathered = len(ops[0][1]) if kind is Apply else 1  # a median may read a row of every worker
             limit = max(1, min(width, width * FEW_ARGUMENTS // max(1, gathered)))
-            for begin, end in _pieces(0, len(ops), limit):
+            for begin, end in _split_evenly(0, len(ops), limit):
                 outs, reads, details = zip(*ops[begin:end], strict=True)
-                batch_details = _by_column(details) if kind is Combine else details
-                batches.append(Batch(phase, kind, outs, _by_column(reads), batch_details))
+                batch_details = _flatten_by_column(details) if kind is Combine else details
+                batches.append(Batch(phase, kind, outs, _flatten_by_column(reads), batch_details))
         return sorted(batches, key=itemgetter(0))
 
-    def _waves(self, width: int) -> Iterator[Batch]:
+    def _local_step_batches(self, width: int) -> Iterator[Batch]:
         """Yield batches of local steps, one step per worker. Steps after the first update their value in place."""
         if not self._local:
             return
+
+        # Expand each operation into its steps. `nth` is the position of a step in its operation.
         local = np.array(self._local)
         counts = local[:, 1]
         nth = np.arange(counts.sum()) - np.repeat(counts.cumsum() - counts, counts)
         wave, _, out, read, worker, step, rates = np.repeat(local, counts, axis=0).T
+
         order = np.argsort(wave + nth, kind="stable")
         outs = out[order].tolist()
         reads = np.where(nth, out, read)[order].tolist()
         details = np.column_stack([worker, step + nth, rates])[order]
+
         numbers, firsts = np.unique((wave + nth)[order], return_index=True)
         for number, span in zip(numbers.tolist(), itertools.pairwise([*firsts.tolist(), len(outs)]), strict=True):
-            for begin, end in _pieces(*span, width):
+            for begin, end in _split_evenly(*span, width):
                 yield Batch(number * WAVE, LocalSteps, outs[begin:end], reads[begin:end], details[begin:end])
 
     def place(
@@ -225,7 +229,7 @@ class Schedule:
         return np.array(slot_of)[values], lengths
 
 
-def _pieces(begin: int, end: int, width: int) -> Iterable[tuple[int, int]]:
+def _split_evenly(begin: int, end: int, width: int) -> Iterable[tuple[int, int]]:
     """Split a range into as few nearly equal parts as possible, each of at most `width` elements."""
     if end - begin <= width:
         return ((begin, end),)
@@ -233,5 +237,5 @@ def _pieces(begin: int, end: int, width: int) -> Iterable[tuple[int, int]]:
     return itertools.pairwise(begin + (end - begin) * part // count for part in range(count + 1))
 
 
-def _by_column(rows: Sequence[Sequence[Any]]) -> Sequence[Any]:
+def _flatten_by_column(rows: Sequence[Sequence[Any]]) -> Sequence[Any]:
     return rows[0] if len(rows) == 1 else [*itertools.chain(*zip(*rows, strict=True))]
