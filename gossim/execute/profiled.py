@@ -24,8 +24,8 @@ from .reference import Reference
 class TimedGradients(Problem):
     """Wraps a problem, and times its gradients."""
 
-    def __init__(self, watch: Stopwatch, problem: Problem):
-        self.watch = watch
+    def __init__(self, stopwatch: Stopwatch, problem: Problem):
+        self.stopwatch = stopwatch
         self.problem = problem
         self.dim = problem.dim
         self.dtype = problem.dtype
@@ -47,52 +47,52 @@ class TimedGradients(Problem):
         return self.problem.initial()
 
     def gradient(self, x: torch.Tensor, worker: int, step: int) -> torch.Tensor:
-        with self.watch.share("gradients"):
+        with self.stopwatch.share("gradients"):
             return self.problem.gradient(x, worker, step)
 
     def gradients(self, x: torch.Tensor, workers: Numbers, steps: Numbers) -> torch.Tensor:
-        with self.watch.share("gradients"):
+        with self.stopwatch.share("gradients"):
             return self.problem.gradients(x, workers, steps)
 
     def write_gradients(self, x: Tensors, workers: Numbers, steps: Numbers, out: Tensors) -> None:
-        with self.watch.share("gradients"):
+        with self.stopwatch.share("gradients"):
             self.problem.write_gradients(x, workers, steps, out)
 
     def descend(self, x: torch.Tensor, workers: Numbers, steps: Numbers, keep: Factor, rate: Factor) -> None:
-        with self.watch.share("gradients"):
+        with self.stopwatch.share("gradients"):
             self.problem.descend(x, workers, steps, keep, rate)
 
     def selected_gradients(self, x: torch.Tensor, selections: Sequence[tuple[int, Selection]]) -> torch.Tensor:
-        with self.watch.share("gradients"):
+        with self.stopwatch.share("gradients"):
             return self.problem.selected_gradients(x, selections)
 
     def selected_loss(self, x: torch.Tensor, worker: int, selection: Selection) -> float:
-        with self.watch.share("gradients"):
+        with self.stopwatch.share("gradients"):
             return self.problem.selected_loss(x, worker, selection)
 
     def losses(self, x: torch.Tensor) -> Losses:
         return self.problem.losses(x)
 
 
-def profiled(executor: str, watch: Stopwatch, problem: Problem, measure: OnProbe, reads: bool = False) -> Executor:
+def profiled(executor: str, stopwatch: Stopwatch, problem: Problem, measure: OnProbe, reads: bool = False) -> Executor:
     """Return the executor with this name, `batched` or `reference`, timed by a stopwatch."""
-    timed_problem = TimedGradients(settle_with(watch, problem.device), problem)
-    timed_measure = _timed(watch, measure)
+    timed_problem = TimedGradients(synchronize_stopwatch(stopwatch, problem.device), problem)
+    timed_measure = _timed(stopwatch, measure)
     if executor == "batched":
-        return batched_executor(timed_problem, timed_measure, watch, reads)
+        return batched_executor(timed_problem, timed_measure, stopwatch, reads)
     return Reference(timed_problem, timed_measure)
 
 
-def _timed(watch: Stopwatch, measure: OnProbe) -> OnProbe:
+def _timed(stopwatch: Stopwatch, measure: OnProbe) -> OnProbe:
     def timed(rows: Rows, stats: Any) -> None:
-        with watch.share("probes"):
+        with stopwatch.share("probes"):
             measure(rows, stats)
 
     return timed
 
 
-def settle_with(watch: Stopwatch, device: torch.device) -> Stopwatch:
+def synchronize_stopwatch(stopwatch: Stopwatch, device: torch.device) -> Stopwatch:
     """Make a stopwatch synchronize the device before each reading, and return it."""
     if device.type == "cuda":
-        watch.settle = partial(torch.cuda.synchronize, device)
-    return watch
+        stopwatch.settle = partial(torch.cuda.synchronize, device)
+    return stopwatch
