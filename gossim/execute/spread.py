@@ -97,10 +97,10 @@ def spread(rows: Rows, population: Population, extras: Extras) -> Spread:
     present = population.participants
     xp = array_library(rows[0])
     mean = xp.empty_like(rows[0])
-    wide = {"dtype": xp.float64, "device": mean.device}
+    in_float64 = {"dtype": xp.float64, "device": mean.device}
     count = len(rows)
     dim = len(rows[0])
-    shares = None if population.counts_for is None else xp.asarray(population.shares, **wide)
+    shares = None if population.counts_for is None else xp.asarray(population.shares, **in_float64)
 
     # Sums are taken in float64. A tile of columns at a time avoids such a copy of all parameters.
     tile = TILE_ELEMENTS * (64 if is_on_gpu(mean) else 1)
@@ -111,13 +111,13 @@ def spread(rows: Rows, population: Population, extras: Extras) -> Spread:
     layer_norms = {name: list[Array]() for name in spans}
 
     # All allocated before the loop: small tensors that outlive an iteration would fragment the heap.
-    buffer = xp.empty(count * width, **wide)
-    norms = xp.empty((len(begins), count), **wide)
-    vectors = xp.empty((2, width), **wide)
+    buffer = xp.empty(count * width, **in_float64)
+    norms = xp.empty((len(begins), count), **in_float64)
+    vectors = xp.empty((2, width), **in_float64)
     pairs = len(present) * (len(present) - 1) // 2
-    bias = xp.zeros(1, **wide)
-    apart = xp.zeros(pairs if extras.pairwise else 0, **wide)
-    along = xp.zeros(0 if extras.modes is None else count, **wide)
+    bias = xp.zeros(1, **in_float64)
+    pair_squares = xp.zeros(pairs if extras.pairwise else 0, **in_float64)
+    mode_squares = xp.zeros(0 if extras.modes is None else count, **in_float64)
 
     with one_thread_context(mean):
         for number, begin in enumerate(begins):
@@ -128,13 +128,13 @@ def spread(rows: Rows, population: Population, extras: Extras) -> Spread:
             # Offsets from the first row, so that equal rows have a distance of exactly 0, whatever their number.
             first[:] = offsets[present[0]]
             offsets -= first
-            among = offsets if len(present) == count else offsets[present]
+            present_offsets = offsets if len(present) == count else offsets[present]
             if extras.pairwise:
-                apart += xp.square(pair_distances(among))
+                pair_squares += xp.square(pair_distances(present_offsets))
             if shares is None:
-                xp.mean(among, axis=0, out=drift)
+                xp.mean(present_offsets, axis=0, out=drift)
             else:
-                drift[:] = shares @ among
+                drift[:] = shares @ present_offsets
             first += drift
             mean[columns] = first
             offsets -= drift
@@ -143,19 +143,21 @@ def spread(rows: Rows, population: Population, extras: Extras) -> Spread:
             if extras.true_mean is not None:
                 bias += xp.square(first - extras.true_mean[columns]).sum()
             if extras.modes is not None:
-                along += xp.square(extras.modes.basis[:, present] @ offsets[present]).sum(axis=1)
+                mode_squares += xp.square(extras.modes.basis[:, present] @ offsets[present]).sum(axis=1)
             for name, (start, stop) in spans.items():
                 if start < columns.stop and begin < stop:
                     part = offsets[present, max(start - begin, 0) : stop - begin]
                     layer_norms[name].append(xp.linalg.vector_norm(part, axis=1))
 
     return Spread(
-        mean,
-        _joined(norms).tolist(),
-        {name: float(_joined(xp.stack(parts)).mean()) if parts else 0.0 for name, parts in layer_norms.items()},
-        None if extras.true_mean is None else float(bias[0]),
-        _pairs(present, apart) if len(apart) else None,
-        None if extras.modes is None else extras.modes.columns(to_numpy(along) / len(present)),
+        mean=mean,
+        distances=_combine_norms(norms).tolist(),
+        layers={
+            name: float(_combine_norms(xp.stack(parts)).mean()) if parts else 0.0 for name, parts in layer_norms.items()
+        },
+        squared_bias=None if extras.true_mean is None else float(bias[0]),
+        pairwise=_pairwise_columns(present, pair_squares) if len(pair_squares) else None,
+        modes=None if extras.modes is None else extras.modes.columns(to_numpy(mode_squares) / len(present)),
     )
 
 
@@ -180,12 +182,12 @@ def _fill(tile: Array, rows: Rows, columns: slice) -> Array:
     return tile
 
 
-def _joined(norms: Array) -> Array:
+def _combine_norms(norms: Array) -> Array:
     """Return the norm of each row, given its norms on all tiles, `(tiles, rows)`."""
     return norms[0] if len(norms) == 1 else array_library(norms).linalg.vector_norm(norms, axis=0)
 
 
-def _pairs(workers: Sequence[int], squares: Array) -> Columns:
+def _pairwise_columns(workers: Sequence[int], squares: Array) -> Columns:
     """Return the columns of the table `pairwise`, given the squared distances in the order of `pair_distances`."""
     first, second = np.asarray(workers)[np.array(np.triu_indices(len(workers), 1))]
     return {"worker": first, "other": second, "distance": to_numpy(array_library(squares).sqrt(squares))}
