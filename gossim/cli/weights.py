@@ -74,7 +74,12 @@ def _report_weights(store: RunDirectory, results: Results, arm: str | None, seed
         if len(errors) == 2 and arm is not None:
             raise errors[0]
         if errors:
-            prefix = "only shares" if name in shares_by_arm else "no shares" if name in weights_by_arm else "left out"
+            if name in shares_by_arm:
+                prefix = "only shares"
+            elif name in weights_by_arm:
+                prefix = "no shares"
+            else:
+                prefix = "left out"
             notes.print(f"{prefix}: {errors[0]}", markup=False)
     if not (weights_by_arm or shares_by_arm):
         raise InputError(f"{store.path}: no arm has gradient weights")

@@ -81,7 +81,11 @@ AnyByzantine = Annotated[Byzantine, ChosenBy("name", BYZANTINE)]
 
 
 def _as_rules(value: Any) -> Any:
-    return (value,) if isinstance(value, dict) else tuple(value) if isinstance(value, list) else value
+    if isinstance(value, dict):
+        return (value,)
+    if isinstance(value, list):
+        return tuple(value)
+    return value
 
 
 ByzantineRules = Annotated[

@@ -75,7 +75,13 @@ class Trace(FromFile):
         count = len(self.devices())
         if count >= workers + servers:
             return None
-        more = "" if not servers else " and a server" if servers == 1 else f" and {servers} servers"
+
+        if not servers:
+            more = ""
+        elif servers == 1:
+            more = " and a server"
+        else:
+            more = f" and {servers} servers"
         return f"{self.file} has {count} rows, and there are {workers} workers{more}"
 
 

@@ -143,7 +143,13 @@ class EarlierRanking:
     def __init__(self, out: Path, stored: Mapping[str, Any]):
         self.out = out
         self._stored = stored
-        self.release = "0.4" if "families" in stored else "0.3" if "request" in stored else "0.2"
+        if "families" in stored:
+            self.release = "0.4"
+        elif "request" in stored:
+            self.release = "0.3"
+        else:
+            self.release = "0.2"
+
         try:
             benchmarks = stored["tasks"]
             kept = {key: stored[key] for key in ("families", "plans", "baselines") if key in stored}

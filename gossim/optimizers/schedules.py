@@ -290,7 +290,9 @@ class Custom(Schedule):
         if self.unit == "epochs":
             assert self._epoch is not None
             return self._factor(float(steps * self._epoch.denominator / self._epoch.numerator))
-        return self._factor(now_s if self.unit == "s" else int(steps) if steps % 1 == 0 else float(steps))
+        if self.unit == "s":
+            return self._factor(now_s)
+        return self._factor(int(steps) if steps % 1 == 0 else float(steps))
 
     def _function(self) -> Callable[..., Any]:
         module, _, attribute = self.name.partition(":")

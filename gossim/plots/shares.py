@@ -82,7 +82,8 @@ def _draw_bars(axes: Axes, table: pd.DataFrame) -> None:
         lowest = table[table["slow"]].sort_values("share").iloc[0]
         place = lowest["worker"], max(lowest["share"], 0)
         side = "right" if lowest["worker"] >= len(table) / 2 else "left"
-        offset = (points(22 if side == "right" else -22) if is_few else 0, points(4))
+        shift = 22 if side == "right" else -22
+        offset = (points(shift) if is_few else 0, points(4))
         look: dict[str, Any] = {
             "color": COLOURS["a slow worker"],
             "fontweight": "bold",

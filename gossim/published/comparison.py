@@ -138,7 +138,12 @@ class Row(NamedTuple):
             return self.arm, self.measure.label, "–", "–", measured, "–", self.verdict
         source = f"{value.printed} ± {value.within:g}" if value.within else value.printed
         share = sum(self.samples) / len(self.samples) / float(value.printed) - 1
-        difference = "–" if not math.isfinite(share) else f"{share:+.2%}" if abs(share) >= 5e-5 else "0%"
+        if not math.isfinite(share):
+            difference = "–"
+        elif abs(share) >= 5e-5:
+            difference = f"{share:+.2%}"
+        else:
+            difference = "0%"
         return self.arm, self.measure.label, source, value.kind, measured, difference, self.verdict
 
 

@@ -203,7 +203,12 @@ class Controller:
         if gathers:
             return self.placement.gather(row, members, size_bytes, ticket)
         is_whole = len(members) == self.arm.workers and size_bytes >= self.journal.like.nbytes
-        how = "ahead" if self._averages_ahead() else "backend" if is_whole else "direct"
+        if self._averages_ahead():
+            how = "ahead"
+        elif is_whole:
+            how = "backend"
+        else:
+            how = "direct"
         self.placement.reduce(row, members, how, size_bytes, ticket)
         if self.verifies:
             self.journal.note("sum", row, self.slots)

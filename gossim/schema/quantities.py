@@ -34,7 +34,11 @@ def unit_of_key(key: object) -> str | None:
     name = parts[-1] if parts else ""
     if name.endswith("_per_s"):
         return "B/s" if name.endswith("bytes_per_s") else None
-    return "s" if name.endswith("_s") else "B" if name.endswith("_bytes") or name == "buckets" else None
+    if name.endswith("_s"):
+        return "s"
+    if name.endswith("_bytes") or name == "buckets":
+        return "B"
+    return None
 
 
 def in_unit(value: Any, wanted: str | None) -> Any:

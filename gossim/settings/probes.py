@@ -85,7 +85,11 @@ class RunningAverageSettings(Frozen):
 
 
 def _true_is_default(value: Any) -> Any:
-    return {} if value is True else None if value is False else value
+    if value is True:
+        return {}
+    if value is False:
+        return None
+    return value
 
 
 class ProbeSettings(Frozen):

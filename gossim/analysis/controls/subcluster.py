@@ -37,9 +37,10 @@ def relative_step_times(cluster: Settings) -> np.ndarray:
     else:
         times = np.array([cluster.work_s(worker) or 1.0 for worker in workers])
         if any(profile.extra_s for rule in rules for profile in rule.profiles(cluster.workers)):
-            times *= (
-                source.quantile(0.5) if isinstance(source, Distribution) else source if isinstance(source, float) else 1
-            )
+            if isinstance(source, Distribution):
+                times *= source.quantile(0.5)
+            elif isinstance(source, float):
+                times *= source
     for rule in rules:
         for worker in rule.in_every_seed(cluster.workers):
             profile = rule.profile(worker)

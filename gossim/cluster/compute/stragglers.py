@@ -272,13 +272,11 @@ class PowerLaw(Frozen):
 
 
 def _form(value: Any) -> str:
-    return (
-        "a mapping"
-        if isinstance(value, dict | PowerLaw)
-        else "a list"
-        if isinstance(value, list | tuple)
-        else "a number"
-    )
+    if isinstance(value, dict | PowerLaw):
+        return "a mapping"
+    if isinstance(value, list | tuple):
+        return "a list"
+    return "a number"
 
 
 def _by_worker(number: Any) -> Any:

@@ -40,7 +40,9 @@ def _union_tag(value: Any) -> str:
         return "some places"
     if isinstance(value, RateOverTime):
         return "measurements"
-    return "a mapping" if isinstance(value, UpDown) else "a word" if value == "trace" else "a number"
+    if isinstance(value, UpDown):
+        return "a mapping"
+    return "a word" if value == "trace" else "a number"
 
 
 Bandwidth = Annotated[

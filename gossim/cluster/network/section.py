@@ -208,12 +208,10 @@ class NetworkSettings(Frozen):
         """Return the key that is incompatible with these numbers of nodes and the reason, or None."""
         for key in ("latency_s", "bandwidth_bytes_per_s"):
             value = getattr(self, key)
+            if not isinstance(value, (LatencyMatrix, Regions, ByPlace, UpDown, OverTime, *PAIRED)):
+                continue
             is_round_trip = isinstance(value, LatencyOverTime) and value.round_trip  # servers then need no rows
-            rule = (
-                value.unfit(workers if is_round_trip else workers + servers)
-                if isinstance(value, (LatencyMatrix, Regions, ByPlace, UpDown, OverTime, *PAIRED))
-                else None
-            )
+            rule = value.unfit(workers if is_round_trip else workers + servers)
             if rule:
                 return key, rule
         return None

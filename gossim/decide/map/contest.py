@@ -133,7 +133,9 @@ class Contest:
         finalists = {}
         for family in self.entrants.families:
             score = self._score(family)
-            times_s = [math.inf if math.isnan(time_s) else time_s for time_s in score.times_s] if score.spent else []
+            times_s = []
+            if score.spent:
+                times_s = [math.inf if math.isnan(time_s) else time_s for time_s in score.times_s]
             description = self._description(family)
             finalists[family] = {"entrant": self._finalist(family), "description": description, "times_s": times_s}
         return {"names": self.entrants.families, "notes": self.notes(), "finalists": finalists}

@@ -94,7 +94,11 @@ def _is_one_hot(y: np.ndarray) -> bool:
 
 def labels(place: str, part: str, y: np.ndarray) -> np.ndarray:
     """Return the label of each sample, `(n,)`, as an integer, a boolean or a string. Raises InputError."""
-    y = y[:, 0] if y.shape[1:] == (1,) else y.argmax(axis=1) if _is_one_hot(y) else y
+    if y.shape[1:] == (1,):
+        y = y[:, 0]
+    elif _is_one_hot(y):
+        y = y.argmax(axis=1)
+
     if y.dtype.kind == "O" and all(isinstance(label, str) for label in y.flat):  # strings from pandas
         y = y.astype(str)
     if y.ndim != 1 or not (y.dtype.kind in "iubSU" or (y.dtype.kind == "f" and are_integers(y))):
@@ -102,7 +106,12 @@ def labels(place: str, part: str, y: np.ndarray) -> np.ndarray:
             f"{place}: {part}_y is {y.dtype} of shape {y.shape}; it must hold the labels, integers or names, of shape "
             "(samples,); use task: regression for real values, or task: tokens for a label at each position"
         )
-    return np.char.decode(y) if y.dtype.kind == "S" else y.astype(np.int64) if y.dtype.kind in "fiu" else y
+
+    if y.dtype.kind == "S":
+        return np.char.decode(y)
+    if y.dtype.kind in "fiu":
+        return y.astype(np.int64)
+    return y
 
 
 def class_values(place: str, train: np.ndarray, test: np.ndarray) -> np.ndarray:

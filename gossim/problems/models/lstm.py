@@ -50,7 +50,13 @@ class LSTM(ModelSpec):
         return f"needs sequences, (length, features), or images, but problem.data gives samples of shape {shape}"
 
     def parameters(self, shape: tuple[int, ...], classes: int) -> int:
-        features = self.width if len(shape) == 1 else shape[-1] if len(shape) == 2 else shape[0] * shape[2]
+        if len(shape) == 1:
+            features = self.width
+        elif len(shape) == 2:
+            features = shape[-1]
+        else:
+            features = shape[0] * shape[2]
+
         gates = 4 * self.width * (features + (2 * self.layers - 1) * self.width + 2 * self.layers)
         embedding = classes * self.width if len(shape) == 1 else 0
         return embedding + gates + (self.width + 1) * classes

@@ -167,7 +167,13 @@ class Samples:
 
         self.batches = data.batches
         is_keyed = self.train.on_demand or self.batches
-        self.views = data.views.count_for(data.shape) if data.views else None if is_keyed else 1
+        self.views: int | None
+        if data.views:
+            self.views = data.views.count_for(data.shape)
+        elif is_keyed:
+            self.views = None
+        else:
+            self.views = 1
 
         # If training reads from a Dataset, these are its reader and the index of each sample in it.
         self._source: tuple[Reader, Any] | None = None

@@ -151,7 +151,9 @@ class Star:
         columns["since"][changed] = now
         columns["ends_at"][changed] = ends_at
         sooner = (ends_at < columns["due"][changed]).nonzero()[0]
-        return [Batch(self, sooner if changed is used else changed[sooner])] if len(sooner) else []
+        if not len(sooner):
+            return []
+        return [Batch(self, sooner if changed is used else changed[sooner])]
 
 
 def _fits(flow: Flow, hub: Share[Flow], max_flows: int, now: int) -> bool:
