@@ -32,7 +32,7 @@ from ..scenario.warnings import log_warnings
 from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
 from .backends.processes import preload_packages
-from .progress import NoProgress, NoSweepProgress, PlainProgress, SweepProgress
+from .progress import NoProgress, NoSweepProgress, PlainProgress, Progress, SweepProgress
 from .progress_bars import SweepBar
 from .scheduler import AnyCluster, check_backend, open_backend, run_tasks
 from .stored.defaults import sweep_with_stored_defaults
@@ -91,36 +91,49 @@ def sweep(
         InputError: If `out` or an option cannot be used. Nothing runs in that case.
         RunError: If a file cannot be written. Finished points are kept, and the same call continues from there.
     """
+    continued = None if force else out
     if isinstance(scenario, Sweep):
-        definition = sweep_with_stored_defaults(scenario, None if force else out)
+        definition = sweep_with_stored_defaults(scenario, continued)
     else:
-        definition = requested_sweep(scenario, None if force else out, lambda form: _sweep_of(form, over))
-        log_warnings([] if quiet else definition.warnings)
+        definition = requested_sweep(scenario, continued, partial(_parse_sweep, over=over))
+        if not quiet:
+            log_warnings(definition.warnings)
+
     check_backend(cluster, jobs)
     yaml12.write(dict(definition.data))  # rejects an object without a name before any stored work moves
-    points = _points(definition, part, limits)
-    count = 1 if cluster else _start_jobs(points, jobs)
+    points = _select_points(definition, part)
+    if limits:
+        require_feasible_points(points)
+
+    processes = 1
+    if not cluster:
+        processes = _prepare_processes(points, jobs)
     on_gpu = any(likely_device(point.scenario) == "cuda" for point in points)
+
     with nullcontext(out) if out is not None else TemporaryDirectory(prefix="gossim-") as folder:
         directory = SweepDirectory(Path(folder))
-        table = _Table(definition, directory, progress or NoSweepProgress(), force, limits, cluster is not None)
+        sweep_run = _SweepRun(
+            definition, directory, progress or NoSweepProgress(), force, limits, is_remote=cluster is not None
+        )
+        replaced = points if force else ()
         with (
-            open_backend(cluster, count, on_gpu) as backend,
-            directory.begin(definition, points if force else (), partial(table.archive_outdated, points)),
+            open_backend(cluster, processes, on_gpu) as backend,
+            directory.begin(definition, replaced, partial(sweep_run.archive_outdated, points)),
         ):
-            table.begin(points)
-            scenarios = [point.scenario for point in table.todo.values()]
+            sweep_run.begin(points)
+            scenarios = [point.scenario for point in sweep_run.pending.values()]
             expect_work(lambda: Workload.of_runs(scenarios, f"sweep fewer values, or lower {SHORTER}"))
-            shows_tasks = progress is None or isinstance(progress, SweepBar)  # a point may take hours
-            tasks = sum(len(each.arms) * each.repeats for each in scenarios)
+
             try:
-                run_tasks(table.stores(), backend, PlainProgress(tasks) if shows_tasks else NoProgress(), table.add)
+                run_tasks(sweep_run.stores(), backend, _task_progress(progress, scenarios), sweep_run.finish_point)
             finally:
                 with signals_deferred():
                     results = directory.write(definition)
+
             warn_of_mixed_versions(filter(None, map(directory.finished_manifest, points)))
             if figures and out is not None and part is None:
                 directory.draw(results)
+
     if not (quiet or isinstance(progress, SweepBar)):  # the command prints them with its table
         log_warnings([*results.warnings, *ValueAnswer(results).warnings()])
     return results
@@ -131,34 +144,44 @@ def requested_sweep(source: Source, out: str | Path | None, load: Callable[[Sour
     return sweep_with_stored_defaults(load(form_of_sweep(source, out, load)), out)
 
 
-def _sweep_of(scenario: Source, over: Mapping[str, list[Any]] | None) -> Sweep:
+def _parse_sweep(scenario: Source, over: Mapping[str, list[Any]] | None) -> Sweep:
+    """Return the sweep of a scenario, in which `over` replaces the section `sweep:`."""
     data, source = content_of(scenario)
     edits = scenario.edits if isinstance(scenario, Scenario) else Edits()
-    parsed = Sweep.parse(data if over is None else {**data, "sweep": dict(over)}, source)
-    return parsed.with_edits(edits.with_varied(list(over or ())))
+    if over is not None:
+        data = {**data, "sweep": dict(over)}
+    return Sweep.parse(data, source).with_edits(edits.with_varied(list(over or ())))
 
 
-def _points(definition: Sweep, part: tuple[int, int] | None, limits: bool) -> Sequence[Point]:
-    if part is not None and not (all(type(number) is int for number in part) and 1 <= part[0] <= part[1]):
+def _select_points(definition: Sweep, part: tuple[int, int] | None) -> Sequence[Point]:
+    if part is None:
+        return definition.points
+    if not (all(type(number) is int for number in part) and 1 <= part[0] <= part[1]):
         raise InputError(f"part = {part}: must be two integers (i, n) with 1 <= i <= n")
-    points = definition.points if part is None else definition.part(*part)
-    if limits:
-        require_feasible_points(points)
-    return points
+    return definition.part(*part)
 
 
-def _obstacles(folder: RunDirectory, scenario: Scenario, identity: Identity) -> list[str]:
+def _task_progress(progress: SweepProgress | None, scenarios: Sequence[Scenario]) -> Progress:
+    """Return the receiver of the tasks' progress. The built-in displays show it, because a point may take hours."""
+    if progress is None or isinstance(progress, SweepBar):
+        return PlainProgress(sum(len(scenario.arms) * scenario.repeats for scenario in scenarios))
+    return NoProgress()
+
+
+def _reasons_to_restart(folder: RunDirectory, scenario: Scenario, identity: Identity) -> list[str]:
     """Return why the work in the folder of a point that is not done cannot be continued, if it has any."""
     try:
         is_finished = stored_state(folder, scenario, identity) == "finished"
-        return ["failed tasks are repeated"] if is_finished and has_results(folder, folder.manifest()) else []
+        if is_finished and has_results(folder, folder.manifest()):
+            return ["failed tasks are repeated"]
+        return []
     except OtherWork as other:
         return other.changes
     except InputError:
         return ["a stored point is damaged"]
 
 
-def _start_jobs(points: Sequence[Point], jobs: int | None) -> int:
+def _prepare_processes(points: Sequence[Point], jobs: int | None) -> int:
     """Return the number of local processes, and start preloading their packages if there are several."""
     tasks = sum(len(point.scenario.arms) * point.scenario.repeats for point in points)
     devices = {arm.device for point in points for arm in point.scenario.arms.values() if arm.problem}
@@ -170,8 +193,15 @@ def _start_jobs(points: Sequence[Point], jobs: int | None) -> int:
 
 
 @dataclass
-class _Table:
-    """The growing table of a sweep. It is rewritten as points finish, using at most a tenth of the wall time."""
+class _SweepRun:
+    """Supplies the scheduler with the points that have to run, and adds those that finish to the sweep's table.
+
+    Attributes:
+        pending: The points that have to run, by name. `archive_outdated` finds them.
+        running: The points that the scheduler has taken and not finished, by their store.
+        write_due_s: The earliest time of the next write of the table, so that writing takes at most a tenth of the
+            wall time.
+    """
 
     sweep: Sweep
     directory: SweepDirectory
@@ -179,34 +209,36 @@ class _Table:
     force: bool
     limits: bool
     is_remote: bool
-    todo: dict[str, Point] = field(default_factory=dict)
+    pending: dict[str, Point] = field(default_factory=dict)
     running: dict[TaskStore, Point] = field(default_factory=dict)
-    due_s: float = 0.0
+    write_due_s: float = 0.0
 
     def archive_outdated(self, points: Sequence[Point]) -> None:
         """Find the points that are not done, and set aside what they replace. Raises InputError if none can start."""
         directory = self.directory
-        self.todo = {point.name: point for point in points if self.force or not directory.is_done(point)}
+        self.pending = {point.name: point for point in points if self.force or not directory.is_done(point)}
         if self.force:
-            supersede(path for point in points for path in directory.earlier_forms(point))
+            supersede(path for point in points for path in directory.other_runs(point))
             return
+
         changes = directory.changes(self.sweep)
 
         # After an edit, new points must not stand beside those of another version, whose rules may have been corrected.
         outdated = []
-        if changes and self.todo:
+        if changes and self.pending:
             outdated = [point for point in points if directory.is_of_another_version(point)]
-            self.todo |= {point.name: point for point in outdated}
+            self.pending |= {point.name: point for point in outdated}
         of_another_version = {point.name: directory.run_directory(point).path for point in outdated}
 
-        for point in self.todo.values():
+        for point in self.pending.values():
             if point.name in of_another_version:
                 continue
             folder = directory.run_directory(point)
             scenario = point.scenario.trusted()
-            if folder.path.exists() and (obstacles := _obstacles(folder, scenario, Identity.of(scenario))):
+            if folder.path.exists() and (reasons := _reasons_to_restart(folder, scenario, Identity.of(scenario))):
                 outdated.append(point)
-                changes += obstacles
+                changes += reasons
+
         if changes:
             require_any_to_start([point.scenario for point in points], self.limits, self.is_remote)
             supersede(of_another_version.values())
@@ -215,52 +247,68 @@ class _Table:
     def begin(self, points: Sequence[Point]) -> None:
         """Write the rows of the points that are done."""
         for point in points:
-            if point.name not in self.todo:
-                self.directory.run_directory(point).delete_leftovers()
+            if point.name not in self.pending:
+                folder = self.directory.run_directory(point)
+                folder.delete_leftovers()
                 # Unlike the stored scenario, the point's may use its code and files to compute a missing final average.
-                stored = vars(self.directory.run_directory(point).read())
+                stored = vars(folder.read())
                 self.directory.add(point, RunData(**stored | {"scenario": point.scenario}))
-        self.progress.begin(len(points), len(points) - len(self.todo))
+
+        self.progress.begin(len(points), len(points) - len(self.pending))
         self.directory.write(self.sweep)
 
     def stores(self) -> Iterator[TaskStore]:
         """Yield the store of each point that can start."""
-        for point in self.todo.values():
+        for point in self.pending.values():
             folder = self.directory.run_directory(point)
             scenario = point.scenario.trusted()
             if self.force:
                 folder.delete()
+
             try:
                 identity = Identity.of(scenario)
                 device = check_arms(scenario, identity, self.limits, True, self.is_remote, stored_device(folder))
             except Exception as error:  # a user's model, or lack of memory: the other points continue
                 raise_if_interrupted(error)
-                self._ended(point, None, error)
+                self._record_point(point, None, error)
                 continue
+
             with values_budget_of(DEFAULT_BYTES / len(self.sweep.points)):
                 store = TaskStore(scenario, identity, device, folder, Resources(threads=1))
             store.manifest[POINT] = folder_name(point.values)
-            if obstacles := _obstacles(folder, scenario, store.identity):  # now including the device
-                self.directory.set_aside([point], obstacles)
-            store.resumes = stored_state(folder, scenario, store.identity) == "unfinished"
-            store.sources = [RunDirectory(path) for path in self.directory.earlier_forms(point)]
-            if not store.resumes:  # it has no finished task
-                folder.delete()
-                make_folder(folder.path)
+            self._resume_or_clear(point, folder, store)
+
             self.running[store] = point
             yield store
 
-    def add(self, store: TaskStore) -> None:
-        self._ended(self.running.pop(store), store, store.error)
+    def _resume_or_clear(self, point: Point, folder: RunDirectory, store: TaskStore) -> None:
+        """Let the store resume the work in the point's folder if it can. Otherwise give it an empty folder."""
+        if reasons := _reasons_to_restart(folder, store.scenario, store.identity):  # now including the device
+            self.directory.set_aside([point], reasons)
 
-    def _ended(self, point: Point, store: TaskStore | None, raised: BaseException | None) -> None:
-        error = (
-            None if raised is None else str(raised) if isinstance(raised, InputError | RunError) else error_line(raised)
-        )
+        store.resumes = stored_state(folder, store.scenario, store.identity) == "unfinished"
+        store.sources = [RunDirectory(path) for path in self.directory.other_runs(point)]
+        if not store.resumes:  # it has no finished task
+            folder.delete()
+            make_folder(folder.path)
+
+    def finish_point(self, store: TaskStore) -> None:
+        self._record_point(self.running.pop(store), store, store.error)
+
+    def _record_point(self, point: Point, store: TaskStore | None, raised: BaseException | None) -> None:
+        """Add a point to the table, and report it. A point that could not start has no store."""
+        if raised is None:
+            error = None
+        elif isinstance(raised, InputError | RunError):
+            error = str(raised)
+        else:
+            error = error_line(raised)
+
         results = store.results() if store else None
         self.directory.add(point, results, error)
         self.progress.point(point, error)
-        begun_s = time.monotonic()
-        if begun_s >= self.due_s:
+
+        start_s = time.monotonic()
+        if start_s >= self.write_due_s:
             self.directory.write(self.sweep)
-            self.due_s = time.monotonic() + WRITE_PAUSE_FACTOR * (time.monotonic() - begun_s)
+            self.write_due_s = time.monotonic() + WRITE_PAUSE_FACTOR * (time.monotonic() - start_s)

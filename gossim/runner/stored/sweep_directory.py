@@ -143,7 +143,7 @@ class SweepDirectory:
             make_folder(self._kept / "points")
             rename(folder, self._kept / "points" / folder.name)
 
-    def earlier_forms(self, point: Point) -> list[Path]:
+    def other_runs(self, point: Point) -> list[Path]:
         """Return the other runs with the swept values of this point."""
         paths = self._by_values.get(folder_name(point.values), [])
         return [path for path in paths if path != self.run_directory(point).path]
