@@ -184,7 +184,7 @@ def _run_windows(
             if checkpoints and checkpoints.is_due():
                 checkpoints.save(rows_in_use(world))
 
-    if checkpoints and checkpoints.ahead:
+    if checkpoints and checkpoints.resume_position:
         raise ReplayMismatchError
 
 

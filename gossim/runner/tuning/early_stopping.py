@@ -215,7 +215,7 @@ class _Race:
                 yield world
                 if trial.state != "running":
                     return
-            if saved.ahead:
+            if saved.resume_position:
                 raise ReplayMismatchError
         except ReplayMismatchError:
             if restart_reason:

@@ -130,7 +130,7 @@ class Trial:
 
     def checkpoints(self, world: World, plane: Any, advance: Callable[[float, int], None]) -> Checkpoints:
         """Return what executes its windows and, in a stored race, saves them. Call `begin` first."""
-        options: dict[str, Any] = {"resumed": lambda *_: self.load(), "advance": advance, "further": self._about}
+        options: dict[str, Any] = {"resumed": lambda *_: self.load(), "advance": advance, "extra_entries": self._about}
         return Checkpoints(world, plane, self.record, self.every_s, self.task.loaded, **options)
 
     def _about(self) -> dict[str, Any]:
