@@ -36,7 +36,7 @@ PROCESS_DIED = (
 MAX_HELD_BACK = 200
 """The maximum number of tasks held back while looking for others with which they can be batched."""
 
-Stored = tuple[TaskStore, Task]
+TaskWithStore = tuple[TaskStore, Task]
 
 AnyCluster = str | Cluster | Backend | None
 
@@ -48,6 +48,7 @@ def check_backend(cluster: AnyCluster, jobs: int | None) -> None:
     if cluster is not None and jobs not in (None, 1):
         where = "torchrun" if under_torchrun() else "a cluster"
         raise InputError(f"jobs = {jobs}: cannot be combined with {where}, which determines the number of processes")
+
     if not isinstance(cluster, str):
         return
     if cluster != "auto" and not re.fullmatch(r"[\w.-]+:\d{1,5}", cluster):
@@ -61,14 +62,20 @@ def check_backend(cluster: AnyCluster, jobs: int | None) -> None:
 def open_backend(cluster: AnyCluster, jobs: int, on_gpu: bool) -> AbstractContextManager[Backend]:
     """Return the backend as a context manager, which does not close an already open one. Raises InputError."""
     if cluster is None:
-        if jobs > 1 and on_gpu:
+        if jobs <= 1:
+            return ThisProcess()
+        if on_gpu:
             release_memory()  # what the start-up checks left cached on the first GPU
-        return Processes(jobs) if jobs > 1 else ThisProcess()
+        return Processes(jobs)
+
     if isinstance(cluster, str):
         from .backends.ray import RayCluster
 
         return RayCluster(cluster, on_gpu)
-    return nullcontext(cluster) if isinstance(cluster, Backend) else CustomCluster(cluster)
+
+    if isinstance(cluster, Backend):
+        return nullcontext(cluster)
+    return CustomCluster(cluster)
 
 
 def run_as_completed(starts: Iterator[Future[Any]], backend: Backend, at_once: int) -> Iterator[Future[Any] | None]:
@@ -82,6 +89,7 @@ def run_as_completed(starts: Iterator[Future[Any]], backend: Backend, at_once: i
             future.add_done_callback(done.put)
         if not running:
             return
+
         if done.empty():
             backend.poll()
         try:
@@ -133,7 +141,7 @@ def run_work(todo: Iterable[Work], backend: Backend, progress: Progress) -> None
 
 
 def run_tasks(
-    stores: Iterable[TaskStore], backend: Backend, progress: Progress, ended: Callable[[TaskStore], None]
+    stores: Iterable[TaskStore], backend: Backend, progress: Progress, on_store_end: Callable[[TaskStore], None]
 ) -> None:
     """Run the tasks of the stores. Even after an exception, each started store has written its tables and status.
 
@@ -141,9 +149,9 @@ def run_tasks(
         stores: One store per run. The next one is consumed when the backend has capacity for its tasks.
         backend: Where the tasks run.
         progress: Receives the progress of the tasks.
-        ended: Called with each store once all its tasks have finished, or one of them has raised an exception.
+        on_store_end: Called with each store once all its tasks have finished, or one of them has raised an exception.
     """
-    loop = _Loop(backend, progress, ended)
+    loop = _Loop(backend, progress, on_store_end)
     try:
         try:
             loop.run(stores)
@@ -157,89 +165,102 @@ def run_tasks(
 
 
 class _Loop:
-    """The scheduler's state: the stores that have `begun` but not finished, and the `running` tasks."""
+    """The scheduler's state: the stores that have started but not finished, and the running tasks."""
 
-    def __init__(self, backend: Backend, progress: Progress, ended: Callable[[TaskStore], None]):
+    def __init__(self, backend: Backend, progress: Progress, on_store_end: Callable[[TaskStore], None]):
         self.backend = backend
         self.progress = progress
-        self.ended = ended
-        self.begun: list[TaskStore] = []
-        self.running: dict[Future[Any], list[Stored]] = {}
+        self.on_store_end = on_store_end
+        self.open_stores: list[TaskStore] = []
+        self.running: dict[Future[Any], list[TaskWithStore]] = {}
 
     def run(self, stores: Iterable[TaskStore]) -> None:
-        starts = map(self._start, self._grouped(self._todo(stores)))
+        starts = map(self._start, self._grouped(self._pending_tasks(stores)))
         for future in run_as_completed(starts, self.backend, self.backend.slots):
             if future is not None:
-                self._take(future)
-            for store in self.begun:
+                self._collect(future)
+            for store in self.open_stores:
                 store.write_if_due()
 
-    def _start(self, clocks: list[list[Stored]]) -> Future[Any]:
-        group = [stored for lanes in clocks for stored in lanes]
+    def _start(self, subgroups: list[list[TaskWithStore]]) -> Future[Any]:
+        group = [member for subgroup in subgroups for member in subgroup]
         jobs = [(task, store.resources) for store, task in group]
-        announce_work(group[0][1].identity.device)
-        backend = self.backend
-        future: Future[Any] = (
-            backend.start(*jobs[0], self.progress)
-            if len(jobs) == 1
-            else backend.start_group(jobs, len(clocks[0]), self.progress)
-        )
+        first_task, first_resources = jobs[0]
+        announce_work(first_task.identity.device)
+
+        future: Future[Any]
+        if len(jobs) == 1:
+            future = self.backend.start(first_task, first_resources, self.progress)
+        else:
+            future = self.backend.start_group(jobs, len(subgroups[0]), self.progress)
         self.running[future] = group
         return future
 
-    def _grouped(self, todo: Iterator[Stored]) -> Iterator[list[list[Stored]]]:
+    def _grouped(self, todo: Iterator[TaskWithStore]) -> Iterator[list[list[TaskWithStore]]]:
         """Yield groups of tasks that are batched together. A task that cannot be batched is yielded at once.
 
-        Within a group, each inner list has tasks that differ only in their learning rate, and so share one simulation.
+        A group is a list of subgroups, whose tasks differ only in their learning rate, and so share one simulation.
         """
-        waiting: list[tuple[Stored, BatchingKey]] = []
+        waiting: list[tuple[TaskWithStore, BatchingKey]] = []
         for store, task in todo:
             if not (self.backend.processes and (key := _batching_key(store, task))):
                 yield [[(store, task)]]
                 continue
+
             if len(waiting) == MAX_HELD_BACK:
-                yield from self._groups(waiting)
+                yield from self._form_groups(waiting)
                 waiting = []
             waiting.append(((store, task), key))
-        yield from self._groups(waiting)
+        yield from self._form_groups(waiting)
 
-    def _groups(self, waiting: list[tuple[Stored, BatchingKey]]) -> Iterator[list[list[Stored]]]:
-        groups = groups_of(waiting, self.backend.processes)
-        return (clocks for clocks in groups if any(store in self.begun for lanes in clocks for store, _ in lanes))
+    def _form_groups(self, waiting: list[tuple[TaskWithStore, BatchingKey]]) -> Iterator[list[list[TaskWithStore]]]:
+        """Yield the groups of these tasks, except those whose stores have all stopped in the meantime."""
+        for subgroups in groups_of(waiting, self.backend.processes):
+            if any(store in self.open_stores for subgroup in subgroups for store, _ in subgroup):
+                yield subgroups
 
-    def _todo(self, stores: Iterable[TaskStore]) -> Iterator[Stored]:
+    def _pending_tasks(self, stores: Iterable[TaskStore]) -> Iterator[TaskWithStore]:
         for store in stores:
             with signals_deferred():
                 store.begin()
-                self.begun.append(store)
+                self.open_stores.append(store)
             for entry in store.manifest["runs"]:
                 self.progress.kept(entry["arm"], entry["seed"])
-            if not store.left:
-                self._end(store, None)
+            if not store.remaining:
+                self._end_store(store, None)
             yield from ((store, task) for task in store.todo())
 
-    def _take(self, future: Future[Any]) -> None:
+    def _collect(self, future: Future[Any]) -> None:
+        """Store and report the outcomes of a finished future, and end the stores that are complete or have failed."""
         with signals_deferred():
-            kept = self._keep(self.running.pop(future), future)
-        for _, _, outcome in kept:
+            outcomes = self._store_outcomes(self.running.pop(future), future)
+        for _, _, outcome in outcomes:
             if isinstance(outcome.raised, KeyboardInterrupt):
                 raise outcome.raised
-        for _, task, outcome in kept:
-            self._report(task, outcome, is_announced=len(kept) == 1 and isinstance(self.backend, ThisProcess))
-        for store, _, outcome in sorted(kept, key=lambda item: item[2].raised is None):
-            if store in self.begun and (outcome.raised or not store.left):
-                self._end(store, outcome.raised)
 
-    def _keep(self, group: list[Stored], future: Future[Any]) -> list[tuple[TaskStore, Task, Outcome]]:
+        is_announced = len(outcomes) == 1 and isinstance(self.backend, ThisProcess)
+        for _, task, outcome in outcomes:
+            self._report(task, outcome, is_announced)
+
+        # Exceptions come first, because a store ends only once.
+        for store, _, outcome in sorted(outcomes, key=lambda item: item[2].raised is None):
+            if store in self.open_stores and (outcome.raised or not store.remaining):
+                self._end_store(store, outcome.raised)
+
+    def _store_outcomes(self, group: list[TaskWithStore], future: Future[Any]) -> list[tuple[TaskStore, Task, Outcome]]:
         """Pass outcomes to their stores, except to stores that stopped because another task raised an exception."""
-        pairs = zip(group, future.result() if len(group) > 1 else [future.result()], strict=True)
-        kept = [(store, task, outcome) for (store, task), outcome in pairs if outcome and store in self.begun]
-        for store, task, outcome in kept:
+        results = future.result()
+        if len(group) == 1:
+            results = [results]
+        pairs = zip(group, results, strict=True)
+        outcomes = [(store, task, outcome) for (store, task), outcome in pairs if outcome and store in self.open_stores]
+
+        for store, task, outcome in outcomes:
             store.add(task, outcome)
             if store.resources.stopwatch and outcome.path:
                 how = LOCKSTEP if outcome.path == LOCKSTEP else f"not {LOCKSTEP}: {outcome.path}"
                 store.resources.stopwatch.paths.setdefault(how, set()).add(task.name)
-        return kept
+        return outcomes
 
     def _report(self, task: Task, outcome: Outcome, is_announced: bool) -> None:
         if not is_announced:
@@ -250,33 +271,35 @@ class _Loop:
         for warning in outcome.entry.get("warnings", []):
             self.progress.warn(f"{task}: {warning}")
 
-    def _end(self, store: TaskStore, raised: BaseException | None) -> None:
+    def _end_store(self, store: TaskStore, raised: BaseException | None) -> None:
         with signals_deferred():
-            self.begun.remove(store)
+            self.open_stores.remove(store)
             store.end(raised)
-        self.ended(store)
+        self.on_store_end(store)
 
     def stop(self, error: BaseException) -> None:
         """Cancel the running tasks, keep those that just finished, and finalize every store even if one fails."""
         with signals_deferred(), ExitStack() as ends:
-            for store in self.begun:
+            for store in self.open_stores:
                 ends.callback(store.end, error)
             self.backend.cancel()
             for future, group in self.running.items():
                 if future.done() and not (future.cancelled() or future.exception()):
-                    self._keep(group, future)
+                    self._store_outcomes(group, future)
 
 
 def _batching_key(store: TaskStore, task: Task) -> BatchingKey | None:
+    """Return the key by which a task is batched with others, or None if it runs alone."""
     parts = store.resources.parts
     identity = task.identity
-    if (
-        not task.with_gradients
-        or identity.executor != "batched"
-        or (parts and parts.checkpoint(task.place, task.seed).exists())
-    ):
+    if not task.with_gradients or identity.executor != "batched":
         return None
+    if parts and parts.checkpoint(task.place, task.seed).exists():
+        return None
+
     key = batching_key(task.arm, task.seed, task.has_timeline, identity.device or "cpu")
     if key and task.arm.until.target:  # tasks that share a clock stop together
         key = key._replace(clock=(key.clock, repr(task.scenario.target)))
-    return None if key and exchanges_in_lockstep(task) else key
+    if key and exchanges_in_lockstep(task):
+        return None
+    return key

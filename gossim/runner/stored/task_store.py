@@ -97,7 +97,7 @@ class TaskStore:
         self._begun_s = time.monotonic()
 
     @property
-    def left(self) -> int:
+    def remaining(self) -> int:
         """The number of tasks without an outcome."""
         return len(self.scenario.arms) * self.scenario.repeats - len(self._recorded)
 
@@ -161,7 +161,7 @@ class TaskStore:
     def add(self, task: Task, outcome: Outcome) -> None:
         """Keep an outcome, and save it if the task has finished. Raises RunError if it cannot be saved."""
         recorded = outcome.recorded._replace(models=None)
-        is_short = self.left == 1 and time.monotonic() - self._begun_s < SHORT_S
+        is_short = self.remaining == 1 and time.monotonic() - self._begun_s < SHORT_S
         part = Part(outcome.entry | {"status": "failed"}, recorded)  # unfinished until its models are stored
         is_saved = False
         try:
