@@ -65,7 +65,7 @@ def plan_run(scenario: Scenario, out: str | Path | None, options: RunOptions) ->
         remedy = "copy that file elsewhere, or choose another --out"
         raise InputError(f"problem.start_from = {start!r}: a run in {out} would replace it; {remedy}")
 
-    scenario = with_times_of(scenario, options.times_of, directory)
+    scenario = apply_measured_times(scenario, options.times_of, directory)
     identity = Identity.of(scenario, options.gradients, executor, real)
     if real or (isinstance(cluster, Backend) and cluster.splits):
         _reject_indivisible_arms(scenario, "--real" if real else "--split")
@@ -140,6 +140,7 @@ class RunPlan:
         """Return the results. Raises RunError if a task failed, and InputError if a stored run lacks verification."""
         if errors := task_errors(results.manifest):
             raise RunError(errors, results)
+
         arms = results.scenario.arms
         entries = results.manifest["runs"]
         if self.options.verify and any("verified" not in entry and arms[entry["arm"]].problem for entry in entries):
@@ -152,36 +153,47 @@ class RunPlan:
         scenario = self.scenario
         identity = self.identity
         expected_device = likely_device(scenario, identity.with_gradients)
-        if self._jobs_on(expected_device)[1] > 1:  # early, so that their imports overlap with the checks
+        _, expected_jobs = self._count_jobs(expected_device)
+        if expected_jobs > 1:  # early, so that their imports overlap with the checks
             require_named_classes(scenario)
             preload_packages(identity.with_gradients and identity.executor != NUMPY)
         if expected_device == "cuda":
             select_gpu()  # `gossim rank` executes whole runs in pool processes
+
         is_remote = self.cluster is not None and not identity.real
-        begun_on = None if self.options.force else stored_device(self.directory)
-        device = check_arms(scenario, identity, self.options.limits, self.directory is not None, is_remote, begun_on)
-        requested, jobs = self._jobs_on(device[0])
+        earlier_device = None if self.options.force else stored_device(self.directory)
+        device = check_arms(
+            scenario, identity, self.options.limits, self.directory is not None, is_remote, earlier_device
+        )
+
+        requested, jobs = self._count_jobs(device[0])
         if jobs < requested:
             progress.warn(f"running {jobs} at a time instead of {requested}: there is not enough memory for more")
         if jobs > 1 or self.cluster:
             require_named_classes(scenario)
         return TaskStore(scenario, identity, device, self.directory, self.resources), jobs
 
-    def _jobs_on(self, device: str) -> tuple[int, int]:
+    def _count_jobs(self, device: str) -> tuple[int, int]:
         """Return the number of local processes wanted for this device type, and how many of them fit into memory."""
         scenario = self.scenario
-        gradients = self.identity.with_gradients
-        wanted = 1 if self.cluster else self.options.jobs or self._default_jobs(device)
+        if self.cluster:
+            return 1, 1
+
+        wanted = self.options.jobs or self._default_jobs(device)
         wanted = min(wanted, len(scenario.arms) * scenario.repeats)
-        return wanted, affordable_jobs(scenario, gradients, wanted) if self.options.limits and wanted > 1 else wanted
+        if self.options.limits and wanted > 1:
+            return wanted, affordable_jobs(scenario, self.identity.with_gradients, wanted)
+        return wanted, wanted
 
     def _default_jobs(self, device: str) -> int:
         scenario = self.scenario
         identity = self.identity._replace(device=device)
         jobs = default_jobs(scenario, identity.with_gradients, device)
-        fewer = default_jobs(scenario, identity.with_gradients, device, in_lockstep=True)
+        lockstep_jobs = default_jobs(scenario, identity.with_gradients, device, in_lockstep=True)
         tasks = (Task(scenario, identity, name, scenario.seed) for name in scenario.arms)
-        return fewer if fewer < jobs and all(map(exchanges_in_lockstep, tasks)) else jobs
+        if lockstep_jobs < jobs and all(map(exchanges_in_lockstep, tasks)):
+            return lockstep_jobs
+        return jobs
 
 
 def check_run(scenario: Scenario, options: RunOptions) -> None:
@@ -197,16 +209,18 @@ def model_read_from(directory: RunDirectory, scenario: Scenario) -> str | None:
     return next((start for start in starts if start and directory.model_files.holds(Path(start))), None)
 
 
-def with_times_of(scenario: Scenario, times_of: str | Path | None, out: RunDirectory | None = None) -> Scenario:
+def apply_measured_times(scenario: Scenario, times_of: str | Path | None, out: RunDirectory | None = None) -> Scenario:
     """Return the scenario with the times measured in a real run, if one is given. Raises InputError."""
     if times_of is None:
         return scenario
+
     source = Path(times_of)
     _, is_real = parse_executor(RunDirectory(source).manifest().get("executor", "batched"))
     if not is_real:
         raise InputError(f"--times-of {source}: is a simulation; use `gossim run --real` to measure times")
     if out and out.path.resolve() == source.resolve():
         raise InputError(f"--times-of {source}: the simulation would replace it; choose another directory with --out")
+
     data = scenario.written()
     arms = {
         name: {**arm, "times_of": {"file": str(source / "times.parquet"), "arm": name}}
@@ -252,9 +266,10 @@ def checked_directory(out: str | Path | None, log: Sequence[str], checkpoint_eve
 
 def usable_directory(out: str | Path | None) -> RunDirectory | None:
     """Return the run directory at `out`, or None without `out`. Raises InputError if it cannot be used."""
-    directory = None if out is None else RunDirectory(Path(out))
-    if directory:
-        directory.require_usable()
+    if out is None:
+        return None
+    directory = RunDirectory(Path(out))
+    directory.require_usable()
     return directory
 
 

@@ -26,7 +26,7 @@ from ..scenario.warnings import log_warnings, real_run_warnings
 from ..tables.run_directory import RunDirectory
 from .executor_choice import suits_numpy
 from .figures import draw_run
-from .plan import RunOptions, RunPlan, check_run, checked_directory, plan_run, with_times_of
+from .plan import RunOptions, RunPlan, apply_measured_times, check_run, checked_directory, plan_run
 from .progress import PlainProgress, Progress
 from .scheduler import AnyCluster
 from .stored.defaults import with_stored_defaults
@@ -110,13 +110,20 @@ def run(
         RunError: If the run fails, runs out of memory, or can no longer write to `out`. Everything recorded up to that
             point is kept.
     """
-    watch = stopwatch or NullStopwatch()
-    with watch.share("preparing"):
+
+    def warn(warnings: list[str]) -> None:
+        if not quiet:
+            log_warnings(warnings)
+
+    timer = stopwatch or NullStopwatch()
+    with timer.share("preparing"):
         load = partial(_load, device=device)
-        loaded = requested_scenario(scenario, None if force else out, load, vary or {}, controls, times_of)
+        continued = None if force else out
+        loaded = requested_scenario(scenario, continued, load, vary or {}, controls, times_of)
         is_real = real or executor == REAL
-        log_warnings([] if quiet else loaded._warnings_of_run(is_real or times_of is not None))
-        loaded = with_stored_names(loaded, None if force else out)
+        if not quiet:
+            log_warnings(loaded._warnings_of_run(is_real or times_of is not None))
+        loaded = with_stored_names(loaded, continued)
         if controls:
             reject_with_controls(vary=vary, real=is_real, times_of=times_of, cluster=cluster)
 
@@ -135,12 +142,13 @@ def run(
             verify=verify,
             times_of=times_of,
         )
-        plan, sources = prepare_run(loaded, out, options, controls, lambda notes: log_warnings([] if quiet else notes))
+        plan, sources = prepare_run(loaded, out, options, controls, warn)
 
     if controls and plan.identity.with_gradients and not quiet:
         log_warnings([ONLY_CONTROLS_TUNED])
     if plan.identity.real and not quiet:
         log_warnings(real_run_warnings(plan.scenario.arms))
+
     try:
         results = plan.execute(progress or PlainProgress(len(plan.scenario.arms) * loaded.repeats), sources)
     except RunError as error:
@@ -151,7 +159,7 @@ def run(
     if not quiet:
         log_diagnosis(results)
     if plan.directory and figures:
-        with watch.share("writing"):
+        with timer.share("writing"):
             draw_run(results, plan.directory)
     if plan.directory and log:
         write_logs(results, log, plan.directory)
@@ -181,7 +189,7 @@ def requested_scenario(
 
     if controls:
         return build(form_of_trials(source, out, build))
-    return build(form_of_run(source, out, lambda form: with_times_of(build(form), times_of)))
+    return build(form_of_run(source, out, lambda form: apply_measured_times(build(form), times_of)))
 
 
 def prepare_run(
@@ -204,25 +212,27 @@ def prepare_run(
 
     rerun = None
     if out is not None and not options.real:
-        timed = with_times_of(scenario, options.times_of, directory)
+        timed = apply_measured_times(scenario, options.times_of, directory)
         search = CONTROLS if controls else None
         rerun = Rerun(timed, Path(out), is_default, search, options.gradients, options.executor)
         rerun.tell = tell or (lambda note: warn([note]))
         rerun.choose_directory(options.force, partial(check_run, timed, options))
         out = rerun.out
+
     if controls:
-        of_trials = {
-            name: getattr(options, name) for name in ("force", "limits", "jobs", "gradients", "checkpoint_every_s")
-        }
+        names = ("force", "limits", "jobs", "gradients", "checkpoint_every_s")
+        trial_options = {name: getattr(options, name) for name in names}
         # Report bad input before any trial: first for the final run, then for the trials, which are always simulated.
         plan_run(scenario, None, options._replace(log=()))
-        plan_run(scenario, None, RunOptions(**of_trials))
-        scenario, warnings = tune_controls(scenario, out, progress=bars, rerun=rerun, **of_trials)
+        plan_run(scenario, None, RunOptions(**trial_options))
+        scenario, warnings = tune_controls(scenario, out, progress=bars, rerun=rerun, **trial_options)
         warn(warnings)
+
     plan = plan_run(scenario.trusted(), out, options)
-    if rerun:
-        rerun.record_search()
-    return plan, rerun.sources if rerun else []
+    if rerun is None:
+        return plan, []
+    rerun.record_search()
+    return plan, rerun.sources
 
 
 def _takes_numpy(scenario: Scenario, out: str | Path | None, options: RunOptions, is_default: bool) -> bool:
