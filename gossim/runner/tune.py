@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Mapping
-from contextlib import nullcontext
+from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -104,18 +104,24 @@ def tune(
         RunError: If a run cannot finish or, with `strict`, a task of the final run diverges or fails.
     """
     request = TuneOptions(over or {}, seeds, metric, widen, prune, controls, limits)
-    if sweep := _sweep_in(scenario):
+    options: dict[str, Any] = {"force": force, "jobs": jobs, "cluster": cluster}
+    if sweep := _find_sweep(scenario):
         if progress is not None:
             raise InputError("progress: follows the runs of one scenario, so it cannot be combined with a sweep")
-        options: dict[str, Any] = {"force": force, "jobs": jobs, "cluster": cluster, "quiet": quiet}
-        return tune_sweep(sweep, request, out, figures=figures, strict=strict, **options)
+        return tune_sweep(sweep, request, out, quiet=quiet, figures=figures, strict=strict, **options)
+
     assert not isinstance(scenario, Sweep)
     base = request.scenario(scenario, None if force else out, scenario_of)
-    log_warnings([] if quiet else base.warnings)
-    options = {"force": force, "jobs": jobs, "cluster": cluster}
+    if not quiet:
+        log_warnings(base.warnings)
+
+    def tell(note: str) -> None:
+        if not quiet:
+            log_warnings([note])
+
     rerun = None
     if out is not None:
-        rerun = request.settled(base, Path(out), False, lambda note: log_warnings([] if quiet else [note]), **options)
+        rerun = request.settled(base, Path(out), False, tell, **options)
     return run_search(base, request, rerun, progress=progress, quiet=quiet, figures=figures, strict=strict, **options)
 
 
@@ -139,29 +145,40 @@ def run_search(
     search = prepared.search
     directory = usable_directory(out)
     show_warnings(too_few_seeds(base.repeats, fewest_comparisons(base, request.controls)), quiet)
-    progress = progress or (None if quiet else _default_bars())
-    with open_backend(cluster, 1, likely_device(search.scenario) == "cuda") if cluster else nullcontext() as backend:
+
+    if not (progress or quiet):
+        progress = _default_bars()
+    with ExitStack() as stack:
+        backend = None
+        if cluster:
+            on_gpu = likely_device(search.scenario) == "cuda"
+            backend = stack.enter_context(open_backend(cluster, 1, on_gpu))
         stages = Stages(search, directory, progress, force, request.limits, jobs, backend, rerun)
         trials, best = stages.trials(prepared.widened, prepared.prunes)
         final = stages.final(search.final(best), prepared.marked(trials, best))
+
     if not quiet:
         log_diagnosis(final)
     if directory and figures:
         draw_run(final, directory)
     if strict and (errors := task_errors(final.manifest)):
         raise RunError(errors, final)
+
     tuned = prepared.outcome(trials, best, final)
     show_warnings(list(tuned.warnings), quiet)
     return tuned
 
 
-def _sweep_in(scenario: Source | Sweep) -> Sweep | None:
+def _find_sweep(scenario: Source | Sweep) -> Sweep | None:
     if isinstance(scenario, Sweep):
         return scenario
     if isinstance(scenario, Scenario):
         return None
+
     data, source = content_of(scenario)
-    return Sweep.parse(data, source) if isinstance(data, Mapping) and "sweep" in data else None
+    if isinstance(data, Mapping) and "sweep" in data:
+        return Sweep.parse(data, source)
+    return None
 
 
 def _default_bars() -> Bars:
