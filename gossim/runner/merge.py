@@ -43,22 +43,21 @@ def merge(directories: Sequence[str | Path], out: str | Path, imports: bool = Fa
     for store in stores:
         if target.path.exists() and store.path.exists() and target.path.samefile(store.path):
             raise InputError(f"--out {target.path}: is one of the directories to be merged")
+
     with trusting(Trust(imports=imports, files=False)):
         definition = _common_sweep(stores)
-        if not imports and (
-            modules := sorted({name for point in definition.points for name in point.scenario.own_code()})
-        ):
-            raise InputError(
-                f"{stores[0].path}: names {', '.join(modules)}, which has not been imported: {IMPORT_HINT}"
-            )
+        if not imports:
+            _reject_own_code(definition, stores[0].path)
         located = _locate_points(definition, stores)
     require_same_inputs(located)
 
     def archive_outdated() -> None:
-        stored = [(point, target.run_directory(point).begun) for point in definition.points]
-        other = [point for (point, old), (_, new) in zip(stored, located, strict=True) if old not in (None, new)]
-        if other or target.changes(definition):
-            target.set_aside(other, target.changes(definition) or ["the parts have other runs of its points"])
+        outdated = []
+        for point, (_, manifest) in zip(definition.points, located, strict=True):
+            if target.run_directory(point).begun not in (None, manifest):
+                outdated.append(point)
+        if outdated or target.changes(definition):
+            target.set_aside(outdated, target.changes(definition) or ["the parts have other runs of its points"])
 
     with target.begin(definition, definition.points, archive_outdated):
         for point, (store, _) in zip(definition.points, located, strict=True):
@@ -71,13 +70,19 @@ def merge(directories: Sequence[str | Path], out: str | Path, imports: bool = Fa
 
 def _common_sweep(stores: Sequence[SweepDirectory]) -> Sweep:
     """Return the sweep to which all directories belong."""
-    first, *others = [(store, store.sweep()) for store in stores]
-    for store, sweep in others:
-        differing = [key for key in {**first[1].data, **sweep.data} if first[1].data.get(key) != sweep.data.get(key)]
-        if differing and first[1].points != sweep.points:  # earlier versions wrote some defaults into the file
-            rule = f"holds a different sweep than {first[0].path}: they differ in {', '.join(differing)}"
+    first, *others = [store.sweep() for store in stores]
+    for store, sweep in zip(stores[1:], others, strict=True):
+        differing = [key for key in {**first.data, **sweep.data} if first.data.get(key) != sweep.data.get(key)]
+        if differing and first.points != sweep.points:  # earlier versions wrote some defaults into the file
+            rule = f"holds a different sweep than {stores[0].path}: they differ in {', '.join(differing)}"
             raise InputError(f"{store.path}: {rule}")
-    return first[1]
+    return first
+
+
+def _reject_own_code(definition: Sweep, path: Path) -> None:
+    modules = sorted({name for point in definition.points for name in point.scenario.own_code()})
+    if modules:
+        raise InputError(f"{path}: names {', '.join(modules)}, which has not been imported: {IMPORT_HINT}")
 
 
 def _locate_points(definition: Sweep, stores: Sequence[SweepDirectory]) -> list[tuple[SweepDirectory, dict[str, Any]]]:
@@ -85,12 +90,14 @@ def _locate_points(definition: Sweep, stores: Sequence[SweepDirectory]) -> list[
     located: list[tuple[SweepDirectory, dict[str, Any]]] = []
     missing: list[Point] = []
     for point in definition.points:
-        ended = ((store, manifest) for store in stores if (manifest := store.finished_manifest(point)) is not None)
-        location = next(ended, None)
-        if location is None:
-            missing.append(point)
+        for store in stores:
+            manifest = store.finished_manifest(point)
+            if manifest is not None:
+                located.append((store, manifest))
+                break
         else:
-            located.append(location)
+            missing.append(point)
+
     if missing:
         more = f" and {len(missing) - 1} more" if len(missing) > 1 else ""
         raise InputError(
