@@ -34,10 +34,11 @@ def draw_run(
     if is_drawn and not manifest.get("failed_in"):
         on_overview()
         return
+
     with directory.reserved():
         try:
             _draw_all(results, directory, jobs, cache(on_overview))  # it may draw twice, but announces once
-            directory.write_manifest(_with_figures(directory.manifest()))
+            directory.write_manifest(_mark_as_drawn(directory.manifest()))
         except (OSError, InputError) as error:
             failure = FiguresFailed(error)
             if manifest["status"] == "complete":
@@ -45,10 +46,10 @@ def draw_run(
                 with suppress(OSError):  # the disk is full
                     directory.write_manifest(manifest)
             raise failure from None
-    _with_figures(manifest)
+    _mark_as_drawn(manifest)
 
 
-def _with_figures(manifest: dict[str, Any]) -> dict[str, Any]:
+def _mark_as_drawn(manifest: dict[str, Any]) -> dict[str, Any]:
     """Record in a manifest that the figures are drawn, and return it.
 
     After a failed write, the results in memory list more tasks than the directory, so each has its own manifest.
@@ -68,6 +69,7 @@ def _draw_all(results: Results, directory: RunDirectory, jobs: int, on_overview:
     reject_symlinks(directory.figures)
     earlier = (directory.figures / f"{name}.{suffix}" for name in names for suffix in FORMATS)
     delete(*(path for path in earlier if path.is_file()))  # those of partial results may not all be drawn again
+
     if min(jobs, len(names)) > 1 and sys.platform == "linux":
         pool = Pool(min(jobs, len(names)), multiprocessing.get_context("fork"), results)
         try:
@@ -78,6 +80,7 @@ def _draw_all(results: Results, directory: RunDirectory, jobs: int, on_overview:
                 return
         finally:
             pool.cancel()
+
     _draw(results, directory, names[:1])
     on_overview()
     _draw(results, directory, names[1:])
