@@ -76,79 +76,85 @@ class LiveProgress(_Bars):
         self.unit = "s" if real is True else "s simulated"
         self.console = console
         self.repeats = scenario.repeats
+
         runs = len(scenario.arms) * scenario.repeats
         columns = TextColumn("{task.description}", markup=False), BarColumn(), TextColumn("{task.fields[text]}")
         self.bars = Progress(*columns, console=console, disable=not console.is_terminal, transient=True)
-        self.tasks = {name: self.bars.add_task(name, total=self.repeats, text="") for name in scenario.arms}
-        self.all = self.bars.add_task("all", total=runs, text="preparing")
-        self.finished, self.before = Counter[str](), 0.0  # `before` counts tasks done by earlier commands
+        self.arm_bars = {name: self.bars.add_task(name, total=self.repeats, text="") for name in scenario.arms}
+        self.overall_bar = self.bars.add_task("all", total=runs, text="preparing")
+
         self.running: dict[tuple[str, int], _RunningTask] = {}
-        self.begun_s = time.perf_counter()
-        self.due_s = 0.0
-        self.line_due_s = self.begun_s + LINE_EVERY_S
-        self.stage = ""
+        self.finished = Counter[str]()  # the number of seeds, by arm
         self.reused = 0
+        self.done_earlier = 0.0  # the tasks, and parts of tasks, that earlier commands have done
         self.total_steps = 0
         self.shown = 0.0  # the position of the overall bar
-        self.said: set[str] = set()
+        self.stage = ""
+
+        self.update_due_s = 0.0
+        self.line_due_s = time.perf_counter() + LINE_EVERY_S
+        self.first_report: tuple[float, float] | None = None  # its wall time, and the tasks that had run by then
+
+        self.seen_messages: set[str] = set()
         self.error_delay_s = ERROR_DELAY_S if errors_follow else 0.0
         self.errors: list[tuple[float, str]] = []  # each with the wall time at which it is due
-        self.first_report: tuple[float, float] | None = None  # its wall time, and the tasks that had run by then
+
         if runs >= MANY_TASKS:
             console.print(f"preparing {runs:,} runs: every arm with every seed", highlight=False)
 
     def name_stage(self, stage: str) -> None:
         """Say that the counts and the remaining time are those of one stage of a search."""
         self.stage = stage
-        self.bars.update(self.all, description=stage)
+        self.bars.update(self.overall_bar, description=stage)
 
     def arm(self, name: str, seed: int, settings: Arm, gradient_steps: int | None) -> None:
-        self.now = self.running.setdefault((name, seed), _RunningTask(name, seed, settings, gradient_steps))
-        if not self.due_s:  # the first task has begun
-            self.bars.update(self.all, text="running")
+        self.current = self.running.setdefault((name, seed), _RunningTask(name, seed, settings, gradient_steps))
+        if not self.update_due_s:  # the first task has begun
+            self.bars.update(self.overall_bar, text="running")
 
     def kept(self, name: str, seed: int) -> None:
         self.finished[name] += 1
-        self.before += 1
-        self.bars.update(self.tasks[name], completed=self.finished[name])
+        self.done_earlier += 1
+        self.bars.update(self.arm_bars[name], completed=self.finished[name])
         self.reused += 1
         self._print_line("")
 
     def resumed(self, time_s: float, gradient_steps: int, seconds: float) -> None:
-        self.now.time_s = time_s
-        self.now.steps = gradient_steps
-        self.before += self.now.share
+        self.current.time_s = time_s
+        self.current.steps = gradient_steps
+        self.done_earlier += self.current.share
 
     def advance(self, time_s: float, gradient_steps: int) -> None:
-        self.total_steps += max(0, gradient_steps - self.now.steps)
-        self.now.time_s = max(self.now.time_s, time_s)  # a task may have restarted
-        self.now.steps = max(self.now.steps, gradient_steps)
-        if time.perf_counter() >= self.due_s:
+        self.total_steps += max(0, gradient_steps - self.current.steps)
+        self.current.time_s = max(self.current.time_s, time_s)  # a task may have restarted
+        self.current.steps = max(self.current.steps, gradient_steps)
+        if time.perf_counter() >= self.update_due_s:
             self._print_errors()
-            self._print_line(self._show())
+            self._print_line(self._update_bars())
 
     def done(self, message: str | None) -> None:
-        now = self.running.pop((self.now.name, self.now.seed))
-        self.finished[now.name] += 1
-        left = self._show()
+        current = self.running.pop((self.current.name, self.current.seed))
+        self.finished[current.name] += 1
+        status = self._update_bars()
         if message and self._is_new(message):
             self.errors.append((time.perf_counter() + self.error_delay_s, message))
         self._print_errors()
-        self._print_line(left)
+        self._print_line(status)
 
     def _print_errors(self) -> None:
         while self.errors and self.errors[0][0] <= time.perf_counter():
             _, message = self.errors.pop(0)
             self.console.print(message, style="bold red", highlight=False, markup=False)
 
-    def _print_line(self, left: str) -> None:
+    def _print_line(self, status: str) -> None:
         """Print how many tasks have finished, if all have or a line is due. A terminal gets it only after reuse."""
         now_s = time.perf_counter()
-        total = len(self.tasks) * self.repeats
+        total = len(self.arm_bars) * self.repeats
         finished = self.finished.total()
         is_reuse_news = self.reused and finished == total
         if (self.console.is_terminal and not is_reuse_news) or (finished < total and now_s < self.line_due_s):
             return
+
         self.line_due_s = now_s + LINE_EVERY_S
         line = f"{finished:,} of {counted(total, 'task')} finished"
         if finished < total:  # tasks that share a buffer all finish at the end
@@ -157,7 +163,7 @@ class LiveProgress(_Bars):
             line = f"{self.stage}: {line}"
         if self.reused:
             line += f", {self.reused:,} of them done before"
-        self.console.print(f"{line}; {left}" if left else line, highlight=False, soft_wrap=True)
+        self.console.print(f"{line}; {status}" if status else line, highlight=False, soft_wrap=True)
 
     def warn(self, message: str) -> None:
         if self._is_new(message):
@@ -165,40 +171,45 @@ class LiveProgress(_Bars):
 
     def _is_new(self, message: str) -> bool:
         """Return False if the same was said about another seed of an arm."""
-        is_new = without_seed(message) not in self.said
-        self.said.add(without_seed(message))
+        is_new = without_seed(message) not in self.seen_messages
+        self.seen_messages.add(without_seed(message))
         return is_new
 
-    def _show(self) -> str:
+    def _update_bars(self) -> str:
         """Update the current arm's bar and the overall bar. Returns the steps so far, and the remaining time."""
-        now = self.now
-        self.due_s = time.perf_counter() + SHOWN_EVERY_S
-        seeds = [task for task in self.running.values() if task.name == now.name]
-        first = min(seeds, key=lambda task: task.seed, default=now)
+        current = self.current
+        self.update_due_s = time.perf_counter() + SHOWN_EVERY_S
+        seeds = [task for task in self.running.values() if task.name == current.name]
+        first = min(seeds, key=lambda task: task.seed, default=current)
         text = f"{first.time_s:8.1f} {self.unit} {first.steps:9,d} steps"
         share = sum(task.share for task in seeds)
-        self.bars.update(self.tasks[now.name], completed=self.finished[now.name] + share, text=text)
+        self.bars.update(self.arm_bars[current.name], completed=self.finished[current.name] + share, text=text)
 
         # A race reports the work of all its trials as that of the first, and then finishes them one by one.
-        total = len(self.tasks) * self.repeats
+        total = len(self.arm_bars) * self.repeats
         done = self.finished.total() + sum(task.share for task in self.running.values())
         self.shown = min(total, max(self.shown, done))
         status = f"{self.total_steps:,} steps so far" if self.finished.total() < total else ""
-        if left_s := self._left_s(self.shown - self.before, total - self.shown):
-            status += f", about {timedelta(seconds=round(left_s))} left in {'this stage' if self.stage else 'total'}"
-        self.bars.update(self.all, completed=self.shown, text=status)
+        if remaining_s := self._remaining_s(self.shown - self.done_earlier, total - self.shown):
+            scope = "this stage" if self.stage else "total"
+            status += f", about {timedelta(seconds=round(remaining_s))} left in {scope}"
+        self.bars.update(self.overall_bar, completed=self.shown, text=status)
         return status
 
-    def _left_s(self, ran: float, rest: float) -> float:
+    def _remaining_s(self, ran: float, rest: float) -> float:
         """Extrapolate the speed since the first work was reported, which excludes the start-up. Returns 0 if unsure."""
         now_s = time.perf_counter()
         if self.first_report is None:
-            self.first_report = (now_s, ran) if ran > 0 else None
+            if ran > 0:
+                self.first_report = (now_s, ran)
             return 0
+
         measured_s = now_s - self.first_report[0]
         measured = ran - self.first_report[1]
         is_enough = measured_s > MEASURED_S or (measured > MEASURED_SHARE * (ran + rest) and measured_s > 1)
-        return min(measured_s * rest / measured, 1e9) if is_enough and measured > 0 else 0
+        if is_enough and measured > 0:
+            return min(measured_s * rest / measured, 1e9)
+        return 0
 
 
 class StageProgress(LiveProgress):
@@ -210,15 +221,15 @@ class StageProgress(LiveProgress):
         self.lines = console
         self.name_stage("this stage")
         self.printed_s = time.perf_counter()
-        for task in self.tasks.values():
-            self.bars.update(task, visible=False)
+        for bar in self.arm_bars.values():
+            self.bars.update(bar, visible=False)
 
-    def _show(self) -> str:
-        left = super()._show()
-        if left and not self.lines.is_terminal and time.perf_counter() > self.printed_s + LINE_EVERY_S:
+    def _update_bars(self) -> str:
+        status = super()._update_bars()
+        if status and not self.lines.is_terminal and time.perf_counter() > self.printed_s + LINE_EVERY_S:
             self.printed_s = time.perf_counter()
-            self.lines.print(f"  {left}", highlight=False)
-        return left
+            self.lines.print(f"  {status}", highlight=False)
+        return status
 
 
 class _RunningTask:
