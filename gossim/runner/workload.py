@@ -85,10 +85,11 @@ class Workload(NamedTuple):
             key = arm.model_dump_json(exclude={"optimizer": {"learning_rate"}})
             arms[key] = arm
             counts[key] += count
+
         counted_s = {key: counts[key] * cost(arm, dim=_dim(arm)).work_s for key, arm in arms.items()}
-        slowest_s = sum(counts[key] * _slowest_s(arm) for key, arm in arms.items())
+        sample_bound_s = sum(counts[key] * _sample_time_bound_s(arm) for key, arm in arms.items())
         total_s = sum(counted_s.values())
-        if margin * total_s + slowest_s <= LONG_S:
+        if margin * total_s + sample_bound_s <= LONG_S:
             return total_s
 
         timed = sorted(arms, key=counted_s.__getitem__, reverse=True)[:: math.ceil(len(arms) / MAX_TIMED_ARMS)]
@@ -114,19 +115,19 @@ class Workload(NamedTuple):
 
 
 @dataclass
-class _Expected:
+class _ExpectedWork:
     workload: Callable[[], Workload] | None = None
 
 
 def expect_work(workload: Callable[[], Workload]) -> None:
     """Describe the work of the current call. The first description counts, because it covers all later stages."""
-    expected = call_state(_Expected)
+    expected = call_state(_ExpectedWork)
     expected.workload = expected.workload or workload
 
 
 def announce_work(device: str | None) -> None:
     """Announce the expected work once, when a task is about to start. A command that only shows results has none."""
-    workload = call_state(_Expected).workload
+    workload = call_state(_ExpectedWork).workload
     if workload and not is_quiet() and is_first_time(announce_work):
         workload().announce(tell_once, device)
 
@@ -145,6 +146,7 @@ def task_s(arm: Arm, device: str | None = None) -> float:
     rough = cost(arm, dim=dim)
     if not (arm.problem and arm.problem.data and rough.steps):
         return rough.work_s
+
     key = _Speed, repr(arm.problem.model_dump()), arm.dtype, arm.device, min(arm.workers, TIMED_WORKERS)
     if key not in call_cache():
         call_cache()[key] = _timed_speed(arm, device)
@@ -171,24 +173,24 @@ def _timed_speed(arm: Arm, device: str | None) -> _Speed:
 
     with GLOBAL_RNG_LOCK, one_thread():
         # Taking a number waits for a GPU.
-        wave_s = _least_s(lambda step: problem.gradients(rows, workers, [step] * len(workers))[0, 0].item())
+        wave_s = _time_best_call(lambda step: problem.gradients(rows, workers, [step] * len(workers))[0, 0].item())
         gradient_s = wave_s / len(workers)
 
         # The fixed part, which recomputes the statistics of BatchNorm, must not hide that of the samples.
-        fixed_s = _least_s(lambda _: problem.with_train_samples(2).losses_on(x, "train"))
+        fixed_s = _time_best_call(lambda _: problem.with_train_samples(2).losses_on(x, "train"))
         batches = max(TIMED_WORKERS, math.ceil(2 * fixed_s / gradient_s))
         subset: Any = problem.with_train_samples(batches * max(arm.batch_sizes))
-        samples_s = max(0.0, _least_s(lambda _: subset.losses_on(x, "train")) - fixed_s)
+        samples_s = max(0.0, _time_best_call(lambda _: subset.losses_on(x, "train")) - fixed_s)
     return _Speed(gradient_s, fixed_s, samples_s / subset.samples.measured["train"].size)
 
 
-def _least_s(work: Callable[[int], object]) -> float:
+def _time_best_call(work: Callable[[int], object]) -> float:
     """Return the shortest time of several calls, because the first fills caches, and any may be disturbed."""
     times_s: list[float] = []
     while len(times_s) < 2 or (len(times_s) < MAX_TIMINGS and sum(times_s) < TIMING_S):
-        begun_s = time.perf_counter()
+        start_s = time.perf_counter()
         work(len(times_s))
-        times_s.append(time.perf_counter() - begun_s)
+        times_s.append(time.perf_counter() - start_s)
     return min(times_s)
 
 
@@ -220,7 +222,7 @@ def _dim(arm: Arm) -> int:
     return 0
 
 
-def _slowest_s(arm: Arm) -> float:
+def _sample_time_bound_s(arm: Arm) -> float:
     """Return a generous time for reading and processing the samples of a run, if no count can tell their speed."""
     problem = arm.problem
     if not (problem and problem.data) or (problem.model.name in DENSE_MODELS and not problem.data.in_files):
