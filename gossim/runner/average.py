@@ -89,6 +89,7 @@ def average(
     for key in sections:
         if key in OWN_ARGUMENT:
             raise InputError(f"{key}: is set by the argument `{OWN_ARGUMENT[key]}`; for more control, use gossim.run")
+
     values = _values(x0)
     section = _algorithm_section(algorithm)
     data: dict[str, Any] = {
@@ -104,10 +105,16 @@ def average(
         "arms": {_arm_name(section): {"algorithm": section}},
     }
     for key, value in sections.items():
-        data[key] = {**data[key], **value} if isinstance(data.get(key), dict) and isinstance(value, Mapping) else value
+        if isinstance(data.get(key), dict) and isinstance(value, Mapping):
+            data[key] = {**data[key], **value}
+        else:
+            data[key] = value
     scenario = _parse(with_names(data))
     log_warnings(scenario.warnings)
-    results = _run(scenario) if "latency_s" in (sections.get("network") or {}) else _run_in_rounds(scenario)
+
+    states_latency = "latency_s" in (sections.get("network") or {})
+    results = _run(scenario) if states_latency else _run_in_rounds(scenario)
+
     (arm,) = scenario.arms.values()
     has_delays = arm.network and (arm.network.latency_s or arm.network.jitter_s or arm.network.is_rate_limited)
     results.manifest["counts_rounds"] = not (has_delays or "compute" in sections)
@@ -128,7 +135,7 @@ def _parse(data: dict[str, Any]) -> Scenario:
     try:
         return Scenario.parse(data, SOURCE)
     except ScenarioError:
-        arms = {name: {"algorithm": _with_timeout(arm["algorithm"])} for name, arm in data["arms"].items()}
+        arms = {name: {"algorithm": _add_timeout(arm["algorithm"])} for name, arm in data["arms"].items()}
         with suppress(ScenarioError):  # the first error describes the call as it was written
             scenario = Scenario.parse(data | {"arms": arms}, SOURCE)
             log_warnings([f"algorithm: needs a timeout_s, and gets {TIMEOUT_S:g} s, which is one round"])
@@ -136,7 +143,7 @@ def _parse(data: dict[str, Any]) -> Scenario:
         raise
 
 
-def _with_timeout(section: Any) -> Any:
+def _add_timeout(section: Any) -> Any:
     """Return an algorithm or its section with TIMEOUT_S, unless it has a timeout."""
     if isinstance(section, Mapping):
         return {"timeout_s": TIMEOUT_S, **section}
@@ -158,13 +165,16 @@ def _values(x0: Any) -> Any:
 def _as_lists(value: Any) -> Any:
     if hasattr(value, "tolist"):
         return value.tolist()
-    return [_as_lists(item) for item in value] if isinstance(value, list | tuple | range) else value
+    if isinstance(value, list | tuple | range):
+        return [_as_lists(item) for item in value]
+    return value
 
 
 def _algorithm_section(algorithm: Any) -> Any:
     if isinstance(algorithm, type) and issubclass(algorithm, Algorithm):
         name = algorithm.model_fields["name"].default
-        algorithm = name if name in ALGORITHMS and ALGORITHMS[name] is algorithm else {"name": algorithm}
+        is_built_in = name in ALGORITHMS and ALGORITHMS[name] is algorithm
+        algorithm = name if is_built_in else {"name": algorithm}
     if not isinstance(algorithm, str):
         return algorithm
     fields = ALGORITHMS[algorithm].model_fields if algorithm in ALGORITHMS else {}
@@ -182,11 +192,13 @@ def _run_in_rounds(scenario: Scenario) -> Results:
     Only a run shows whether the algorithm takes steps. Its code suggests which case to try first.
     """
     (arm,) = scenario.arms.values()
-    seen = preview(arm.algorithm, arm)
-    methods = seen.methods or methods_used(type(arm.algorithm))
+    methods = preview(arm.algorithm, arm).methods or methods_used(type(arm.algorithm))
     if methods & methods_with(Trait.AVERAGES) and not methods & methods_with(Trait.LOCAL_WORK):
         results = _run(scenario.override({"network.latency_s": 1}))
-        return results if _only_averaged(results) else _run(scenario)
+        if _only_averaged(results):
+            return results
+        return _run(scenario)
+
     try:
         results = _run(scenario)
         if not _only_averaged(results):
@@ -208,6 +220,7 @@ def _topology_section(graph: Any, workers: int) -> Any:
         raise InputError(f"graph: has {len(graph):,} nodes, but x0 has values for {workers:,} workers")
     if isinstance(graph, list | tuple) and not all(map(_is_row, graph)):
         return _sequence_section(graph, workers)
+
     matrix = _numeric_matrix(graph)
     if matrix is None:
         return graph
@@ -219,12 +232,14 @@ def _topology_section(graph: Any, workers: int) -> Any:
                 "to use only its links, pass `graph != 0`"
             )
         return graph
+
     if is_stochastic and workers > 1:
         other = "for x ← Wx with these weights, pass {'name': 'mixing_matrix', 'matrix': graph}"
         log_warnings([f"graph: is read as an adjacency matrix, but could also be a mixing matrix; {other}"])
     if matrix.minus_transposed().values.any():
         rule = "a 1 in row i and column j means that i sends to j, as in networkx; otherwise, transpose it"
         log_warnings([f"graph: is not symmetric, and is read as a directed graph in which {rule}"])
+
     links = graph.T if is_frame(graph) or hasattr(graph, "tocoo") else matrix.transposed().toarray()
     return {"name": "mixing_matrix", "matrix": links, "weighted": False}
 
@@ -248,12 +263,11 @@ def _sequence_section(matrices: Sequence[Any], workers: int) -> dict[str, Any]:
 
 def _numeric_matrix(graph: Any) -> Entries | None:
     """Return the entries of a square matrix of numbers, without its zeros, or None for anything else."""
-    if (
-        isinstance(graph, str | Mapping)
-        or hasattr(graph, "number_of_nodes")
-        or (is_frame(graph) and lists_links(graph))
-    ):
+    if isinstance(graph, str | Mapping) or hasattr(graph, "number_of_nodes"):
         return None
+    if is_frame(graph) and lists_links(graph):
+        return None
+
     try:
         array: Any = graph if hasattr(graph, "tocoo") else np.asarray(graph)
     except (TypeError, ValueError, RuntimeError):  # the scenario describes what is wrong with it
