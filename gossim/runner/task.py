@@ -94,10 +94,18 @@ class Identity(NamedTuple):
         """
         with trusting(Trust(imports=False, files=False)):
             scenario = load(store.checked_path("scenario.yaml"))
+
         device = manifest.get("device", "none")
         executor, real = parse_executor(manifest.get("executor", "batched"))
-        dependencies = manifest.get("inputs", {}), manifest.get("versions", {})
-        return cls(scenario.to_data(), *dependencies, device != "none", executor, device, real=real)
+        return cls(
+            scenario=scenario.to_data(),
+            inputs=manifest.get("inputs", {}),
+            versions=manifest.get("versions", {}),
+            with_gradients=device != "none",
+            executor=executor,
+            device=device,
+            real=real,
+        )
 
     @property
     def stored_executor(self) -> str:
@@ -121,6 +129,7 @@ class Identity(NamedTuple):
             changes.append(f"executor was {before.stored_executor} and is {self.stored_executor}")
         changes += input_changes(before.inputs, self.inputs) or loaded_differences(before.loaded, self.loaded)
         changes += changed_weights(before.weights or {}, self.weights or {})
+
         device = self.device if before.with_gradients and self.with_gradients else None
         return changes + environment_changes(
             {"versions": before.versions, "device": before.device}, self.versions, device
@@ -301,14 +310,14 @@ def input_changes(before: Mapping[str, str], now: Mapping[str, str]) -> list[str
     for name in itertools.filterfalse(is_value, names):
         if SUFFIX.search(name) and (name in before) != (name in now):
             continue  # the scenario names another object
-        both = f"{before.get(name)} {now.get(name)}"
+        digests = f"{before.get(name)} {now.get(name)}"
         if name.startswith(KEPT_LABELS):
             changes.append(f"{name} have changed" if name in before else f"{name} were renumbered, and are now kept")
-        elif EDITED in both:
+        elif EDITED in digests:
             changes.append(f"the file {name} was edited after its import, so restart Python or use importlib.reload")
-        elif NO_SOURCE_FILE in both and (name in before) != (name in now):
+        elif NO_SOURCE_FILE in digests and (name in before) != (name in now):
             continue  # an arm was added or removed
-        elif NO_SOURCE_FILE in both:
+        elif NO_SOURCE_FILE in digests:
             changes.append(f"the code in {name} may have changed, which cannot be checked because it is not in a file")
         elif name.endswith(")"):
             changes.append(f"what {name} returns has changed")
@@ -343,11 +352,13 @@ def differences(before: Any, now: Any, path: str = "") -> Iterator[str]:
             inner = f"{path}.{key}" if path else str(key)
             if key not in now:
                 yield f"{inner} was {short(before[key])} and has been removed"
+            elif key not in before and path == "arms":
+                yield f"{inner} is new"
             elif key not in before:
-                yield f"{inner} is new" if path == "arms" else f"{inner} is {short(now[key])} and was not set before"
+                yield f"{inner} is {short(now[key])} and was not set before"
             else:
                 yield from differences(before[key], now[key], inner)
-    elif _are_rules(before) and _are_rules(now) and len(before) == len(now):
+    elif _is_list_of_mappings(before) and _is_list_of_mappings(now) and len(before) == len(now):
         yield from differences(dict(enumerate(before)), dict(enumerate(now)), path)
     elif json.dumps(before) != json.dumps(now):  # .nan equals itself
         if SUFFIX.search(f"{before} {now}"):
@@ -356,5 +367,5 @@ def differences(before: Any, now: Any, path: str = "") -> Iterator[str]:
             yield f"{path} was {short(before)} and is {short(now)}"
 
 
-def _are_rules(value: Any) -> bool:
+def _is_list_of_mappings(value: Any) -> bool:
     return isinstance(value, list) and all(isinstance(item, Mapping) for item in value)
