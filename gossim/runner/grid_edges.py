@@ -26,7 +26,7 @@ def edge(values: Sequence[Any], best: Any) -> Literal["lowest", "highest"] | Non
     return None
 
 
-def has_room(values: Sequence[Any], best: Any, is_allowed: Callable[[Any], bool]) -> bool:
+def can_extend(values: Sequence[Any], best: Any, is_allowed: Callable[[Any], bool]) -> bool:
     """Return whether `best` lies at an edge of the grid, and its key allows any value beyond that edge."""
     side = edge(values, best)
     if side is None:
@@ -45,7 +45,7 @@ def choices(trials: pd.DataFrame, tuned: Scenario) -> dict[str, Choice]:
         at_edge = [
             key
             for key, value in values.items()
-            if key in grids and has_room(grids[key].unique().tolist(), value, partial(_allows, tuned, arm, key))
+            if key in grids and can_extend(grids[key].unique().tolist(), value, partial(_allows, tuned, arm, key))
         ]
         found[arm] = Choice(values, at_edge)
     return found
