@@ -31,6 +31,7 @@ from ..scenario.vary import folder_name
 from ..scenario.warnings import log_warnings
 from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
+from .arm_checks import check_arms, require_any_to_start
 from .backends.processes import preload_packages
 from .progress import NoProgress, NoSweepProgress, PlainProgress, Progress, SweepProgress
 from .progress_bars import SweepBar
@@ -39,7 +40,7 @@ from .stored.defaults import sweep_with_stored_defaults
 from .stored.manifest import OtherWork, has_results, stored_device, stored_state
 from .stored.reuse import supersede
 from .stored.sweep_directory import POINT, SweepDirectory, warn_of_mixed_versions
-from .stored.task_store import WRITE_PAUSE_FACTOR, TaskStore, check_arms, require_any_to_start
+from .stored.task_store import WRITE_PAUSE_FACTOR, TaskStore
 from .task import Identity, Resources
 from .workload import SHORTER, Workload, expect_work
 

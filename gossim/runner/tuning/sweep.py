@@ -37,6 +37,7 @@ from ...scenario.vary import folder_name
 from ...scenario.warnings import log_warnings
 from ...tables.earlier_runs import keep_files, next_earlier
 from ...tables.run_directory import EARLIER, TRIALS, RunDirectory, digest
+from ..arm_checks import check_arms, require_any_to_start
 from ..backends.base import Backend
 from ..backends.processes import preload_packages
 from ..plan import RunOptions, plan_run
@@ -47,7 +48,7 @@ from ..stored.manifest import OtherWork, is_finished, stored_device, stored_stat
 from ..stored.reruns import replacement_note
 from ..stored.stored_cells import DEFINITION, POINTS, RUN, SEEDS_TABLE, is_tuned_sweep, write_definition
 from ..stored.sweep_directory import point_rows, warn_of_mixed_versions, write_table
-from ..stored.task_store import TaskStore, check_arms, require_any_to_start
+from ..stored.task_store import TaskStore
 from ..task import Identity, Resources
 from ..workload import expect_work
 from .pruning import Screening
