@@ -78,14 +78,15 @@ class TaskStore:
         self.reused = 0
         self._values_budget = values_budget()
         self.error: BaseException | None = None
+
         self._recorded: dict[tuple[int, int], RecordedTables] = {}  # by the arm's index and the seed
         self._class_counts: dict[tuple[int, int], pd.DataFrame] = {}
-        self._in_tables: list[dict[str, Any]] = []  # the entries of the tasks whose rows are on disk
+        self._written_entries: list[dict[str, Any]] = []  # the entries of the tasks whose rows are on disk
         self._loaded: Loaded = {}  # by its tasks
         self._rows = 0
         self._has_logs = False
-        self._due_s = 0.0
-        self._begun_s = time.monotonic()
+        self._write_due_s = 0.0
+        self._start_s = time.monotonic()
 
     @property
     def remaining(self) -> int:
@@ -106,17 +107,20 @@ class TaskStore:
         directory = self.directory
         if directory is None:
             return
-        before = directory.begun if self.resumes else None
-        parts = directory.parts(stored_digest(directory, before) if before else self._new_identity().digest())
+
+        stored_manifest = directory.begun if self.resumes else None
+        digest = stored_digest(directory, stored_manifest) if stored_manifest else self._new_identity().digest()
+        parts = directory.parts(digest)
         self.resources = self.resources._replace(parts=parts)
+
         with self._timed():
-            if before is None:
+            if stored_manifest is None:
                 directory.begin(self.scenario, self.manifest)
             else:
-                self._resume(directory, parts, before)
+                self._resume(directory, parts, stored_manifest)
             for source in self.sources:
                 for task, part in reusable_parts(list(self.todo()), self.manifest, source, directory, parts):
-                    self._keep(task, part, is_saved=False)
+                    self._add_part(task, part, is_saved=False)
                     self.reused += 1
 
     def _new_identity(self) -> Identity:
@@ -128,12 +132,13 @@ class TaskStore:
                 return self.identity._replace(versions=self.manifest["versions"], inputs=self.manifest["inputs"])
         return self.identity
 
-    def _resume(self, directory: RunDirectory, parts: Parts, before: dict[str, Any]) -> None:
-        """Keep the tasks whose files are all on disk. `before` is the stored manifest."""
-        self._add_loaded(stored_record(directory.path, before))
-        if has_all_tasks(before, self.scenario):
+    def _resume(self, directory: RunDirectory, parts: Parts, stored_manifest: dict[str, Any]) -> None:
+        """Keep the tasks whose files are all on disk."""
+        self._add_loaded(stored_record(directory.path, stored_manifest))
+        if has_all_tasks(stored_manifest, self.scenario):
             with path_errors(directory.path):
                 restore_parts(directory, parts, self.todo())
+
         for task in self.todo():
             part = parts.load(task.place, task.name, task.seed)
             if part is None:
@@ -144,17 +149,19 @@ class TaskStore:
             if lost:
                 log_warnings([f"{lost}: is missing, so {task} is computed again"])
             else:
-                self._keep(task, part, is_saved=True)
-        self.manifest |= carried_over(before) | {"recorded": len(self._recorded)}
+                self._add_part(task, part, is_saved=True)
+
+        self.manifest |= carried_over(stored_manifest) | {"recorded": len(self._recorded)}
         directory.prepare_resume(self.manifest, self._pieces())
-        self._in_tables = list(self.manifest["runs"])
+        self._written_entries = list(self.manifest["runs"])
 
     def add(self, task: Task, outcome: Outcome) -> None:
         """Keep an outcome, and save it if the task has finished. Raises RunError if it cannot be saved."""
         recorded = outcome.recorded._replace(models=None)
-        is_short = self.remaining == 1 and time.monotonic() - self._begun_s < SHORT_S
+        is_short = self.remaining == 1 and time.monotonic() - self._start_s < SHORT_S
         part = Part(outcome.entry | {"status": "failed"}, recorded)  # unfinished until its models are stored
         is_saved = False
+
         try:
             with self._writing() if self.directory else nullcontext():
                 self.model_files.write(task.place, task.name, task.seed, outcome.recorded.models or {})
@@ -163,27 +170,30 @@ class TaskStore:
                     self.resources.parts.save(task.place, part)
                     is_saved = True
         finally:
-            self._keep(task, part, is_saved)
+            self._add_part(task, part, is_saved)
 
-    def _keep(self, task: Task, part: Part, is_saved: bool) -> None:
+    def _add_part(self, task: Task, part: Part, is_saved: bool) -> None:
         entry = part.entry.copy()
         self._add_loaded(entry.pop(LOADED, None))
         recorded = part.recorded._replace(models=None)
         if entry["status"] == "complete":
             entry = entry | final_average_entry(self.scenario, entry, recorded.of)
+
         self._has_logs |= any(len(rows) for rows in recorded.of("logs"))
         self._rows += sum(map(len, recorded.frames.values()))
         if is_saved and self.resources.parts and self._rows > IN_MEMORY_ROWS:
             recorded = RecordedTables((*recorded.pieces, self.resources.parts.ended(task.place, task.seed)), {})
         self._recorded[task.place, task.seed] = recorded
-        if (
-            task.with_gradients
-            and task.arm.problem
-            and (counts := task.arm.problem.class_counts(task.arm.workers, task.seed))
-        ):
+
+        self._add_class_counts(task)
+        self.manifest["runs"].append(entry)
+
+    def _add_class_counts(self, task: Task) -> None:
+        if not (task.with_gradients and task.arm.problem):
+            return
+        if counts := task.arm.problem.class_counts(task.arm.workers, task.seed):
             label = {"arm": task.name, "seed": task.seed}
             self._class_counts[task.place, task.seed] = table("class_counts", (label | row for row in counts))
-        self.manifest["runs"].append(entry)
 
     def _add_loaded(self, record: Loaded | None) -> None:
         if self.identity.loaded:
@@ -192,9 +202,12 @@ class TaskStore:
 
     def write_if_due(self) -> None:
         """Rewrite the tables if a finished task is missing from them, using at most a tenth of the wall time."""
-        if len(self._recorded) > self.manifest["recorded"] and (begun_s := time.monotonic()) >= self._due_s:
+        if len(self._recorded) <= self.manifest["recorded"]:
+            return
+        start_s = time.monotonic()
+        if start_s >= self._write_due_s:
             self._write()
-            self._due_s = time.monotonic() + WRITE_PAUSE_FACTOR * (time.monotonic() - begun_s)
+            self._write_due_s = time.monotonic() + WRITE_PAUSE_FACTOR * (time.monotonic() - start_s)
 
     def end(self, raised: BaseException | None) -> None:
         """Write the tables and the final status. If the tables are complete, delete the per-task files."""
@@ -242,11 +255,15 @@ class TaskStore:
 
         used = {"own_models": is_scored, "times": self.identity.real, "logs": self._has_logs}
         used["parameters"] = any(self._task(name, self.scenario.seed).with_values for name in self.scenario.arms)
-        for name in ("pairwise", "modes") if self.identity.with_gradients else ():
-            used[name] = any(getattr(arm.probe, name) for arm in self.scenario.arms.values())
+        if self.identity.with_gradients:
+            for name in ("pairwise", "modes"):
+                used[name] = any(getattr(arm.probe, name) for arm in self.scenario.arms.values())
+
         tables = {name: pieces(name) for name in TABLES if name not in OPTIONAL or used.get(name)}
         counts = [self._class_counts[key] for key in sorted(self._class_counts)]
-        return tables | ({"class_counts": iter(counts)} if counts else {})
+        if counts:
+            tables["class_counts"] = iter(counts)
+        return tables
 
     def _write(self) -> None:
         counted = {"recorded": len(self._recorded)}
@@ -254,7 +271,7 @@ class TaskStore:
             with self._writing():
                 self.manifest["files"] = self.directory.write(self.manifest | counted, self._pieces())
         self.manifest |= counted
-        self._in_tables = list(self.manifest["runs"])
+        self._written_entries = list(self.manifest["runs"])
 
     def _timed(self) -> AbstractContextManager[object]:
         return (self.resources.stopwatch or NullStopwatch()).share("writing")
@@ -270,7 +287,7 @@ class TaskStore:
             why = f"{self.directory.path}: cannot be written: {error.strerror or error}"
             self.manifest |= {"status": "failed", "error": why}
             with suppress(OSError):
-                self.directory.write_manifest(self.manifest | {"runs": self._in_tables})
+                self.directory.write_manifest(self.manifest | {"runs": self._written_entries})
             raise RunError(why) from None
 
 
