@@ -23,7 +23,7 @@ from ...scenario.yaml_file import read_scenario
 from ...tables.run_directory import TRIALS_TABLE, RunDirectory
 from ...tables.sweep_data import SweepData
 from ..grid_edges import choices
-from .sweep_directory import ENDED, SweepDirectory, point_rows, sweep_table
+from .sweep_directory import FINAL_STATUSES, SweepDirectory, point_rows, sweep_table
 
 DEFINITION = "tuned_sweep.yaml"
 POINTS = "points"
@@ -60,13 +60,15 @@ def stored_cells(path: Path, imports: bool) -> list[Cell]:
     """
     if is_tuned_sweep(path):
         return [
-            _cell(values, RunDirectory(path / POINTS / folder_name(values) / RUN), imports) for values in _points(path)
+            _read_cell_or_error(values, RunDirectory(path / POINTS / folder_name(values) / RUN), imports)
+            for values in _tuned_points(path)
         ]
+
     if (path / "sweep.yaml").is_file():
         store = SweepDirectory(path)
         with trusting(Trust(imports=imports, files=False)):
             points = store.sweep().points
-        return [_cell(point.values, store.run_directory(point), imports) for point in points]
+        return [_read_cell_or_error(point.values, store.run_directory(point), imports) for point in points]
     return [_read_cell({}, RunDirectory(path), imports)]
 
 
@@ -75,16 +77,17 @@ def stored_sweep(path: Path, cells: list[Cell], imports: bool) -> SweepData:
     with trusting(Trust(imports=imports, files=False)):
         sweep = SweepDirectory(path).sweep()
     sweep = sweep.with_edits(next((cell.results.scenario.edits for cell in cells if cell.results), Edits()))
+
     rows = {}
     conduct = {}
     for point, cell in zip(sweep.points, cells, strict=True):
-        if cell.results and cell.results.manifest["status"] in ENDED:
+        if cell.results and cell.results.manifest["status"] in FINAL_STATUSES:
             rows[point.name] = point_rows(point.scenario, cell.results)
             conduct[point.name] = conduct_at_point(cell.results)
     return SweepData(sweep, sweep_table(sweep, rows), {}, conduct)
 
 
-def _points(path: Path) -> list[dict[str, Any]]:
+def _tuned_points(path: Path) -> list[dict[str, Any]]:
     if not (path / SEEDS_TABLE).is_file():
         raise InputError(f"{path}: holds an unfinished tuned sweep; repeat the `gossim tune` command to finish it")
     file = RunDirectory(path).checked_path(DEFINITION)
@@ -95,7 +98,7 @@ def _points(path: Path) -> list[dict[str, Any]]:
         raise damaged(file, "it has no valid sweep") from None
 
 
-def _cell(values: Mapping[str, Any], directory: RunDirectory, imports: bool) -> Cell:
+def _read_cell_or_error(values: Mapping[str, Any], directory: RunDirectory, imports: bool) -> Cell:
     try:
         return _read_cell(values, directory, imports)
     except InputError as error:

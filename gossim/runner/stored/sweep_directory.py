@@ -55,7 +55,7 @@ from ..task import Identity, differences, package_versions, versions, warn_of_an
 from .manifest import stored_state
 from .reruns import replacement_note
 
-ENDED = ("complete", "failed")
+FINAL_STATUSES = ("complete", "failed")
 """The values of `status` in the manifest of a finished run."""
 
 POINT = "point"
@@ -76,7 +76,7 @@ class SweepDirectory:
         self._errors: dict[str, str] = {}
         self._conduct: dict[str, dict[str, Conduct]] = {}
         self._warnings: dict[str, list[str]] = {}
-        self._kept: Path | None = None
+        self._archive: Path | None = None
 
     @contextmanager
     def begin(self, sweep: Sweep, replaced: Iterable[Point], archive_outdated: Callable[[], None]) -> Iterator[None]:
@@ -95,26 +95,31 @@ class SweepDirectory:
         with path_errors(self.path):
             if self._has_other_files():
                 raise InputError(f"{self.path}: holds other files and no sweep; choose another directory with --out")
-            self._find(sweep)
+            self._find_renamed_folders(sweep)
             reject_symlinks(self.figures, points, *(self.run_directory(point).path for point in sweep.points))
             require_replaceable(self.path, self.figures)
             for point in replaced:
                 require_replaceable(points, self.run_directory(point).path)
             make_folder(self.path)
+
         with locked(self.path, RUNNING):
             archive_outdated()
             with path_errors(self.path):
-                delete_drafts(self.path, self.figures)
-                delete(
-                    *(path for path in self.figures.glob("*") if path.suffix in (".png", ".svg") and not path.is_dir())
-                )
-                write_text(self.path / "sweep.yaml", yaml12.write(dict(sweep.data)), lasting=True)
-                if sweep.tasks:
-                    write_text(self.path / "tasks.json", json.dumps(sweep.tasks), lasting=True)
-                if sweep.probes or os.path.lexists(self.path / PROBES):
-                    write_text(self.path / PROBES, json.dumps(sweep.probes), lasting=True)
+                self._delete_figures_and_drafts()
+                self._write_definition(sweep)
                 make_folder(points)  # after sweep.yaml, which marks the directory as a sweep
             yield
+
+    def _delete_figures_and_drafts(self) -> None:
+        delete_drafts(self.path, self.figures)
+        delete(*(path for path in self.figures.glob("*") if path.suffix in (".png", ".svg") and not path.is_dir()))
+
+    def _write_definition(self, sweep: Sweep) -> None:
+        write_text(self.path / "sweep.yaml", yaml12.write(dict(sweep.data)), lasting=True)
+        if sweep.tasks:
+            write_text(self.path / "tasks.json", json.dumps(sweep.tasks), lasting=True)
+        if sweep.probes or os.path.lexists(self.path / PROBES):
+            write_text(self.path / PROBES, json.dumps(sweep.probes), lasting=True)
 
     def changes(self, sweep: Sweep) -> list[str]:
         """Describe how a sweep differs from the one whose table the directory holds, if there is one."""
@@ -135,21 +140,21 @@ class SweepDirectory:
 
     def set_aside(self, points: Iterable[Point], changes: list[str]) -> None:
         """Keep the stored definition, table and figures in `earlier/`, and move these points there."""
-        if self._kept is None:
-            self._kept = keep_files(self.path, "sweep.yaml", "tasks.json", PROBES, "sweep.parquet", "figures/*")
-            log_warnings([replacement_note(self.path, changes, self._kept)])
+        if self._archive is None:
+            self._archive = keep_files(self.path, "sweep.yaml", "tasks.json", PROBES, "sweep.parquet", "figures/*")
+            log_warnings([replacement_note(self.path, changes, self._archive)])
         for point in points:
             folder = self.run_directory(point).path
-            make_folder(self._kept / "points")
-            rename(folder, self._kept / "points" / folder.name)
+            make_folder(self._archive / "points")
+            rename(folder, self._archive / "points" / folder.name)
 
     def other_runs(self, point: Point) -> list[Path]:
         """Return the other runs with the swept values of this point."""
-        paths = self._by_values.get(folder_name(point.values), [])
+        paths = self._runs_by_values.get(folder_name(point.values), [])
         return [path for path in paths if path != self.run_directory(point).path]
 
     @cached_property
-    def _by_values(self) -> dict[str, list[Path]]:
+    def _runs_by_values(self) -> dict[str, list[Path]]:
         found: dict[str, list[Path]] = {}
         for folder in (self.path, *earlier_runs(self.path)):
             for path in sorted(folder.glob("points/[!.]*")):
@@ -176,7 +181,7 @@ class SweepDirectory:
             raise InputError(f"{self.path}: holds no sweep: it has no sweep.yaml")
         inferred_tasks().update(self._read_json("tasks.json", dict[str, Tasks]))
         sweep = Sweep.parse(read_scenario(path), str(path), self._read_json(PROBES, dict[str, dict[str, Any]]))
-        self._find(sweep, is_read_only=not current_trust().imports)
+        self._find_renamed_folders(sweep, is_read_only=not current_trust().imports)
         return sweep
 
     def _read_json(self, name: str, kind: Any) -> Any:
@@ -186,7 +191,7 @@ class SweepDirectory:
         except (OSError, ValueError):
             raise InputError(f"{file}: cannot be read; repeat the `gossim sweep` command to rewrite it") from None
 
-    def _find(self, sweep: Sweep, is_read_only: bool = False) -> None:
+    def _find_renamed_folders(self, sweep: Sweep, is_read_only: bool = False) -> None:
         """Find the folders of points that an earlier version of gossim named differently.
 
         A name depends on every key of the resolved scenario, and a later version has more keys. The scenario in such a
@@ -195,17 +200,21 @@ class SweepDirectory:
         """
         points = self.path / "points"
         names = {point.name for point in sweep.points}
+        existing = set()
         with path_errors(points):
-            existing = (
-                {path.name for path in points.iterdir()} if points.is_dir() and not points.is_symlink() else set()
-            )
+            if points.is_dir() and not points.is_symlink():
+                existing = {path.name for path in points.iterdir()}
         missing = names - existing
+        if not missing:
+            return
+
         stored = {}
-        for name in sorted(existing - names) if missing else ():
+        for name in sorted(existing - names):
             with suppress(InputError), trusting(Trust(imports=False, files=False)):
                 stored[name] = Point({}, load(RunDirectory(points / name).checked_path("scenario.yaml")))
                 if stored[name].name in missing:
                     self._folders.setdefault(stored[name].name, name)
+
         if not is_read_only:
             return
         for point in sweep.points:
@@ -228,7 +237,8 @@ class SweepDirectory:
         tasks = len(point.scenario.arms) * point.scenario.repeats
         with suppress(InputError):
             manifest = directory.manifest()
-            if manifest["status"] in ENDED and len(manifest["runs"]) == tasks and not directory.path.is_symlink():
+            is_finished = manifest["status"] in FINAL_STATUSES and len(manifest["runs"]) == tasks
+            if is_finished and not directory.path.is_symlink():
                 return manifest
         return None
 
@@ -254,7 +264,8 @@ class SweepDirectory:
             self._conduct[point.name] = conduct_at_point(results)
             self._warnings[point.name] = late_warnings(results)
         self._rows[point.name] = point_rows(point.scenario, results)
-        self._errors |= {point.name: error} if error else {}
+        if error:
+            self._errors[point.name] = error
 
     def write(self, sweep: Sweep) -> SweepResults:
         """Write the table of the points that were added, in the sweep's order."""
@@ -301,6 +312,7 @@ def sweep_table(sweep: Sweep, rows: dict[str, list[dict[str, Any]]]) -> pd.DataF
     """Return the table of a sweep, given the rows of each point by its name."""
     cells = zip(*(sweep.cells(key) for key in sweep.keys), strict=True)
     values = [dict(zip(sweep.keys, row, strict=True)) for row in cells]
+
     columns = {column for point in sweep.points for row in rows.get(point.name, ())[:1] for column in row}
     measures = _measures(sweep)
     probed = [row for point in sweep.points for row in rows.get(point.name, ()) if row.get("time_s", 0) > 0]
@@ -309,10 +321,11 @@ def sweep_table(sweep: Sweep, rows: dict[str, list[dict[str, Any]]]) -> pd.DataF
         optional.append(USEFUL_THROUGHPUT)
     measures += [name for name in optional if probed and name not in measures and all(name in row for row in probed)]
     measures += sorted(column for column in columns if logged_name(column) is not None)
-    table = pd.DataFrame(
-        [{**at, **row} for at, point in zip(values, sweep.points, strict=True) for row in rows.get(point.name, ())],
-        columns=[*sweep.keys, "arm", "seed", "status", *measures],
-    )
+
+    records: list[dict[str, Any]] = []
+    for swept, point in zip(values, sweep.points, strict=True):
+        records += [{**swept, **row} for row in rows.get(point.name, ())]
+    table = pd.DataFrame(records, columns=[*sweep.keys, "arm", "seed", "status", *measures])
     return table.astype({**dict.fromkeys(measures, "float64"), "seed": "int64"})
 
 
@@ -350,6 +363,7 @@ def require_same_inputs(located: Iterable[tuple[SweepDirectory, dict[str, Any]]]
     weights: dict[str, str] = {}
     located = list(located)
     warn_of_mixed_versions(manifest for _, manifest in located)
+
     for store, manifest in located:
         warn_of_another_gossim(store.path, manifest)
         recorded = {
@@ -359,21 +373,24 @@ def require_same_inputs(located: Iterable[tuple[SweepDirectory, dict[str, Any]]]
         }
         for what, values in recorded.items():
             for name, value in values.items():
-                before, where = seen.setdefault((what, name), (value, store.path))
-                if before != value and is_value(name):
+                first_value, first_path = seen.setdefault((what, name), (value, store.path))
+                if first_value == value:
+                    continue
+                if is_value(name):
                     raise InputError(
-                        f"{store.path} and {where}: ran with different values of `{label_of(name)}`, which "
+                        f"{store.path} and {first_path}: ran with different values of `{label_of(name)}`, which "
                         f"{source_of(name)} reads; all parts need the same value"
                     )
-                if before != value:
-                    difference = f"{name} {value}" if what == "versions" else f"a different version of {name}"
-                    other = f"{before}" if what == "versions" else "the original"
-                    raise InputError(
-                        f"{store.path}: ran with {difference}, and {where} with {other}: run one of them again"
-                    )
-        if changes := changed_weights(weights, stored := manifest.get("initial_weights") or {}):
+                difference = f"{name} {value}" if what == "versions" else f"a different version of {name}"
+                other = f"{first_value}" if what == "versions" else "the original"
+                raise InputError(
+                    f"{store.path}: ran with {difference}, and {first_path} with {other}: run one of them again"
+                )
+
+        stored_weights = manifest.get("initial_weights") or {}
+        if changes := changed_weights(weights, stored_weights):
             raise InputError(f"{store.path}: {changes[0]} between points of the sweep: run the outdated part again")
-        weights |= stored
+        weights |= stored_weights
 
 
 def _shared_inputs(manifest: dict[str, Any]) -> dict[str, str]:
