@@ -75,12 +75,14 @@ def new_manifest(scenario: Scenario, identity: Identity, device_name: str) -> di
 
 def carried_over(before: Mapping[str, Any]) -> dict[str, Any]:
     """Return the manifest keys that a resumed run carries over, such as the versions that `stored_digest` needs."""
-    later = {*before.get("continued_by", []), versions()["gossim"]} - {before["versions"].get("gossim")}
-    kept = {key: before[key] for key in ("started", "versions", "inputs") if before.get(key)}
-    kept[ARM_KEYS] = before.get(ARM_KEYS) or {}  # stored tasks never get new keys
-    kept["stated"] = before.get("stated", [])
-    kept["resumed"] = [*before.get("resumed", []), timestamp()]
-    return kept | ({"continued_by": sorted(later)} if later else {})
+    later_versions = {*before.get("continued_by", []), versions()["gossim"]} - {before["versions"].get("gossim")}
+    entries = {key: before[key] for key in ("started", "versions", "inputs") if before.get(key)}
+    entries[ARM_KEYS] = before.get(ARM_KEYS) or {}  # stored tasks never get new keys
+    entries["stated"] = before.get("stated", [])
+    entries["resumed"] = [*before.get("resumed", []), timestamp()]
+    if later_versions:
+        entries["continued_by"] = sorted(later_versions)
+    return entries
 
 
 def stored_state(
@@ -90,15 +92,17 @@ def stored_state(
     manifest = directory.begun
     if manifest is None:
         return "none"
+
     finished = is_finished(manifest, scenario)
     requested = identity._replace(device=None) if finished else identity
     stored = Identity.stored(directory, manifest)
-    if changes := requested.changes(stored) or outdated(directory.path, manifest, scenario):
+    if changes := requested.changes(stored) or reasons_outdated(directory.path, manifest, scenario):
         is_complete = manifest["status"] == "complete"
         has_other_file = stored.scenario != requested.scenario and not SUFFIX.search(str(stored.scenario))
-        way = _way_to_continue(directory, stored, is_complete) if has_other_file else ""
-        reject_overwrite(directory, f"; the requested run differs: {list_changes(changes)}{way}", changes)
+        hint = _command_hint(directory, stored, is_complete) if has_other_file else ""
+        reject_overwrite(directory, f"; the requested run differs: {list_changes(changes)}{hint}", changes)
         return "none"
+
     warn_of_stored_version(directory.path, manifest, scenario)
     can_be_repeated = identity.device in (None, stored.device) and not stored.real
     if finished and can_be_repeated and has_lost_models(directory, manifest, scenario):
@@ -126,12 +130,13 @@ def has_results(directory: RunDirectory, manifest: Mapping[str, Any]) -> bool:
     return has_entries or directory.parts("").any()
 
 
-def _way_to_continue(directory: RunDirectory, stored: Identity, is_complete: bool) -> str:
+def _command_hint(directory: RunDirectory, stored: Identity, is_complete: bool) -> str:
     """Return a line with the command that runs the stored scenario. The trials of `tune` have no such command."""
     if directory.path.parent.name == TRIALS:
         return ""
     sections = stored.scenario, *stored.scenario["arms"].values()
     is_timing_only = not stored.with_gradients and any(isinstance(each.get("problem"), Mapping) for each in sections)
+
     words = ["gossim", "run", str(directory.path / SCENARIO), "--out", str(directory.path)]
     if stored.real:
         words.append("--real")
@@ -145,7 +150,7 @@ def stored_record(path: Path, manifest: Mapping[str, Any]) -> Loaded:
     return combined(*RunDirectory(path).parts("").loaded(), loaded_by(manifest))
 
 
-def outdated(path: Path, manifest: Mapping[str, Any], scenario: Scenario) -> list[str]:
+def reasons_outdated(path: Path, manifest: Mapping[str, Any], scenario: Scenario) -> list[str]:
     """Describe why the work in `path` cannot be continued, even if its scenario and inputs seem to be the same."""
     written = (manifest.get("files") or {}).get(SCENARIO)
     if written and written != digest(path / SCENARIO):
@@ -160,6 +165,7 @@ def stale_dependencies(path: Path, manifest: Mapping[str, Any], scenario: Scenar
     """
     if own_packages(scenario) and (changes := loaded_changes(stored_record(path, manifest))):
         return changes
+
     current = initial_weights(scenario, scenario.seeds) if manifest.get("device", "none") != "none" else {}
     stored = manifest.get("initial_weights") or {}
     if current and not stored and is_first_time("unverified weights"):
@@ -188,8 +194,9 @@ def is_finished(manifest: Mapping[str, Any], scenario: Scenario) -> bool:
 
 def has_all_tasks(manifest: Mapping[str, Any], scenario: Scenario) -> bool:
     """Return whether every task is in the tables and has finished, possibly with an error that would recur."""
-    ended = sum(entry["status"] in ("complete", "diverged") or bool(entry.get("error")) for entry in manifest["runs"])
-    return manifest.get("recorded", ended) == ended == len(scenario.arms) * scenario.repeats
+    runs = manifest["runs"]
+    finished = sum(entry["status"] in ("complete", "diverged") or bool(entry.get("error")) for entry in runs)
+    return manifest.get("recorded", finished) == finished == len(scenario.arms) * scenario.repeats
 
 
 def finished_results(error: RunError, scenario: Scenario) -> Results:

@@ -29,7 +29,7 @@ from ...tables.run_directory import SUCCESSOR, SUPERSEDED, TRIALS, TRIALS_TABLE,
 from ..plan import model_read_from
 from ..task import Identity, differences, list_changes
 from .keys import ARM_KEYS, arm_keys
-from .manifest import has_results, outdated
+from .manifest import has_results, reasons_outdated
 from .reuse import supersede
 
 SEARCH = "search.json"
@@ -193,7 +193,7 @@ class Rerun:
                 return Edit("unknown", [])
         except (InputError, KeyError):  # the command itself reports a damaged run
             return Edit("unknown", [])
-        stale = outdated(directory.path, manifest, self.scenario)
+        stale = reasons_outdated(directory.path, manifest, self.scenario)
         changed_options = list(differences(options, self.search)) if options else []
         if self.search and not options:
             changed_options = ["the controls are new" if self.search == CONTROLS else "the tuning is new"]

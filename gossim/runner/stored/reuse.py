@@ -19,7 +19,7 @@ from ...tables.parts import Part, Parts, RecordedTables
 from ...tables.run_directory import SUPERSEDED, TRIALS, RunDirectory
 from ..task import Identity, Task, stored_digest
 from .keys import ARM_KEYS, comparable, only_arm
-from .manifest import outdated, stale_dependencies
+from .manifest import reasons_outdated, stale_dependencies
 from .recovery import lost_model, stored_parts
 
 ENVIRONMENT = ("versions", "device", "executor")
@@ -65,7 +65,7 @@ def is_run_of_earlier_version(source: RunDirectory, scenario: Scenario, identity
     before = identity._replace(scenario={**identity.scenario, **{key: stored.scenario[key] for key in ignored}})
     if list(stored.scenario["arms"]) != list(scenario.arms):
         return False
-    return not (before.changes(stored) or outdated(source.path, manifest, scenario))
+    return not (before.changes(stored) or reasons_outdated(source.path, manifest, scenario))
 
 
 def _is_superseded(path: Path) -> bool:

@@ -27,7 +27,7 @@ from ..plan import RunPlan
 from ..progress import Progress, announce
 from ..scheduler import Work, open_backend, run_work
 from ..stored.keys import ARM_KEYS
-from ..stored.manifest import OtherWork, outdated, warn_of_stored_version
+from ..stored.manifest import OtherWork, reasons_outdated, warn_of_stored_version
 from ..stored.reuse import same_arms
 from ..task import Identity, Task, list_changes
 from .early_stopping import UNBOUNDED, BatchResult, TrialBatch, batch_capacity, run_batch
@@ -176,7 +176,7 @@ class Screening:
             return
         identity = self.plan.identity
         scenario = self.plan.scenario
-        changes = identity.changes(Identity.stored(folder, stored)) or outdated(folder.path, stored, scenario)
+        changes = identity.changes(Identity.stored(folder, stored)) or reasons_outdated(folder.path, stored, scenario)
         if changes:
             raise OtherWork(
                 f"{folder.path}: holds the trials of another search; replace it with --force or choose another with "
