@@ -39,6 +39,7 @@ def same_arms(scenario: Scenario, wanted: Mapping[str, Any], stored: Mapping[str
         return {}
     if stored.get("continued_by") or wanted.get("continued_by"):  # two versions have a part in one of them
         return {}
+
     stored_keys = {name: comparable(key) for name, key in (stored.get(ARM_KEYS) or {}).items()}
     names = {}
     for name, key in wanted[ARM_KEYS].items():
@@ -61,11 +62,12 @@ def is_run_of_earlier_version(source: RunDirectory, scenario: Scenario, identity
         stored = Identity.stored(source, manifest)
     except InputError:  # a damaged run is only not reused
         return False
+
     ignored = ("title",) if scenario.stops_at_target else ("title", "target")
-    before = identity._replace(scenario={**identity.scenario, **{key: stored.scenario[key] for key in ignored}})
+    requested = identity._replace(scenario={**identity.scenario, **{key: stored.scenario[key] for key in ignored}})
     if list(stored.scenario["arms"]) != list(scenario.arms):
         return False
-    return not (before.changes(stored) or reasons_outdated(source.path, manifest, scenario))
+    return not (requested.changes(stored) or reasons_outdated(source.path, manifest, scenario))
 
 
 def _is_superseded(path: Path) -> bool:
@@ -92,33 +94,36 @@ def reusable_parts(
         manifest = source.begun
         if manifest is None or not tasks:
             return
+
         scenario = tasks[0].scenario
         names = same_arms(scenario, wanted, manifest, source.path)
-        if manifest["versions"] == wanted["versions"] and is_run_of_earlier_version(
-            source, scenario, tasks[0].identity
-        ):
+        has_same_versions = manifest["versions"] == wanted["versions"]
+        if has_same_versions and is_run_of_earlier_version(source, scenario, tasks[0].identity):
             names = {name: name for name in scenario.arms}
-        unfinished = source.parts(stored_digest(source, manifest) if names and source.parts("").any() else "")
+
+        digest = stored_digest(source, manifest) if names and source.parts("").any() else ""
+        unfinished = source.parts(digest)
     except InputError:  # a damaged run is only not reused
         return
+
     matches = [((names[task.name], task.seed), task) for task in tasks if task.name in names]
     in_tables = stored_parts(source, dict(matches))
-    for (was, seed), task in matches:
-        place = list(manifest.get(ARM_KEYS) or names).index(was)
-        part = _in_memory(unfinished.load(place, was, seed)) or in_tables.get((was, seed))
+    for (stored_name, seed), task in matches:
+        place = list(manifest.get(ARM_KEYS) or names).index(stored_name)
+        part = _load_into_memory(unfinished.load(place, stored_name, seed)) or in_tables.get((stored_name, seed))
         if part is None or part.entry["status"] not in ("complete", "diverged"):
-            if was == task.name and _has_same_values(task, unfinished, place):
+            if stored_name == task.name and _has_same_values(task, unfinished, place):
                 parts.take_checkpoint(task.place, seed, unfinished, place)
         elif not (task.with_values and part.recorded.frames["parameters"].empty):
-            renamed = _fitted(_renamed(part, task.name), task)
+            reused = _fit_to_task(_rename_arm(part, task.name), task)
             if own_packages(only_arm(task.scenario, task.name)):
-                renamed.entry[LOADED] = combined(part.entry.get(LOADED), loaded_by(manifest))
-            _link_models(source.path, place, was, task, target.path)
-            if not lost_model(target, task.scenario, renamed.entry, renamed.recorded.of("workers")):
-                yield task, renamed
+                reused.entry[LOADED] = combined(part.entry.get(LOADED), loaded_by(manifest))
+            _link_models(source.path, place, stored_name, task, target.path)
+            if not lost_model(target, task.scenario, reused.entry, reused.recorded.of("workers")):
+                yield task, reused
 
 
-def _in_memory(part: Part | None) -> Part | None:
+def _load_into_memory(part: Part | None) -> Part | None:
     if part is None or not part.recorded.pieces:
         return part
     frames = {name: concat_tables(name, list(part.recorded.of(name))) for name in TABLES}
@@ -131,7 +136,7 @@ def _has_same_values(task: Task, parts: Parts, place: int) -> bool:
     return task.with_values == any(parts.read(file, "parameters.parquet") for file in files)
 
 
-def _renamed(part: Part, name: str) -> Part:
+def _rename_arm(part: Part, name: str) -> Part:
     if part.entry["arm"] == name:
         return part
     entry = part.entry | {"arm": name}
@@ -141,7 +146,7 @@ def _renamed(part: Part, name: str) -> Part:
     return Part(entry, part.recorded._replace(frames=frames))
 
 
-def _fitted(part: Part, task: Task) -> Part:
+def _fit_to_task(part: Part, task: Task) -> Part:
     """Remove what a part has only because of the other arms or the target of its run."""
     frames = dict(part.recorded.frames)
     for name, metrics in (("probes", task.scenario.metric_columns), ("own_models", task.scenario.own_columns)):
@@ -154,7 +159,12 @@ def _fitted(part: Part, task: Task) -> Part:
 
 
 def _link_models(source: Path, place: int, name: str, task: Task, target: Path) -> None:
-    workers = {"none": [], "all": [None, *range(task.arm.workers)]}.get(task.arm.save_models, [None])
+    if task.arm.save_models == "none":
+        return
+    workers: list[int | None] = [None]
+    if task.arm.save_models == "all":
+        workers += range(task.arm.workers)
+
     for worker in workers:
         file = source / relative_path(place, name, task.seed, worker)
         if file.is_file() and file.resolve().is_relative_to(source.resolve()):
