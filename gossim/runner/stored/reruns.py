@@ -78,8 +78,8 @@ class Rerun:
         return Identity.of(self.scenario, self.gradients, self.executor)
 
     def choose_directory(self, force: bool, check: Callable[[], object]) -> None:
-        """Choose the directory, and make room in it. `check` raises InputError before anything moves."""
-        existing = self._existing()
+        """Choose the directory, and archive its run if needed. `check` raises InputError before anything moves."""
+        existing = self._existing_directories()
         for path in existing:
             finish_moving(RunDirectory(path))
 
@@ -95,7 +95,7 @@ class Rerun:
             self.set_aside(edits[self.out].changes)
         elif edited and self.is_default:
             check()
-            self.out = latest.get("unknown") or self._next_number()
+            self.out = latest.get("unknown") or self._next_numbered_directory()
             command = shell_line(["gossim", "plot", str(self.out), "--compare", str(edited[-1])])
             changes = list_changes(edits[edited[-1]].changes)
             self.tell(f"Changed since {edited[-1]}: {changes}. This run is {self.out}. To compare them:\n  {command}")
@@ -115,7 +115,7 @@ class Rerun:
 
     def continues_with_torch(self) -> bool:
         """Return whether the place holds this very run, or else only runs that the NumPy executor has not computed."""
-        paths = [run for path in self._existing() for run in (path, *earlier_runs(path))]
+        paths = [run for path in self._existing_directories() for run in (path, *earlier_runs(path))]
         executors = set()
         for directory in map(RunDirectory, paths):
             with suppress(InputError):  # the command itself reports a damaged run
@@ -131,27 +131,30 @@ class Rerun:
             return False
         self._check()
         self._check = None
-        kept = move_to_earlier(RunDirectory(self.out))
-        self.sources.insert(0, RunDirectory(kept))
-        self.tell(replacement_note(self.out, changes, kept))
+        archive = move_to_earlier(RunDirectory(self.out))
+        self.sources.insert(0, RunDirectory(archive))
+        self.tell(replacement_note(self.out, changes, archive))
         return True
 
     def record_search(self) -> None:
         """Store the request beside its finished trials."""
         folder = self.out / TRIALS
-        if self.search is not None and (folder.is_dir() or not self.identity.with_gradients):
-            request = {"scenario": self.identity.scenario, "inputs": self.identity.inputs, "options": self.search}
-            text = json.dumps(request | {ARM_KEYS: arm_keys(self.scenario)}, indent=2) + "\n"
-            with suppress(OSError):
-                if (folder / SEARCH).read_text(encoding="utf-8") == text:
-                    return
-            if os.access(self.out, os.W_OK) or not self.out.exists():  # finished work may be read-only
-                with RunDirectory(self.out).reserved():
-                    make_folder(folder)
-                    delete_drafts(folder)
-                    write_text(folder / SEARCH, text, lasting=True)
+        if self.search is None or (not folder.is_dir() and self.identity.with_gradients):
+            return
 
-    def _existing(self) -> list[Path]:
+        request = {"scenario": self.identity.scenario, "inputs": self.identity.inputs, "options": self.search}
+        text = json.dumps(request | {ARM_KEYS: arm_keys(self.scenario)}, indent=2) + "\n"
+        with suppress(OSError):
+            if (folder / SEARCH).read_text(encoding="utf-8") == text:
+                return
+
+        if os.access(self.out, os.W_OK) or not self.out.exists():  # finished work may be read-only
+            with RunDirectory(self.out).reserved():
+                make_folder(folder)
+                delete_drafts(folder)
+                write_text(folder / SEARCH, text, lasting=True)
+
+    def _existing_directories(self) -> list[Path]:
         """Return the directory and its numbered successors, as far as they exist, in order."""
         paths = [self.out] if os.path.isdir(self.out) else []
         if self.is_default and os.path.isdir(self.out.parent):
@@ -161,7 +164,7 @@ class Rerun:
             paths += [path for path in successors if _is_usable(path)]
         return paths
 
-    def _next_number(self) -> Path:
+    def _next_numbered_directory(self) -> Path:
         number = 2
         while os.path.lexists(f"{self.out}-{number}"):
             number += 1
@@ -181,6 +184,7 @@ class Rerun:
             if manifest is None or not has_results(directory, manifest):
                 return Edit("unknown", [])
             stored = Identity.stored(directory, manifest)
+
             options = None
             if self.search is not None and (directory.path / TRIALS).is_dir():
                 request = read_mapping(directory.checked_path(f"{TRIALS}/{SEARCH}"))
@@ -193,6 +197,7 @@ class Rerun:
                 return Edit("unknown", [])
         except (InputError, KeyError):  # the command itself reports a damaged run
             return Edit("unknown", [])
+
         stale = reasons_outdated(directory.path, manifest, self.scenario)
         changed_options = list(differences(options, self.search)) if options else []
         if self.search and not options:
@@ -202,6 +207,7 @@ class Rerun:
             changes = ["the order of the arms has changed"]
         if not (changes or changed_options):
             return Edit("none", [])
+
         changes = [*changes, *changed_options]
         if stored.real or model_read_from(directory, self.scenario):
             return Edit("fixed", changes)
@@ -223,9 +229,9 @@ class Rerun:
         return not self.identity._replace(scenario=now, inputs=inputs).changes(stored)
 
 
-def replacement_note(out: Path, changes: list[str], kept: Path) -> str:
+def replacement_note(out: Path, changes: list[str], archive: Path) -> str:
     """Return the line that says what has changed in a directory, and where its earlier work is."""
-    return f"{out}: {list_changes(changes) or 'the request has changed'}. The earlier results are kept in {kept}."
+    return f"{out}: {list_changes(changes) or 'the request has changed'}. The earlier results are kept in {archive}."
 
 
 def _is_usable(path: Path) -> bool:
