@@ -74,8 +74,10 @@ def with_stored_defaults(
     stored: dict[str, list[_StoredWork]] = {}
     for work in _stored_work(Path(out)):
         stored.setdefault(fingerprint(work.stages[0]), []).append(work)
-    found = [_continued(scenario, stored.get(fingerprint(scenario), []), grid, search) for scenario in current]
-    fixed = [work and _defaults_of(work, scenario) for work, scenario in zip(found, current, strict=True)]
+    found = [
+        _find_continued_work(scenario, stored.get(fingerprint(scenario), []), grid, search) for scenario in current
+    ]
+    fixed = [work and _fixed_defaults(work, scenario) for work, scenario in zip(found, current, strict=True)]
     first = next(filter(None, fixed), None)
     if first is None:
         return current
@@ -83,9 +85,9 @@ def with_stored_defaults(
     # A new point of a sweep is compared with the stored ones, so it follows them. A far longer one still thins out.
     if not first.shared.get(THIN_AFTER) and current[0]._defaults.get(THIN_AFTER):
         first = first._replace(shared={**first.shared, THIN_AFTER: MAX_EVEN_PROBES // 4})
-    kept = [scenario._with_fixed(own or first) for scenario, own in zip(current, fixed, strict=True)]
-    _name_kept_defaults(out, current, kept, [work for work in found if work and not work.is_current])
-    return kept
+    adjusted = [scenario._with_fixed(own or first) for scenario, own in zip(current, fixed, strict=True)]
+    _warn_of_stored_defaults(out, current, adjusted, [work for work in found if work and not work.is_current])
+    return adjusted
 
 
 def sweep_with_stored_defaults(sweep: Sweep, out: str | Path | None, tuned: Values | None = None) -> Sweep:
@@ -100,16 +102,17 @@ def _stored_work(out: Path) -> Iterator[_StoredWork]:
     points = (root / point for root in (out, *earlier_runs(out)) for point in glob.glob("points/*", root_dir=root))
     latest = [out, *sorted(numbered), *sorted(points, key=lambda point: (len(point.parts), point))]
     earlier = [run for folder in latest for run in earlier_runs(folder) if not (run / SUPERSEDED).exists()]
+
     for folder in latest + earlier:
         work = None
         # The command itself reports a damaged directory.
         with suppress(InputError, OSError, LookupError, TypeError), trusting(Trust(imports=False, files=False)):
-            work = _read(RunDirectory(folder))
+            work = _read_work(RunDirectory(folder))
         if work:
             yield work
 
 
-def _read(directory: RunDirectory) -> _StoredWork:
+def _read_work(directory: RunDirectory) -> _StoredWork:
     trials = sorted(file.parent for file in directory.path.glob(f"{TRIALS}/*/{SCENARIO}"))
     folders = [RunDirectory(path) for path in (directory.path, *trials) if (path / SCENARIO).is_file()]
     stages = [load(folder.checked_path(SCENARIO)) for folder in folders]
@@ -127,19 +130,20 @@ def _read(directory: RunDirectory) -> _StoredWork:
     return _StoredWork(stages, Scenario.parse(request["scenario"]), request["options"], is_current, stated)
 
 
-def _continued(
+def _find_continued_work(
     scenario: Scenario, candidates: list[_StoredWork], grid: Values, search: Mapping[str, Any] | None
 ) -> _StoredWork | None:
     """Return the work that a request continues, among the `candidates` with its shared sections."""
     stated = scenario._stated
     stated_values = {key: value for key, value in derived_values(scenario).items() if key in stated}
-    requests = [_tasks_of(work.request) for work in candidates if work.request and work.search == search]
+    requests = [_tasks_key(work.request) for work in candidates if work.request and work.search == search]
 
-    def with_defaults_of(work: _StoredWork) -> Scenario:
-        kept = scenario._with_fixed(_defaults_of(work, scenario))
-        with suppress(InputError):  # the command reports it, with the name of the file
-            kept = vary_arms(kept, grid) if grid and not search else kept
-        return kept
+    def apply_defaults(work: _StoredWork) -> Scenario:
+        adjusted = scenario._with_fixed(_fixed_defaults(work, scenario))
+        if grid and not search:
+            with suppress(InputError):  # the command reports it, with the name of the file
+                adjusted = vary_arms(adjusted, grid)
+        return adjusted
 
     def is_continued(work: _StoredWork) -> bool:
         # Deleting or changing a stated key is an edit like any other.
@@ -148,7 +152,8 @@ def _continued(
         if work.request is None:
             return True
 
-        requested, stored = _arms_of(with_defaults_of(work)), _arms_of(work.request)
+        requested = _arm_fingerprints(apply_defaults(work))
+        stored = _arm_fingerprints(work.request)
         if work.is_current:  # any arm that an edit has not changed is reused
             return scenario.seed == work.request.seed and bool({*requested.values()} & {*stored.values()})
         return requested == stored and scenario.seeds == work.request.seeds and search == work.search
@@ -156,21 +161,21 @@ def _continued(
     def closeness(work: _StoredWork) -> tuple[bool, ...]:
         stored = work.request or work.stages[0]
         has_defaults = derived_values(stored) == derived_values(scenario)
-        is_repetition = _tasks_of(with_defaults_of(work)) in requests
+        is_repetition = _tasks_key(apply_defaults(work)) in requests
         return is_repetition, stored.target == scenario.target, has_defaults, work.is_current
 
     return max(filter(is_continued, candidates), key=closeness, default=None)
 
 
-def _arms_of(scenario: Scenario) -> dict[str, str]:
+def _arm_fingerprints(scenario: Scenario) -> dict[str, str]:
     return {name: fingerprint(arm) for name, arm in scenario.arms.items()}
 
 
-def _tasks_of(scenario: Scenario) -> object:
-    return scenario.seeds, _arms_of(scenario), list(map(derived_values, scenario.arms.values()))
+def _tasks_key(scenario: Scenario) -> object:
+    return scenario.seeds, _arm_fingerprints(scenario), list(map(derived_values, scenario.arms.values()))
 
 
-def _defaults_of(work: _StoredWork, scenario: Scenario) -> FixedDefaults:
+def _fixed_defaults(work: _StoredWork, scenario: Scenario) -> FixedDefaults:
     stored = derived_values(work.stages[0])
     shared = {key: stored[key] for key in PROBE_KEYS if key in scenario._defaults}
     if work.is_current:  # any other difference is then an edit
@@ -188,11 +193,13 @@ def _defaults_of(work: _StoredWork, scenario: Scenario) -> FixedDefaults:
     return FixedDefaults(shared, arms)
 
 
-def _name_kept_defaults(
-    out: str | Path, current: list[Scenario], kept: list[Scenario], earlier: list[_StoredWork]
+def _warn_of_stored_defaults(
+    out: str | Path, current: list[Scenario], adjusted: list[Scenario], earlier: list[_StoredWork]
 ) -> None:
     """Warn about the defaults that a new directory would not have. `earlier` is the work of earlier versions."""
-    pairs = [(arm, new.arms[name]) for new, old in zip(current, kept, strict=True) for name, arm in old.arms.items()]
+    pairs = [
+        (arm, new.arms[name]) for new, old in zip(current, adjusted, strict=True) for name, arm in old.arms.items()
+    ]
 
     # Earlier versions derived the values for each variant, so only the stored arms have them.
     arms = [(name, arm) for work in earlier for stage in work.stages for name, arm in stage.arms.items()]
