@@ -38,28 +38,35 @@ def lost_model(
         return None
     place = list(scenario.arms).index(entry["arm"])
 
-    def path_of(worker: int | None) -> Path:
+    def model_path(worker: int | None) -> Path:
         return directory.path / relative_path(place, entry["arm"], entry["seed"], worker)
 
-    if not os.path.lexists(path_of(None)):
-        return path_of(None)
+    if not os.path.lexists(model_path(None)):
+        return model_path(None)
     if arm.save_models != "all":
         return None
-    absent = [worker for worker in range(arm.workers) if not os.path.lexists(path_of(worker))]
+
+    absent = [worker for worker in range(arm.workers) if not os.path.lexists(model_path(worker))]
+    if not absent:
+        return None
+
     last_distances: dict[int, float] = {}
-    for rows in workers if absent else ():
+    for rows in workers:
         last_distances.update(zip(rows["worker"], rows["distance"], strict=True))
-    return next((path_of(worker) for worker in absent if not math.isnan(last_distances.get(worker, math.nan))), None)
+    for worker in absent:
+        if not math.isnan(last_distances.get(worker, math.nan)):
+            return model_path(worker)
+    return None
 
 
 def has_lost_models(directory: RunDirectory, manifest: Mapping[str, Any], scenario: Scenario) -> bool:
     """Return whether a task that the manifest lists as complete lacks a model file. Raises InputError."""
     if manifest.get("device", "none") == "none":
         return False
-    return any(lost_model(directory, scenario, entry, _workers_of(directory, entry)) for entry in manifest["runs"])
+    return any(lost_model(directory, scenario, entry, _worker_rows(directory, entry)) for entry in manifest["runs"])
 
 
-def _workers_of(directory: RunDirectory, entry: TaskEntry) -> Iterator[pd.DataFrame]:
+def _worker_rows(directory: RunDirectory, entry: TaskEntry) -> Iterator[pd.DataFrame]:
     """Yield the rows of one task in the stored table `workers`."""
     stored = directory.table("workers")
     for rows in [stored] if isinstance(stored, pd.DataFrame) else stored.pieces(None, entry["arm"]):
@@ -84,13 +91,16 @@ def stored_parts(directory: RunDirectory, tasks: Collection[tuple[str, int]]) ->
         stored = directory.read()
     except InputError:
         return {}
+
     hashes = stored.manifest.get("files") or {}
     tables = [f"{name}.parquet" for name in TABLES if f"{name}.parquet" in hashes]
     if not tables or any(digest(directory.path / name) != hashes[name] for name in tables):
         return {}
+
     found = {}
     for entry in stored.manifest["runs"]:
-        arm, seed = entry["arm"], entry["seed"]
+        arm = entry["arm"]
+        seed = entry["seed"]
         if (arm, seed) in tasks:
             frames = {name: stored.of_run(name, arm, seed) for name in TABLES}
             frames["class_counts"] = table("class_counts", [])  # the task store derives these from the scenario
