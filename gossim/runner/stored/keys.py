@@ -35,11 +35,13 @@ def _key(scenario: Scenario, name: str) -> Key:
     named = inputs(only_arm(scenario, name))
     used = {label.replace(name + ATTRIBUTE, ATTRIBUTE): digest for label, digest in named.items()}
     text = json.dumps([scenario.arms[name].model_dump(mode="json"), used])
+
     # The name of a copy also depends on options that it never reads, so its values identify it instead.
     copies = {source_of(label) for label in used if is_value(label)} & COPIES.keys()
     for number, copy in enumerate(sorted(copies, key=text.find)):
         text = text.replace(copy, SUFFIX.sub(f"__{number}", copy))
     settings, used = json.loads(text)
+
     key = {label: digest for label, digest in used.items() if is_value(label)}
     key["settings"] = _digest([settings, scenario.seed])  # only the first seed has a timeline
     if scenario.target and scenario.arms[name].until.target:  # otherwise the target does not affect the tables
@@ -59,6 +61,7 @@ def changed_code(manifest: Mapping[str, Any], scenario: Scenario) -> list[str]:
     classes = {type(arm.algorithm) for arm in scenario.arms.values()}
     if not stored and len({(cls.__module__, cls.__name__) for cls in classes}) < len(classes):
         return ["two classes have the same name, and the stored run cannot tell them apart"]
+
     changes = []
     for name in filter(stored.get, scenario.arms):
         if any(is_value(label) for label, _ in comparable(_key(scenario, name)) ^ comparable(stored[name])):
