@@ -153,7 +153,7 @@ class TrainingFactory:
 
         suboptimality_function(arm, seeds[0])  # raises InputError if the minimum is not found
 
-    def measure(self, arm: Arm, seed: int) -> None:
+    def measure_footprint(self, arm: Arm, seed: int) -> None:
         """Try a custom model on two samples, so that the estimates know its footprint."""
         if ("method", self._problem_key(arm, seed)) not in call_cache():
             self.problem(arm, seed)

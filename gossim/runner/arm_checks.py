@@ -64,7 +64,7 @@ def check_arms(
         with _errors_as_rejection(name):
             dims[name] = parameter_bytes(scenario.arms[name]) * 8 // arm.number_bits
             if limits and isinstance(planes, TrainingFactory) and arm.problem and arm.problem.parameters() is None:
-                planes.measure(arm, scenario.seeds[0])
+                planes.measure_footprint(arm, scenario.seeds[0])
                 require_feasible(scenario, True, stored, dims)  # before the checks compute whole minibatches
 
     if planes.device == "cuda":  # the sizes of custom models and of the GPU's memory are known only now

@@ -157,7 +157,9 @@ def _parse_sweep(scenario: Source, over: Mapping[str, list[Any]] | None) -> Swee
 def _select_points(definition: Sweep, part: tuple[int, int] | None) -> Sequence[Point]:
     if part is None:
         return definition.points
-    if not (all(type(number) is int for number in part) and 1 <= part[0] <= part[1]):
+
+    is_pair_of_integers = len(part) == 2 and all(type(number) is int for number in part)
+    if not (is_pair_of_integers and 1 <= part[0] <= part[1]):
         raise InputError(f"part = {part}: must be two integers (i, n) with 1 <= i <= n")
     return definition.part(*part)
 

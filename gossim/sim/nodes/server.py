@@ -379,7 +379,7 @@ class Server(Mailbox):
         """Record a worker's time per gradient, and return its speed relative to the fastest running worker."""
         self._gradient_s[worker] = gradient_s
         others = [seconds for other, seconds in self._gradient_s.items() if self.peers.workers[other].up]
-        return min(gradient_s, *others) / gradient_s if gradient_s else 1.0
+        return min([gradient_s, *others]) / gradient_s if gradient_s else 1.0
 
     def answer_together(self, grace_s: float, worker: int, reply: Callable[..., None], note: Any = None) -> None:
         """Reply with the parameters after a grace period, to all workers whose requests arrived during it.
