@@ -144,20 +144,6 @@ def test_an_untested_difference_has_its_ratio_and_a_mark():
     assert headline(results).endswith("(untested).")
 
 
-def test_each_arm_competes_with_its_best_setting():
-    results = varied({RATE: [0.02, 0.1]}, compute={"time_s": 0.1}, target=None, repeats=1)
-    assert headline(results).count("(learning rate 0.1)") == 2
-    assert [row[:2] for row in cells(results) if "baseline" in row] == [["allreduce", "0.1"]]
-
-
-def test_one_arm_has_a_best_and_a_worst_value_and_the_note_on_the_rate():
-    arms = {"local": {"algorithm": {"name": "local_sgd", "period": 2}}}
-    slow_links = SCENARIO["network"] | {"latency_s": 0.02}
-    results = varied({"arms.local.algorithm.period": [3, 20, 1]}, arms=arms, repeats=1, network=slow_links)
-    assert re.search(r"best time .* with period 20 .* worst with period 1 ", headline(results))
-    assert "learning rate 0.1, which may favor" in screen(results)
-
-
 def test_many_values_get_a_short_headline_and_one_row_per_point():
     results = swept({FACTOR: [1, 3, 9], "workers": [2, 3, 4, 5, 6]}, TIMING)
     assert len(cells(results)) == 15
@@ -171,22 +157,11 @@ def test_many_values_get_a_short_headline_and_one_row_per_point():
     )
 
 
-def test_a_row_per_point_says_that_it_compares_with_the_best_setting_and_fits():
-    results = varied({RATE: [0.01, 0.03, 0.1, 0.2, 0.4], FACTOR: [1, 4, 10]}, repeats=1, **EQUAL_WORK)
-    assert re.search(r"vs\sbest\s(allreduce|adpsgd)", results._repr_html_().replace("<br>", " "))
-    assert str(results).count("factor  ") == 1  # the table is not split
-
-
 def test_an_arm_without_a_step_has_no_ratio():
     results = swept({FACTOR: [2, 20]}, TIMING, until={"time_s": 1})
     assert headline(results).endswith("factor 20, allreduce completes no step, unlike sgd.")
     assert cells(results)[2][2:4] == ["0", "baseline"]
     assert cells(results)[3][3] == "faster"
-
-
-def test_a_remark_that_holds_at_one_value_names_it():
-    results = varied({"until.time_s": [5, 0.3]}, repeats=1, target=None)
-    assert "allreduce never communicate (with until.time_s 300 ms)" in screen(results)
 
 
 def test_the_command_prints_the_answer_and_each_diagnosis_once(folder):

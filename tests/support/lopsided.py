@@ -1,4 +1,4 @@
-"""Two scenarios in which no wrong formula can agree with the right one by symmetry."""
+"""Scenarios in which no wrong formula can agree with the right one by symmetry."""
 
 LOPSIDED = {
     "workers": 10,
@@ -37,3 +37,12 @@ CONVEX = {
     "arms": {"push": LOPSIDED["arms"]["push"], "sync": {"algorithm": "allreduce"}},
 }
 """The arms do equal work in unequal times, and Σα stays 1."""
+
+PERIODIC = CONVEX | {
+    "until": {"time_s": 9.0},
+    "compute": {"time_s": 0.1},
+    "network": {"latency_s": 0, "bandwidth_bytes_per_s": None},
+    "probe": {"every_s": 0.6, "suboptimality": True},
+    "arms": {"push": LOPSIDED["arms"]["push"], "local": LOPSIDED["arms"]["local"], "sync": CONVEX["arms"]["sync"]},
+}
+"""Every probe sees local SGD just after an average, and no difference between the arms is significant."""

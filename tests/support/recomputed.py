@@ -10,7 +10,7 @@ from scipy import stats
 
 ACTIVITIES = ["computing", "waiting", "sending", "down"]
 
-NUMBER = r"\d[\d,]*(?:\.\d+)?(?:e-\d+)?"
+NUMBER = r"-?\d[\d,]*(?:\.\d+)?(?:e-\d+)?"
 
 
 class Stored:
@@ -29,6 +29,8 @@ class Stored:
 
         self.target = scenario.get("target", {}).get("test_loss")
         self.loss = "test_loss" if self.target else "suboptimality"
+        rules = scenario["compute"].get("stragglers", [])
+        self.stragglers = [worker for rule in rules for worker in rule.get("workers", [])]
         self.outages = [(fault["at_s"], fault["at_s"] + fault["back_after_s"]) for fault in scenario.get("faults", [])]
         self.tasks = {arm: pd.DataFrame([self._task(arm, seed) for seed in self.seeds]) for arm in self.arms}
 
@@ -114,7 +116,8 @@ class Stored:
         """Return how much longer a worker's steps take than the median of the others, on average over the seeds."""
         factors = []
         for seed, time_s in zip(self.seeds, self.counted_until_s(arm), strict=True):
-            workers = self.rows("workers", arm, seed).query("time_s == @time_s").set_index("worker")
+            workers = self.rows("workers", arm, seed)
+            workers = workers[workers["time_s"] == time_s].set_index("worker")
             step_s = workers["busy_s"] / workers["steps"]
             factors.append(step_s[worker] / step_s.drop(worker).median())
         return np.mean(factors)
@@ -132,6 +135,11 @@ class Stored:
     def over_time(self, arm, column):
         """Return the seeds at the probes of all of them, until the first one ends. Each keeps its latest value."""
         return self.by_seed(arm, column).ffill().loc[: self.tasks[arm]["time_s"].min()]
+
+    def distance_over_time(self, arm):
+        """Return the consensus distance. If all probes see 0 although the workers differ, the samples replace them."""
+        probed = self.over_time(arm, "consensus_distance")
+        return probed if probed.any(axis=None) else self.over_time(arm, "mean_consensus_distance").fillna(0)
 
     def over_count(self, arm, column, count):
         """Return the seeds at the counts of the one that gets least far, by linear interpolation."""
@@ -153,7 +161,7 @@ def numbers_in(text):
 def is_rounded_from(text, value):
     """Return whether a printed number is `value`, rounded to the digits that it shows. Three digits are enough."""
     mantissa, _, exponent = text.replace(",", "").partition("e")
-    whole, _, decimals = mantissa.partition(".")
+    whole, _, decimals = mantissa.lstrip("-").partition(".")
     if not float(mantissa):
         return abs(value) < 0.5 * 10 ** -len(decimals) if decimals else value == 0
 

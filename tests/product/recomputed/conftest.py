@@ -1,10 +1,10 @@
 import pytest
 
 import gossim
-from support.lopsided import CONVEX, LOPSIDED
+from support.lopsided import CONVEX, LOPSIDED, PERIODIC
 from support.recomputed import Stored
 
-SCENARIOS = {"lopsided": LOPSIDED, "convex": CONVEX}
+SCENARIOS = {"lopsided": LOPSIDED, "convex": CONVEX, "periodic": PERIODIC}
 
 
 @pytest.fixture(scope="session", params=SCENARIOS)

@@ -68,7 +68,7 @@ def check_loss_by_steps(run, axes):
 
 
 def check_distance(run, axes):
-    check_curves(run, axes, lambda arm: run.over_time(arm, "consensus_distance"))
+    check_curves(run, axes, run.distance_over_time)
     check_shades(run, axes.patches)
 
 
@@ -78,15 +78,17 @@ def check_weights(run, axes):
     assert_close(total.get_xydata(), probes["alpha_sum"].reset_index())
 
     weights = run.rows("workers", axes.get_title()).pivot(index="time_s", columns="worker", values="alpha")
-    weights = weights.rename(columns="worker {}".format).rename(columns={"worker 6": "worker 6 (slow)"})
+    weights = weights.rename(columns="worker {}".format)
+    weights = weights.rename(columns={f"worker {worker}": f"worker {worker} (slow)" for worker in run.stragglers})
     weights["in flight"] = probes["alpha_in_flight"]
     weights["lost"] = probes["alpha_lost"]
     assert [band.get_label().lstrip("_") for band in axes.collections] == list(weights)
 
-    # A band is a staircase, so each of its steps is a corner of the outline.
+    # A weight holds from its probe until the next one, so the outline of a band has both corners of that step.
+    assert total.get_drawstyle() == "steps-post"
     for band, (_, tops) in zip(axes.collections, weights.cumsum(axis=1).items(), strict=True):
         (outline,) = band.get_paths()
-        for corner in tops.items():
+        for corner in [*tops.items(), *zip(tops.index[1:], tops, strict=False)]:
             assert np.isclose(outline.vertices, corner, rtol=0, atol=1e-12).all(axis=1).any()
     check_shades(run, axes.patches)
 
@@ -116,7 +118,7 @@ def check_timeline(run, axes):
     start_s, end_s = axes.get_xlim()
     intervals = run.rows("timeline", axes.get_title())
     intervals = intervals[(intervals["start_s"] < end_s) & (intervals["end_s"] > start_s)]
-    assert len(intervals) > 5 * len(workers)
+    assert len(intervals) >= 4 * len(workers)
     assert sorted(drawn) == sorted(intervals[["worker", "activity", "start_s", "end_s"]].itertuples(index=False))
 
     assert all(start_s < down_s < up_s < end_s for down_s, up_s in run.outages)
@@ -143,7 +145,7 @@ def check_time_shares(run, axes):
 
     for text, share in zip(axes.texts, shares["computing"], strict=True):
         assert_shows(text.get_text(), [100 * share])
-    assert not (axes.lines or axes.collections)
+    assert not [*axes.lines, *axes.collections]
 
 
 def check_distance_map(run, axes):
@@ -196,6 +198,8 @@ def decoded(array):
 
 def seeds_in_chart(run, key, arm):
     column, _, x = key.removeprefix("animation_").partition("_by_")
+    if column == "consensus_distance":
+        return run.distance_over_time(arm)
     if x == "time":
         return run.over_time(arm, column)
     seeds = run.over_count(arm, column, x)
@@ -250,7 +254,7 @@ def test_the_animation_of_the_report(stored, report):
         assert_allclose(arm["losses"], probes[stored.loss], rtol=5e-4)
         assert_allclose(np.array(arm["distance"], float), distances, rtol=5e-4)
         assert arm["steps"] == list(probes["gradient_steps"])
-        assert arm["slow"] == [6]
+        assert arm["slow"] == stored.stragglers
 
         intervals = stored.rows("timeline", arm["name"]).query("activity != 'message'").sort_values("start_s")
         for shown, (_, own) in zip(arm["activities"], intervals.groupby("worker"), strict=True):

@@ -1,9 +1,12 @@
 """The stored tables agree with each other, so that the other tests of this folder may compute from them."""
 
+import itertools
+
 import numpy as np
 import pytest
 from numpy.testing import assert_allclose
 
+import gossim
 from support.recomputed import ACTIVITIES
 
 TASK = ["arm", "seed"]
@@ -54,6 +57,18 @@ def test_the_timeline_has_the_same_activities(stored):
 
 
 def test_the_bytes_of_gossip_are_those_of_its_messages(stored):
-    (size_bytes,) = stored.rows("timeline", "push")["size_bytes"].dropna().unique()
+    parameters = {"logistic": (64 + 1) * 10, "linear": 10 + 1}[stored.scenario["problem"]["model"]]
     probes = stored.probes[stored.probes["arm"] == "push"]
-    assert_allclose(probes["bytes_sent"], size_bytes * probes["messages_sent"])
+    assert_allclose(probes["bytes_sent"], 4 * parameters * probes["messages_sent"])
+
+
+def test_the_final_score_of_the_own_models_is_the_mean_of_some_of_them(stored):
+    """A run that scores every worker at every probe has the same models."""
+    probe = stored.scenario["probe"] | {"own_models": True}
+    arms = {"push": stored.scenario["arms"]["push"]}
+    scored = gossim.run(stored.scenario | {"probe": probe, "arms": arms, "repeats": 1}, quiet=True, jobs=1)
+    losses = scored.own_models.groupby("worker")["test_loss"].last()
+
+    task = stored.tasks["push"].iloc[0]
+    means = np.mean(list(itertools.combinations(losses, int(task["own_models"]))), axis=1)
+    assert np.isclose(means, task["own_loss"], rtol=1e-9, atol=0).sum() == 1

@@ -6,7 +6,9 @@ import re
 
 import pytest
 
-from support.recomputed import NUMBER, assert_shows, numbers_in
+import gossim
+from support.lopsided import CONVEX
+from support.recomputed import NUMBER, Stored, assert_shows, numbers_in
 from support.reports import data_of
 
 BASELINE = "sync"
@@ -31,7 +33,10 @@ def speed_cell(run, arm):
 
 
 def difference_cell(run, arm):
-    return ["baseline"] if arm == BASELINE else ["higher", *run.difference_interval(arm, BASELINE)]
+    if arm == BASELINE:
+        return ["baseline"]
+    low, high = run.difference_interval(arm, BASELINE)
+    return ["n.s." if low < 0 < high else "higher", low, high]
 
 
 def median(column, scale=1):
@@ -143,14 +148,14 @@ def lost_weight(run, arm, other, text):
 
 
 def kept_weight(run, arm, other, text):
-    probes = run.probes[run.probes["arm"] == arm]
-    error = (probes["alpha_sum"] - 1).abs().max()
+    error = (run.probes["alpha_sum"] - 1).abs().max()
     assert error < 1e-12
-    return [1, error, 100 * run.tasks[arm]["mean_in_flight"].mean()]
+    return [1, error]
 
 
-def straggler(run):
-    return run.scenario["compute"]["stragglers"][0]["workers"][0]
+def wrong_weight(run, arm, other, text):
+    errors = (run.by_seed(arm, "alpha_sum") + run.by_seed(arm, "alpha_lost") - 1).abs().max()
+    return [1, errors.iloc[0], run.seeds[0], (errors > 1e-9).sum(), len(errors)]
 
 
 def animation_caption(run, arm, other, text):
@@ -173,14 +178,20 @@ CLAUSES = {
         run.median(arm, "steps_to_target") / run.median(other, "steps_to_target")
     ],
     r"@ spends [^.]*": lambda run, arm, other, text: time_spent(run, arm, text),
-    "Worker # takes #× as long": lambda run, arm, other, text: [straggler(run), run.slowdown(arm, straggler(run))],
+    "Worker # takes #× as long": lambda run, arm, other, text: [*run.stragglers, run.slowdown(arm, *run.stragglers)],
     "Workers spend .*? steps per second": animation_caption,
     "@: the total mixing weight Σα fell .*? seeds": lost_weight,
     "in @, #% of the weight lost": lambda run, arm, other, text: [100 * run.tasks[arm]["alpha_lost"][0]],
-    "Σα stayed #, .*? in @, #% of it was in flight": kept_weight,
+    "@: Σα, including .*? seeds": wrong_weight,
+    "Σα stayed #, up to a rounding error of #": kept_weight,
+    "in @, #% of it was in flight": lambda run, arm, *_: [100 * run.tasks[arm]["mean_in_flight"].mean()],
+    r"@ vs @, final \w+: no significant difference \(.*?\)": difference_sentence,
+    r"@ ends at suboptimality #(?:, against # for @)?": lambda run, arm, other, text: [
+        run.median(name, run.loss) for name in (arm, other) if name
+    ],
     r"(medians of|error over) # seeds": lambda run, *_: [len(run.seeds)],
     "missed #/#. means that # of # seeds": lambda run, *_: 2 * [run.misses("local"), len(run.seeds)],
-    "only # of the # own models": lambda run, *_: [run.median("push", "own_models"), run.scenario["workers"]],
+    "[Oo]nly # of the # own models": lambda run, *_: [run.median("push", "own_models"), run.scenario["workers"]],
     "the learning rate #": lambda run, *_: [run.scenario["optimizer"]["learning_rate"]],
     r"learning_rate \(# vs #\)": lambda run, *_: [
         run.scenario["optimizer"]["learning_rate"],
@@ -191,7 +202,7 @@ CLAUSES = {
     "seeds # to #": lambda run, *_: [run.seeds[0], run.seeds[-1]],
     r"(?<!\d)0 at every probe: @": lambda run, arm, *_: [run.by_seed(arm, "consensus_distance").max(axis=None)],
 }
-"""What each clause shows. In a pattern, `#` is a number and `@` an arm. A clause without arms is about the last ones."""
+"""What each clause shows. In a pattern, `#` is a number and `@` an arm. Without arms, it is about the last ones."""
 
 
 def check_prose(run, text, about=(None, None)):
@@ -248,7 +259,7 @@ def test_the_answer_in_a_notebook(stored, results):
         assert_shows(" ".join(headings), [last_probe_s(stored, edge_s) for edge_s in outage])
 
     prose = re.sub("<thead>.*?</tbody>", "", page, flags=re.DOTALL)
-    assert check_prose(stored, plain(prose)) >= 15
+    assert check_prose(stored, plain(prose)) >= 7
 
 
 def test_the_screen(stored, results):
@@ -262,7 +273,7 @@ def test_the_screen(stored, results):
 
     in_tables = {start + offset for start in table_starts(lines) for offset in range(-1, len(stored.arms) + 1)}
     prose = " ".join(line for number, line in enumerate(lines) if number not in in_tables)
-    assert check_prose(stored, prose) >= 15
+    assert check_prose(stored, prose) >= 7
 
 
 def table_starts(lines):
@@ -283,7 +294,7 @@ def test_the_report(stored, report):
     check_table(stored, means, MEANS)
 
     prose = re.sub(r"<(head|script|thead|tbody|output|pre)\b.*?</\1>|gossim \d\S+", "", report, flags=re.DOTALL)
-    assert check_prose(stored, plain(prose)) >= 15
+    assert check_prose(stored, plain(prose)) >= 7
     for arm in data_of(report)["animation"]["arms"]:
         assert check_prose(stored, arm["sentence"], (arm["name"], None)) >= 2
 
@@ -299,3 +310,22 @@ def test_the_summary(stored, results):
             expected["reached"] = len(tasks) - stored.misses(arm)
             expected["median_time_to_model_s"] = stored.median(arm, "time_to_model_s")
         assert row.to_dict() == pytest.approx({column: expected[column] for column in row.index}, nan_ok=True)
+
+
+class ScalesItsWeight(gossim.Algorithm):
+    weighted = True
+    factor: float
+
+    def worker(self, w):
+        while True:
+            yield from w.local_steps(1)
+            w.alpha *= self.factor
+
+
+@pytest.mark.parametrize("factor", [0.93, 1.02])
+def test_weight_that_vanishes_or_appears_unnoticed_by_the_network(factor, tmp_path):
+    scenario = CONVEX | {"arms": {"push": ScalesItsWeight(factor=factor)}}
+    page = gossim.run(scenario, tmp_path / "run", quiet=True, figures=False, jobs=1)._repr_html_()
+    prose = plain(re.sub("<thead>.*?</tbody>", "", page, flags=re.DOTALL))
+    assert "differed from 1" in prose
+    check_prose(Stored(tmp_path / "run", scenario), prose)

@@ -150,3 +150,31 @@ def test_completing_the_last_round_of_an_epoch_causes_no_warning():
     results = gossim.run(SHORT | {"workers": 8, "until": {"epochs": 1}, "arms": ["allreduce"]}, quiet=True)
     assert results.summary()["gradient_steps"].item() == 48  # 45 minibatches, in rounds of 8
     assert "more gradients" not in str(results.manifest)
+
+
+@pytest.mark.parametrize("key", ["problem.batch_size", "problem.model.hidden", "network.latency_s"])
+@pytest.mark.parametrize("stating", [(), ("a",), ("b",), ("a", "b")])
+def test_an_edit_keeps_which_keys_were_omitted(key, stating):
+    """A default that was written back into the scenario would count as stated, or reach an arm that has none."""
+    own = {
+        "problem.batch_size": {"problem": {"batch_size": 8}},
+        "problem.model.hidden": {"problem": {"model": {"name": "mlp", "hidden": [4]}}},
+        "network.latency_s": {"network": {"latency_s": 0.1}},
+    }[key]
+    arms = {name: {"algorithm": "allreduce"} | (own if name in stating else {}) for name in "ab"}
+    draft = SHORT | {"arms": arms}
+    if problems_of(draft):  # the omission could decide the comparison
+        assert len(stating) == 1
+        return
+
+    written = gossim.load(draft).written()
+    section, *_, name = key.split(".")
+    assert (name in json.dumps(written[section])) == (not stating)
+    assert gossim.load(written).arms == gossim.load(draft).arms
+
+
+@pytest.mark.parametrize(("misspelt", "has_same_unit"), [("att_s", True), ("at_ms", False), ("at_h", False)])
+def test_an_example_takes_the_users_number_only_in_the_same_unit(misspelt, has_same_unit):
+    problems = " ".join(problems_of(SHORT | {"faults": [{"name": "crash", "workers": [1], misspelt: 250}]}))
+    assert misspelt in problems
+    assert bool(re.search("at_s: 250[,}]", problems)) == has_same_unit

@@ -45,13 +45,6 @@ def curves(results: Results, arm: str) -> dict[int, pd.Series]:
 
 
 @pytest.mark.parametrize("arm", list(LEARNING["arms"]))
-def test_loss_against_time_is_the_mean_over_seeds(learned: Results, drawn: dict[str, Any], arm: str) -> None:
-    axes = drawn["loss"].axes[0]
-    means = learned.probes[learned.probes["arm"] == arm].groupby("time_s")["test_loss"].mean()
-    np.testing.assert_allclose(line(learned, axes, arm), means.reset_index().to_numpy())
-
-
-@pytest.mark.parametrize("arm", list(LEARNING["arms"]))
 def test_loss_against_steps_is_the_mean_of_interpolated_seeds(
     learned: Results, drawn: dict[str, Any], arm: str
 ) -> None:

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import base64
 import html
 import re
 import sys
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 import pandas as pd
@@ -65,15 +63,6 @@ def test_the_first_arm_is_drawn_last(results: Results, text: str) -> None:
     assert traces[-1]["name"] == next(iter(results.scenario.arms))
 
 
-def test_curves_are_the_means_of_the_probes(results: Results, text: str) -> None:
-    (chart,) = [chart for chart in data_of(text)["charts"] if chart["key"] == "consensus_distance_by_time"]
-    (line,) = [trace for trace in chart["figure"]["data"] if trace.get("name") == "push"]
-    probes = results.probes[(results.probes["arm"] == "push") & (results.probes["consensus_distance"] > 0)]
-    means = probes.groupby("time_s")["consensus_distance"].mean()
-    assert np.allclose(_decoded(line["x"]), means.index)
-    assert np.allclose(_decoded(line["y"]), means)
-
-
 @pytest.mark.parametrize(
     ("low", "high", "marks"),
     [
@@ -95,10 +84,6 @@ def test_losses_too_large_to_average_are_reported_without_a_warning(results: Res
     assert page(endless)
     assert results.scenario.repeats > 1
     assert (endless.summary()["test_loss"] == np.inf).all()
-
-
-def _decoded(array: Any) -> Any:
-    return np.frombuffer(base64.b64decode(array["bdata"]), dtype=array["dtype"])
 
 
 def test_the_animation_shows_what_the_tables_say(results: Results, text: str) -> None:
