@@ -172,7 +172,7 @@ def test_the_layers_in_the_docs_are_those_of_the_contract() -> None:
 
 def test_the_files_that_answer_common_questions_have_what_is_said_to_be_there() -> None:
     rows = re.findall(r"^\| (Where .+\?) \| `(.+)` \| (.+) \|$", text("CONTRIBUTING.md"), re.MULTILINE)
-    assert len(rows) == 13
+    assert len(rows) == 21
     for question, file, there in rows:
         files = [file, *re.findall(r"`(gossim/[\w/]+\.py)`", there)]
         code = "\n".join(text(each) for each in files)

@@ -93,7 +93,7 @@ def test_every_form_of_an_algorithm_takes_one_round_per_probe(algorithm, share):
     results = gossim.average(X0, rounds=3, algorithm=algorithm)
     expected = powers((1 - share) * np.eye(6) + share * ring(6), X0, 3)
     np.testing.assert_allclose(results.values(), expected, rtol=1e-14)
-    np.testing.assert_allclose(gossim.run(results.scenario).values(), expected, rtol=1e-14)
+    np.testing.assert_allclose(gossim.run(results.scenario, executor="batched").values(), expected, rtol=1e-14)
 
 
 @pytest.mark.parametrize(
@@ -111,7 +111,7 @@ def test_every_form_of_an_algorithm_takes_one_round_per_probe(algorithm, share):
 )
 def test_all_tables_are_those_of_run(options):
     results = gossim.average(np.random.default_rng(0).normal(size=(6, 3)), rounds=8, **options)
-    again = gossim.run(results.scenario)
+    again = gossim.run(results.scenario, executor="batched")
     assert (results.manifest["executor"], again.manifest["executor"]) == ("numpy", "batched")
     np.testing.assert_allclose(results.values(), again.values(), rtol=0, atol=1e-12)
     for table in ("probes", "workers", "timeline", "exchanges", "pairwise", "modes", "layers"):

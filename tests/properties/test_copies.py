@@ -67,7 +67,7 @@ def outcome(data, name):
     # That custom code ignores the graph or its weights is reported only after its run.
     warnings = [warning for warning in warnings if not re.match(r"topology\S* = \S+: has no effect", warning)]
     try:
-        return warnings, gossim.run(scenario, quiet=True)
+        return warnings, gossim.run(scenario, quiet=True, executor="batched")  # a copy never gets NumPy
     except gossim.RunError as error:
         return warnings, error.results
     except gossim.InputError as error:

@@ -152,24 +152,27 @@ def test_completing_the_last_round_of_an_epoch_causes_no_warning():
     assert "more gradients" not in str(results.manifest)
 
 
-@pytest.mark.parametrize("key", ["problem.batch_size", "problem.model.hidden", "network.latency_s"])
-@pytest.mark.parametrize("stating", [(), ("a",), ("b",), ("a", "b")])
-def test_an_edit_keeps_which_keys_were_omitted(key, stating):
-    """A default that was written back into the scenario would count as stated, or reach an arm that has none."""
-    own = {
-        "problem.batch_size": {"problem": {"batch_size": 8}},
-        "problem.model.hidden": {"problem": {"model": {"name": "mlp", "hidden": [4]}}},
-        "network.latency_s": {"network": {"latency_s": 0.1}},
-    }[key]
-    arms = {name: {"algorithm": "allreduce"} | (own if name in stating else {}) for name in "ab"}
-    draft = SHORT | {"arms": arms}
+@pytest.mark.parametrize(
+    ("key", "own"),
+    [
+        ("batch_size", {"problem": {"batch_size": 8}}),
+        ("batch_size", {"problem": {"model": {"name": "quadratic", "dim": 2}, "data": None}}),
+        ("hidden", {"problem": {"model": {"name": "mlp", "hidden": [4]}}}),
+        ("hidden", {"problem": {"model": "logistic"}}),
+        ("latency_s", {"network": {"latency_s": 0.1}}),
+        ("latency_s", {"network": {"places": {"us": 2, "europe": 2}}}),
+    ],
+)
+@pytest.mark.parametrize("names", ["", "a", "b", "ab"])
+def test_a_default_is_written_back_only_if_every_arm_uses_it(key, own, names):
+    """Otherwise an edit of the scenario would give it to an arm that states the key, or has no use for it."""
+    draft = SHORT | {"arms": {name: {"algorithm": "allreduce"} | (own if name in names else {}) for name in "ab"}}
     if problems_of(draft):  # the omission could decide the comparison
-        assert len(stating) == 1
+        assert len(names) == 1
         return
 
     written = gossim.load(draft).written()
-    section, *_, name = key.split(".")
-    assert (name in json.dumps(written[section])) == (not stating)
+    assert (key in json.dumps([written["problem"], written.get("network")])) == (not names)
     assert gossim.load(written).arms == gossim.load(draft).arms
 
 
