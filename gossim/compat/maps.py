@@ -27,8 +27,8 @@ from ..files.guards import path_errors
 from ..files.json_files import damaged, read_mapping
 from ..files.lock import locked
 from ..results import Results
+from ..runner.identity import Identity, list_changes
 from ..runner.stored.manifest import is_finished, stale_dependencies
-from ..runner.task import Identity, list_changes
 from ..scenario.scenario import Scenario
 from ..tables.run_directory import TRIALS, RunDirectory
 from .earlier_work import finish_move, kept_beside, set_aside, shown_as_decided

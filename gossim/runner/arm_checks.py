@@ -16,7 +16,8 @@ from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, parameter_bytes
 from ..scenario.scenario import Scenario
 from ..sim.state.recipe import Recipe
-from .task import Identity, OutOfMemory
+from .identity import Identity
+from .task import OutOfMemory
 
 
 def reject_reads(arm: Arm, run: str, remedy: str) -> None:

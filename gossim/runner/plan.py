@@ -23,12 +23,13 @@ from ..tables.run_directory import TRIALS, RunDirectory
 from .arm_checks import check_arms, reject_reads
 from .backends.base import Backend
 from .backends.processes import preload_packages, select_gpu
+from .identity import REAL, Identity, parse_executor
 from .lockstep import exchanges_in_lockstep
 from .progress import NoProgress, Progress
 from .scheduler import AnyCluster, check_backend, open_backend, run_tasks
 from .stored.manifest import stored_device, stored_state, task_errors
 from .stored.task_store import TaskStore
-from .task import CHECKPOINT_EVERY_S, REAL, Identity, Resources, Task, parse_executor
+from .task import CHECKPOINT_EVERY_S, Resources, Task
 from .workload import Workload, expect_work
 
 

@@ -26,12 +26,13 @@ from ..scenario.warnings import log_warnings, real_run_warnings
 from ..tables.run_directory import RunDirectory
 from .executor_choice import suits_numpy
 from .figures import draw_run
+from .identity import REAL
 from .plan import RunOptions, RunPlan, apply_measured_times, check_run, checked_directory, plan_run
 from .progress import PlainProgress, Progress
 from .scheduler import AnyCluster
 from .stored.defaults import with_stored_defaults
 from .stored.reruns import CONTROLS, Rerun
-from .task import CHECKPOINT_EVERY_S, REAL
+from .task import CHECKPOINT_EVERY_S
 from .tuning.stages import Bars, tune_controls
 
 ONLY_CONTROLS_TUNED = "Only the controls were tuned in this run, on separate seeds."

@@ -33,6 +33,7 @@ from ..tables.run_data import RunData
 from ..tables.run_directory import RunDirectory
 from .arm_checks import check_arms, require_any_to_start
 from .backends.processes import preload_packages
+from .identity import Identity
 from .progress import NoProgress, NoSweepProgress, PlainProgress, Progress, SweepProgress
 from .progress_bars import SweepBar
 from .scheduler import AnyCluster, check_backend, open_backend, run_tasks
@@ -41,7 +42,7 @@ from .stored.manifest import OtherWork, has_results, stored_device, stored_state
 from .stored.reuse import supersede
 from .stored.sweep_directory import POINT, SweepDirectory, warn_of_mixed_versions
 from .stored.task_store import WRITE_PAUSE_FACTOR, TaskStore
-from .task import Identity, Resources
+from .task import Resources
 from .workload import SHORTER, Workload, expect_work
 
 

@@ -12,7 +12,7 @@ from pkgutil import resolve_name
 
 import pytest
 
-from gossim.runner import task
+from gossim.runner import identity
 from support.commands import FLUSH
 
 LIMITS = {
@@ -103,8 +103,8 @@ class Pretend:
         self._set("gossim.estimates.machine.PROCESS_CGROUP", control_groups / "own")
 
     def versions(self, **versions):
-        others = {**task.versions(), **versions}
-        self._set(task, "_versions", lambda: others)
+        others = {**identity.versions(), **versions}
+        self._set(identity, "_versions", lambda: others)
 
     def no_extras_are_installed(self):
         for module in ("runner.scheduler", "analysis.export.trackers"):

@@ -21,11 +21,11 @@ from ...files.atomic import delete, delete_drafts, make_folder, visible_contents
 from ...files.guards import path_errors, reject_symlinks, require_replaceable, require_writable
 from ...formatting import counted, listed
 from ...process.call_cache import one_call
+from ...runner.identity import Identity
 from ...runner.plan import RunOptions, plan_run
 from ...runner.progress import NoProgress
 from ...runner.run import run
 from ...runner.stored.manifest import finished_results, stale_dependencies
-from ...runner.task import Identity
 from ...runner.workload import Workload
 from ...scenario.scenario import Scenario
 from ...tables.frames import escape_formulas

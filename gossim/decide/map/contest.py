@@ -17,7 +17,7 @@ from ...errors import InputError
 from ...formatting import round_significant
 from ...optimizers.schedules import Constant
 from ...problems.scoring.metrics import part_of
-from ...runner.task import Identity, list_changes
+from ...runner.identity import Identity, list_changes
 from ...runner.tuning.search import trial_criteria
 from ...scenario.arm import Arm
 from ...scenario.default_probes import median_step_s

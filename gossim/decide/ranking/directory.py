@@ -15,7 +15,7 @@ from ...estimates.machine import machine_bytes
 from ...files.atomic import delete, visible_contents, write_text
 from ...files.guards import path_errors
 from ...files.json_files import read_mapping
-from ...runner.task import list_changes
+from ...runner.identity import list_changes
 from ...scenario.arm import Arm
 from ...scenario.inputs.input_hashes import inputs
 from ...scenario.inputs.loaded_files import own_packages

@@ -25,12 +25,8 @@ from ...files.trust import Trust, trusting
 from ...process.call_cache import one_call
 from ...runner.backends.base import Backend
 from ...runner.backends.processes import preload_packages
-from ...runner.progress import NoProgress
-from ...runner.scheduler import Work, open_backend, run_work
-from ...runner.simulate import Job
-from ...runner.task import (
+from ...runner.identity import (
     Identity,
-    Task,
     differences,
     environment_changes,
     input_changes,
@@ -39,6 +35,10 @@ from ...runner.task import (
     versions,
     warn_of_another_gossim,
 )
+from ...runner.progress import NoProgress
+from ...runner.scheduler import Work, open_backend, run_work
+from ...runner.simulate import Job
+from ...runner.task import Task
 from ...scenario.inputs.input_hashes import changed_weights
 from ...scenario.inputs.loaded_files import LOADED, Loaded, checked_record, combined, loaded_now
 from ...scenario.overrides import Sections, get_path

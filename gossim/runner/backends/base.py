@@ -20,9 +20,10 @@ from ...scenario.scenario import Scenario
 from ...tables.manifest import TaskEntry
 from ...tables.recording import Recording
 from ..group import simulate_group
+from ..identity import Identity, list_changes
 from ..progress import NoProgress, Progress, announce
 from ..simulate import Job, simulate
-from ..task import Identity, Outcome, OutOfMemory, Resources, Task, list_changes
+from ..task import Outcome, OutOfMemory, Resources, Task
 
 
 class Backend(Executor):

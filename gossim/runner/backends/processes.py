@@ -30,9 +30,10 @@ from ...process.signals import TERMINATION_SIGNALS, signal_blocked_in_children, 
 from ...profiling import SHARES, NullStopwatch, Stopwatch
 from ...scenario.typed_code import define_code, packed_code
 from ..group import simulate_group
+from ..identity import list_changes
 from ..progress import NoProgress, Progress, announce
 from ..simulate import Job, simulate
-from ..task import Outcome, Resources, Task, list_changes
+from ..task import Outcome, Resources, Task
 from .base import Backend, SerializedTask
 
 FIELDS = 4

@@ -40,9 +40,10 @@ from ...tables.frames import concat_tables, table
 from ...tables.manifest import TaskEntry, WarningKind, add_warnings
 from ...tables.pieces import PIECE_ROWS
 from ...tables.recording import Recording
+from ..identity import Identity
 from ..progress import Progress, announce
 from ..simulate import new_world, simulate
-from ..task import Identity, Outcome, Resources, Task
+from ..task import Outcome, Resources, Task
 from ..task_entry import add_totals
 from .base import SerializedTask, ThisProcess
 from .processes import begin_process, preload_packages, process_context, same_task_here, starting_processes

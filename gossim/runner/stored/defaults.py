@@ -34,7 +34,7 @@ from ...scenario.vary import Values, vary_arms, with_common_probes
 from ...schema.violations import short
 from ...tables.earlier_runs import earlier_runs
 from ...tables.run_directory import SCENARIO, SUCCESSOR, SUPERSEDED, TRIALS, RunDirectory
-from ..task import versions
+from ..identity import versions
 from .reruns import SEARCH
 
 

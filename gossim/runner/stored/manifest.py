@@ -24,7 +24,7 @@ from ...scenario.inputs.loaded_files import LOADED, Loaded, combined, loaded_by,
 from ...scenario.scenario import Scenario
 from ...scenario.warnings import log_warnings
 from ...tables.run_directory import SCENARIO, TRIALS, RunDirectory, digest
-from ..task import Identity, list_changes, loaded_changes, versions, warn_of_another_gossim
+from ..identity import Identity, list_changes, loaded_changes, versions, warn_of_another_gossim
 from .keys import ARM_KEYS, arm_keys, changed_code
 from .recovery import has_lost_models
 

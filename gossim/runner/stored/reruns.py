@@ -26,8 +26,8 @@ from ...formatting import shell_line
 from ...scenario.scenario import Scenario
 from ...tables.earlier_runs import earlier_runs, finish_moving, move_to_earlier
 from ...tables.run_directory import SUCCESSOR, SUPERSEDED, TRIALS, TRIALS_TABLE, RunDirectory
+from ..identity import Identity, differences, list_changes
 from ..plan import model_read_from
-from ..task import Identity, differences, list_changes
 from .keys import ARM_KEYS, arm_keys
 from .manifest import has_results, reasons_outdated
 from .reuse import supersede

@@ -17,7 +17,8 @@ from ...tables.frames import column_names, concat_tables
 from ...tables.model_files import relative_path
 from ...tables.parts import Part, Parts, RecordedTables
 from ...tables.run_directory import SUPERSEDED, TRIALS, RunDirectory
-from ..task import Identity, Task, stored_digest
+from ..identity import Identity, stored_digest
+from ..task import Task
 from .keys import ARM_KEYS, comparable, only_arm
 from .manifest import reasons_outdated, stale_dependencies
 from .recovery import lost_model, stored_parts

@@ -51,7 +51,7 @@ from ...tables.earlier_runs import earlier_runs, keep_files
 from ...tables.run_data import RunData
 from ...tables.run_directory import RunDirectory
 from ...tables.sweep_data import Conduct
-from ..task import Identity, differences, package_versions, versions, warn_of_another_gossim
+from ..identity import Identity, differences, package_versions, versions, warn_of_another_gossim
 from .manifest import stored_state
 from .reruns import replacement_note
 

@@ -25,7 +25,8 @@ from ...tables.model_files import ModelFiles
 from ...tables.parts import Part, Parts, RecordedTables
 from ...tables.pieces import PIECE_ROWS
 from ...tables.run_directory import RunDirectory
-from ..task import Identity, Outcome, Resources, Task, stored_digest
+from ..identity import Identity, stored_digest
+from ..task import Outcome, Resources, Task
 from .manifest import (
     carried_over,
     has_all_tasks,

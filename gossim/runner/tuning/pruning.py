@@ -23,13 +23,14 @@ from ...files.json_files import damaged, read_mapping
 from ...scenario.inputs.loaded_files import LOADED, Loaded, checked_record, combined, loaded_by
 from ...scenario.vary import Variant
 from ...tables.run_directory import SCENARIO, RunDirectory
+from ..identity import Identity, list_changes
 from ..plan import RunPlan
 from ..progress import Progress, announce
 from ..scheduler import Work, open_backend, run_work
 from ..stored.keys import ARM_KEYS
 from ..stored.manifest import OtherWork, reasons_outdated, warn_of_stored_version
 from ..stored.reuse import same_arms
-from ..task import Identity, Task, list_changes
+from ..task import Task
 from .early_stopping import UNBOUNDED, BatchResult, TrialBatch, batch_capacity, run_batch
 from .search import Search, SortKey
 

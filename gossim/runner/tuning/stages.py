@@ -20,13 +20,14 @@ from ...process.call_cache import one_call
 from ...results import Results
 from ...scenario.scenario import Scenario
 from ...tables.run_directory import TRIALS, TRIALS_TABLE, RunDirectory
+from ..identity import Identity
 from ..plan import RunOptions, RunPlan, plan_run, usable_directory
 from ..progress import NoProgress, PlainProgress, Progress
 from ..progress_bars import LiveProgress
 from ..scheduler import AnyCluster, check_backend
 from ..stored.manifest import OtherWork, finished_results, has_all_tasks, reject_overwrite, stored_state
 from ..stored.reruns import Rerun
-from ..task import CHECKPOINT_EVERY_S, Identity
+from ..task import CHECKPOINT_EVERY_S
 from ..workload import SHORTER, expect_work
 from .pruning import Screening
 from .rounds import SCREENING, Choice, Race, Step, trial_rounds

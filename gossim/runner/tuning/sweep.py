@@ -40,6 +40,7 @@ from ...tables.run_directory import EARLIER, TRIALS, RunDirectory, digest
 from ..arm_checks import check_arms, require_any_to_start
 from ..backends.base import Backend
 from ..backends.processes import preload_packages
+from ..identity import Identity
 from ..plan import RunOptions, plan_run
 from ..progress import NoProgress, PlainProgress
 from ..scheduler import AnyCluster, Work, open_backend, run_tasks, run_work
@@ -49,7 +50,7 @@ from ..stored.reruns import replacement_note
 from ..stored.stored_cells import DEFINITION, POINTS, RUN, SEEDS_TABLE, is_tuned_sweep, write_definition
 from ..stored.sweep_directory import point_rows, warn_of_mixed_versions, write_table
 from ..stored.task_store import TaskStore
-from ..task import Identity, Resources
+from ..task import Resources
 from ..workload import expect_work
 from .pruning import Screening
 from .request import Prepared, Tuned, TuneOptions, too_few_seeds
