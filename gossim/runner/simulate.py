@@ -269,7 +269,7 @@ def _explain_one_thread(arm: Arm, problem: Problem) -> None:
     elif getattr(problem, "from_torch", False):
         subject = "a model that draws from PyTorch's generator, such as attention with dropout,"
     elif problem.has_formulas:
-        subject = "an MLP"
+        subject = "an MLP or a linear model"
     else:
         return
 

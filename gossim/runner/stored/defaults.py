@@ -196,19 +196,23 @@ def _fixed_defaults(work: _StoredWork, scenario: Scenario) -> FixedDefaults:
 def _warn_of_stored_defaults(
     out: str | Path, current: list[Scenario], adjusted: list[Scenario], earlier: list[_StoredWork]
 ) -> None:
-    """Warn about the defaults that a new directory would not have. `earlier` is the work of earlier versions."""
-    pairs = [
+    """Warn about the defaults that a new directory would not have.
+
+    `current` and `adjusted` are the points of a sweep, or one scenario, without and with the stored defaults. `earlier`
+    is the work of earlier versions.
+    """
+    adjusted_pairs = [
         (arm, new.arms[name]) for new, old in zip(current, adjusted, strict=True) for name, arm in old.arms.items()
     ]
 
     # Earlier versions derived the values for each variant, so only the stored arms have them.
     arms = [(name, arm) for work in earlier for stage in work.stages for name, arm in stage.arms.items()]
-    stored = [(arm, current[0].arms.get(base_name(name), current[0])) for name, arm in arms]
+    earlier_pairs = [(arm, current[0].arms.get(base_name(name), current[0])) for name, arm in arms]
     unstated = {key for key in DERIVED_KEYS if any(path.endswith(key) for path in current[0]._defaults)}
     values: dict[str, set[Any]] = {}
-    for old_arm, new_arm in stored or pairs:
+    for old_arm, new_arm in earlier_pairs or adjusted_pairs:
         for key, value in derived_values(old_arm).items() - derived_values(new_arm).items():
-            if key in unstated or not stored:
+            if key in unstated or not earlier_pairs:
                 values.setdefault(key, set()).add(value)
 
     intervals_s = {arm.probe.every_s for _, arm in arms}

@@ -120,7 +120,7 @@ class RowCompressor:
             self._mean = self.compression.sum_in(group, self.w, self.feedback if self.memory is None else 0.0)
 
     def __call__(self, row: int) -> None:
-        """Replace the row by Q(e), after adding it to e. An all-reduce that sums factors applies Q itself, later."""
+        """Set v = row + βe, row ← Q(v) and e ← v − Q(v). An all-reduce that sums factors applies Q itself, later."""
         if self.sums_factors and self._mean is None:
             raise RunError("low_rank is summed by the all-reduce; call attach(group) on the Compressor before using it")
 
@@ -162,7 +162,7 @@ class VectorCompressor:
 
         row = self._node._copy_to_row(vector)
         if part is not None:
-            self._node.apply(row, part, (row,))
+            self._node.apply(row, part, (row,))  # zero the coordinates outside the part
         self._rows(row)
         return _sized_vector(self._node, row, self._rows.size_bytes)
 

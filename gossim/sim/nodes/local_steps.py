@@ -53,7 +53,9 @@ class WithLocalSteps(RowMethods):
         if work is not None and count and work.skips_call():
             self._record_work()
             return
-        missed_work = work if work is not None and work.is_late else None  # its round cannot end these steps
+
+        # A late worker skips only a limited number of calls. After that, the closed round no longer ends its steps.
+        missed_work = work if work is not None and work.is_late else None
 
         overlaps = group is not None and group.options.buckets is not None and bool(count)
         if count and overlaps:

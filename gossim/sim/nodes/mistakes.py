@@ -31,7 +31,7 @@ def observed_mistakes(context: Context, workers: Sequence[Worker]) -> list[str]:
         *_recoveries(context, workers),
         *_unforeseen_rounds(context),
         *_uneven_schedule(context, workers),
-        *_extra_rounds(context, workers),
+        *_overrun_schedule(context, workers),
         *_lost_periods(context),
         *_uncounted_minibatches(context, workers),
     ]
@@ -100,7 +100,7 @@ def _uneven_schedule(context: Context, workers: Sequence[Worker]) -> Iterator[st
         yield f"some workers took more than {math.ceil(mean):,} steps, and their schedulers continued beyond that step"
 
 
-def _extra_rounds(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
+def _overrun_schedule(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
     """Say if the schedule has gone beyond the limit for each worker, because some workers took no steps."""
     until = context.settings.until
     if not _has_schedule_in_steps(context):
@@ -177,6 +177,7 @@ def _uncounted_minibatches(context: Context, workers: Sequence[Worker]) -> Itera
 
 
 def _recoveries(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
+    """Say if a recovered worker may not have the same parameters as the others."""
     observed = context.observed
     if any(worker.computed_unrestored for worker in workers):
         yield (
@@ -184,6 +185,7 @@ def _recoveries(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
             "others' parameters, and probes left it out; delete `brings_back`, or call `w.group` first"
         )
 
+    # With the `hooks` of gossim.compat, steps take rows, so their use of the mean is not observed.
     uses_otherwise = not observed.stepped_with_mean or any(worker.has_altered_mean for worker in workers)
     if context.has_restored and uses_otherwise and not workers[0].hooks:
         yield (

@@ -8,6 +8,7 @@ from typing import Any, cast
 
 import simpy
 
+from ...errors import AlgorithmError
 from ..core.detector import Patience
 from ..network.message import Message
 from .messaging import Messaging
@@ -150,7 +151,8 @@ class Rounds(Messaging):
 
         Args:
             timeout_s: As in `gather`.
-            weights: The weight of each sender. Defaults to this worker's row of the mixing matrix.
+            weights: The senders to wait for, and their weights. Defaults to this worker's row of the mixing matrix,
+                without its own weight.
             missing: As in `gather`.
 
         Returns:
@@ -198,11 +200,14 @@ class Rounds(Messaging):
             senders: The workers that may be behind.
             gap: The maximum lag, in rounds.
             timeout_s: After each interval of this many seconds, the worker checks the senders. It stops waiting for a
-                sender if that sender has failed, or if its message was lost. None has the same meaning as in `gather`.
+                sender that has failed or, if the network can lose messages, that has in fact caught up. None has the
+                same meaning as in `gather`.
         """
         rounds = self.rounds
         latest = self.rounds.latest
-        assert latest is not None
+        if latest is None:
+            raise AlgorithmError("call `w.follow()` before `w.let_catch_up`")
+
         behind = tuple(sender for sender in senders if latest.get(sender, -1) < self.round - gap)
         behind = tuple(sender for sender in behind if not self._is_excused(sender, self.round - gap))
         if not behind or self.round < gap:

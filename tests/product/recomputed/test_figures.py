@@ -1,6 +1,7 @@
 """Each line, band and bar that a run draws equals a formula. Anything drawn without a formula fails the test."""
 
 import base64
+import re
 
 import numpy as np
 import pytest
@@ -9,7 +10,7 @@ from matplotlib.colors import to_hex
 from numpy.testing import assert_allclose
 
 from support.recomputed import ACTIVITIES, assert_shows
-from support.reports import data_of
+from support.reports import data_of, weight_at
 
 
 def assert_close(drawn, expected):
@@ -26,11 +27,13 @@ def check_curves(run, axes, seeds_of):
     """Check a panel that has the mean and the range of the seeds for each arm."""
     bands = iter(axes.collections)
     shown = []
+    targets = 0
     for line in axes.lines:
         label = line.get_label()
         if label.startswith("target"):
             assert_shows(label, [run.target])
             assert_close(line.get_ydata(), run.target)
+            targets += 1
             continue
 
         arm, _, remark = label.partition(": ")
@@ -48,6 +51,7 @@ def check_curves(run, axes, seeds_of):
         assert_close(outline.vertices[len(seeds) : -1][::-1], np.column_stack([seeds.index, seeds.max(axis=1)]))
 
     assert shown == run.arms
+    assert targets == ("test loss" in axes.get_ylabel())
     assert next(bands, None) is None
 
 
@@ -86,10 +90,12 @@ def check_weights(run, axes):
 
     # A weight holds from its probe until the next one, so the outline of a band has both corners of that step.
     assert total.get_drawstyle() == "steps-post"
-    for band, (_, tops) in zip(axes.collections, weights.cumsum(axis=1).items(), strict=True):
+    tops = weights.cumsum(axis=1)
+    for band, name in zip(axes.collections, weights, strict=True):
         (outline,) = band.get_paths()
-        for corner in [*tops.items(), *zip(tops.index[1:], tops, strict=False)]:
-            assert np.isclose(outline.vertices, corner, rtol=0, atol=1e-12).all(axis=1).any()
+        for edge in (tops[name], tops[name] - weights[name]):
+            for corner in [*edge.items(), *zip(edge.index[1:], edge, strict=False)]:
+                assert np.isclose(outline.vertices, corner, rtol=0, atol=1e-12).all(axis=1).any()
     check_shades(run, axes.patches)
 
 
@@ -152,8 +158,10 @@ def check_distance_map(run, axes):
     distances = run.rows("workers", axes.get_title()).pivot(index="worker", columns="time_s", values="distance")
     (cells,) = axes.collections
     assert isinstance(cells, QuadMesh)
-    assert_close(cells.get_array().filled(np.nan), distances.clip(lower=cells.norm.vmin))
-    assert_close(cells.norm.vmax, run.workers[run.workers["seed"] == run.seeds[0]]["distance"].max())
+    assert_close(cells.get_array().filled(np.nan), distances)
+    assert_close(
+        [cells.norm.vmin, cells.norm.vmax], [0, max(run.rows("workers", arm)["distance"].max() for arm in run.arms)]
+    )
 
     def position(time_s):
         return np.interp(time_s, distances.columns, np.arange(len(distances.columns)) + 0.5)
@@ -190,6 +198,14 @@ def test_the_default_figures(stored, results):
         assert panels
         for axes in panels:
             PANELS[name](stored, axes)
+
+        labels = " ".join([figure.get_supxlabel(), *(axes.get_xlabel() for axes in panels)])
+        assert set(re.findall(r"(\d+) seeds", labels)) <= {str(len(stored.seeds))}
+        assert set(re.findall(r"seed (\d+)", labels)) <= {str(stored.seeds[0])}
+
+    apart = [arm for arm in stored.arms if stored.rows("workers", arm)["distance"].any()]
+    for name, arms in {"timeline": stored.arms, "time_shares": stored.arms, "worker_distances": apart}.items():
+        assert [axes.get_title() for axes in figures[name].axes if axes.get_title()] == arms
 
 
 def decoded(array):
@@ -254,9 +270,24 @@ def test_the_animation_of_the_report(stored, report):
         assert_allclose(arm["losses"], probes[stored.loss], rtol=5e-4)
         assert_allclose(np.array(arm["distance"], float), distances, rtol=5e-4)
         assert arm["steps"] == list(probes["gradient_steps"])
+        assert arm["end_s"] == pytest.approx(stored.tasks[arm["name"]]["time_s"][0])
         assert arm["slow"] == stored.stragglers
 
         intervals = stored.rows("timeline", arm["name"]).query("activity != 'message'").sort_values("start_s")
         for shown, (_, own) in zip(arm["activities"], intervals.groupby("worker"), strict=True):
             assert_allclose([shown["from"], shown["to"]], [own["start_s"], own["end_s"]], atol=1e-3)
             assert shown["what"] == "".join(activity[0] for activity in own["activity"])
+
+
+def test_the_weights_in_the_animation_are_those_of_the_probes(stored, report):
+    push, *others = data_of(report)["animation"]["arms"]
+    assert [arm["weights"] for arm in others] == [None] * len(others)
+
+    # The page rounds its times, so a probe that falls on a change may show either side of it.
+    def is_shown(changes, time_s, alpha):
+        return any(np.isclose(weight_at(changes, time_s + shift_s), alpha, atol=1e-6) for shift_s in (-1e-3, 0, 1e-3))
+
+    for worker in stored.rows("workers", "push").itertuples():
+        assert is_shown(push["weights"]["workers"][worker.worker], worker.time_s, worker.alpha)
+    for probe in stored.rows("probes", "push").itertuples():
+        assert is_shown(push["weights"]["lost"], probe.time_s, probe.alpha_lost)

@@ -265,7 +265,9 @@ def test_the_answer_in_a_notebook(stored, results):
 def test_the_screen(stored, results):
     """The terminal has the leading columns of the same tables."""
     lines = str(results).splitlines()
-    for (_, *rows), start in zip(tables_in(results._repr_html_()), table_starts(lines), strict=True):
+    for (headings, *rows), start in zip(tables_in(results._repr_html_()), table_starts(lines), strict=True):
+        last_lines = re.split(r"\s{2,}", lines[start])
+        assert all(heading.endswith(last) for heading, last in zip(headings, last_lines, strict=False))
         for row, line in zip(rows, lines[start + 1 :], strict=False):
             cells = re.split(r"\s{2,}", line)
             assert len(cells) > 4
