@@ -36,7 +36,7 @@ def test_run_writes_where_it_says_and_compares_the_arms(small: Path) -> None:
     assert done.returncode == 0, done.stderr
     out = small.parent / "runs" / "small"
     assert json.loads((out / "manifest.json").read_text())["status"] == "complete"
-    assert "consensus" in done.stdout
+    assert "distance" in done.stdout
     assert "Traceback" not in done.stderr
     assert done.stderr == "1 of 1 task finished\n"
     assert max(map(len, done.stdout.splitlines())) <= 80
