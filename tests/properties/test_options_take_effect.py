@@ -6,7 +6,9 @@ import pytest
 
 import gossim
 from gossim.algorithms import ALGORITHMS as REGISTRY
-from support.algorithms import ALGORITHMS, UNRELIABLE, on_a_ring, reliable_enough
+from support.algorithms import ALGORITHMS, UNRELIABLE, WITH_COLLECTIVE, on_a_ring, reliable_enough
+
+pytestmark = pytest.mark.system
 
 CLUSTER = {
     "workers": 8,
@@ -26,7 +28,7 @@ CLUSTER = {
     "dtype": "float64",
 }
 
-CRASH = {"name": "crash", "workers": [2], "at_s": 0.5, "back_after_s": 1.5, "parameters": "kept"}
+CRASH = {"name": "crash", "workers": [2], "at_s": 0.5, "back_after_s": 2.8, "parameters": "kept"}
 
 QUANTIZE = {"name": "quantize", "bits": 4}
 
@@ -110,6 +112,8 @@ def cluster_for(name, option):
     if REGISTRY[name].uses_topology:
         cluster["topology"] = on_a_ring(name)
     if option == "timeout_s":
+        if name not in WITH_COLLECTIVE:  # a server never crashes, so a request to it times out only if it is lost
+            cluster["network"] = CLUSTER["network"] | {"loss": 0.05}
         return reliable_enough(name, cluster | {"faults": [CRASH], "heartbeat_timeout_s": None})
     if option == "reset_optimizer":
         cluster["optimizer"] = {"learning_rate": 1e-4, "momentum": 0.5}
