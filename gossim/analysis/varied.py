@@ -95,6 +95,13 @@ def _with_shared_values(scenario: Scenario, names: Sequence[str]) -> Scenario:
     for key in (key for key in scenario.edits.grid if not key.startswith("arms.")):
         if source := next((name for name in largest_first if key in variants[name].indices), None):
             scenario = _with_value(scenario, scenario.arms[source], key.split("."))
+
+    # A rule for the last worker has another index in each cluster, so the rules follow the number of workers.
+    resized = [scenario.arms[name] for name in names if "workers" in variants[name].indices]
+    for section in ("compute", "network", "faults", "byzantine"):
+        values = [getattr(arm, section) for arm in resized]
+        if values and all(value == values[0] for value in values):
+            scenario = scenario.model_copy(update={section: values[0]})
     return scenario
 
 
