@@ -113,7 +113,7 @@ class Audit:
         if self.results.scenario.repeats < 3:
             assert not self.is_significant
             return
-        cells = frame.filter(regex="^vs ").iloc[:, 0]
+        cells = frame.filter(regex="^ ?vs ").iloc[:, 0]
         win, loss = ("lower", "higher") if self.is_slower else ("faster|better", "slower|worse")
         assert bool(re.search(win, cells[self.good]) or re.search(loss, cells[self.poor])) == self.is_significant
         assert not re.search(loss, cells[self.good])
@@ -253,7 +253,7 @@ def test_a_varied_run_and_a_sweep_agree(name):
     values = frame.filter(regex=f"^{names.heading}").iloc[:, 0].map(number_in).to_numpy()
     assert list(frame["arm"]) == 2 * ["good", "poor"]
     assert winner(kind.measure, *values[:2]) == winner(kind.measure, *values[2:]) == "good"
-    in_table = [not cell.startswith("n.s.") for cell in frame.filter(regex="^vs ").iloc[::2, 0]]
+    in_table = [not cell.startswith("n.s.") for cell in frame.filter(regex="^ ?vs ").iloc[::2, 0]]
     paragraphs = [line for line in varied.sentences() if {"good", "poor"} <= set(roles(line.split(". ")[0]))]
     assert [bool(re.search(VERDICT, line.split(". ")[0])) for line in paragraphs[:2]] == in_table
 
