@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ..analysis.contraction import spectral_factor
 from ..analysis.trivial_predictor import constant_scores
 from ..analysis.weights.shares import shares_entry
@@ -14,9 +12,6 @@ from ..tables.manifest import TaskEntry, WarningKind, add_warnings
 from ..tables.recording import Recording
 from ..tables.utilisation import overload_warnings
 from .task import Task
-
-if TYPE_CHECKING:  # torch
-    pass
 
 
 def is_exact(task: Task, purposes: set[str]) -> bool:

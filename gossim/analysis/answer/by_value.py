@@ -171,7 +171,7 @@ class ValueAnswer:
         found = list(blocks_by_remark.items())
         sentences = [self._with_conditions(remark, blocks) for remark, blocks in found[:MAX_SENTENCES]]
         if others := [scores for _, blocks in found[MAX_SENTENCES:] for scores in blocks]:
-            sentences.append(f"A run with one value says the like of {conditions_in_words(others)}.")
+            sentences.append(f"Similar remarks apply with {conditions_in_words(others)}.")
         return sentences
 
     def _of_pairs(self, describe: Callable[[Scores, Pair], Iterable[str]]) -> list[str]:
