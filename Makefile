@@ -14,25 +14,33 @@
 # make validation compares the clock with what was measured, in minutes, and writes docs/findings/validation.md
 # Each sets up .venv first, in the versions that requirements.lock names: `make run` with what running needs, the others
 # with the tools for tests and pages besides. PYTHON chooses the interpreter, and VENV another folder than .venv.
+# A Python that is newer than the lock gets the versions that pyproject.toml allows, and no type check.
 PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 RUNS := $(VENV)/runs
 READY := $(VENV)/installed
-PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
+CONSTRAINTS := $(VENV)/constraints.txt
+PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint $(CONSTRAINTS)
 
-# The interpreters for which every locked package has a wheel. networkx excludes 3.14.1. Python 2 can parse this test too.
+# networkx excludes 3.14.1. Python 2 can parse this test too.
 SUPPORTED = import platform, sys, sysconfig; version = sys.version_info; sys.exit(not ( \
-	(3, 11) <= version[:2] <= (3, 14) and version[:3] != (3, 14, 1) and sys.maxsize > 2**32 \
+	version[:2] >= (3, 11) and version[:3] != (3, 14, 1) and sys.maxsize > 2**32 \
 	and platform.python_implementation() == "CPython" and not sysconfig.get_config_var("Py_GIL_DISABLED")))
-UNSUPPORTED = The locked packages need a standard 64-bit CPython from 3.11 to 3.14, except 3.14.1, and $(PYTHON) is not one; \
+UNSUPPORTED = gossim needs a standard 64-bit CPython 3.11 or newer, except 3.14.1, and $(PYTHON) is not one; \
 	name another, as in: make $(or $(MAKECMDGOALS),run) PYTHON=python3.12
+
+# Every locked package has a wheel up to this version of Python.
+IS_LOCKED = $(BIN)/python -c 'import sys; sys.exit(sys.version_info[:2] > (3, 14))'
+
+# These keep their locked versions on every Python, because a new version of a linter reports new faults in old code.
+LINTERS = ruff|codespell|import-linter
 
 # On Linux, pip takes a torch with gigabytes of CUDA libraries. Without a GPU, uv fetches the CPU build from PyTorch first.
 # If it cannot be reached, pip goes on as usual.
-CPU_TORCH = [ "$$(uname)" = Linux ] && ! command -v nvidia-smi > /dev/null && $(PIP) --constraint requirements.lock uv \
+CPU_TORCH = [ "$$(uname)" = Linux ] && ! command -v nvidia-smi > /dev/null && $(PIP) uv \
 	&& UV_HTTP_RETRIES=0 UV_HTTP_CONNECT_TIMEOUT=3 $(BIN)/uv pip install --python $(BIN)/python --no-deps --compile-bytecode \
-	--torch-backend cpu --constraint requirements.lock torch
+	--torch-backend cpu --constraint $(CONSTRAINTS) torch
 
 # Compiled modules are kept. Without them, each process that a test starts compiles everything again.
 unexport PYTHONDONTWRITEBYTECODE
@@ -49,7 +57,8 @@ lint: $(READY)
 	$(BIN)/codespell
 	$(BIN)/python -m tools.check_words
 	$(BIN)/lint-imports --no-logo
-	$(BIN)/mypy
+	@if $(IS_LOCKED); then echo $(BIN)/mypy; $(BIN)/mypy; \
+	else echo "The type check is skipped: it needs the locked packages, and this Python is newer than the lock."; fi
 
 # Tests run in one process per core. JOBS=4 chooses four processes, and JOBS=0 a single one.
 JOBS ?= auto
@@ -82,7 +91,7 @@ test-slow: $(READY)
 
 test-all: $(READY)
 	@echo "This takes hours of processor time. It needs Chromium, pdflatex, Debian's dataset-fashion-mnist, CIFAR-10,"
-	@echo "transformers, peft, wandb, Panel, tvopt, python3.11 to python3.14 and a GPU."
+	@echo "transformers, peft, wandb, Panel, tvopt, python3.11 to python3.15 and a GPU."
 	@echo "The tests of what is missing are skipped, and named at the end."
 	@echo "It downloads several versions of torch, gigabytes each."
 	$(PYTEST) -m ''
@@ -128,13 +137,16 @@ $(RUNS): requirements.lock pyproject.toml
 		|| { echo "The locked PyTorch needs macOS 14 or newer on Apple silicon; see docs/guides/install.md"; exit 2; }
 	@echo "Installing gossim in $(VENV), which takes a few minutes."
 	$(PYTHON) -m venv $(VENV)
-	$(PIP) --constraint requirements.lock hatchling editables
+	@if $(IS_LOCKED); then cp requirements.lock $(CONSTRAINTS); \
+	else echo "This Python is newer than requirements.lock, so it gets the newest versions that pyproject.toml allows."; \
+		grep -E '^($(LINTERS))==' requirements.lock > $(CONSTRAINTS); fi
+	$(PIP) hatchling editables
 	@$(CPU_TORCH) > /dev/null 2>&1 || true
-	$(PIP) --constraint requirements.lock --no-build-isolation --editable .
+	$(PIP) --no-build-isolation --editable .
 	@touch $(RUNS)
 
 $(READY): $(RUNS)
-	$(PIP) --requirement requirements.lock
+	$(PIP) --no-build-isolation --editable '.[dev]'
 	@touch $(READY)
 
 # Resolves pyproject.toml afresh, for the oldest Python. The libraries of CUDA are left to the build of torch.

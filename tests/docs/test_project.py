@@ -95,23 +95,47 @@ def test_no_pattern_has_a_possessive_group() -> None:
     assert [path.name for path in sources if possessive.search(path.read_text(encoding="utf-8"))] == []
 
 
+def make(target, version, folder):
+    """Run `make` with a stand-in for Python, which reports this version, installs nothing and runs no program."""
+    for name in ("Makefile", "requirements.lock", "pyproject.toml"):
+        shutil.copy(ROOT / name, folder)
+    preface = f"import platform, sys, sysconfig; sysconfig.get_config_vars(); sys.version_info = {version}"
+    programs = folder / ".venv" / "bin"
+    programs.mkdir(parents=True)
+    for name in ("python", "gossim", "ruff", "codespell", "lint-imports", "mypy"):
+        program = programs / name
+        program.write_text(f'#!/bin/sh\n[ "$1" = -c ] && exec "{sys.executable}" -c "{preface}; $2"\necho ran {name}\n')
+        program.chmod(0o755)
+    command = ["make", target, "PYTHON=.venv/bin/python", "VENV=.venv"]
+    return subprocess.run(command, cwd=folder, capture_output=True, text=True)
+
+
 @pytest.mark.skipif(not shutil.which("make"), reason="needs make")
 @pytest.mark.parametrize(
     ("version", "is_accepted"),
-    [((3, 10, 14), False), ((3, 11, 0), True), ((3, 14, 1), False), ((3, 14, 2), True), ((3, 15, 0), False)],
+    [((3, 10, 14), False), ((3, 11, 0), True), ((3, 14, 1), False), ((3, 14, 2), True), ((3, 15, 0), True)],
 )
 def test_make_rejects_other_pythons_before_it_installs(version, is_accepted, tmp_path) -> None:
-    """The stand-in for Python reports this version to `-c`, and fails at any other use."""
-    for name in ("Makefile", "requirements.lock", "pyproject.toml"):
-        shutil.copy(ROOT / name, tmp_path)
-    python = tmp_path / "python"
-    preface = f"import platform, sys, sysconfig; sysconfig.get_config_vars(); sys.version_info = {version}"
-    python.write_text(f'#!/bin/sh\n[ "$1" = -c ] && exec "{sys.executable}" -c "{preface}; $2"\n')
-    python.chmod(0o755)
-    done = subprocess.run(["make", "run", "PYTHON=./python"], cwd=tmp_path, capture_output=True, text=True)
-    assert done.returncode == 2
+    done = make("run", version, tmp_path)
+    assert done.returncode == (0 if is_accepted else 2)
     assert ("Installing gossim" in done.stdout) == is_accepted
-    assert ("from 3.11 to 3.14" in done.stdout) != is_accepted
+    assert ("3.11 or newer" in done.stdout) != is_accepted
+
+
+@pytest.mark.skipif(not shutil.which("make"), reason="needs make")
+@pytest.mark.parametrize(("version", "is_locked"), [((3, 14, 2), True), ((3, 15, 0), False), ((3, 16, 0), False)])
+def test_a_python_that_is_newer_than_the_lock_keeps_only_the_locked_linters(version, is_locked, tmp_path):
+    done = make("lint", version, tmp_path)
+    assert done.returncode == 0, done.stderr
+    assert "ran ruff" in done.stdout
+    assert ("ran mypy" in done.stdout) == is_locked
+    assert ("The type check is skipped" in done.stdout) != is_locked
+    assert ("newer than requirements.lock" in done.stdout) != is_locked
+
+    locked = text("requirements.lock").splitlines()
+    linters = [line for line in locked if line.partition("==")[0] in ("codespell", "import-linter", "ruff")]
+    assert len(linters) == 3
+    assert (tmp_path / ".venv" / "constraints.txt").read_text().splitlines() == (locked if is_locked else linters)
 
 
 @pytest.mark.parametrize("page", ["README.md", "CONTRIBUTING.md", "Makefile", ".ci/run", "mkdocs.yml"])

@@ -29,6 +29,7 @@ from support.speed import LONGEST_S
 PYPROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
 PROJECT = PYPROJECT["project"]
 PYTHONS = re.findall(r"Python :: (3\.\d+)", str(PROJECT["classifiers"]))
+LOCKED_PYTHONS = PYTHONS[: PYTHONS.index("3.14") + 1]
 PLATFORMS = ["x86_64-manylinux_2_28", "aarch64-manylinux_2_28", "aarch64-apple-darwin", "x86_64-pc-windows-msvc"]
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 
@@ -120,7 +121,7 @@ def test_every_requirement_has_a_lowest_version_and_every_command_of_the_readme_
 @pytest.mark.slow
 @pytest.mark.installs
 @pytest.mark.parametrize("platform", PLATFORMS)
-@pytest.mark.parametrize("python", PYTHONS)
+@pytest.mark.parametrize("python", LOCKED_PYTHONS)
 def test_the_lock_has_wheels_for_each_python_and_platform(python, platform):
     target = [f"--python-version={python}.0", f"--python-platform={platform}", "--only-binary=:all:"]
     command = [sys.executable, "-m", "uv", "pip", "compile", *target, "requirements.lock"]
