@@ -41,6 +41,8 @@ def _resolvers() -> dict[str, list[tuple[str, re.Pattern[str]]]]:
     return table
 
 
+_MERGE_TAG = "tag:yaml.org,2002:merge"
+
 _MERGE = object()
 """Sentinel for the merge key `<<`, which is distinct from the quoted string "<<"."""
 
@@ -56,7 +58,7 @@ class _Loader(yaml.SafeLoader):
         super().__init__(text)
         self._values = self._depth = 0
         self._sizes: dict[int, int] = {}  # number of values in each composed node, by id
-        self._checked: set[int] = set()  # ids of the mappings checked for duplicate keys
+        self._flattened: set[int] = set()  # ids of the mappings whose merge key has been expanded
 
     def compose_node(self, parent: Any, index: Any) -> Any:
         """Compose a node as PyYAML does, but reject small files whose aliases would expand beyond the limits."""
@@ -77,22 +79,40 @@ class _Loader(yaml.SafeLoader):
         return node
 
     def flatten_mapping(self, node: Any) -> None:
-        """Expand merge keys as PyYAML does, but reject duplicate keys.
+        """Expand the merge key of a mapping, and reject duplicate keys. Of several merged mappings, the first wins.
 
-        PyYAML calls this for every mapping, and again whenever the mapping is merged into another. By then the mapping
-        also contains the keys that were merged into it, so it is checked only on the first call.
+        PyYAML's own method is not used, because version 6.0.5 prefers a later mapping that merges an earlier one.
         """
-        if id(node) not in self._checked:
-            self._checked.add(id(node))
-            self._reject_duplicate_keys(node)
-        super().flatten_mapping(node)
+        if id(node) in self._flattened:  # it now has duplicates, of which the last counts
+            return
+        self._flattened.add(id(node))
+        self._reject_duplicate_keys(node)
+
+        merged, own = [], []
+        for key_node, value_node in node.value:
+            if key_node.tag == _MERGE_TAG:
+                merged = self._merged_items(value_node)
+            else:
+                own.append((key_node, value_node))
+        node.value = merged + own
+
+    def _merged_items(self, node: Any) -> list[Any]:
+        """Return the items that the value of a merge key stands for. Those that take precedence come last."""
+        mappings = node.value if isinstance(node, yaml.SequenceNode) else [node]
+        items = []
+        for mapping in reversed(mappings):
+            if not isinstance(mapping, yaml.MappingNode):
+                raise _error("the key << needs a mapping or a list of mappings", mapping)
+            self.flatten_mapping(mapping)
+            items += mapping.value
+        return items
 
     def _reject_duplicate_keys(self, node: Any) -> None:
         seen: set[Any] = set()
         for key_node, _ in node.value:
             if not isinstance(key_node, yaml.ScalarNode):
                 raise _error("a key must be a word or a number", key_node)
-            is_merge = key_node.tag == "tag:yaml.org,2002:merge"
+            is_merge = key_node.tag == _MERGE_TAG
             key = _MERGE if is_merge else self.construct_object(key_node)
             if key in seen:
                 hint = "; to merge several mappings, write <<: [*a, *b]" if is_merge else ""
@@ -147,7 +167,7 @@ if CParser is not None:
             yaml.resolver.Resolver.__init__(self)
             self._values = self._depth = 0
             self._sizes = {}
-            self._checked = set()
+            self._flattened = set()
 
 
 _READ_DIFFERENTLY = re.compile(r"[\t\ufeff]|!(?!\S)|[|>]\S*#")

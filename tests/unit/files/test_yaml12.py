@@ -49,6 +49,25 @@ def test_merged_mappings_may_have_the_same_keys() -> None:
     assert yaml12.read(text) == expected
 
 
+@pytest.mark.parametrize("order", ["abc", "acb", "bac", "bca", "cab", "cba"])
+def test_the_first_merged_mapping_wins_although_they_merge_each_other(order):
+    mappings = {"a": {"x": 1, "y": 1}, "b": {"x": 2, "y": 1}, "c": {"x": 2, "y": 3, "z": 3}}
+    aliases = ", ".join(f"*{name}" for name in order)
+    text = "a: &a {x: 1, y: 1}\nb: &b {<<: *a, x: 2}\nc: &c {<<: [*b, *a], y: 3, z: 3}\n"
+    first, second, third = (mappings[name] for name in order)
+    assert yaml12.read(f"{text}d: {{<<: [{aliases}]}}") == mappings | {"d": third | second | first}
+
+
+def test_merged_keys_keep_their_order_which_is_that_of_the_arms():
+    assert list(yaml12.read("{own: 1, <<: [{a: 1}, {b: 1}]}")) == ["b", "a", "own"]
+
+
+@pytest.mark.parametrize("value", ["1", "[{x: 1}, 2]", "[[{x: 1}]]"])
+def test_only_mappings_can_be_merged(value):
+    with pytest.raises(yaml.YAMLError, match="needs a mapping or a list of mappings"):
+        yaml12.read(f"<<: {value}")
+
+
 @pytest.mark.skipif(not yaml.__with_libyaml__, reason="PyYAML was built without its parser in C")
 def test_ordinary_and_overlong_documents_avoid_the_python_parser(monkeypatch):
     monkeypatch.setattr(yaml.scanner.Scanner, "fetch_more_tokens", lambda _: pytest.fail("it is six times as slow"))
