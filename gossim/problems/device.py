@@ -171,20 +171,26 @@ def _set_tf32(restore: ExitStack, allowed: bool) -> None:
     """
     backends: Any = torch.backends
     operations = _operations_with_precision()
-    for operation in operations:  # restored last, because `allow_tf32` overwrites them
+    on_cpu = [backends.mkldnn.matmul] if operations else []
+    for operation in operations + on_cpu:  # restored last, because the older flags overwrite them
         restore.callback(setattr, operation, "fp32_precision", operation.fp32_precision)
     with suppress(RuntimeError):  # the user has set only the newer flags
         restore.callback(torch.set_float32_matmul_precision, torch.get_float32_matmul_precision())
     with suppress(RuntimeError):
         restore.callback(setattr, backends.cudnn, "allow_tf32", backends.cudnn.allow_tf32)
+
     backends.cuda.matmul.allow_tf32 = allowed
     backends.cudnn.allow_tf32 = allowed
     for operation in operations:
         operation.fp32_precision = "tf32" if allowed else "ieee"
 
+    # `set_float32_matmul_precision` also sets the flag of the CPU, and its getter raises if that one disagrees.
+    for operation in on_cpu:
+        operation.fp32_precision = "ieee"
+
 
 def _operations_with_precision() -> list[Any]:
-    """Return the objects that have an `fp32_precision` flag. There are none before PyTorch 2.9."""
+    """Return the objects that have an `fp32_precision` flag for a GPU. There are none before PyTorch 2.9."""
     backends: Any = torch.backends
     if not hasattr(backends.cudnn, "conv"):
         return []

@@ -52,6 +52,27 @@ def test_a_gpu_rounds_as_configured_and_adds_in_a_fixed_order(dtype, before_2_9,
     assert switches() == before
 
 
+def precisions():
+    """Return the flags that PyTorch 2.9 added, and the setting that overwrites some of them."""
+    backends = torch.backends
+    operations = backends.cuda.matmul, backends.cudnn.conv, backends.cudnn.rnn, backends.mkldnn.matmul
+    return [torch.get_float32_matmul_precision(), *(operation.fp32_precision for operation in operations)]
+
+
+@pytest.mark.skipif(not hasattr(torch.backends.cudnn, "conv"), reason="needs PyTorch 2.9")
+@pytest.mark.parametrize("chosen", ["highest", "high", "medium"])
+@pytest.mark.parametrize(("dtype", "during"), [("float32", "highest"), ("tf32", "high")])
+def test_the_precision_of_matrix_products_can_be_read_during_a_run_and_is_restored(chosen, dtype, during):
+    defaults = precisions()
+    with repeatable(GPU, "float32"):  # restores the defaults after the test
+        torch.set_float32_matmul_precision(chosen)
+        before = precisions()
+        with repeatable(GPU, dtype):
+            assert torch.get_float32_matmul_precision() == during
+        assert precisions() == before
+    assert precisions() == defaults
+
+
 @pytest.mark.skipif(not hasattr(torch.backends.cudnn, "conv"), reason="needs PyTorch 2.9")
 def test_precisions_that_the_user_set_per_operation_are_overridden_and_restored():
     operations = torch.backends.cuda.matmul, torch.backends.cudnn.conv, torch.backends.cudnn.rnn
