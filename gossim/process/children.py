@@ -6,7 +6,10 @@ import multiprocessing
 import os
 import sys
 import threading
+import warnings
+from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
@@ -29,6 +32,17 @@ class PoolMember:
 
 
 this_process = PoolMember()
+
+
+@contextmanager
+def forking_beside_threads() -> Iterator[None]:
+    """Ignore Python's warning on a fork in a process that has threads, as it has after importing PyArrow or PyTorch.
+
+    If warnings are errors, Python 3.15 raises it after the fork, which leaves a child that nothing knows of.
+    """
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "This process .* is multi-threaded", DeprecationWarning)
+        yield
 
 
 def end_with_parent() -> None:

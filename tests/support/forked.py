@@ -12,6 +12,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from gossim.cli.main import main
+from gossim.process.children import forking_beside_threads
 from gossim.process.signals import STOP_SIGNALS
 from gossim.runner import figures
 from gossim.runner.backends import preload, processes
@@ -34,7 +35,8 @@ class Forked:
         assert preload
         self.errors = folder / f"errors-{os.urandom(4).hex()}"
         self._process = FORK.Process(target=_work, args=(arguments, folder, self.errors, first))
-        self._process.start()
+        with forking_beside_threads():
+            self._process.start()
         assert self._process.pid
         self.pid = self._process.pid
 

@@ -9,7 +9,6 @@ import os
 import pickle
 import signal
 import sys
-import warnings
 from collections import OrderedDict
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ProcessPoolExecutor
@@ -18,7 +17,7 @@ from functools import cache
 from typing import Any, NamedTuple
 
 from ...process.call_cache import at_end_of_call, call_cache, is_in_call, warn_once
-from ...process.children import end_with_parent, kill_pool, this_process
+from ...process.children import end_with_parent, forking_beside_threads, kill_pool, this_process
 
 Request = tuple[int, int]
 """The index of a sample, and the seed of its random transforms."""
@@ -57,7 +56,7 @@ class Processes:
         # The process of a job has no end of its call, and would wait for these processes when it exits.
         self.close = multiprocessing.util.Finalize(self, kill_pool, (self._pool,), exitpriority=20)
         at_end_of_call(self.close)
-        with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # about forking beside threads
+        with forking_beside_threads():
             self._pool.submit(int)
 
     @classmethod

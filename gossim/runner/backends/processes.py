@@ -13,7 +13,7 @@ import traceback
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ProcessPoolExecutor
 from concurrent.futures.process import BrokenProcessPool
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from functools import partial
 from multiprocessing.context import BaseContext
 from typing import Any, NamedTuple
@@ -25,7 +25,7 @@ from ...estimates.grouping import MAX_RUNS
 from ...estimates.machine import cores, visible_gpus
 from ...process.activity import ProbeTimer, warn_of_slow_probes
 from ...process.call_cache import call_cache, use_process_wide_cache
-from ...process.children import end_with_parent, kill_pool, this_process
+from ...process.children import end_with_parent, forking_beside_threads, kill_pool, this_process
 from ...process.signals import TERMINATION_SIGNALS, signal_blocked_in_children, signals_deferred
 from ...profiling import SHARES, NullStopwatch, Stopwatch
 from ...scenario.typed_code import define_code, packed_code
@@ -70,12 +70,14 @@ class Pool(ProcessPoolExecutor):
 
     def __init__(self, jobs: int, context: BaseContext, shared: Any = None):
         path = [folder or os.getcwd() for folder in sys.path]  # otherwise "" is where Python was started
+        self.forks = context.get_start_method() == "fork"
         with starting_processes():
             super().__init__(jobs, context, begin_process, (path, shared, context.Value("i", 0), jobs))
 
     def submit(self, work: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Future[Any]:
+        forking = forking_beside_threads() if self.forks else nullcontext()
         try:
-            with starting_processes():
+            with starting_processes(), forking:
                 return super().submit(work, *arguments, **keywords)
         except (EOFError, ConnectionError) as error:  # a process died during start-up
             raise BrokenProcessPool from error

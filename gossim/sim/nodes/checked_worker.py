@@ -205,8 +205,15 @@ def _require_progress(worker: CheckedWorker, caller: FrameType) -> None:
 @lru_cache(maxsize=4096)
 def _next_instructions(code: CodeType, offset: int) -> tuple[str, ...]:
     """Return the names of the next few instructions after the call at `offset`."""
-    later = (each.opname for each in dis.get_instructions(code) if each.offset > offset)
+    later = (_opname(each) for each in dis.get_instructions(code) if each.offset > offset)
     return (*itertools.islice((name for name in later if name != "EXTENDED_ARG"), 9), "")
+
+
+def _opname(instruction: dis.Instruction) -> str:
+    """Return the name of an instruction. Since Python 3.15, `yield from` begins with a `GET_ITER` that has a flag."""
+    if instruction.opname == "GET_ITER" and instruction.arg:
+        return "GET_YIELD_FROM_ITER"
+    return instruction.opname
 
 
 def _is_misused(name: str, keyword: str, following: str) -> bool:

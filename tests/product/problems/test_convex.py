@@ -68,9 +68,11 @@ def test_the_gap_is_that_to_the_optimum_of_scikit_learn(kind, bias, weighting):
     dump_svmlight_file(X, y, "other", zero_based=False)
     inputs = np.c_[X, np.ones(60)] if bias else X
     weights = sample_weights(weighting)
-    solver = LogisticRegression(C=1 / L2, fit_intercept=False, solver="newton-cg", tol=1e-10)
-    solver = Ridge(L2 / 2, fit_intercept=False) if kind == "ridge" else solver
-    optimum = np.atleast_2d(solver.fit(inputs, y, weights).coef_)
+
+    # The weights set the strength of the penalty, because its parameter has another name since scikit-learn 1.10.
+    solver = LogisticRegression(fit_intercept=False, solver="newton-cg", tol=1e-10)
+    solver = Ridge(1 / 2, fit_intercept=False) if kind == "ridge" else solver
+    optimum = np.atleast_2d(solver.fit(inputs, y, weights / L2).coef_)
 
     def objective(matrix):
         z = inputs @ matrix.T
