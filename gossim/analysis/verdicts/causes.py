@@ -13,7 +13,7 @@ from ...formatting import format_share, format_workers, joined, round_significan
 from ...scenario.arm import Arm
 from ...scenario.overrides import get_path, merged_arm
 from ..samples import rows_at
-from ..slow_workers import SLOW_FACTOR, slow_by_seed
+from ..slow_workers import ROUNDING, SLOW_FACTOR, slow_by_seed
 from .factors import counted_until
 from .paired import RunComparison
 
@@ -22,6 +22,9 @@ NOTABLE_SHARE = 0.05
 
 MIN_STEPS = 5
 """A worker's step time is known once it has taken this many steps."""
+
+EXACT_STEPS = 50
+"""With fewer steps per worker, the ratio of two step times is called approximate."""
 
 IGNORED_SECTIONS = {"probe", "save_models", "device"}
 """The sections that do not change how an arm trains."""
@@ -73,15 +76,15 @@ def where_time_went(comparison: RunComparison, name: str, show: Callable[[str], 
         return f"{text}."
 
     # A slow worker explains the waiting only if its steps were long before the target, and in every seed.
-    slow_s, fast_s = _step_s(comparison, name)
-    slow = (slow_s / fast_s).dropna().mean(axis=1)
+    times = _step_times(comparison, name)
+    slow = (times.slow_s / times.fast_s).dropna().mean(axis=1)
     slow = slow[slow.round(2) >= SLOW_FACTOR]
     if slow.empty:
         return f"{text}."
 
-    factors = " to ".join(dict.fromkeys(map(_format_factor, (slow.min(), slow.max()))))
+    factors = _format_factors([slow.min(), slow.max()], times.fewest_steps)
     verb = "takes" if len(slow) == 1 else "take"
-    reference = "the fast worker" if len(slow) == len(slow_s) - 1 else "the fast workers"
+    reference = "the fast worker" if len(slow) == len(times.slow_s) - 1 else "the fast workers"
     workers_named = format_workers(slow.index, "slowest")
     subject = workers_named[0].upper() + workers_named[1:]
     rules = results.scenario.arms[name].compute.stragglers
@@ -103,12 +106,14 @@ def slow_single_worker(
         return None
     if alone.workers > 1 or cluster.workers == 1 or set(alone.batch_sizes) != set(cluster.batch_sizes):
         return None
-    _, own_s = _step_s(comparison, name)
-    _, fast_s = _step_s(comparison, other)
-    slowdown = (own_s / alone.accumulate / (fast_s / cluster.accumulate)).dropna()
+
+    own = _step_times(comparison, name)
+    others = _step_times(comparison, other)
+    slowdown = (own.fast_s / alone.accumulate / (others.fast_s / cluster.accumulate)).dropna()
     if slowdown.empty or slowdown.median() < SLOW_FACTOR:
         return None
-    factor = _format_factor(slowdown.median())
+
+    factor = _format_factors([slowdown.median()], min(own.fewest_steps, others.fewest_steps))
     return (
         f"{show(name)} runs on a slow worker, whose gradients take {factor}× as long as those of a fast one "
         f"in {show(other)}."
@@ -120,22 +125,47 @@ def _workers_at_target(comparison: RunComparison, name: str) -> pd.DataFrame:
     return rows_at(comparison.results, "workers", name, counted_until(runs), ["worker", "steps", "busy_s"])
 
 
-def _step_s(comparison: RunComparison, name: str) -> tuple[pd.DataFrame, pd.Series]:
-    """Return the mean compute times of a step until the target.
+class _StepTimes(NamedTuple):
+    """The mean compute times of a step until the target.
 
-    Returns:
-        The time of each worker in each seed, which is NaN unless it is slow, and the median of the others by seed.
+    Attributes:
+        slow_s: The time of each worker in each seed, which is NaN unless the worker is slow.
+        fast_s: The median time of the other workers in each seed.
+        fewest_steps: The fewest steps from which a worker's time is known, on average over the seeds.
     """
+
+    slow_s: pd.DataFrame
+    fast_s: pd.Series
+    fewest_steps: float
+
+
+def _step_times(comparison: RunComparison, name: str) -> _StepTimes:
     workers = _workers_at_target(comparison, name)
-    workers["step_s"] = workers["busy_s"] / workers["steps"].where(workers["steps"] >= MIN_STEPS)
+    steps = workers["steps"].where(workers["steps"] >= MIN_STEPS)
+    fewest_steps = steps.groupby(workers["worker"]).mean().min()
+
+    workers["step_s"] = workers["busy_s"] / steps
     step_s = workers.pivot(index="worker", columns="seed", values="step_s")
     slow = slow_by_seed(comparison.results, name, step_s.columns)
     is_slow = pd.DataFrame({seed: step_s.index.isin(slow[seed]) for seed in slow}, step_s.index)
-    return step_s.where(is_slow), step_s.mask(is_slow).median()
+    return _StepTimes(step_s.where(is_slow), step_s.mask(is_slow).median(), fewest_steps)
 
 
-def _format_factor(factor: float) -> str:
-    return f"{round_significant(factor, 2):,g}"
+def _format_factors(factors: Sequence[float], steps: float) -> str:
+    """Format a ratio of step times, or a range of them, with no more digits than this many `steps` determine.
+
+    A worker's compute time includes its unfinished step, so the ratio can be off by a factor of 1 + 1/`steps`.
+    """
+    error = 1 + 1 / steps
+    texts = []
+    for factor in factors:
+        shown = round_significant(factor, 1)
+        if not factor / error <= shown <= factor * error * (1 + ROUNDING):
+            shown = round_significant(factor, 2)
+        texts.append(f"{shown:,g}")
+
+    text = " to ".join(dict.fromkeys(texts))
+    return f"about {text}" if steps < EXACT_STEPS else text
 
 
 def differing_settings(

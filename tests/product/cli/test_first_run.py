@@ -65,7 +65,7 @@ def test_the_terminal_and_the_report_say_where_the_time_went(tmp_path):
     shares = "60% of the time waiting and 40% computing"
     page = (tmp_path / "out" / "report.html").read_text(encoding="utf-8")
     for text in (in_one_line(output), html.unescape(page)):
-        assert f'"together" spends {shares}. Worker 3 takes 5× as long per step as the fast workers.' in text
+        assert f'"together" spends {shares}. Worker 3 takes about 5× as long per step as the fast workers.' in text
         assert "To compare with synchronous SGD that does not wait" in text
     assert f"Workers spend {shares}" in page
 

@@ -178,7 +178,10 @@ CLAUSES = {
         run.median(arm, "steps_to_target") / run.median(other, "steps_to_target")
     ],
     r"@ spends [^.]*": lambda run, arm, other, text: time_spent(run, arm, text),
-    "Worker # takes #× as long": lambda run, arm, other, text: [*run.stragglers, run.slowdown(arm, *run.stragglers)],
+    "Worker # takes (?:about )?#× as long": lambda run, arm, other, text: [
+        *run.stragglers,
+        run.slowdown(arm, *run.stragglers),
+    ],
     "Workers spend .*? steps per second": animation_caption,
     "@: the total mixing weight Σα fell .*? seeds": lost_weight,
     "in @, #% of the weight lost": lambda run, arm, other, text: [100 * run.tasks[arm]["alpha_lost"][0]],
