@@ -61,6 +61,7 @@ nav:
   - Reference:
       - Commands and limits: reference/commands.md
       - Scenarios: reference/scenario.md
+      - Your PyTorch objects: reference/models.md
       - Input files: reference/input_files.md
       - Results: reference/results.md
       - Algorithms: reference/algorithms.md

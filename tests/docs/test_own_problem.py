@@ -15,7 +15,7 @@ from support.examples import copy_examples
 from support.processes import ran
 
 PAGE = (ROOT / "docs" / "tutorials" / "your_own_problem.md").read_text(encoding="utf-8")
-BLOCKS = re.findall(r"```(\w+)\n(.*?)```", PAGE.partition("## Trained models")[0], re.DOTALL)
+BLOCKS = re.findall(r"```(\w+)\n(.*?)```", PAGE.partition("## Keep the trained model")[0], re.DOTALL)
 
 # A reader's commands, each a process that imports torch.
 pytestmark = pytest.mark.slow
