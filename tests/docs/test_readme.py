@@ -130,6 +130,23 @@ def test_pull_gossip_wins_the_straggler_scenario_by_either_score_on_other_seeds(
 
 
 @pytest.mark.slow
+def test_thirty_seeds_give_the_backup_worker_the_lead_that_the_readme_states():
+    """The arm is the `sync_backup` of `--controls`, whose interval is wider because it covers further comparisons."""
+    claim = r"median of (\d+) s against gossip's (\d+) s: .*? \(95% CI ([\d.]+)–([\d.]+)\)"
+    backup_s, gossip_s, low, high = map(float, re.search(claim, " ".join(README.split())).groups())
+
+    scenario = load("straggler").override({"repeats": 30, "until.target": True}).written()
+    algorithm = {"name": "allreduce", "collective": "one_hop", "backup": 1, "stop": False}
+    backup = {"algorithm": algorithm, "optimizer": {"learning_rate": 0.56}}
+    scenario["arms"] = {"pull": scenario["arms"]["gosgd_pull"], "backup": backup}
+    standings = gossim.run(scenario).standings("backup")
+
+    assert standings["median"].to_dict() == pytest.approx({"backup": backup_s, "pull": gossip_s}, rel=0.1)
+    assert 1 < low < standings.loc["pull", "estimate"] < high
+    assert standings.loc["pull", "outcome"] == "worse"
+
+
+@pytest.mark.slow
 def test_the_straggler_scenario_ends_with_a_table_and_figures(straggler: tuple[gossim.Results, str, Path]) -> None:
     results, printed, out = straggler
     assert results.diagnosis().empty
