@@ -1,6 +1,6 @@
-"""Tell the user's code from that of libraries, and the members of a class from what Python adds to it.
+"""Tell the user's code from that of libraries, and find the members of its classes and the values of its globals.
 
-Neither answer may depend on where packages are installed, or on the version of Python.
+No answer may depend on where packages are installed, or on the version of Python.
 """
 
 from __future__ import annotations
@@ -9,6 +9,9 @@ import os
 import re
 import sys
 import sysconfig
+import types
+from collections.abc import Mapping
+from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
@@ -23,6 +26,8 @@ _INSTALLED_OR_GENERATED = re.compile(r"[/\\]((site|dist)-packages|__pycache__|to
 _LAZY_ANNOTATIONS = {"__annotate__", "__annotate_func__", "__annotations_cache__"}  # since Python 3.14
 _ADDED_BY_PYTHON = {"__dict__", "__weakref__", "__slotnames__", "__firstlineno__", "_abc_impl", *_LAZY_ANNOTATIONS}
 _ADDED_BY_PYDANTIC = {"model_config", "model_fields", "model_computed_fields"}
+
+_LAZY_IMPORT = getattr(types, "LazyImportType", None)  # since Python 3.15
 
 
 @lru_cache(maxsize=2**14)
@@ -48,3 +53,12 @@ def members_of(cls: type) -> dict[str, Any]:
     if hasattr(cls, "__pydantic_fields__"):
         added = added | _ADDED_BY_PYDANTIC
     return {name: member for name, member in vars(cls).items() if name not in added}
+
+
+def global_value(variables: Mapping[str, Any], name: str, default: Any = None) -> Any:
+    """Return one of the global `variables` as code would see it, for which a `lazy import` is carried out."""
+    value = variables.get(name, default)
+    if type(value) is _LAZY_IMPORT:
+        with suppress(Exception):  # the code may never use the name, and gets the error itself if it does
+            return value.resolve()
+    return value

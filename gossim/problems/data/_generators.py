@@ -15,6 +15,7 @@ from typing import Any
 import numpy as np
 
 from ...process.global_rng import GLOBAL_RNG_LOCK
+from ...process.user_code import global_value
 
 MAX_VISITED = 20_000
 MAX_CONTAINER_SIZE = 1000
@@ -121,7 +122,7 @@ def reachable(dataset: object, kinds: tuple[type, ...]) -> list[Any]:
 def _referents(value: Any) -> list[Any]:
     """Return the objects that `value` uses, without entering modules or large containers."""
     if type(value) is FunctionType:
-        named = map(value.__globals__.get, value.__code__.co_names)
+        named = [global_value(value.__globals__, name) for name in value.__code__.co_names]
         return [value.__closure__, value.__defaults__, value.__kwdefaults__, *named]
     if issubclass(type(value), np.ndarray):  # a view of a memory map
         return [value.base]

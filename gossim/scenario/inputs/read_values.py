@@ -23,7 +23,7 @@ from uuid import uuid4
 
 from ...process.copies import UNKNOWN
 from ...process.pickles import ByContent
-from ...process.user_code import is_users_file, is_users_module, members_of
+from ...process.user_code import global_value, is_users_file, is_users_module, members_of
 
 _COMPUTED_NAMES = {"getattr", "vars", "__dict__", "attrgetter"}
 _DISPLAYS = ("rich.", "tqdm.", "torch.utils.tensorboard.", "tensorboardX.")  # their objects only show values
@@ -170,7 +170,7 @@ class _ByValue(ByContent):
                 self._add_globals(name, variables)
             elif instruction.opname in ("LOAD_GLOBAL", "LOAD_NAME") and name in variables:
                 if not name.startswith("__"):  # `__file__` changes when a project is moved
-                    self.search.add(name, variables[name])
+                    self.search.add(name, global_value(variables, name))
             elif instruction.opname == "IMPORT_NAME":
                 relative = resolve_name(f".{name}", variables.get("__package__") or "__main__")
                 for module in filter(is_users_module, (name, relative)):

@@ -16,7 +16,7 @@ from types import CodeType, FunctionType, ModuleType
 from typing import NamedTuple
 
 from ...process.call_cache import cached_for_class
-from ...process.user_code import is_users_module, members_of
+from ...process.user_code import global_value, is_users_module, members_of
 
 ACCESSES = ("LOAD_ATTR", "LOAD_METHOD", "STORE_ATTR")
 
@@ -179,11 +179,11 @@ def _referenced(function: FunctionType, algorithm: type, packages: set[str]) -> 
     names = {name for code in code_objects(function.__code__) for name in code.co_names}
     for name in names:
         yield from _methods(algorithm, name)
-    values = [*_captured(function).values(), *(function.__globals__.get(name) for name in names)]
+    values = [*_captured(function).values(), *(global_value(function.__globals__, name) for name in names)]
     values += function.__defaults__ or ()
     values += [item for value in values if isinstance(value, tuple) for item in value]
     modules = [value for value in values if isinstance(value, ModuleType)]
-    values += [vars(module).get(name) for module in modules for name in names]
+    values += [global_value(vars(module), name) for module in modules for name in names]
     for value in values:
         value = getattr(value, "__wrapped__", value) if hasattr(type(value), "cache_info") else value
         if not isinstance(value, type | FunctionType):

@@ -22,7 +22,7 @@ from typing import Any
 from pydantic import BaseModel
 
 from ...process.call_cache import cache_for_class, call_cache
-from ...process.user_code import members_of
+from ...process.user_code import global_value, members_of
 from .code import (
     ACCESSES,
     code_objects,
@@ -289,7 +289,7 @@ def _values(function: FunctionType) -> Iterator[object]:
                 yield value
             value = None
             if instruction.opname in ("LOAD_GLOBAL", "LOAD_NAME"):
-                value = function.__globals__.get(instruction.argval, vars(builtins).get(instruction.argval))
+                value = global_value(function.__globals__, instruction.argval, vars(builtins).get(instruction.argval))
 
 
 def _is_pure(value: object, packages: set[str]) -> bool:

@@ -22,6 +22,7 @@ from typing import Any
 
 from ...errors import AlgorithmError, RunError, place_of
 from ...process.call_cache import cached_for_class
+from ...process.user_code import global_value
 from ..state.context import ROUND_METHODS
 from ..state.protocols import DistributedAlgorithm
 from ..vectors.values import Vector
@@ -266,4 +267,4 @@ def find_missing_yield_from(algorithm: Any) -> str | None:
 def _resolve_name(name: str, function: Any, owner: type) -> object:
     if name.startswith("self."):
         return getattr(owner, name.removeprefix("self."), None)
-    return None if name in function.__code__.co_varnames else function.__globals__.get(name)
+    return None if name in function.__code__.co_varnames else global_value(function.__globals__, name)

@@ -20,6 +20,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import AlgorithmError, user_place
+from ...process.user_code import global_value
 from ...program.expressions import Callback
 
 CONSTANT = (int, float, complex, str, bytes, range, slice, type, types.NoneType, types.ModuleType)
@@ -135,7 +136,7 @@ class _Snapshot:
 
     def _function(self, function: types.FunctionType, names: frozenset[str], depth: int) -> types.FunctionType:
         own = _names(function.__code__)
-        used = {name: function.__globals__[name] for name in own if name in function.__globals__}
+        used = {name: global_value(function.__globals__, name) for name in own if name in function.__globals__}
         variables = {name: function.__globals__[name] for name in MODULE_NAMES if name in function.__globals__}
         captured = _captured(function.__closure__ or ())
         cells = tuple(types.CellType() for _ in function.__closure__ or ())
