@@ -13,7 +13,7 @@
 # make benchmark  measures the speed; BEFORE=DIR compares it with another checkout
 # make validation compares the clock with what was measured, in minutes, and writes docs/findings/validation.md
 # Each sets up .venv first, in the versions that requirements.lock names: `make run` with what running needs, the others
-# with the tools for tests and pages besides. PYTHON chooses the interpreter, and VENV another folder than .venv.
+# with the tools for tests and pages besides. PYTHON chooses the interpreter of a new .venv, and VENV another folder.
 # A Python that is newer than the lock gets the versions that pyproject.toml allows, and no type check.
 PYTHON ?= python3
 VENV := .venv
@@ -136,7 +136,7 @@ $(RUNS): requirements.lock pyproject.toml
 	@[ "$$(uname)" != Darwin ] || { [ "$$(uname -m)" = arm64 ] && [ "$$(sw_vers -productVersion | cut -d. -f1)" -ge 14 ]; } \
 		|| { echo "The locked PyTorch needs macOS 14 or newer on Apple silicon; see docs/guides/install.md"; exit 2; }
 	@echo "Installing gossim in $(VENV), which takes a few minutes."
-	$(PYTHON) -m venv $(VENV)
+	[ -e $(BIN)/pip ] || $(PYTHON) -m venv $(VENV)
 	@if $(IS_LOCKED); then cp requirements.lock $(CONSTRAINTS); \
 	else echo "This Python is newer than requirements.lock, so it gets the newest versions that pyproject.toml allows."; \
 		grep -E '^($(LINTERS))==' requirements.lock > $(CONSTRAINTS); fi

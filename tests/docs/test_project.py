@@ -102,7 +102,7 @@ def make(target, version, folder):
     preface = f"import platform, sys, sysconfig; sysconfig.get_config_vars(); sys.version_info = {version}"
     programs = folder / ".venv" / "bin"
     programs.mkdir(parents=True)
-    for name in ("python", "gossim", "ruff", "codespell", "lint-imports", "mypy"):
+    for name in ("python", "pip", "gossim", "ruff", "codespell", "lint-imports", "mypy"):
         program = programs / name
         program.write_text(f'#!/bin/sh\n[ "$1" = -c ] && exec "{sys.executable}" -c "{preface}; $2"\necho ran {name}\n')
         program.chmod(0o755)
