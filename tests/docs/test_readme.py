@@ -132,7 +132,7 @@ def test_pull_gossip_wins_the_straggler_scenario_by_either_score_on_other_seeds(
 @pytest.mark.slow
 def test_thirty_seeds_give_the_backup_worker_the_lead_that_the_readme_states():
     """The arm is the `sync_backup` of `--controls`, whose interval is wider because it covers further comparisons."""
-    claim = r"median of (\d+) s against gossip's (\d+) s: .*? \(95% CI ([\d.]+)–([\d.]+)\)"
+    claim = r"median of (\d+) s against gossip's (\d+) s: .*? \(95% CI ([\d.]+)–([\d.]+)"
     backup_s, gossip_s, low, high = map(float, re.search(claim, " ".join(README.split())).groups())
 
     scenario = load("straggler").override({"repeats": 30, "until.target": True}).written()
