@@ -17,6 +17,7 @@ FILE = f"{MODULE}.py"
 def load_algorithm(code: str) -> type[Algorithm]:
     """Run `code` as the module `my_algorithm`, and return the last algorithm that it defines."""
     module = ModuleType(MODULE)
+    del module.__spec__  # if it is None, Python 3.15 warns whenever it formats a traceback
     sys.modules[MODULE] = module
     exec(compile(code, FILE, "exec", dont_inherit=True), vars(module))
     classes = [value for value in vars(module).values() if isinstance(value, type) and value.__module__ == MODULE]

@@ -52,11 +52,12 @@ def find_convention(
     except CachedDrawsError:  # only the first call reveals it
         raise
     except InputError as error:
-        try:
+        # The first error is raised outside the handler of the second, which would replace its context.
+        works_in_training = False
+        with suppress(InputError):
             _convention_on(network, samples, loss, is_built_in, *samples.read(samples.train, slice(batch_size)))
-        except InputError:
-            raise error from error.__cause__
-        if batch_size == 2:
+            works_in_training = True
+        if not works_in_training or batch_size == 2:
             raise
         raise InputError(
             f"problem: the model and its loss work on {batch_size} training samples, but not on two test samples; "
