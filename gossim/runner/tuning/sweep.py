@@ -15,6 +15,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+import pandas as pd
+
 from ...analysis.cells import View, check_view
 from ...analysis.diagnosis import log_diagnosis
 from ...columns import TABLES
@@ -36,7 +38,7 @@ from ...scenario.sweep import Point, Sweep
 from ...scenario.vary import folder_name
 from ...scenario.warnings import log_warnings
 from ...tables.earlier_runs import keep_files, next_earlier
-from ...tables.run_directory import EARLIER, TRIALS, RunDirectory, digest
+from ...tables.run_directory import EARLIER, TRIALS, RunDirectory
 from ..arm_checks import check_arms, require_any_to_start
 from ..backends.base import Backend
 from ..backends.processes import preload_packages
@@ -163,10 +165,19 @@ def _begin(out: Path, sweep: Sweep, metric: str | None, force: bool, changes: li
         if force:
             delete(*(out / POINTS / folder_name(point.values) for point in sweep.points))
         yield
-        if kept and not changes and digest(kept / SEEDS_TABLE) == digest(out / SEEDS_TABLE):
+        if kept and not changes and _have_same_rows(kept / SEEDS_TABLE, out / SEEDS_TABLE):
             delete(kept.parent if list(kept.parent.iterdir()) == [kept] else kept)
         elif kept:
             log_warnings([replacement_note(out, list(dict.fromkeys(changes)), kept)])
+
+
+def _have_same_rows(stored: Path, written: Path) -> bool:
+    """Return whether two tables have the same values. Their bytes and dtypes depend on the libraries."""
+    try:
+        stored_rows = pd.read_parquet(stored)
+    except Exception:  # pyarrow raises many different exception types for damaged files
+        return False
+    return stored_rows.to_csv() == pd.read_parquet(written).to_csv()
 
 
 class _Tuning:

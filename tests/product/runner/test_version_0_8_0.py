@@ -48,6 +48,17 @@ def test_finished_work_is_shown_without_running(out):
     assert not list(Path(out).rglob("earlier"))
 
 
+@pytest.mark.parametrize("change", [0, 1e-12])
+def test_the_table_of_a_tuned_sweep_is_set_aside_for_other_values_but_not_for_other_bytes(change):
+    """Each version of pandas and PyArrow writes other bytes."""
+    path = Path("tuned_sweep", "sweep.parquet")
+    table = pd.read_parquet(path)
+    table["train_loss"] += change
+    table.to_parquet(path, compression="gzip")
+    succeed(COMMANDS["tuned_sweep"])
+    assert Path("tuned_sweep", "earlier").exists() == bool(change)
+
+
 @pytest.mark.parametrize("out", ["swept", "small_swept"])
 def test_a_continued_sweep_still_opens(out):
     twice(succeed, COMMANDS[out])
