@@ -130,7 +130,7 @@ def test_the_table_is_printed_before_the_figures_are_drawn(tmp_path):
     with only("overview"), pytest.MonkeyPatch.context() as patch:
         patch.setitem(gossim.plots.FIGURES, "overview", lambda _: print("drawing now"))
         output = gossim_command("run", "s.yaml", cwd=tmp_path).stdout
-    assert output.index("together") < output.index("The consensus distance is") < output.index("drawing now")
+    assert output.index("together") < output.index("the distance is the average") < output.index("drawing now")
 
 
 @pytest.mark.slow
