@@ -22,6 +22,7 @@ import pytest
 from hypothesis import settings
 
 from gossim import __version__
+from gossim.process.gc_control import reduce_gc_frequency  # noqa: TID251 (no test depends on it)
 from support.algorithms import ALGORITHMS, NEW, WEIGHTED
 
 gc.disable()  # until the tests are collected
@@ -111,7 +112,7 @@ def pytest_collection_finish() -> None:
     """What has been imported stays, and the garbage collector need not look through it again. With its rare visits that
     saves a twentieth of the time."""
     gc.freeze()
-    gc.set_threshold(50_000, 20, 20)
+    reduce_gc_frequency()
     gc.enable()
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import atexit
 import gc
+import sys
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -24,7 +25,14 @@ def reduce_gc_frequency() -> None:
     shutdown time of torch, pandas, matplotlib and pyarrow.
     """
     gc.set_threshold(*GC_THRESHOLDS)
-    atexit.register(gc.freeze)
+    atexit.register(_skip_last_collection)
+
+
+def _skip_last_collection() -> None:
+    if "triton" in sys.modules:  # PyTorch's CUDA build may import it, and it lists every uncollected object as a leak
+        gc.unfreeze()
+    else:
+        gc.freeze()
 
 
 def collect_young_cycles() -> None:

@@ -1,8 +1,10 @@
-"""The garbage collector is paused while any run is in progress."""
+"""The garbage collector is paused while any run is in progress, and a command skips its last collection."""
 
 from __future__ import annotations
 
 import gc
+import subprocess
+import sys
 import threading
 import weakref
 
@@ -12,6 +14,7 @@ from torch import nn
 import gossim
 from gossim.process.gc_control import MAX_YOUNG_OBJECTS, gc_paused
 from gossim.sim.world import World
+from support.commands import ENVIRONMENT
 from support.speed import LONGEST_S
 
 
@@ -90,3 +93,27 @@ def test_collections_between_windows_do_not_change_the_rows(cyclic):
         return found
 
     assert operations(collects=True) == operations(collects=False)
+
+
+LEAVES_A_CYCLE = """
+import gc, os, sys
+from gossim.process.gc_control import reduce_gc_frequency
+
+class Cycle:
+    def __del__(self, write=os.write):
+        write(1, b"collected")
+
+reduce_gc_frequency()
+sys.modules[sys.argv[1]] = sys
+cycle = Cycle()
+cycle.itself = cycle
+gc.freeze()
+"""
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(("imported", "printed"), [("triton", "collected"), ("other", "")])
+def test_cycles_are_collected_at_exit_only_for_triton(imported, printed):
+    command = [sys.executable, "-c", LEAVES_A_CYCLE, imported]
+    done = subprocess.run(command, env=ENVIRONMENT, capture_output=True, text=True)
+    assert (done.stdout, done.stderr) == (printed, "")
