@@ -36,6 +36,7 @@ COMMITS = {
     "0.12": "a0fc1807",
     "0.13": "f200d816",
     "0.14": "572bad65",
+    "0.15": "270b2d2b",
 }
 RELEASES = tuple(COMMITS)
 EXAMPLES = ("README.md", "docs/*.md", "analysis/*.ipynb", "analysis/*.py", "scenarios/**/*.py")

@@ -21,7 +21,7 @@ from support.stored import (
 
 pytestmark = [pytest.mark.system, pytest.mark.release]
 
-RELEASES = ["0.10", "0.11", "0.12", "0.13", "0.14"]
+RELEASES = ["0.10", "0.11", "0.12", "0.13", "0.14", "0.15"]
 COMPARISONS = ["controls", "tuned", "map", "ranking"]
 
 
@@ -80,6 +80,7 @@ def test_every_stored_row_and_column_is_read(release):
     "0.13-ranking",
     "0.14-averaging",
     "0.14-sweep",
+    "0.15-tuned",
 )
 @pytest.mark.parametrize(("release", "out"), WORK)
 def test_finished_work_is_shown_without_running(release, out, caplog):
@@ -88,7 +89,7 @@ def test_finished_work_is_shown_without_running(release, out, caplog):
     printed = repeat(out)
     assert computed(out) == before
     assert caplog.text.count("was begun by gossim") == 1
-    assert ("its baselines are older" in printed) == (out in COMPARISONS and release != "0.13")
+    assert ("its baselines are older" in printed) == (out in COMPARISONS and release in RELEASES[:3])
 
 
 @pytest.mark.sample(
@@ -100,6 +101,7 @@ def test_finished_work_is_shown_without_running(release, out, caplog):
     "0.12-sweep",
     "0.13-sweep",
     "0.14-averaging",
+    "0.15-varied",
 )
 @pytest.mark.parametrize(("release", "name"), WORK)
 def test_unfinished_work_ends_as_it_would_have(release, name):
