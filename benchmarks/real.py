@@ -18,7 +18,7 @@ import torch
 import torch.distributed as dist
 
 import gossim
-from gossim.analysis.fidelity import totals
+from gossim.analysis.measures.fidelity import totals
 from gossim.decide.ranking.entrants import read_entrants
 from gossim.runner.backends.processes import process_context
 

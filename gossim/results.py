@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING, Any, NoReturn, Self, overload
 import numpy as np
 import pandas as pd
 
-from .analysis.side_by_side import SideBySide
-from .analysis.summary import summarise
-from .analysis.worker_values import worker_values
+from .analysis.measures.records import SweepData
+from .analysis.measures.side_by_side import SideBySide
+from .analysis.measures.summary import summarise
+from .analysis.measures.worker_values import worker_values
 from .errors import InputError, nearest
 from .scenario.defaults import NO_CLUSTER_NOTE
 from .tables.run_data import RunData
 from .tables.run_directory import RunDirectory
-from .tables.sweep_data import SweepData
 
 if TYPE_CHECKING:  # slow to import: scipy, matplotlib, torch
     from matplotlib.figure import Figure
@@ -43,12 +43,12 @@ class Results(RunData):
         return super().__new__(cls)
 
     def __repr__(self) -> str:
-        from .analysis.answer.screen import answer_text
+        from .analysis.text.screen import answer_text
 
         return answer_text(self)
 
     def _repr_html_(self) -> str:
-        from .analysis.answer.screen import answer_html
+        from .analysis.text.screen import answer_html
 
         return answer_html(self)
 
@@ -91,7 +91,7 @@ class Results(RunData):
     def to_latex(self) -> str:
         r"""Return the table of `gossim run --details` as a LaTeX `tabular`, which needs `\usepackage{booktabs}`."""
         from .analysis.export.latex import latex
-        from .analysis.shown_table import shown_table
+        from .analysis.text.summary_table import shown_table
 
         return latex(shown_table(self.summary(), self.scenario))
 
@@ -146,7 +146,7 @@ class Results(RunData):
         Raises:
             InputError: If the model was not saved, or if it is a custom model that may not be imported.
         """
-        from .analysis.saved_models import SavedModel
+        from .analysis.measures.saved_models import SavedModel
 
         return SavedModel.of(self, arm, seed, worker).module()
 
@@ -156,7 +156,7 @@ class Results(RunData):
         Raises:
             InputError: If the model was not saved, or if the run has no directory.
         """
-        from .analysis.saved_models import SavedModel
+        from .analysis.measures.saved_models import SavedModel
 
         return SavedModel.of(self, arm, seed, worker).path()
 
@@ -171,7 +171,7 @@ class Results(RunData):
             Times to the target are compared as a ratio: how many times faster the first arm reaches the target.
             This ratio is a mean over seeds. It can differ from the printed speedup, which is a ratio of median times.
         """
-        from .analysis.comparison import compare
+        from .analysis.comparisons.paired_means import compare
 
         return compare(self, arms)
 
@@ -197,8 +197,8 @@ class Results(RunData):
         Raises:
             InputError: If there is no such arm.
         """
-        from .analysis.diagnosis import diagnose, labels_by_arm
-        from .analysis.verdicts.paired import RunComparison
+        from .analysis.comparisons.paired_tasks import RunComparison
+        from .analysis.measures.diagnosis import diagnose, labels_by_arm
 
         standings = RunComparison(self).standings(reference)
         labels = labels_by_arm(diagnose(self))
@@ -222,8 +222,8 @@ class Results(RunData):
         Raises:
             InputError: If there is no such arm.
         """
-        from .analysis.verdicts.factors import speedups
-        from .analysis.verdicts.paired import RunComparison
+        from .analysis.comparisons.paired_tasks import RunComparison
+        from .analysis.comparisons.speedups import speedups
 
         return speedups(RunComparison(self), arm)
 
@@ -234,7 +234,7 @@ class Results(RunData):
         The table has the steps per second before and during the disturbance, and the consensus distance at its start
         and at its end. It is computed from `probes`. A value that the probes do not resolve is NaN.
         """
-        from .analysis.disturbances import disturbance_table
+        from .analysis.measures.disturbances import disturbance_table
 
         return disturbance_table(self)
 
@@ -247,7 +247,7 @@ class Results(RunData):
             `unfair_share`, `lost_weight` or `wrong_weight`. The column `seeds` lists the affected seeds. `label` has a
             short description of the finding in the first of these seeds, and `text` has the full description.
         """
-        from .analysis.diagnosis import Finding, diagnose
+        from .analysis.measures.diagnosis import Finding, diagnose
 
         return pd.DataFrame(diagnose(self), columns=list(Finding._fields))
 
@@ -258,8 +258,8 @@ class Results(RunData):
         comparison, between the best arm and the baseline. In a varied run, each value of a condition is compared and
         tested separately, as on the screen.
         """
-        from .analysis.varied import separate_comparisons
-        from .analysis.verdicts.sentences import sentences
+        from .analysis.comparisons.varied import separate_comparisons
+        from .analysis.text.sentences import sentences
 
         return sentences(*separate_comparisons(self))
 
@@ -296,7 +296,7 @@ class Results(RunData):
         Raises:
             InputError: If the name, the band or an arm is unknown.
         """
-        from .analysis.some_arms import SomeArms, chosen_arms
+        from .analysis.measures.some_arms import SomeArms, chosen_arms
         from .plots import draw, draw_one
         from .plots.drawing.bands import BANDS
         from .plots.style import Look
@@ -370,7 +370,7 @@ class ResultsSideBySide(SideBySide):
         return NO_CLUSTER_NOTE if self.time_words == "steps" else ""
 
     def _display_frame(self) -> pd.DataFrame:
-        from .analysis.shown_table import shown_table
+        from .analysis.text.summary_table import shown_table
 
         return pd.DataFrame() if self.is_empty else shown_table(self.summary(), self.scenario).frame()
 
@@ -394,12 +394,12 @@ class SweepResults(SweepData):
     """
 
     def __repr__(self) -> str:
-        from .analysis.answer.screen import answer_text
+        from .analysis.text.screen import answer_text
 
         return answer_text(self)
 
     def _repr_html_(self) -> str:
-        from .analysis.answer.screen import answer_html
+        from .analysis.text.screen import answer_html
 
         return answer_html(self)
 

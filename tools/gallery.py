@@ -25,8 +25,8 @@ from matplotlib.figure import Figure
 
 import gossim
 from gossim.analysis import per_seed
-from gossim.analysis.answer.scores import RunScores
-from gossim.analysis.verdicts.paired import RunComparison
+from gossim.analysis.comparisons.paired_tasks import RunComparison
+from gossim.analysis.text.scores import RunScores
 from gossim.formatting import format_score
 from gossim.report import animation_page
 

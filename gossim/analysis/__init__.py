@@ -9,13 +9,18 @@ import importlib
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from .dataset import load_dataset
-    from .significance import seeds_needed
-    from .summary import per_seed, staleness
+    from .comparisons.significance import seeds_needed
+    from .measures.dataset import load_dataset
+    from .measures.summary import per_seed, staleness
 
 __all__ = ["load_dataset", "per_seed", "seeds_needed", "staleness"]
 
-_MODULES = {"load_dataset": "dataset", "per_seed": "summary", "seeds_needed": "significance", "staleness": "summary"}
+_MODULES = {
+    "load_dataset": "measures.dataset",
+    "per_seed": "measures.summary",
+    "seeds_needed": "comparisons.significance",
+    "staleness": "measures.summary",
+}
 """The module that defines each public name. It is imported on first use, because pandas and pydantic load slowly."""
 
 

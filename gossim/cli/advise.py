@@ -153,7 +153,7 @@ def advise_command(
     show_warnings([*map(printable, request.understood.warnings)], quiet)
     if dry_run:
         return
-    from ..analysis.shown_table import terminal_table
+    from ..analysis.text.rendering import terminal_table
     from ..decide.advice.answer import as_lists
     from ..decide.advice.give import give_advice
 

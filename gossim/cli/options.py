@@ -15,7 +15,7 @@ from ..errors import InputError
 from ..files.shipped import named_scenarios, scenario_file
 
 if TYPE_CHECKING:
-    from ..analysis.cells import View
+    from ..analysis.measures.cells import View
 
 INTERRUPTED = 130
 """The exit status that shells use for a process terminated by Ctrl-C."""
@@ -210,7 +210,7 @@ Columns = Annotated[
 
 def requested_view(y: str | None, x: Budget | None, columns: int | None) -> View | None:
     """Return the view of a comparison, or None if none of its options is given."""
-    from ..analysis.cells import View
+    from ..analysis.measures.cells import View
 
     if y is None and x is None and columns is None:
         return None

@@ -15,7 +15,7 @@ from ..process.console import new_console, show_table
 from .options import Columns, Imports, XOption, YOption, permit_imports, requested_view
 
 if TYPE_CHECKING:
-    from ..analysis.cells import Cell, View
+    from ..analysis.measures.cells import Cell, View
     from ..plots.style import Look
     from ..results import Results
     from ..tables.run_data import RunData
@@ -128,7 +128,7 @@ def plot_command(
         gossim plot runs/straggler --style paper --format pdf --out figures
         gossim plot runs/straggler --x bytes --columns 1
     """
-    from ..analysis.cells import View
+    from ..analysis.measures.cells import View
     from ..plots.style import SLIDE_INCHES
     from ..results import Results
     from ..runner.stored.stored_cells import is_tuned_sweep
@@ -176,7 +176,7 @@ def plot_command(
 
 def _select_arms(results: RunData, arms: list[str]) -> RunData:
     """Return the requested arms, or all of them by default."""
-    from ..analysis.some_arms import SomeArms, chosen_arms
+    from ..analysis.measures.some_arms import SomeArms, chosen_arms
 
     return SomeArms.of(results, chosen_arms(arms, results.scenario.arms)) if arms else results
 
@@ -205,8 +205,8 @@ def _plot_cells(
     directory: Path, view: View, arms: list[str], options: FigureOptions, out: Path | None, imports: bool
 ) -> None:
     """Write the figure and the tables of a comparison."""
-    from ..analysis.cells import check_view
-    from ..analysis.some_arms import SomeArms, chosen_arms
+    from ..analysis.measures.cells import check_view
+    from ..analysis.measures.some_arms import SomeArms, chosen_arms
     from ..files.atomic import delete
     from ..report.paper import comparison_files, write_comparison
     from ..report.paper_tables import arms_of
@@ -233,7 +233,7 @@ def _plot_cells(
 
 def _plot_sweep(directory: Path, arms: list[str], options: FigureOptions, out: Path | None, imports: bool) -> None:
     """Draw the curves of the points of a sweep and, unless some curves are selected, its own figures."""
-    from ..analysis.some_arms import combine_runs
+    from ..analysis.measures.some_arms import combine_runs
     from ..plots import FIGURES, draw
     from ..plots.comparable import COMPARED
     from ..plots.figure_files import write_figures
@@ -280,8 +280,8 @@ def _plot_comparison(
     store: RunDirectory, results: Results, other: RunDirectory, options: FigureOptions, out: Path | None
 ) -> None:
     """Compare two runs in one table and one set of figures."""
-    from ..analysis.fidelity import how_far_off
-    from ..analysis.side_by_side import distinct_names
+    from ..analysis.measures.fidelity import how_far_off
+    from ..analysis.measures.side_by_side import distinct_names
     from ..plots import draw_pair
     from ..plots.comparable import COMPARED, left_out
     from ..plots.figure_files import write_figures

@@ -103,7 +103,7 @@ def run_command(
         raise InputError("--real: starts one process per worker, so it does not accept --split")
     against_controls = {"vary": vary, "real": real, "times_of": times_of, "cluster": cluster or world_size() > 1}
     if controls:
-        from ..analysis.controls.arms import reject_with_controls
+        from ..controls.arms import reject_with_controls
 
         reject_with_controls(**against_controls)
 

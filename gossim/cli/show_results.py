@@ -24,8 +24,8 @@ FURTHER_FIGURES = {"sweep.png": "The result against the varied values", "shares.
 
 def show_answer(console: Console, results: Results, details: bool, errors_follow: bool = False) -> None:
     """Print the answer of a run and, with `details`, all that it leaves out."""
-    from ..analysis.answer.screen import answer_text
-    from ..analysis.diagnosis import late_warnings
+    from ..analysis.measures.diagnosis import late_warnings
+    from ..analysis.text.screen import answer_text
 
     if results.is_empty or console.quiet:
         return
@@ -41,12 +41,13 @@ def show_answer(console: Console, results: Results, details: bool, errors_follow
 
 
 def _show_details(console: Console, results: Results) -> None:
-    from ..analysis.consensus_notes import distance_note, weight_note
-    from ..analysis.controls.arms import describe_control
-    from ..analysis.controls.names import controls_in
-    from ..analysis.shown_table import shown_table, terminal_table
-    from ..analysis.varied import separate_comparisons
-    from ..analysis.verdicts.sentences import paragraphs
+    from ..analysis.comparisons.varied import separate_comparisons
+    from ..analysis.measures.mixing_weights import distance_note, weight_note
+    from ..analysis.text.rendering import terminal_table
+    from ..analysis.text.sentences import paragraphs
+    from ..analysis.text.summary_table import shown_table
+    from ..controls.arms import describe_control
+    from ..controls.names import controls_in
     from ..schema.violations import short
 
     scenario = results.scenario
@@ -76,8 +77,8 @@ def _about_staleness(results: Results) -> Iterator[str]:
 
 def show_next_step(console: Console, results: Results, directory: Path, with_controls: str | None) -> None:
     """Print one command: tuning after a diagnosis, or else the one `with_controls`, or else that for the report."""
-    from ..analysis.diagnosis import diagnose
-    from ..analysis.verdicts.next_steps import controls_advice, tune_command
+    from ..analysis.measures.diagnosis import diagnose
+    from ..analysis.text.next_steps import controls_advice, tune_command
 
     if results.is_empty or console.quiet:
         return

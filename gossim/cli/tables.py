@@ -9,7 +9,8 @@ from rich import box
 from rich.markup import escape
 from rich.table import Table
 
-from ..analysis.shown_table import shown_table, terminal_table
+from ..analysis.text.rendering import terminal_table
+from ..analysis.text.summary_table import shown_table
 from ..analysis.weights.gradient_weights import GradientWeights
 from ..errors import printable
 from ..formatting import format_percent

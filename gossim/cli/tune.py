@@ -35,7 +35,7 @@ from .run import Controls
 from .show_results import computed_on, show_answer, show_further_figures, show_next_step, show_overview
 
 if TYPE_CHECKING:
-    from ..analysis.cells import View
+    from ..analysis.measures.cells import View
     from ..runner.tuning.request import TuneOptions
     from ..runner.tuning.tuned_sweep import TunedSweep
     from ..scenario.sweep import Sweep

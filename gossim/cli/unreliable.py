@@ -7,8 +7,8 @@ import shlex
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ..analysis.controls.synchronous import parsed_algorithm
-from ..analysis.controls.timeouts import HEARTBEAT, Timeouts, harmless_timeout_s, loses_all_workers
+from ..controls.synchronous import parsed_algorithm
+from ..controls.timeouts import HEARTBEAT, Timeouts, harmless_timeout_s, loses_all_workers
 from ..errors import InputError, RunError
 from ..scenario.arm import Arm
 from ..scenario.overrides import Sections, get_path, plain_copy, set_path

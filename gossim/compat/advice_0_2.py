@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ..analysis.comparison import spent_to_target
+from ..analysis.measures.summary import spent_to_target
 from ..decide.advice.advisor import Cases
 from ..decide.advice.candidates import ALLREDUCE, ALONE, Candidate, Candidates, Change, arms_of, steps_per_s
 from ..decide.advice.outcome import Outcome

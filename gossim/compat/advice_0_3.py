@@ -6,7 +6,7 @@ from typing import Any
 
 import numpy as np
 
-from ..analysis.controls.subcluster import relative_step_times, subcluster
+from ..controls.subcluster import relative_step_times, subcluster
 from ..decide.advice.candidates import BASELINE, MIN_GAIN, Candidates, Change
 from ..decide.advice.selection import BACKUP, Named, Part, algorithm_candidate
 from ..formatting import format_workers

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from typing import Any, ClassVar
 
-from ..analysis.controls.arms import ControlRules
-from ..analysis.controls.batches import accumulating
-from ..analysis.controls.subcluster import relative_step_times
-from ..analysis.controls.synchronous import (
+from ..cluster.network.section import NetworkSettings
+from ..controls.arms import ControlRules
+from ..controls.batches import accumulating
+from ..controls.subcluster import relative_step_times
+from ..controls.synchronous import (
     ROUNDS,
     allreduce_steps_per_s,
     best_allreduce,
@@ -15,7 +16,6 @@ from ..analysis.controls.synchronous import (
     round_of,
     round_timeout_s,
 )
-from ..cluster.network.section import NetworkSettings
 from ..scenario.arm import Arm
 from ..scenario.overrides import Sections
 from ..scenario.scenario import Scenario

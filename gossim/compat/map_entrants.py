@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ..analysis.controls.arms import ControlRules
-from ..analysis.final_average import average_over_links
+from ..controls.arms import ControlRules
 from ..decide.map.cells import CELLS, MapRules
 from ..decide.map.contest import SEARCH
 from ..decide.map.entrants import (
@@ -19,6 +18,7 @@ from ..decide.map.entrants import (
 )
 from ..decide.study.axes import Axis, Grid
 from ..decide.study.store import ASKED, ENVIRONMENT, Store
+from ..estimates.average_cost import average_over_links
 from ..scenario.overrides import Sections, get_path
 from ..scenario.scenario import Scenario
 from ..tables.run_directory import TRIALS

@@ -13,11 +13,12 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ..analysis.controls.arms import describe_control
-from ..analysis.controls.names import WITHOUT_COMMUNICATION
-from ..analysis.significance import Times, by_median, median
-from ..analysis.summary import TIME_TO_MODEL
-from ..analysis.verdicts.paired import RunComparison
+from ..analysis.comparisons.paired_tasks import RunComparison
+from ..analysis.comparisons.significance import by_median
+from ..analysis.measures.censored import Times, median
+from ..analysis.measures.summary import TIME_TO_MODEL
+from ..controls.arms import describe_control
+from ..controls.names import WITHOUT_COMMUNICATION
 from ..decide.map.cells import CELLS, RECORD, TABLE, MapRules, folder_of, table_of, write_table
 from ..decide.map.decision import NO_FAMILY, Decision, column_of, decided_row, row_of
 from ..decide.map.entrants import FAMILIES

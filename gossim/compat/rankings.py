@@ -10,7 +10,7 @@ from typing import Any
 
 import numpy as np
 
-from ..analysis.significance import median
+from ..analysis.measures.censored import median
 from ..decide.ranking.benchmarks import alone, benchmark_scenario
 from ..decide.ranking.directory import RULES, named_entrants, other_rules, results_in, rules_in, stored_rules
 from ..decide.ranking.findings import format_time, places

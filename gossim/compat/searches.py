@@ -7,12 +7,12 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from ..analysis.controls.arms import with_controls
-from ..analysis.controls.batches import shortened_schedule
-from ..analysis.controls.fairness import CONDITIONS
-from ..analysis.controls.names import CONTROLS, SYNC_ACCUMULATE, SYNC_BALANCED, SYNC_NESTEROV
-from ..analysis.controls.timeouts import HEARTBEAT
-from ..analysis.verdicts.conditions import base_name
+from ..analysis.comparisons.conditions import base_name
+from ..controls.arms import with_controls
+from ..controls.batches import shortened_schedule
+from ..controls.fairness import CONDITIONS
+from ..controls.names import CONTROLS, SYNC_ACCUMULATE, SYNC_BALANCED, SYNC_NESTEROV
+from ..controls.timeouts import HEARTBEAT
 from ..errors import InputError
 from ..files.json_files import read_mapping
 from ..runner.tuning.rounds import LEADERS, SCREENING

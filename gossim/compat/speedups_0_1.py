@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pandas as pd
 
-from ..analysis.summary import TIME_TO_TARGET
-from ..tables.sweep_data import SweepData
+from ..analysis.measures.records import SweepData
+from ..analysis.measures.summary import TIME_TO_TARGET
 
 
 def speedups(results: SweepData) -> pd.DataFrame:

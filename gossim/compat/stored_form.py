@@ -11,8 +11,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from ..analysis.controls.fairness import CONDITIONS
-from ..analysis.verdicts.conditions import base_name
+from ..analysis.comparisons.conditions import base_name
+from ..controls.fairness import CONDITIONS
 from ..errors import InputError
 from ..files.trust import Trust, trusting
 from ..runner.stored.sweep_directory import SweepDirectory

@@ -12,9 +12,9 @@ from functools import partial
 import pandas as pd
 from matplotlib.figure import Figure
 
-from ..analysis.contraction import shows_contraction
-from ..analysis.sampled_distance import in_step_remark
-from ..analysis.side_by_side import SideBySide
+from ..analysis.measures.contraction import shows_contraction
+from ..analysis.measures.sampled_distance import in_step_remark
+from ..analysis.measures.side_by_side import SideBySide
 from ..analysis.weights.gradient_weights import GradientWeights
 from ..errors import InputError, nearest
 from ..tables.run_data import RunData

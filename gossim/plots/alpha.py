@@ -12,7 +12,7 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
 
-from ..analysis.slow_workers import slow_in_first_seed
+from ..analysis.measures.slow_workers import slow_in_first_seed
 from ..tables.run_data import RunData
 from .drawing.layout import entries_of, finish_figure
 from .drawing.marks import mark_time_axis

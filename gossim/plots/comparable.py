@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ..analysis.sampled_distance import arms_in_step
-from ..analysis.side_by_side import SideBySide
+from ..analysis.measures.sampled_distance import arms_in_step
+from ..analysis.measures.side_by_side import SideBySide
 from ..files.trust import Trust, trusting
 from ..problems.models import ModelSpec
 from ..scenario.compared import unlike_terms

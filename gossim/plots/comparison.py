@@ -12,10 +12,10 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.ticker import EngFormatter, MaxNLocator
 
-from ..analysis.cells import BUDGETS, Cell, View, probes_for
-from ..analysis.sampled_distance import arms_in_step, depends_on_phase, in_step_remark, with_sampled_distances
-from ..analysis.some_arms import SomeArms
-from ..analysis.target import is_higher_better
+from ..analysis.measures.cells import BUDGETS, Cell, View, probes_for
+from ..analysis.measures.sampled_distance import arms_in_step, depends_on_phase, in_step_remark, with_sampled_distances
+from ..analysis.measures.some_arms import SomeArms
+from ..analysis.measures.target import is_higher_better
 from ..formatting import column_words, listed
 from ..scenario.key_labels import key_words, value_label
 from ..settings import Target

@@ -6,7 +6,7 @@ import numpy as np
 import pandas as pd
 from matplotlib.figure import Figure
 
-from ..analysis.contraction import late_factor, measured_factors, shows_contraction
+from ..analysis.measures.contraction import late_factor, measured_factors, shows_contraction
 from ..tables.run_data import RunData
 from .drawing.arm_styles import arm_look
 from .drawing.layout import entries_of, finish_figure

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pandas as pd
 from matplotlib.figure import Figure
 
-from ..analysis.logged import MAX_SHOWN_LOGS, logged_curves, logged_names
+from ..analysis.measures.logged import MAX_SHOWN_LOGS, logged_curves, logged_names
 from ..tables.run_data import RunData
 from .drawing.axes import log_scale
 from .drawing.layout import entries_of, finish_figure

@@ -15,8 +15,8 @@ from matplotlib.colors import LogNorm, Normalize
 from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter, MaxNLocator
 
-from ..analysis.contraction import rounding_floor
-from ..analysis.disturbances import disturbances_of
+from ..analysis.measures.contraction import rounding_floor
+from ..analysis.measures.disturbances import disturbances_of
 from ..formatting import round_significant
 from ..tables.run_data import RunData
 from .drawing.axes import axis_number

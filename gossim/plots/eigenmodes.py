@@ -7,7 +7,7 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..analysis.contraction import rounding_floor
+from ..analysis.measures.contraction import rounding_floor
 from ..tables.run_data import RunData
 from .drawing.arm_styles import PALETTE
 from .drawing.axes import log_scale

@@ -9,7 +9,7 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..analysis.scored_model import scored_model
+from ..analysis.measures.scored_model import scored_model
 from ..problems.scoring.metrics import SUBOPTIMALITY
 from ..scenario.scenario import Scenario
 from ..tables.run_data import RunData

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..analysis.sampled_distance import depends_on_phase
-from ..analysis.scored_model import scored_model
+from ..analysis.measures.sampled_distance import depends_on_phase
+from ..analysis.measures.scored_model import scored_model
 from ..formatting import column_words
 from ..problems.scoring.metrics import SUBOPTIMALITY, of_mean_model, on_part, part_of
 from ..tables.run_data import RunData

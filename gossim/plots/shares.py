@@ -15,7 +15,7 @@ from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
 from matplotlib.ticker import MaxNLocator
 
-from ..analysis.weights.shares import stored_shares
+from ..analysis.measures.shares import stored_shares
 from ..formatting import format_percent
 from ..tables.run_data import RunData
 from .drawing.layout import finish_figure

@@ -13,8 +13,8 @@ import matplotlib.style
 import pandas as pd
 from matplotlib.font_manager import fontManager
 
+from ..analysis.measures.records import SweepData
 from ..tables.run_data import RunData
-from ..tables.sweep_data import SweepData
 from .names import verbatim
 
 SLIDE_INCHES = 12.0

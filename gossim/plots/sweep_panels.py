@@ -12,10 +12,10 @@ from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 from matplotlib.ticker import FixedLocator, FuncFormatter, NullFormatter
 
+from ..analysis.measures.records import SweepData
 from ..scenario.key_labels import key_label, key_words, needs_prefix, value_label
 from ..scenario.vary import abbreviated
 from ..schema.violations import short
-from ..tables.sweep_data import SweepData
 from .names import as_text
 from .style import points
 

@@ -7,7 +7,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.ticker import PercentFormatter
 
-from ..analysis.summary import format_counts
+from ..analysis.measures.summary import format_counts
 from ..tables.run_data import RunData
 from .drawing.layout import finish_figure
 from .drawing.panels import bottom_panels, panels

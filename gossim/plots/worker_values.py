@@ -7,7 +7,7 @@ from matplotlib import colormaps
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..analysis.worker_values import FirstCoordinates, first_coordinates
+from ..analysis.measures.worker_values import FirstCoordinates, first_coordinates
 from ..tables.run_data import RunData
 from .drawing.layout import entries_of, finish_figure
 from .drawing.lines import MAX_PLOTTED_VALUE

@@ -11,9 +11,9 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ..analysis.conduct import time_shares
-from ..analysis.slow_workers import slow_in_first_seed
-from ..analysis.verdicts.causes import describe_shares
+from ..analysis.measures.run import time_shares
+from ..analysis.measures.slow_workers import slow_in_first_seed
+from ..analysis.text.causes import describe_shares
 from ..analysis.weights.alpha_history import AlphaHistory, Changes, NoHistory, alpha_history
 from ..errors import RunError
 from ..files.trust import Trust, trusting

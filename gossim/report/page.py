@@ -10,11 +10,12 @@ from string import Template
 
 from plotly.offline import get_plotlyjs
 
-from ..analysis.answer.screen import answer_html
-from ..analysis.diagnosis import diagnose
-from ..analysis.shown_table import html_table, shown_table
-from ..analysis.summary import summarise
-from ..analysis.verdicts.next_steps import controls_advice, tune_command
+from ..analysis.measures.diagnosis import diagnose
+from ..analysis.measures.summary import summarise
+from ..analysis.text.next_steps import controls_advice, tune_command
+from ..analysis.text.rendering import html_table
+from ..analysis.text.screen import answer_html
+from ..analysis.text.summary_table import shown_table
 from ..deprecated import warn_deprecated
 from ..errors import InputError
 from ..files.atomic import write_text

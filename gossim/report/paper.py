@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..analysis.cells import Cell, View
+from ..analysis.measures.cells import Cell, View
 from ..files.atomic import write_text
 from ..tables.run_directory import PAPER_TABLES
 from .paper_tables import hyperparameter_table, result_table

@@ -10,12 +10,12 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ..analysis.cells import Cell, Outcome, View, outcomes
-from ..analysis.durations import are_unequal, needs_durations
 from ..analysis.export.latex import escape_text, format_number, format_row
-from ..analysis.sampled_distance import mean_distances
-from ..analysis.significance import median
-from ..analysis.target import is_higher_better
+from ..analysis.measures.cells import Cell, Outcome, View, outcomes
+from ..analysis.measures.censored import median
+from ..analysis.measures.durations import are_unequal, needs_durations
+from ..analysis.measures.sampled_distance import mean_distances
+from ..analysis.measures.target import is_higher_better
 from ..columns import MEAN_DISTANCE
 from ..formatting import byte_unit, column_words, counted, round_significant
 from ..scenario.key_labels import key_words, value_label

@@ -8,7 +8,7 @@ from typing import Any, Literal
 
 import pandas as pd
 
-from ..analysis.cells import chosen_values
+from ..analysis.measures.cells import chosen_values
 from ..errors import InputError
 from ..report.paper_tables import Choice
 from ..scenario.scenario import Scenario

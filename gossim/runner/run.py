@@ -7,10 +7,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from ..analysis.controls.arms import reject_with_controls
-from ..analysis.diagnosis import log_diagnosis
 from ..analysis.export.trackers import write_logs
+from ..analysis.measures.diagnosis import log_diagnosis
 from ..compat.stored_form import form_of_run, form_of_trials, with_stored_names
+from ..controls.arms import reject_with_controls
 from ..errors import RunError
 from ..execute.planes import NUMPY
 from ..process.activity import shows_activity

@@ -11,7 +11,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from ..analysis.answer.by_value import ValueAnswer
+from ..analysis.text.by_value import ValueAnswer
 from ..compat.stored_form import form_of_sweep
 from ..errors import InputError, RunError, error_line
 from ..estimates.limits import default_sweep_jobs, likely_device, require_feasible_points

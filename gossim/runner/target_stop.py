@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 
-from ..analysis.target import Streak, is_higher_better
+from ..analysis.measures.target import Streak, is_higher_better
 from ..sim.world import World
 from ..tables.probe_rows import Row
 from ..tables.recording import Recording

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ..analysis.contraction import spectral_factor
-from ..analysis.trivial_predictor import constant_scores
+from ..analysis.measures.contraction import spectral_factor
+from ..analysis.measures.trivial_predictor import constant_scores
 from ..analysis.weights.shares import shares_entry
 from ..errors import Diverged
 from ..rng import Purpose

@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from ..analysis.diagnosis import log_diagnosis
+from ..analysis.measures.diagnosis import log_diagnosis
 from ..errors import InputError, RunError
 from ..estimates.limits import likely_device
 from ..process.activity import shows_activity

@@ -49,7 +49,7 @@ class StoredDiscards(Frozen):
 
 
 class StoredShares(Frozen):
-    """The fields of `gossim.analysis.weights.shares.Shares`."""
+    """The fields of `gossim.analysis.measures.shares.Shares`."""
 
     model_config = ConfigDict(extra="allow")
 

@@ -9,7 +9,7 @@ import pandas as pd
 
 from gossim import Results, RunError
 from gossim.analysis import summary
-from gossim.analysis.shown_table import shown_table
+from gossim.analysis.text.summary_table import shown_table
 from gossim.estimates import limits
 from gossim.files.trust import Trust, trusting
 from gossim.runner import merge as merging

@@ -17,7 +17,7 @@ from unittest.mock import patch
 import pandas as pd
 
 from gossim import Results
-from gossim.analysis.controls import synchronous
+from gossim.controls import synchronous
 from support.commands import ROOT, gossim_command
 from support.drawing import tables_only
 from support.scenarios import another_key

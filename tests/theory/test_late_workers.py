@@ -8,8 +8,8 @@ import pytest
 
 import gossim
 from gossim.algorithms import AnyCollective, RingCollective
-from gossim.analysis.controls.synchronous import stops_by_default
 from support.commands import gossim_command
+from support.controls import stops_by_default
 from support.interrupted import NEVER, Stopped
 from support.scenarios import BASE
 

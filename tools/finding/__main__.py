@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 import pandas as pd
 import typer
 
-from gossim.analysis.controls.names import NO_COMMUNICATION, WITHOUT_COMMUNICATION
+from gossim.controls.names import NO_COMMUNICATION, WITHOUT_COMMUNICATION
 from gossim.decide.map.entrants import GOSSIP, LOCAL, SYNC
 from gossim.decide.study.score import SCORE
 from gossim.files.atomic import write_text

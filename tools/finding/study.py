@@ -12,10 +12,11 @@ from typing import Any
 import numpy as np
 
 import gossim
-from gossim.analysis.controls.arms import describe_control
-from gossim.analysis.controls.names import SYNC_BEST
-from gossim.analysis.controls.timeouts import Timeouts
-from gossim.analysis.significance import compare_times, median, verdict
+from gossim.analysis.comparisons.significance import compare_times, verdict
+from gossim.analysis.measures.censored import median
+from gossim.controls.arms import describe_control
+from gossim.controls.names import SYNC_BEST
+from gossim.controls.timeouts import Timeouts
 from gossim.decide.map.contest import TRIAL_OFFSET, TUNED
 from gossim.decide.map.entrants import TRIAL_SEEDS, Entrant, entrants_of
 from gossim.decide.map.grid import ALONE, cluster_of

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from ..shown_table import ShownTable
+from ..text.rendering import ShownTable
 
 _GREEK = (
     "αalpha βbeta γgamma δdelta εvarepsilon ζzeta ηeta θtheta ιiota κkappa λlambda μmu νnu ξxi πpi ρrho σsigma τtau "

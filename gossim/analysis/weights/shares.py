@@ -9,8 +9,7 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Callable, Iterable
 
 import numpy as np
 import pandas as pd
@@ -20,60 +19,12 @@ from ...errors import InputError, RunError
 from ...optimizers.sgd import LinearStandIn
 from ...scenario.arm import Arm
 from ...sim.inspection.effects import effects_of
-from ...tables.frames import with_types
 from ...tables.manifest import TaskEntry
 from ...tables.run_data import RunData
-from ..slow_workers import SLOW_FACTOR, STANDARD_ERRORS, slow_workers
+from ..measures.shares import UNFAIR, Shares
+from ..measures.slow_workers import SLOW_FACTOR, STANDARD_ERRORS, slow_workers
 from .gradient_weights import Unrolled, replayed, unroll
 from .tape import NoWeights
-
-UNFAIR = 0.5
-"""A worker that is slow, or takes few steps, is reported if it has less than this part of its fair share."""
-
-
-class Shares(NamedTuple):
-    """The `share` and the `fair` share of each worker in one task, and the workers that were `slow` or `neglected`."""
-
-    share: Sequence[float]
-    fair: Sequence[float]
-    slow: Sequence[int]
-    neglected: Sequence[int] = ()
-
-    @classmethod
-    def of_entry(cls, entry: Mapping[str, Any]) -> Shares | None:
-        """Return the shares in a task's entry of the manifest, if they were measured."""
-        stored = entry.get("shares")
-        if not stored:
-            return None
-        shares = cls(stored["share"], stored["fair"], stored["slow"])
-        if stored.get("neglected") is None:  # gossim 0.11 examined only the slow workers
-            return shares.examined(shares.slow, np.ones(len(shares.share)))
-        return shares._replace(neglected=stored["neglected"])
-
-    def examined(self, workers: Iterable[int], luck: np.ndarray) -> Shares:
-        """Mark those of these workers as neglected that have much less weight than is fair, given their `_luck`."""
-        due = UNFAIR * np.asarray(self.fair) * luck
-        return self._replace(neglected=[worker for worker in sorted(workers) if self.share[worker] < due[worker]])
-
-    def total(self, workers: Iterable[int]) -> tuple[float, float]:
-        """Return the share of these workers together, and their fair share."""
-        chosen = list(workers)
-        return sum(self.share[worker] for worker in chosen), sum(self.fair[worker] for worker in chosen)
-
-    def table(self, arm: str, seed: int) -> pd.DataFrame:
-        """Return the table `shares`, with one row per worker."""
-        workers = np.arange(len(self.share))
-        columns = {"worker": workers, "share": self.share, "fair_share": self.fair, "slow": np.isin(workers, self.slow)}
-        return with_types("shares", pd.DataFrame(columns).assign(arm=arm, seed=seed))
-
-
-def stored_shares(results: RunData) -> dict[str, tuple[int, Shares]]:
-    """Return the seed and the shares of each arm for which the run has measured them, in the order of the arms."""
-    measured = {}
-    for entry in results.manifest["runs"]:
-        if shares := Shares.of_entry(entry):
-            measured[entry["arm"]] = entry["seed"], shares
-    return {arm: measured[arm] for arm in results.scenario.arms if arm in measured}
 
 
 def shares_of_run(results: RunData, name: str, seed: int) -> Shares:

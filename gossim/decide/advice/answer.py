@@ -8,9 +8,8 @@ from typing import Any
 
 import pandas as pd
 
-from ...analysis.answer.screen import table_text, wrapped
-from ...analysis.shown_table import ShownTable
-from ...analysis.significance import median
+from ...analysis.measures.censored import median
+from ...analysis.text.rendering import ShownTable, table_text, wrapped
 from ...deprecated import warn_deprecated
 from ...files.atomic import write_text
 from ...results import Results

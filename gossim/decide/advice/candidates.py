@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import pandas as pd
 
-from ...analysis.summary import per_seed
+from ...analysis.measures.summary import per_seed
 from ...results import Results
 from ...runner.progress import NoProgress
 from ...runner.run import run

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ...analysis.controls.subcluster import regions_of
-from ...analysis.final_average import average_over_links
+from ...controls.subcluster import regions_of
+from ...estimates.average_cost import average_over_links
 from ...formatting import duration, readable_bytes
 from ...scenario.derived import message_bytes
 from .candidates import ALLREDUCE, Change, Note

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from ...analysis.controls.subcluster import (
+from ...controls.subcluster import (
     drawn_speeds,
     drawn_stragglers,
     fast_subcluster,

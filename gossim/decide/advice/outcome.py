@@ -9,11 +9,12 @@ from functools import cached_property
 
 import numpy as np
 
-from ...analysis.consensus_notes import weight_in_flight
-from ...analysis.controls.names import NO_COMMUNICATION
-from ...analysis.significance import Times, Verdict, by_median, compare_times, median
-from ...analysis.target import missed_until_s, resolution_s
-from ...analysis.verdicts.communication import against_controls
+from ...analysis.comparisons.communication import against_controls
+from ...analysis.comparisons.significance import Verdict, by_median, compare_times
+from ...analysis.measures.censored import Times, median
+from ...analysis.measures.mixing_weights import weight_in_flight
+from ...analysis.measures.target import missed_until_s, resolution_s
+from ...controls.names import NO_COMMUNICATION
 from ...results import Results
 from .candidates import ALLREDUCE, ALONE, BASELINE, MIN_GAIN, WITH_MOMENTUM, Candidates, Change
 

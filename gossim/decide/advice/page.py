@@ -8,7 +8,7 @@ from importlib.resources import files
 from pathlib import Path
 from typing import NamedTuple
 
-from ...analysis.shown_table import ShownTable
+from ...analysis.text.rendering import ShownTable
 from ...formatting import format_3_digits
 from ...report.curves import arm_lines, target_chart
 from ...report.page import chart_containers, write_report

@@ -9,11 +9,12 @@ from pathlib import Path
 from typing import Any, ClassVar, NamedTuple
 
 from ...algorithms import ALGORITHMS
-from ...analysis.controls import synchronous
-from ...analysis.controls.arms import NESTEROV
-from ...analysis.controls.batches import accumulation_for, balanced_batches, schedule_caveat, shortened_schedule
-from ...analysis.controls.names import NO_COMMUNICATION
-from ...analysis.controls.subcluster import (
+from ...cluster.collectives.buckets import DDP_BYTES
+from ...controls import synchronous
+from ...controls.arms import NESTEROV
+from ...controls.batches import accumulation_for, balanced_batches, schedule_caveat, shortened_schedule
+from ...controls.names import NO_COMMUNICATION
+from ...controls.subcluster import (
     drawn_speeds,
     drawn_stragglers,
     fast_subcluster,
@@ -21,8 +22,7 @@ from ...analysis.controls.subcluster import (
     relative_step_times,
     subcluster,
 )
-from ...analysis.controls.synchronous import CLEAR_GAIN, round_timeout_s, with_timeout
-from ...cluster.collectives.buckets import DDP_BYTES
+from ...controls.synchronous import CLEAR_GAIN, round_timeout_s, with_timeout
 from ...errors import InputError, RunError, error_summary
 from ...estimates.cost import mean_gradient_s
 from ...formatting import counted, format_3_digits, format_workers, round_significant

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import math
 
-from ...analysis.significance import compare_times, fewest_seeds, median
+from ...analysis.comparisons.significance import compare_times, fewest_seeds
+from ...analysis.measures.censored import median
 from ...formatting import counted, duration, format_3_digits
 from .candidates import MIN_GAIN, Change
 from .outcome import Outcome

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 
 from ...algorithms._low_rank import Factorization
-from ...analysis.controls import synchronous
+from ...controls import synchronous
 from ...errors import InputError
 from ...formatting import readable_bytes
 from ...scenario.arm import Arm

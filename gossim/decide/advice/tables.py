@@ -7,8 +7,9 @@ from collections.abc import Callable, Sequence
 
 import numpy as np
 
-from ...analysis.shown_table import ShownTable
-from ...analysis.significance import fewest_seeds, median
+from ...analysis.comparisons.significance import fewest_seeds
+from ...analysis.measures.censored import median
+from ...analysis.text.rendering import ShownTable
 from ...formatting import format_3_digits
 from .candidates import Change
 from .outcome import Outcome

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 import numpy as np
 import pandas as pd
 
-from ...analysis.summary import per_seed
+from ...analysis.measures.summary import per_seed
 from ...cluster.prices import of_all
 from ...formatting import counted, round_significant
 from ...scenario.overrides import Sections, get_path

@@ -9,8 +9,7 @@ from typing import ClassVar, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ...analysis.comparison import spent_to_target
-from ...analysis.summary import per_seed
+from ...analysis.measures.summary import per_seed, spent_to_target
 from ...cluster.compute.replay import Replay
 from ...errors import InputError, RunError
 from ...estimates.cost import cost

@@ -14,7 +14,7 @@ from typing import Any
 
 import pandas as pd
 
-from ...analysis.controls.timeouts import with_detector_of_arms
+from ...controls.timeouts import with_detector_of_arms
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible
 from ...files.atomic import delete, delete_drafts, make_folder, visible_contents, write_text

@@ -10,9 +10,9 @@ import math
 from functools import cached_property, partial
 from typing import Any
 
-from ...analysis.coarse_probes import coarse_time
-from ...analysis.controls.arms import describe_control
-from ...analysis.significance import Times, median
+from ...analysis.comparisons.coarse_probes import coarse_time
+from ...analysis.measures.censored import Times, median
+from ...controls.arms import describe_control
 from ...errors import InputError
 from ...formatting import round_significant
 from ...optimizers.schedules import Constant

@@ -13,7 +13,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ...analysis.significance import Times, Verdict, by_median, compare_times, median
+from ...analysis.comparisons.significance import Verdict, by_median, compare_times
+from ...analysis.measures.censored import Times, median
 
 FIRST_SEEDS = 5
 """The first look has at least this many seeds, if as many are allowed."""

@@ -7,9 +7,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...analysis.controls.arms import ControlRules
-from ...analysis.controls.batches import accumulation_for
-from ...analysis.controls.names import (
+from ...cluster.topology import Complete
+from ...controls.arms import ControlRules
+from ...controls.batches import accumulation_for
+from ...controls.names import (
     BASELINES,
     LOCAL_DELAYED,
     LOCAL_TIMED,
@@ -19,11 +20,10 @@ from ...analysis.controls.names import (
     SYNCHRONOUS,
     WITHOUT_COMMUNICATION,
 )
-from ...analysis.controls.synchronous import round_of
-from ...analysis.controls.timeouts import HEARTBEAT, Timeouts, with_steady_links
-from ...analysis.final_average import average_over_links
-from ...cluster.topology import Complete
+from ...controls.synchronous import round_of
+from ...controls.timeouts import HEARTBEAT, Timeouts, with_steady_links
 from ...errors import InputError, error_summary
+from ...estimates.average_cost import average_over_links
 from ...optimizers.sgd import SGDSettings
 from ...process.call_cache import one_call
 from ...scenario.arm import Arm

@@ -6,7 +6,7 @@ import math
 from collections.abc import Mapping
 from typing import Any
 
-from ...analysis.significance import ROUNDING
+from ...analysis.comparisons.significance import ROUNDING
 from ...scenario.key_labels import key_words, value_label
 from .decision import MIN_LEAD, NO_FAMILY, column_of
 from .entrants import FAMILIES, GOSSIP, LEFT_OUT, LOCAL, SYNC

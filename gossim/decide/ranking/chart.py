@@ -13,8 +13,8 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Patch
 
 from ...algorithms import ALGORITHMS
-from ...analysis.controls.names import CONTROLS, NO_COMMUNICATION, SYNCHRONOUS
-from ...analysis.significance import median
+from ...analysis.measures.censored import median
+from ...controls.names import CONTROLS, NO_COMMUNICATION, SYNCHRONOUS
 from ...formatting import format_3_digits
 from ...plots.drawing.layout import finish_figure
 from ...plots.names import as_text

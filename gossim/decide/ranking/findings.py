@@ -10,9 +10,10 @@ from collections.abc import Iterator, Mapping, Sequence
 import numpy as np
 
 from ...algorithms import ALGORITHMS
-from ...analysis.controls.names import BASELINES, WITHOUT_COMMUNICATION
-from ...analysis.significance import MAX_SEEDS, Standing, Verdict, compare_times, median, seeds_range, spread
-from ...analysis.verdicts.communication import against_controls
+from ...analysis.comparisons.communication import against_controls
+from ...analysis.comparisons.significance import MAX_SEEDS, Standing, Verdict, compare_times, seeds_range, spread
+from ...analysis.measures.censored import median
+from ...controls.names import BASELINES, WITHOUT_COMMUNICATION
 from ...formatting import format_3_digits, round_significant
 from ..study.score import FINAL_LOSS, SCORE, SCREENING, Score, Scores, order, search_key, search_order
 from .leads import attribution, leads

@@ -7,8 +7,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...analysis.controls.names import BASELINES, CONTROLS
-from ...analysis.significance import Verdict, compare_times, median, verdict
+from ...analysis.comparisons.significance import Verdict, compare_times, verdict
+from ...analysis.measures.censored import median
+from ...controls.names import BASELINES, CONTROLS
 from ..study.score import Score, Scores, order
 
 

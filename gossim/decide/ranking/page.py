@@ -9,8 +9,9 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from string import Template
 
-from ...analysis.controls.names import CONTROLS
-from ...analysis.significance import Standing, Verdict, median
+from ...analysis.comparisons.significance import Standing, Verdict
+from ...analysis.measures.censored import median
+from ...controls.names import CONTROLS
 from ...files import yaml12
 from ...files.atomic import atomic_path, write_text
 from ...formatting import format_3_digits

@@ -11,14 +11,13 @@ from ..._version import __version__
 from ...algorithms import ALGORITHMS
 from ...algorithms._base import groups_of
 from ...algorithms._preview import preview
-from ...analysis.controls.arms import ControlRules
-from ...analysis.controls.batches import ACCUMULATE
-from ...analysis.controls.names import BASELINES, LOCAL_DELAYED, LOCAL_TIMED, SYNC_BACKUP, SYNC_BEST, SYNCHRONOUS
-from ...analysis.controls.synchronous import parsed_algorithm, round_of, stops_by_default, with_timeout
-from ...analysis.controls.timeouts import HEARTBEAT, Timeouts
-from ...analysis.final_average import average_over_links
-from ...analysis.trivial_predictor import trivial_baseline
+from ...controls.arms import ControlRules
+from ...controls.batches import ACCUMULATE
+from ...controls.names import BASELINES, LOCAL_DELAYED, LOCAL_TIMED, SYNC_BACKUP, SYNC_BEST, SYNCHRONOUS
+from ...controls.synchronous import parsed_algorithm, round_of, stops_by_default, with_timeout
+from ...controls.timeouts import HEARTBEAT, Timeouts
 from ...errors import InputError, error_summary
+from ...estimates.average_cost import average_over_links
 from ...formatting import round_significant
 from ...problems.scoring.metrics import of_mean_model
 from ...process.call_cache import cached_for_object
@@ -34,6 +33,7 @@ from ..study.store import Entry
 from ..study.trials import incompatibility, rejection, with_values
 from .benchmarks import alone, benchmark_scenarios, benchmarks_file, step_time_s
 from .entrants import TUNE, built_in
+from .trivial_baseline import trivial_baseline
 
 Asked = Mapping[Entry, bool]
 """The benchmarks and entrants of one command, and for each whether it runs in full whatever its screening shows."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from ...analysis.controls.arms import ControlRules
-from ...analysis.controls.batches import MAX_ACCUMULATION
+from ...controls.arms import ControlRules
+from ...controls.batches import MAX_ACCUMULATION
 from ...runner.tuning.widening import beyond
 from ...scenario.arm import Arm
 from ...scenario.overrides import Sections

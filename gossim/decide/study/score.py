@@ -8,9 +8,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...analysis.significance import Standing, Times, median, standings
-from ...analysis.summary import TIME_TO_MODEL
-from ...analysis.target import missed_until_s, resolution_s
+from ...analysis.comparisons.significance import Standing, standings
+from ...analysis.measures.censored import Times, median
+from ...analysis.measures.summary import TIME_TO_MODEL
+from ...analysis.measures.target import missed_until_s, resolution_s
 from ...scenario.overrides import Sections
 from ...settings import Target
 from ...settings.probe_grid import ProbeGrid

@@ -8,9 +8,10 @@ from typing import Any
 
 import numpy as np
 
-from ...analysis.final_average import Charge, average_over_links, is_held
-from ...analysis.summary import TIME_TO_MODEL
+from ...analysis.measures.final_average import is_held
+from ...analysis.measures.summary import TIME_TO_MODEL
 from ...errors import InputError
+from ...estimates.average_cost import Charge, average_over_links
 from ...runner.tuning.early_stopping import UNBOUNDED, TrialBatch, run_batch_locally
 from ...runner.tuning.search import SortKey, trial_criteria
 from ...runner.tuning.trial import TrialProgress

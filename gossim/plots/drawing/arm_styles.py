@@ -11,12 +11,12 @@ import numpy as np
 from matplotlib import colormaps
 from matplotlib.colors import to_rgb
 
+from ...analysis.measures.records import SweepData
 from ...scenario.arm import Arm
 from ...scenario.sources import reject_as_results
 from ...scenario.vary import varied_values
 from ...settings.probe_grid import GOLDEN
 from ...tables.run_data import RunData
-from ...tables.sweep_data import SweepData
 from ..style import points
 
 Colour = tuple[float, ...]

@@ -10,9 +10,9 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.collections import PolyCollection
 
-from ...analysis.diagnosis import diagnose, labels_by_arm
-from ...analysis.sampled_distance import in_step_remark
-from ...analysis.summary import format_counts
+from ...analysis.measures.diagnosis import diagnose, labels_by_arm
+from ...analysis.measures.sampled_distance import in_step_remark
+from ...analysis.measures.summary import format_counts
 from ...scenario.vary import varied_values
 from ...tables.run_data import RunData
 from ..names import as_label, as_text

@@ -11,8 +11,8 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Rectangle
 from matplotlib.ticker import MaxNLocator
 
-from ...analysis.disturbances import Disturbance, arms_by_disturbance, failure_times_s
-from ...analysis.verdicts.conditions import base_name
+from ...analysis.comparisons.conditions import base_name
+from ...analysis.measures.disturbances import Disturbance, arms_by_disturbance, failure_times_s
 from ...tables.run_data import RunData
 from ..names import as_text, drawable, shorten_text, text_width, wrap_text
 from ..style import points

@@ -12,7 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ...analysis.verdicts.conditions import base_name
+from ...analysis.comparisons.conditions import base_name
 from ...errors import InputError
 from ...files.json_files import read_mapping
 from ...files.trust import Trust, trusting

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from ...analysis.final_average import RECORDED
+from ...analysis.measures.final_average import RECORDED
 from ...columns import TABLES
 from ...errors import InputError
 from ...files.atomic import link, write_text

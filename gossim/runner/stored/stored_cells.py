@@ -9,8 +9,9 @@ from typing import Any
 
 import pandas as pd
 
-from ...analysis.cells import Cell
-from ...analysis.verdicts.sweeps import conduct_at_point
+from ...analysis.comparisons.sweeps import conduct_at_point
+from ...analysis.measures.cells import Cell
+from ...analysis.measures.records import SweepData
 from ...errors import InputError
 from ...files import yaml12
 from ...files.atomic import write_text
@@ -21,7 +22,6 @@ from ...scenario.edits import Edits
 from ...scenario.vary import folder_name
 from ...scenario.yaml_file import read_scenario
 from ...tables.run_directory import TRIALS_TABLE, RunDirectory
-from ...tables.sweep_data import SweepData
 from ..grid_edges import choices
 from .sweep_directory import FINAL_STATUSES, SweepDirectory, point_rows, sweep_table
 

@@ -13,11 +13,12 @@ from typing import Any
 import pandas as pd
 from pydantic import TypeAdapter
 
-from ...analysis.diagnosis import late_warnings
-from ...analysis.logged import logged_name
-from ...analysis.summary import final_columns, per_seed, spent_columns
-from ...analysis.throughput import THROUGHPUT, USEFUL_THROUGHPUT
-from ...analysis.verdicts.sweeps import conduct_at_point
+from ...analysis.comparisons.sweeps import conduct_at_point
+from ...analysis.measures.diagnosis import late_warnings
+from ...analysis.measures.logged import logged_name
+from ...analysis.measures.records import Conduct
+from ...analysis.measures.summary import final_columns, per_seed, spent_columns
+from ...analysis.measures.throughput import THROUGHPUT, USEFUL_THROUGHPUT
 from ...columns import MEAN_DISTANCE
 from ...errors import InputError, RunError
 from ...files import yaml12
@@ -50,7 +51,6 @@ from ...scenario.yaml_file import read_scenario
 from ...tables.earlier_runs import earlier_runs, keep_files
 from ...tables.run_data import RunData
 from ...tables.run_directory import RunDirectory
-from ...tables.sweep_data import Conduct
 from ..identity import Identity, differences, package_versions, versions, warn_of_another_gossim
 from .manifest import stored_state
 from .reruns import replacement_note

@@ -10,7 +10,7 @@ from typing import Any
 
 import pandas as pd
 
-from ...analysis.target import final_average_entry
+from ...analysis.measures.target import final_average_entry
 from ...columns import OPTIONAL, TABLES
 from ...errors import RunError
 from ...estimates.recorded_values import values_budget

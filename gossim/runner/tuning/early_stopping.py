@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 import pandas as pd
 
-from ...analysis.target import is_higher_better
+from ...analysis.measures.target import is_higher_better
 from ...errors import RunError
 from ...estimates.grouping import batching_key, groups_of
 from ...execute.planes import TrainingFactory, TrainingPlane

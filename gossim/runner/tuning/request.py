@@ -11,9 +11,9 @@ from typing import Any, NamedTuple
 
 import pandas as pd
 
-from ...analysis.controls.arms import rate_grids
-from ...analysis.significance import fewest_seeds
+from ...analysis.comparisons.significance import fewest_seeds
 from ...compat.searches import StoredSearch
+from ...controls.arms import rate_grids
 from ...errors import InputError
 from ...estimates.limits import require_feasible, require_feasible_cluster
 from ...formatting import counted, listed

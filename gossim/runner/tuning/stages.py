@@ -10,8 +10,8 @@ from typing import cast
 
 import pandas as pd
 
-from ...analysis.controls.arms import rate_grids
 from ...compat.searches import StoredSearch
+from ...controls.arms import rate_grids
 from ...errors import InputError, RunError
 from ...estimates.limits import require_feasible, require_feasible_cluster
 from ...estimates.recorded_values import OF_TRIALS, values_budget_of

@@ -17,8 +17,8 @@ from typing import Any
 
 import pandas as pd
 
-from ...analysis.cells import View, check_view
-from ...analysis.diagnosis import log_diagnosis
+from ...analysis.measures.cells import View, check_view
+from ...analysis.measures.diagnosis import log_diagnosis
 from ...columns import TABLES
 from ...errors import InputError, RunError, error_line
 from ...estimates.limits import affordable_jobs, default_sweep_jobs, likely_device

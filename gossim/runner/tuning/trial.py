@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from ...analysis.target import Streak
+from ...analysis.measures.target import Streak
 from ...errors import Diverged, RunError
 from ...files.atomic import delete
 from ...problems.scores import Losses

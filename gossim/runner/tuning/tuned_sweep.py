@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pandas as pd
 
-from ...analysis.cells import Cell, View, check_view
+from ...analysis.measures.cells import Cell, View, check_view
 from ...report.paper_tables import Table, hyperparameter_table, result_table
 from ...scenario.sweep import Sweep, group_messages
 from ..grid_edges import choices

@@ -10,9 +10,9 @@ import pytest
 from rich.console import Console
 
 import gossim
-from gossim.analysis.answer.scores import RunScores
-from gossim.analysis.answer.screen import answer_parts
-from gossim.analysis.verdicts.paired import RunComparison
+from gossim.analysis.comparisons.paired_tasks import RunComparison
+from gossim.analysis.text.scores import RunScores
+from gossim.analysis.text.screen import answer_parts
 from gossim.cli.show_results import show_answer
 from support.known_winners import KINDS, TIME, run, variations, without_samples
 

@@ -4,9 +4,9 @@ import numpy as np
 import pytest
 
 import gossim
-from gossim.analysis.significance import compare_finals
-from gossim.analysis.verdicts.baselines import Baselines
-from gossim.analysis.verdicts.paired import synchronous_in
+from gossim.analysis.comparisons.baselines import Baselines
+from gossim.analysis.comparisons.paired_tasks import synchronous_in
+from gossim.analysis.comparisons.significance import compare_finals
 from gossim.scenario.vary import vary_arms
 
 PUSH = {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}}

@@ -13,8 +13,8 @@ from scipy import stats
 
 import gossim
 from gossim import Results, Scenario
-from gossim.analysis.comparison import interval
-from gossim.analysis.verdicts.paired import RunComparison
+from gossim.analysis.comparisons.paired_means import interval
+from gossim.analysis.comparisons.paired_tasks import RunComparison
 from gossim.compat.maps import row_of_0_3
 from support.commands import gossim_command
 from support.runs import results_with

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from gossim.analysis.consensus_notes import weight_note
+from gossim.analysis.measures.mixing_weights import weight_note
 from support.runs import results_with
 from support.scenarios import scenario
 

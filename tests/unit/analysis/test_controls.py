@@ -6,9 +6,9 @@ import pytest
 import yaml
 
 import gossim
-from gossim.analysis.controls.arms import describe_control, with_controls
 from gossim.compat.controls import ControlRules03, ControlRules05
 from gossim.compat.map_entrants import earlier_entrants
+from gossim.controls.arms import describe_control, with_controls
 from gossim.runner.tuning.request import TuneOptions
 from support.commands import gossim_command
 from support.scenarios import BASE

@@ -8,7 +8,8 @@ from typing import NamedTuple
 import numpy as np
 import pytest
 
-from gossim.analysis.significance import Times, paired_mean, seeds_needed, seeds_range, standings, verdict
+from gossim.analysis.comparisons.significance import paired_mean, seeds_needed, seeds_range, standings, verdict
+from gossim.analysis.measures.censored import Times
 from gossim.published.comparison import Row, Value
 from gossim.published.measures import Measure
 

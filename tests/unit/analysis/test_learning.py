@@ -8,7 +8,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from gossim.analysis.learning import target_not_held, untrained_seeds
+from gossim.analysis.measures.learning import target_not_held, untrained_seeds
 from support.scenarios import scenario
 
 FALLING = [2.3, 1.5, 1.0, 0.7, 0.5, 0.4]

@@ -7,7 +7,7 @@ import pytest
 
 import gossim
 from gossim.analysis.export.latex import latex
-from gossim.analysis.shown_table import shown_table
+from gossim.analysis.text.summary_table import shown_table
 from support.scenarios import scenario
 
 pytestmark = pytest.mark.system

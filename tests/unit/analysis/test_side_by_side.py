@@ -15,7 +15,7 @@ import pytest
 
 import gossim
 from gossim import InputError, Results, Scenario
-from gossim.analysis.side_by_side import distinct_names
+from gossim.analysis.measures.side_by_side import distinct_names
 from support.commands import gossim_command
 from support.drawing import colours_of, dashes_of, figure_of, no_figures, only, why_not_drawn
 from support.files import of_earlier_version, write_manifest

@@ -1,6 +1,6 @@
 """A slow worker is found whatever happened to the others."""
 
-from gossim.analysis.slow_workers import slow_workers
+from gossim.analysis.measures.slow_workers import slow_workers
 from support.scenarios import only_arm
 
 

@@ -14,7 +14,7 @@ from matplotlib.text import Text
 
 import gossim
 from gossim.analysis import per_seed
-from gossim.analysis.cells import Cell, Outcome, View
+from gossim.analysis.measures.cells import Cell, Outcome, View
 from gossim.plots import arm_colours, draw
 from gossim.plots.drawing.layout import caption_of, named_in
 from gossim.plots.names import as_text

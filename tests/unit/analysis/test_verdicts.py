@@ -8,7 +8,8 @@ import numpy as np
 import pytest
 from scipy import stats
 
-from gossim.analysis.significance import Times, fewest_seeds, median, seeds_needed, spread, standings, verdict
+from gossim.analysis.comparisons.significance import fewest_seeds, seeds_needed, spread, standings, verdict
+from gossim.analysis.measures.censored import Times, median
 from gossim.runner.grid_edges import edge
 from gossim.runner.tuning.widening import beyond
 

@@ -8,9 +8,9 @@ import re
 import numpy as np
 import pytest
 
-from gossim.analysis.controls.arms import describe_control, with_controls
-from gossim.analysis.controls.timeouts import Timeouts
-from gossim.analysis.disturbances import disturbances_of
+from gossim.analysis.measures.disturbances import disturbances_of
+from gossim.controls.arms import describe_control, with_controls
+from gossim.controls.timeouts import Timeouts
 from gossim.decide.advice.selection import CandidateSelector
 from gossim.decide.advice.short_runs import is_repeatable, is_steady
 from gossim.estimates.cost import cost

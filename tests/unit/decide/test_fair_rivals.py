@@ -3,9 +3,9 @@
 import pytest
 
 import gossim
-from gossim.analysis.controls.arms import with_controls
-from gossim.analysis.controls.names import BASELINES
-from gossim.analysis.disturbances import disturbances_of
+from gossim.analysis.measures.disturbances import disturbances_of
+from gossim.controls.arms import with_controls
+from gossim.controls.names import BASELINES
 from gossim.decide.map.entrants import GOSSIP, entrants_of
 from gossim.decide.map.grid import cluster_of
 from gossim.decide.ranking.rules import Rules

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from gossim.analysis.significance import Times
+from gossim.analysis.measures.censored import Times
 from gossim.decide.map.cells import table_of
 from gossim.decide.map.decision import decide, decided_row, looks
 from gossim.decide.map.entrants import FAMILIES, GOSSIP, LOCAL, SYNC

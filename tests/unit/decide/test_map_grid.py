@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 from gossim import Scenario
-from gossim.analysis.controls.arms import with_controls
-from gossim.analysis.significance import Times
+from gossim.analysis.measures.censored import Times
+from gossim.controls.arms import with_controls
 from gossim.decide.map.decision import decided_row
 from gossim.decide.map.entrants import GOSSIP, LOCAL, SYNC, entrants_of
 from gossim.decide.map.grid import cell_scenario, default_grid, grid_over

@@ -12,7 +12,7 @@ from scipy.stats import spearmanr
 import gossim
 from gossim.algorithms import ALGORITHMS
 from gossim.analysis import load_dataset
-from gossim.analysis.trivial_predictor import trivial_baseline, trivial_scores
+from gossim.analysis.measures.trivial_predictor import trivial_scores
 from gossim.compat.rankings import effect_of_retuning, moves
 from gossim.decide.ranking import findings
 from gossim.decide.ranking.benchmarks import alone, benchmark_scenarios, benchmarks_file
@@ -20,6 +20,7 @@ from gossim.decide.ranking.chart import draw_chart
 from gossim.decide.ranking.entrants import built_in
 from gossim.decide.ranking.leads import attribution, leads
 from gossim.decide.ranking.rules import Rules, Stage
+from gossim.decide.ranking.trivial_baseline import trivial_baseline
 from gossim.decide.study import trials
 from gossim.decide.study.score import AT_TARGET, FINAL_LOSS, KEYS, SCORE, SCREENING, Score, order
 from gossim.decide.study.trials import rejection

@@ -14,7 +14,7 @@ from matplotlib.collections import PathCollection
 from matplotlib.figure import Figure
 
 import gossim
-from gossim.analysis.verdicts.sweeps import SPEEDUPS, median_speedups
+from gossim.analysis.comparisons.sweeps import SPEEDUPS, median_speedups
 from gossim.plots.sweep import draw_sweep
 from gossim.plots.sweep_panels import MAX_SHOWN
 from gossim.plots.sweep_speedup import speedups

@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from gossim.analysis.cells import Outcome
 from gossim.analysis.export.latex import escape_text
+from gossim.analysis.measures.cells import Outcome
 from gossim.report.paper_tables import BEST, BEST_MEAN, TIE, _final, _standing, _to_target
 
 

@@ -5,7 +5,7 @@ import pytest
 
 import gossim
 from gossim import theory
-from gossim.analysis.contraction import spectral_factor
+from gossim.analysis.measures.contraction import spectral_factor
 from gossim.cluster.collectives.standard import RingCollective
 from gossim.plots.predicted import why_inapplicable
 from support.averaging import IN_STEP, averaging, iterates, ring

@@ -1,0 +1,129 @@
+"""Group the points of a sweep, or the values of a varied run, into the blocks in which arms compete.
+
+A key is either a *condition*, such as the latency, or a *setting* of the method, such as the learning rate. Each
+combination of conditions is one block, and is compared as a run of its own would be. Within a block, an arm has one
+*entrant* for each combination of the settings that affect it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cache
+from typing import Any, NamedTuple
+
+import pandas as pd
+
+from ...scenario.key_labels import short_key_words, value_label
+from ...scenario.overrides import split_path
+from ...scenario.sweep import Sweep
+from ...scenario.vary import MAX_VALUE_LENGTH, abbreviated, variant_of
+from ..measures.records import SweepData
+from .conditions import METHOD
+from .paired_tasks import PairedTasks
+from .sweeps import tasks_by_point
+
+
+class Entrant(NamedTuple):
+    """An `arm`, the values of the `settings` that affect it, and the numbers of the `points` at which it has them.
+
+    Its tasks are those of the first of these points.
+    """
+
+    arm: str
+    settings: Mapping[str, Any] = {}
+    points: Sequence[int] = ()
+
+    @property
+    def setting_words(self) -> str:
+        return ", ".join(f"{short_key_words(key, with_arm=False)} {label(key, v)}" for key, v in self.settings.items())
+
+
+class Block(NamedTuple):
+    """The values of the `conditions`, the `entrants` by their names in `tasks`, and these tasks."""
+
+    conditions: dict[str, Any]
+    entrants: dict[str, Entrant]
+    tasks: PairedTasks
+
+
+def label(key: str, value: Any) -> str:
+    """Return a value of a key, with its unit, and abbreviated if it is long."""
+    whole = value_label(key, value)
+    return whole if len(whole) <= MAX_VALUE_LENGTH else value_label(key, abbreviated(value))
+
+
+def setting_keys(sweep: Sweep) -> list[str]:
+    """Return the keys that are settings of the method. One with a single value only labels the blocks."""
+    keys = []
+    for key in sweep.keys:
+        path = split_path(key, sweep.scenario.arms)
+        within_arm = ".".join(path[2:] if path[0] == "arms" else path)
+        if within_arm.startswith(METHOD) and len(set(sweep.cells(key))) > 1:
+            keys.append(key)
+    return keys
+
+
+def arms_by_key(sweep: Sweep) -> dict[str, set[str]]:
+    """Return the arms whose settings each key changes."""
+
+    @cache
+    def dumped(number: int, arm: str) -> dict[str, Any]:
+        return sweep.points[number].scenario.arms[arm].model_dump(mode="json")
+
+    affected: dict[str, set[str]] = {}
+    for key in sweep.keys:
+        affected[key] = set()
+        for first, *others in _points_by_values(sweep, [other for other in sweep.keys if other != key]):
+            for arm in sweep.scenario.arms.keys() - affected[key]:
+                if any(dumped(other, arm) != dumped(first, arm) for other in others):
+                    affected[key].add(arm)
+    return affected
+
+
+def blocks_of(results: SweepData) -> list[Block]:
+    """Return the blocks that have a finished task, in the order of the values."""
+    sweep = results.sweep
+    settings = setting_keys(sweep)
+    conditions = [key for key in sweep.keys if key not in settings]
+    affected = arms_by_key(sweep) if settings else {}
+    tasks_at = {point.number: tasks for point, tasks in tasks_by_point(results)}
+
+    blocks = []
+    for numbers in _points_by_values(sweep, conditions):
+        finished = [number for number in numbers if number in tasks_at]
+        if not finished:
+            continue
+
+        entrants = {}
+        for arm in sweep.scenario.arms:
+            keys = [key for key in settings if arm in affected[key]]
+            for points in _points_by_values(sweep, keys, finished):
+                values = {key: sweep.points[points[0]].values[key] for key in keys}
+                entrants[variant_of(arm, values, sweep.keys).name] = Entrant(arm, values, points)
+
+        values = {key: sweep.points[finished[0]].values[key] for key in conditions}
+        tasks = _joined_tasks(entrants, tasks_at) if settings else tasks_at[finished[0]]
+        blocks.append(Block(values, entrants, tasks))
+    return blocks
+
+
+def _points_by_values(sweep: Sweep, keys: Sequence[str], among: Iterable[int] | None = None) -> list[list[int]]:
+    """Group the numbers of some points, by default of all, by their values of these keys."""
+    groups: dict[str, list[int]] = {}
+    for number in range(len(sweep.points)) if among is None else among:
+        groups.setdefault(repr([sweep.points[number].values[key] for key in keys]), []).append(number)
+    return list(groups.values())
+
+
+def _joined_tasks(entrants: dict[str, Entrant], tasks_at: dict[int, PairedTasks]) -> PairedTasks:
+    """Return the tasks of a run whose arms are these entrants."""
+    arms = {}
+    rows = []
+    conduct = {}
+    for name, (arm, _, points) in entrants.items():
+        tasks = tasks_at[points[0]]
+        arms[name] = tasks.scenario.arms[arm]
+        rows.append(tasks.runs[tasks.runs["arm"] == arm].assign(arm=name))
+        conduct[name] = tasks.conduct[arm]
+    scenario = tasks.scenario.model_copy(update={"arms": arms})
+    return PairedTasks(scenario, pd.concat(rows, ignore_index=True), tasks.time, conduct)

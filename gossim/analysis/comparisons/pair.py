@@ -1,0 +1,234 @@
+"""Classify the comparison of two arms. The headline, the tables, the sentences and the figures only format it."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import NamedTuple
+
+from ...formatting import format_score
+from ..measures.censored import median
+from ..measures.durations import are_unequal, needs_durations
+from ..measures.throughput import THROUGHPUTS
+from .paired_tasks import PairedTasks
+from .significance import ROUNDING, Verdict, verdict
+
+
+class Outcome(Enum):
+    """What a comparison shows. The first that applies counts.
+
+    Attributes:
+        FAILED: A task ended with an error, which says nothing about its algorithm.
+        UNTRAINED: Times are compared, but an arm learned nothing or collapsed.
+        MET_AT_START: Times are compared, but the target holds before the first step.
+        CONVERGED: Both errors of plain averaging are at the level of rounding errors, which decide nothing.
+        TOO_SHORT: The loser ended without the target before the winner had its model.
+        BOTH_MISSED: Neither arm has a median.
+        MISSED: The loser has no median, because it missed the target or diverged.
+        AHEAD: The winner's lead is significant.
+        SAME: The arms have the same score in every seed, or untested medians within their resolution.
+        EXACT: There are too few seeds for a test, but nothing is random, so the lead needs none.
+        UNTESTED: There are too few seeds for a test.
+        NOT_SIGNIFICANT: The test finds no difference.
+    """
+
+    FAILED = auto()
+    UNTRAINED = auto()
+    MET_AT_START = auto()
+    CONVERGED = auto()
+    TOO_SHORT = auto()
+    BOTH_MISSED = auto()
+    MISSED = auto()
+    AHEAD = auto()
+    SAME = auto()
+    EXACT = auto()
+    UNTESTED = auto()
+    NOT_SIGNIFICANT = auto()
+
+
+class Durations(NamedTuple):
+    """The arm with the `shorter` runs, that with the `longer` ones, and the median duration of each."""
+
+    shorter: str
+    longer: str
+    shorter_s: float
+    longer_s: float
+
+    @property
+    def ratio(self) -> float:
+        return self.longer_s / self.shorter_s
+
+
+@dataclass(frozen=True)
+class Pair:
+    """The comparison of two arms, in the seeds that both have finished.
+
+    Attributes:
+        names: The arm, and the reference with which it is compared.
+        measure: The column that is compared.
+        is_timed: Whether that is the time to the target.
+        seeds: The number of seeds.
+        winner: The arm with the better median, or the first if the medians are equal.
+        loser: The other arm.
+        winner_median: The winner's median. A seed that has missed the target or diverged counts as infinitely bad.
+        loser_median: The loser's median.
+        ratio: For a time or a throughput, how many times as fast the winner is. If the loser has missed the target, it
+            is the lower bound that the ends of its runs give. Otherwise, it is NaN.
+        interval: The 95% confidence interval of `ratio`, or for a score that of the winner's minus the loser's. Its
+            ends are NaN if it is unknown.
+        is_significant: Whether the test has found a difference. This adds information if the loser has no median.
+        seeds_needed: The number of seeds that a test needs, if there are fewer.
+        durations: The durations, if scores decide, and a limit on work has ended the runs at clearly different times.
+        outcome: What the comparison shows.
+        at_the_end: The comparison of the target's measure at the end, if too few seeds have a time for a verdict.
+    """
+
+    names: tuple[str, str]
+    measure: str
+    is_timed: bool
+    seeds: int
+    winner: str
+    loser: str
+    winner_median: float
+    loser_median: float
+    ratio: float
+    interval: tuple[float, float]
+    is_significant: bool
+    seeds_needed: int | None
+    durations: Durations | None
+    outcome: Outcome
+    at_the_end: Pair | None
+
+    @property
+    def compares_speeds(self) -> bool:
+        """Whether the measure is a time or a throughput, whose comparison is a ratio."""
+        return self.is_timed or self.measure in THROUGHPUTS
+
+    def median(self, arm: str) -> float:
+        return self.winner_median if arm == self.winner else self.loser_median
+
+    def rival(self, arm: str) -> str:
+        return self.loser if arm == self.winner else self.winner
+
+    def interval_for(self, arm: str) -> tuple[float, float]:
+        """Return the interval of an arm's speedup over its rival, or of its score minus that of its rival."""
+        low, high = self.interval
+        if arm == self.winner:
+            return low, high
+        return (_inverse(high), _inverse(low)) if self.compares_speeds else (-high, -low)
+
+
+def compare_pair(tasks: PairedTasks, arm: str, reference: str, measure: str) -> Pair:
+    """Compare two arms that have a seed in common, by a column of their tasks."""
+    names = (arm, reference)
+    runs = dict(zip(names, tasks.paired(arm, reference), strict=True))
+    signed = {name: median(tasks.signed(runs[name], measure)) for name in names}
+    winner, loser = sorted(names, key=signed.__getitem__)
+
+    comparisons = tasks.comparisons(reference, arm)
+    found = tasks.verdict(loser, winner, measure, comparisons)
+    outcome = _outcome(tasks, winner, loser, measure, found)
+    ratio, interval = _lead(tasks, winner, loser, measure, found, comparisons, outcome)
+
+    has_scores = math.isfinite(signed[loser]) and outcome is not Outcome.CONVERGED
+    at_the_end = None
+    if tasks.scenario.target and measure == tasks.time and _lacks_times(tasks, names, found, outcome):
+        at_the_end = compare_pair(tasks, arm, reference, tasks.scenario.target.measure)
+
+    return Pair(
+        names=names,
+        measure=measure,
+        is_timed=measure == tasks.time,
+        seeds=len(runs[arm]),
+        winner=winner,
+        loser=loser,
+        winner_median=tasks.sign(measure) * signed[winner],
+        loser_median=tasks.sign(measure) * signed[loser],
+        ratio=ratio,
+        interval=interval,
+        is_significant=found.outcome != "unresolved",
+        seeds_needed=found.seeds_needed,
+        durations=_durations(tasks, names, measure) if has_scores else None,
+        outcome=outcome,
+        at_the_end=at_the_end,
+    )
+
+
+def _outcome(tasks: PairedTasks, winner: str, loser: str, measure: str, found: Verdict) -> Outcome:
+    is_timed = measure == tasks.time
+    is_significant = found.outcome != "unresolved"
+    if tasks.has_failed(winner) or tasks.has_failed(loser):
+        return Outcome.FAILED
+    if is_timed and tasks.untrained.keys() & {winner, loser}:
+        return Outcome.UNTRAINED
+    if is_timed and tasks.starts_at_target:
+        return Outcome.MET_AT_START
+    if tasks.both_converge(winner, loser, measure):
+        return Outcome.CONVERGED
+    if not is_significant and tasks.ended_early(winner, loser, measure):
+        return Outcome.TOO_SHORT
+
+    best, other = (tasks.signed(runs, measure) for runs in tasks.paired(winner, loser))
+    if median(best) == math.inf:
+        return Outcome.BOTH_MISSED
+    if median(other) == math.inf:
+        return Outcome.MISSED
+    if is_significant:
+        return Outcome.AHEAD
+    if not found.seeds_needed:
+        return Outcome.SAME if not is_timed and (best == other).all() else Outcome.NOT_SIGNIFICANT
+
+    # Times of the same probe differ only by the final average.
+    gap = median(other) - median(best)
+    resolution_s = tasks.resolution_s(winner, loser) if is_timed else 0.0
+    looks_equal = not is_timed and format_score(median(best)) == format_score(median(other))
+    if looks_equal or gap <= resolution_s / 2:
+        return Outcome.SAME
+    is_exact = tasks.conduct[winner].is_exact and tasks.conduct[loser].is_exact
+    return Outcome.EXACT if is_exact and gap >= resolution_s * (1 - ROUNDING) else Outcome.UNTESTED
+
+
+def _lead(
+    tasks: PairedTasks, winner: str, loser: str, measure: str, found: Verdict, comparisons: int, outcome: Outcome
+) -> tuple[float, tuple[float, float]]:
+    """Return the `ratio` and the `interval` of a pair, given the verdict on the loser."""
+    unknown = (math.nan, math.nan)
+    if outcome in (Outcome.FAILED, Outcome.UNTRAINED, Outcome.MET_AT_START, Outcome.BOTH_MISSED):
+        return math.nan, unknown
+
+    if measure == tasks.time:
+        speedup, at_least, _ = tasks.time_ratio(winner, loser)
+        return at_least if math.isnan(speedup) else speedup, (found.low, found.high)
+
+    if measure in THROUGHPUTS:
+        # The verdict is on the difference, as in the standings. An interval of the ratio that disagrees is omitted.
+        faster, slower = (runs[measure].fillna(0) for runs in tasks.paired(winner, loser))
+        by_ratio = verdict(faster, slower, comparisons)
+        agrees = (by_ratio.outcome == "unresolved") == (found.outcome == "unresolved")
+        return by_ratio.estimate, (by_ratio.low, by_ratio.high) if agrees else unknown
+
+    low, high = sorted(-tasks.sign(measure) * end for end in (found.low, found.high))
+    return math.nan, (low, high)
+
+
+def _lacks_times(tasks: PairedTasks, names: tuple[str, str], found: Verdict, outcome: Outcome) -> bool:
+    """Return whether misses prevent a verdict on the times, although the final scores can be compared."""
+    if found.outcome != "unresolved" or outcome is Outcome.TOO_SHORT or tasks.has_stopped_tasks:
+        return False
+    is_incomplete = any(not (runs[tasks.time] > 0).all() for runs in tasks.paired(*names))
+    has_estimate = 0 < found.estimate < math.inf
+    lacks_interval = math.isnan(found.low) and not found.seeds_needed
+    return is_incomplete and (lacks_interval or not has_estimate)
+
+
+def _durations(tasks: PairedTasks, names: tuple[str, str], measure: str) -> Durations | None:
+    ends_s = {name: median(runs["time_s"].dropna()) for name, runs in zip(names, tasks.paired(*names), strict=True)}
+    if not needs_durations(tasks.scenario, measure) or not are_unequal(ends_s.values()):
+        return None
+    shorter, longer = sorted(ends_s, key=ends_s.__getitem__)
+    return Durations(shorter, longer, ends_s[shorter], ends_s[longer])
+
+
+def _inverse(ratio: float) -> float:
+    return 1 / ratio if ratio else math.inf

@@ -1,0 +1,152 @@
+"""Paired comparisons of arms, with confidence intervals.
+
+Arms with the same seed use the same random numbers, so any difference within a seed is caused by the arms' settings.
+Let d_k be the difference in seed k (for the time to target, the difference of logarithms). The estimate is mean(d), and
+its 95% confidence interval is Student's t interval for paired samples:
+
+    mean(d) ± t_{0.975, n-1} sd(d) / sqrt(n).
+
+For a ratio, the estimate and the bounds are exponentiated, so the estimate is a geometric mean, and the interval also
+allows for the rounding of the times to the probes. There is no correction for multiple comparisons: one interval in
+twenty is expected to miss the true value, and more if the differences are skewed.
+`gossim.analysis.significance` decides which differences are reported.
+"""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections.abc import Sequence
+from typing import Any
+
+import numpy as np
+import pandas as pd
+from numpy.typing import ArrayLike
+
+from ...errors import InputError, nearest
+from ...tables.run_data import RunData
+from ..measures.diagnosis import diagnose, untrained_arms
+from ..measures.summary import TIME_TO_TARGET, finished_tasks, per_seed_with_notes
+from ..measures.target import missed_until_s, resolution_s
+from .significance import paired_mean
+
+CONFIDENCE = 0.95
+
+FINAL_MEASURES = ("train_loss", "test_loss", "test_accuracy")
+
+COLUMNS = {
+    "first": "str",
+    "second": "str",
+    "measure": "str",
+    "kind": "str",
+    "seeds": "int64",
+    "pairs": "int64",
+    "estimate": "float64",
+    "low": "float64",
+    "high": "float64",
+    "first_reached": "Int64",
+    "second_reached": "Int64",
+    "at_least": "float64",
+    "at_most": "float64",
+}
+
+
+def interval(differences: ArrayLike) -> tuple[float, float, float]:
+    """Compute the mean of paired differences and its 95% confidence interval (Student's t).
+
+    Args:
+        differences: One difference per seed between two paired runs. For a ratio, pass the differences of logarithms
+            and exponentiate the results.
+
+    Returns:
+        A tuple `(mean, low, high)`. The bounds are NaN if there is only one difference or all differences are equal,
+            because the variance cannot be estimated then. All three values are NaN if `differences` is empty.
+    """
+    values = np.asarray(differences, dtype=float)
+    if not values.size:
+        return math.nan, math.nan, math.nan
+    mean = float(values.mean())
+    if values.size == 1 or not values.std() > 1e-12 * abs(mean):
+        return mean, math.nan, math.nan
+    from scipy.special import stdtrit  # slow to import, and not needed with a single seed
+
+    error = values.std(ddof=1) / math.sqrt(values.size)
+    low, high = (mean + error * float(stdtrit(values.size - 1, (1 + side * CONFIDENCE) / 2)) for side in (-1, 1))
+    return mean, float(low), float(high)
+
+
+def compare(results: RunData, arms: Sequence[str] = ()) -> pd.DataFrame:
+    """Compare pairs of arms on the seeds that they have in common.
+
+    A ratio of times to target is reported only if both arms reached the target in all of these seeds. Dropping the
+    other seeds would bias the ratio, because they would have the longest times. If one arm reached the target in every
+    seed and the other in none, `at_least` or `at_most` gives a bound on the ratio that holds in every seed. There is no
+    ratio if an arm learned nothing or collapsed.
+
+    Args:
+        results: The results of the run.
+        arms: Two or more arms to compare. By default, all are compared, in the order of the scenario.
+
+    Returns:
+        One row per pair of arms and comparable measure. Losses with different loss functions, and
+            measures on different datasets, are omitted. The columns are:
+
+        - `first`, `second`, `measure`: the two arms and the measure.
+        - `kind`: `difference` (first − second, at the end of the run) or `ratio` (time to target of second / first,
+            that is, the speedup of the first arm).
+        - `seeds`: the number of seeds in which both arms completed, diverged or failed.
+        - `pairs`: the number of seeds used for the estimate.
+        - `estimate`, `low`, `high`: the estimate and its 95% confidence interval.
+        - `first_reached`, `second_reached`: the number of seeds in which each arm reached the target.
+        - `at_least`, `at_most`: the bounds described above.
+    """
+    runs = finished_tasks(results, per_seed_with_notes(results)[0])
+    for arm in arms:
+        if arm not in list(results.scenario.arms):
+            raise InputError(f"unknown arm {arm!r}{nearest(str(arm), results.scenario.arms)}")
+    if len(set(arms)) == 1:
+        raise InputError(f"compare: needs two arms; `standings({arms[0]!r})` compares all others with this one")
+    untrained = untrained_arms(diagnose(results))
+    rows: list[dict[str, Any]] = []
+    for first, second in itertools.combinations(dict.fromkeys(arms or results.scenario.arms), 2):
+        both = runs[runs["arm"] == first].merge(runs[runs["arm"] == second], on="seed", suffixes=("_1", "_2"))
+        label = {"first": first, "second": second, "seeds": len(both)}
+        for measure in (*FINAL_MEASURES, *results.scenario.metric_columns):
+            if results.scenario.unlike(measure, (first, second)):
+                continue
+            differences = (both[f"{measure}_1"] - both[f"{measure}_2"]).astype(float).dropna()
+            if runs.loc[runs["arm"].isin([first, second]), measure].notna().any():
+                estimate = dict(zip(("estimate", "low", "high"), interval(differences), strict=True))
+                rows.append({**label, "measure": measure, "kind": "difference", "pairs": len(differences), **estimate})
+        target = results.scenario.target
+        if target and not both.empty and not results.scenario.unlike(target.measure, (first, second)):
+            every_s = []
+            for number, name in enumerate((first, second), start=1):
+                grid = results.scenario.arms[name].probe.grid
+                every_s.append(resolution_s(grid, both[f"{TIME_TO_TARGET}_{number}"]))
+                both[f"time_s_{number}"] = missed_until_s(both[f"time_s_{number}"], target, grid)
+            ratio = _time_ratio(both, target.measure, every_s)
+            if untrained.keys() & {first, second}:
+                ratio |= dict.fromkeys(["estimate", "low", "high", "at_least", "at_most"], math.nan)
+            rows.append({**label, "measure": TIME_TO_TARGET, "kind": "ratio", **ratio})
+    return pd.DataFrame(rows, columns=list(COLUMNS)).astype(COLUMNS)
+
+
+def _time_ratio(both: pd.DataFrame, measure: str, every_s: list[float]) -> dict[str, Any]:
+    first_s = both[f"{TIME_TO_TARGET}_1"]
+    second_s = both[f"{TIME_TO_TARGET}_2"]
+    reached = {"first_reached": first_s.notna().sum(), "second_reached": second_s.notna().sum()}
+    result = {"pairs": 0, "estimate": math.nan, "low": math.nan, "high": math.nan, **reached}
+    if (first_s == 0).any() or (second_s == 0).any():
+        return result  # the target was met before the first step
+    # A run counts as having missed the target only if it was measured until the end.
+    all_measured = both[[f"{measure}_1", f"{measure}_2"]].notna().all(axis=None)
+    if first_s.notna().all() and second_s.notna().all():
+        found = paired_mean(np.array([second_s, first_s], dtype=float), every_s[::-1])
+        estimate, low, high = np.exp([found.mean, found.low, found.high])
+        result |= {"pairs": len(both), "estimate": estimate, "low": low, "high": high}
+    elif all_measured and first_s.notna().all() and second_s.isna().all():
+        result["at_least"] = (both["time_s_2"] / first_s).min()
+    elif all_measured and second_s.notna().all() and first_s.isna().all():
+        result["at_most"] = (second_s / both["time_s_1"]).max()
+    return result

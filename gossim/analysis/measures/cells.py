@@ -1,0 +1,217 @@
+"""Compare arms in the cells of a grid, by a chosen metric and against a chosen budget."""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+import numpy as np
+import pandas as pd
+
+from ...controls.names import controls_in
+from ...errors import InputError, nearest
+from ...problems.scoring.metrics import SUBOPTIMALITY, on_part, part_of
+from ...scenario.scenario import Scenario
+from ...scenario.vary import format_values, short_keys
+from ...tables.run_data import RunData
+from ..comparisons.paired_tasks import RunComparison
+from ..comparisons.significance import by_median, compare_times, fewest_seeds
+from .censored import Times, median
+from .samples import samples_at, why_uncounted
+from .summary import SPENT, TIME_TO_MODEL, final_columns, time_to_target
+from .target import is_higher_better
+
+BUDGETS = {"time": "time_s", "steps": "gradient_steps", "samples": "samples", "bytes": "bytes_sent"}
+"""What the x-axis can show, and its column in the result of `probes_for`."""
+
+
+class Cell(NamedTuple):
+    """One point of a grid.
+
+    Attributes:
+        values: The values of the swept keys. A single run has none.
+        results: Its run, or None if it has not recorded anything.
+        chosen: The tuned values of each arm, by dotted key within the arm.
+        missing: Why there is no run.
+    """
+
+    values: Mapping[str, Any]
+    results: RunData | None
+    chosen: Mapping[str, Mapping[str, Any]]
+    missing: str = ""
+
+    @property
+    def label(self) -> str:
+        """Its values in short, such as `workers=4`."""
+        short = short_keys(list(self.values))
+        return format_values({short[key]: value for key, value in self.values.items()})
+
+
+class View(NamedTuple):
+    """What a comparison shows: the metric `y`, by default that of the target, against `x`, in 1 or 2 `columns`."""
+
+    y: str | None = None
+    x: str = "time"
+    columns: int = 2
+
+    def showing(self, tuned_by: str | None, scenario: Scenario) -> View:
+        """Return this view, which by default shows the metric that tuning optimizes, on test data if there are any."""
+        if self.y is not None or tuned_by not in scenario.measured:
+            return self
+        on_test = on_part("test", tuned_by) if part_of(tuned_by) == "validation" else tuned_by
+        return self._replace(y=on_test if on_test in scenario.measured else tuned_by)
+
+    def metric(self, scenario: Scenario) -> str:
+        """Return the column of `probes` that the figure shows."""
+        if self.y is not None:
+            return self.y
+        if scenario.target:
+            return scenario.target.measure
+        if scenario.has_suboptimality:
+            return SUBOPTIMALITY
+        usual = ("test_loss", "train_loss", "mean_error")
+        return next((name for name in usual if name in scenario.measured), "consensus_distance")
+
+    def is_to_target(self, scenario: Scenario) -> bool:
+        """Return whether the table has the budget that reaches the target, instead of final values."""
+        return self.y is None and scenario.target is not None
+
+
+def check_view(view: View, scenarios: Sequence[Scenario]) -> None:
+    """Raise InputError unless all these scenarios can be shown in this way."""
+    if view.x not in BUDGETS:
+        raise InputError(f"x = {view.x}: must be one of {', '.join(BUDGETS)}")
+    if view.columns not in (1, 2):
+        raise InputError(f"columns = {view.columns}: must be 1 or 2")
+    for scenario in scenarios:
+        if not any(arm.problem for arm in scenario.arms.values()):
+            raise InputError("problem = none: a comparison shows a metric of the model, so it needs a problem")
+        known = list(dict.fromkeys([*scenario.measured, *scenario.metric_columns, "consensus_distance"]))
+        known = [name for name in known if name in final_columns(scenario)]
+        if view.y is not None and view.y not in known:
+            raise InputError(f"y = {view.y}: is not measured in this scenario{nearest(view.y, known)}")
+        without_data = [name for name, arm in scenario.arms.items() if not (arm.problem and arm.problem.data)]
+        if view.x == "samples" and without_data:
+            raise InputError(f"x = samples: the problem of arm '{without_data[0]}' has no data; choose steps")
+    if len({(view.metric(scenario), view.is_to_target(scenario)) for scenario in scenarios}) > 1:
+        raise InputError("y: is required, because the points have different kinds of targets or losses")
+
+
+def chosen_values(trials: pd.DataFrame) -> dict[str, dict[str, Any]]:
+    """Return the chosen values in a table of trials, by arm and by dotted key within the arm."""
+    columns = list(trials)
+    keys = columns[columns.index("arm") + 1 : columns.index("seed")]
+    chosen = {}
+    for _, row in trials[trials["chosen"]].drop_duplicates("arm").iterrows():
+        tuned = (key for key in keys if not pd.isna(row[key]))
+        chosen[row["arm"]] = {key.removeprefix(f"arms.{row['arm']}."): _plain(row[key]) for key in tuned}
+    return chosen
+
+
+def _plain(cell: Any) -> Any:
+    """Return the value in a cell of a table, which holds lists and mappings as JSON."""
+    if isinstance(cell, str) and cell[:1] in '[{"':
+        with suppress(ValueError):
+            return json.loads(cell)
+    return cell.item() if isinstance(cell, np.generic) else cell
+
+
+def probes_for(results: RunData, x: str) -> pd.DataFrame:
+    """Return the probes, with a column for the budget `x`. A step counts as the samples of its minibatches."""
+    probes = results.probes
+    if x != "samples":
+        return probes
+    samples = pd.Series(math.nan, probes.index)
+    for name in results.scenario.arms:
+        if reason := why_uncounted(results, name):
+            raise InputError(f"x = samples: arm '{name}' {reason}, so its samples are not counted")
+        rows = probes[probes["arm"] == name]
+        samples[rows.index] = samples_at(results, name, rows)
+    return probes.assign(samples=samples)
+
+
+class Outcome(NamedTuple):
+    """An arm in a cell.
+
+    Attributes:
+        values: Its value in each finished seed. NaN marks a missed target or a divergence.
+        unfinished: The number of its other seeds.
+        is_best: Whether it has the best median, or the seeds do not show that it is worse than that arm. It is false
+            for all arms if there are too few seeds for any verdict, if none has a median, or if they cannot be
+            compared.
+        duration_s: The median duration of its runs.
+    """
+
+    values: np.ndarray
+    unfinished: int
+    is_best: bool
+    duration_s: float = math.inf
+
+
+def outcomes(results: RunData, view: View) -> tuple[dict[str, Outcome], bool | None]:
+    """Return the outcome of each arm, and whether its budget includes a final average; None if no arm needs one."""
+    scenario = results.scenario
+    comparison = RunComparison(results)
+    metric = view.metric(scenario)
+    rows = {arm: comparison.paired(arm, arm)[0] for arm in scenario.arms}
+    pairs = max(1, math.comb(len(scenario.arms), 2))
+    has_average = comparison.time == TIME_TO_MODEL and view.x in ("time", "bytes")
+    measure = comparison.time if view.is_to_target(scenario) else metric
+    if view.is_to_target(scenario) and view.x != "time":
+        probes = probes_for(results, view.x)
+        spent = {arm: _spent(scenario, probes[probes["arm"] == arm], rows[arm], view.x, has_average) for arm in rows}
+        values = signed = {arm: np.asarray(times.seconds, dtype=float) for arm, times in spent.items()}
+    else:
+        spent = {}
+        values = {arm: rows[arm][measure].to_numpy(dtype=float) for arm in rows}
+        signed = {arm: comparison.signed(rows[arm], measure) for arm in rows}
+
+    own = scenario.arms.keys() - controls_in(scenario)
+
+    def is_worse(arm: str, best: str) -> bool:
+        count = math.comb(len(own), 2) if {arm, best} <= own else pairs  # controls change no verdict between own arms
+        if spent:
+            return compare_times(spent[arm], spent[best], count).outcome == "higher"
+        return comparison.verdict(arm, best, measure, count).outcome == "higher"
+
+    has_order = view.is_to_target(scenario) or (metric in scenario.measured and scenario.measured[metric].better)
+    is_complete = all(len(each) == scenario.repeats for each in values.values())
+    has_verdicts = len(rows) > 1 and is_complete and scenario.repeats >= fewest_seeds(pairs)
+    untrained = comparison.untrained if view.is_to_target(scenario) else {}  # they have only touched the target
+    best = min(by_median(signed), key=lambda arm: arm in untrained)
+    has_winner = has_verdicts and median(signed[best]) < math.inf
+    are_comparable = not scenario.unlike(metric) and (view.is_to_target(scenario) or not results.has_stopped_tasks)
+    is_ranked = bool(has_order and has_winner and are_comparable)
+    found = {}
+    for arm, each in values.items():
+        is_best = is_ranked and arm not in untrained and (arm == best or not is_worse(arm, best))
+        found[arm] = Outcome(each, scenario.repeats - len(each), is_best, comparison.duration_s(arm))
+    if not view.is_to_target(scenario) or view.x not in ("time", "bytes"):
+        return found, False
+    to_target, to_model = (comparison.runs[column] for column in SPENT[BUDGETS[view.x]])
+    is_needless = has_average and not (to_model > to_target).any()
+    return found, None if is_needless else has_average
+
+
+def _spent(scenario: Scenario, probes: pd.DataFrame, finished: pd.DataFrame, x: str, has_average: bool) -> Times:
+    """Return the steps, samples or bytes that one arm needs for the target, in its `finished` seeds."""
+    target = scenario.target
+    assert target is not None
+    column = BUDGETS[x]
+    higher = is_higher_better(scenario, target.measure)
+    spent = []
+    increments = [0.0]
+    missed_until = math.inf
+    for seed, row in finished.iterrows():
+        own = probes[probes["seed"] == seed]
+        if math.isnan(row["time_s"]):  # it diverged
+            spent.append(math.nan)
+            continue
+        spent.append(row[SPENT[column][1]] if has_average else time_to_target(own, target, higher, column))
+        increments.append(float(own[column].diff().median()) if len(own) > 1 else 0.0)
+        if math.isnan(spent[-1]):
+            missed_until = min(missed_until, float(own[column].iloc[-min(len(own), target.hold_probes)]))
+    return Times(spent, max(increments), missed_until)

@@ -1,0 +1,40 @@
+"""Choose the measure by which arms are compared at the end of their runs. Every output uses this choice."""
+
+from __future__ import annotations
+
+import pandas as pd
+
+from ...columns import MEAN_DISTANCE
+from ...problems.scoring.metrics import SUBOPTIMALITY
+from ...scenario.scenario import Scenario
+from .sampled_distance import DISTANCE
+from .target import is_higher_better
+from .throughput import THROUGHPUT, THROUGHPUTS, USEFUL_THROUGHPUT
+
+RATES = ("goodput", *THROUGHPUTS)
+"""The measures of a timing-only run. Unlike a final score, they do not depend on how long it lasts."""
+
+
+def final_measures(scenario: Scenario, table: pd.DataFrame, with_target: bool = True) -> list[str]:
+    """Return the columns of `table` that can compare arms, in order of preference.
+
+    The target's measure precedes the other scores. Without scores, the disagreement decides, or else the throughput.
+    """
+    wanted = [scenario.target.measure] if scenario.target and with_target else []
+    exact = [SUBOPTIMALITY] if scenario.has_suboptimality else []
+    metrics = [name for name, measure in scenario.measured.items() if measure.better]
+    scores = [*wanted, *exact, "test_loss", "train_loss", "test_accuracy", *metrics]
+
+    # gossim 0.12 did not record the steps that restarts had undone, so only the goodput of its runs omits them.
+    goodput = ["goodput"] if scenario.has_restarts else []
+    throughputs = [USEFUL_THROUGHPUT, *goodput, THROUGHPUT]
+
+    for names in (scores, ["mean_error"], [MEAN_DISTANCE], [DISTANCE], throughputs):
+        if recorded := [name for name in dict.fromkeys(names) if name in table and table[name].count()]:
+            return recorded
+    return []
+
+
+def sign_of(scenario: Scenario, measure: str) -> int:
+    """Return 1 if lower values of a measure are better, and −1 otherwise."""
+    return -1 if is_higher_better(scenario, measure) or measure in RATES else 1

@@ -1,0 +1,151 @@
+"""What the samples between the probes show: the mean consensus distance, and the arms whose probes miss it."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection
+
+import pandas as pd
+
+from ...columns import MEAN_DISTANCE
+from ...formatting import joined, joined_names, listed, round_significant
+from ...scenario.default_probes import EVERY
+from ...scenario.scenario import Scenario
+from ...scenario.vary import short_names
+from ...settings import Settings
+from ...settings.probe_grid import GOLDEN
+from ...tables.run_data import RunData
+from ..text.probes import probe_settings
+
+DISTANCE = "consensus_distance"
+TASK = ["arm", "seed"]
+
+MIN_INTERVALS = 3
+"""Fewer intervals between probes cannot show a pattern."""
+
+NEGLIGIBLE = 0.01
+"""A probe has seen nothing of the sampled distance if it has seen less than this fraction."""
+
+NOTABLE_BIAS = 0.1
+STANDARD_ERRORS = 3
+"""Probes are biased if they differ from the samples by this fraction, and by this many standard errors."""
+
+
+def _distances(results: RunData) -> pd.DataFrame:
+    probes = pd.concat(results.pieces("probes", [*TASK, "time_s", DISTANCE, MEAN_DISTANCE]), ignore_index=True)
+    return probes if results.scenario.can_sample_distance else probes.assign(**{MEAN_DISTANCE: math.nan})
+
+
+def mean_over_time(probes: pd.DataFrame, column: str) -> pd.Series:
+    """Return the mean of a column by arm and seed. Each probe with a value stands for the time since the one before."""
+    lengths_s = probes.groupby(TASK)["time_s"].diff().where(probes[column].notna())
+    tasks = probes.assign(length_s=lengths_s, area=lengths_s * probes[column]).groupby(TASK)
+    return tasks["area"].sum() / tasks["length_s"].sum()
+
+
+def mean_distances(results: RunData) -> pd.Series:
+    """Return the consensus distance averaged over time, by arm and seed. It is NaN for a task without samples."""
+    probes = _distances(results)
+    means = mean_over_time(probes, MEAN_DISTANCE)
+
+    # A task that diverged at once has only its first probe. It must not cost the other tasks their column.
+    if means.notna().any():
+        tasks = probes.groupby(TASK)
+        means = means.where(tasks.size() > 1, tasks[DISTANCE].first())
+    return means.rename(MEAN_DISTANCE)
+
+
+def arms_in_step(results: RunData, among: Collection[str] | None = None) -> list[str]:
+    """Return the arms whose probes keep falling on the same phases of their rounds, in the order of the scenario."""
+    probes = _distances(results)
+    probes["before"] = probes.groupby(TASK)[DISTANCE].shift()
+    found = {arm for arm, intervals in probes.dropna().groupby("arm") if _misses_samples(intervals)}
+    return [arm for arm in results.scenario.arms if arm in found and (among is None or arm in among)]
+
+
+def _misses_samples(intervals: pd.DataFrame) -> bool:
+    """Return whether the probes at both ends of an arm's intervals differ systematically from the samples inside."""
+    # The seeds may repeat each other exactly, so only different times count as independent evidence.
+    by_time = intervals.groupby("time_s")[["before", DISTANCE, MEAN_DISTANCE]].mean()
+    if len(by_time) < MIN_INTERVALS or not by_time[MEAN_DISTANCE].any():
+        return False
+
+    # This test also holds if one large distance, such as that of a returning worker, dominates the means.
+    # Once the workers have converged to the same point, the probes have nothing more to miss.
+    last_apart_s = by_time.index[by_time[MEAN_DISTANCE] > 0].max()
+    apart = intervals[intervals["time_s"] <= max(last_apart_s, by_time.index[MIN_INTERVALS - 1])]
+    seen = apart[["before", DISTANCE]].max(axis="columns")
+    if (seen < NEGLIGIBLE * apart[MEAN_DISTANCE]).mean() > 0.5:
+        return True
+
+    # The samples of a curve that only rises or falls lie between the two ends, which is no bias.
+    scaled = by_time / by_time.max(axis=None)  # the squares of a diverging run would overflow
+    level = scaled[MEAN_DISTANCE].mean()
+    low, high = sorted(scaled[["before", DISTANCE]].mean())
+    bias = max(low - level, level - high)
+    errors = (scaled["before"] + scaled[DISTANCE]) / 2 - scaled[MEAN_DISTANCE]
+    return bool(bias > NOTABLE_BIAS * level and bias > STANDARD_ERRORS * errors.sem())
+
+
+def with_sampled_distances(probes: pd.DataFrame, arms: Collection[str]) -> pd.DataFrame:
+    """Return probes in which the mean of each interval replaces the consensus distance of these arms."""
+    is_replaced = probes["arm"].isin(list(arms)) & (probes["time_s"] > 0)
+    return probes.assign(**{DISTANCE: probes[DISTANCE].mask(is_replaced, probes[MEAN_DISTANCE])})
+
+
+def depends_on_phase(scenario: Scenario, column: str) -> bool:
+    """Return whether a column of `probes` compares the workers' own models, but is not sampled between the probes."""
+    is_of_own_models = column.startswith(("own_", "worst_"))
+    return is_of_own_models or column in ("consensus_max", "consensus_variance", *scenario.custom_measures)
+
+
+def in_step_remark(results: RunData, among: Collection[str] | None = None) -> str:
+    """Return the remark for a figure of such a quantity, or an empty string if it applies to none of these arms."""
+    arms = arms_in_step(results, among)
+    if not arms:
+        return ""
+    names = listed(short_names(results.scenario, arms))
+    interval_s = out_of_step_s(results.scenario, arms)
+    return f"the probes are in step with the rounds of {names}; probe.every_s={interval_s:.10g} is not"
+
+
+def in_step_warning(results: RunData, printed: Collection[str] = ()) -> str:
+    """Warn of what was recorded in step with the rounds, and name better probes. Returns "" if there is nothing.
+
+    `printed` has the arms whose distance at a disturbance is shown.
+    """
+    scenario = results.scenario
+    recorded = {name: _recorded(arm, name in printed) for name, arm in scenario.arms.items()}
+    candidates = [name for name, quantities in recorded.items() if quantities]
+    arms = arms_in_step(results, candidates) if candidates else []
+    if not arms:
+        return ""
+
+    quantities = dict.fromkeys(quantity for arm in arms for quantity in recorded[arm])
+    remedy = probe_settings(scenario, scenario.arms[arms[0]], {EVERY: out_of_step_s(scenario, arms)})
+    return (
+        f"The probes are in step with the rounds of {joined_names(short_names(scenario, arms))}, which distorts "
+        f"{joined(list(quantities))}. To probe all phases of a round, {remedy}."
+    )
+
+
+def _recorded(arm: Settings, has_disturbance: bool) -> list[str]:
+    """Name the optional quantities of an arm that only its probes measure."""
+    quantities = {
+        "the gradient gap": arm.probe.gradient_gap,
+        "the scores of the own models": arm.probe.own_models,
+        "the pairwise distances": arm.probe.pairwise,
+        "the distances by layer": arm.probe.layers,
+        "the modes": arm.probe.modes,
+        "any custom measure of disagreement": arm.probe.measures,
+        "the distances at the disturbance": has_disturbance,
+    }
+    return [words for words, is_recorded in quantities.items() if is_recorded]
+
+
+def out_of_step_s(scenario: Scenario, arms: Collection[str]) -> float:
+    """Return an interval that avoids every period with which the probes of these arms are in step.
+
+    An interval may span hundreds of rounds, so it needs many digits.
+    """
+    return round_significant(GOLDEN * min(scenario.arms[arm].probe.grid.every_s for arm in arms), 6)

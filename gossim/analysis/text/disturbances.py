@@ -1,0 +1,142 @@
+"""The part of the answer that names the disturbances, and says what the first one did to each arm."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Iterator
+from typing import NamedTuple
+
+import pandas as pd
+
+from ...formatting import format_score, joined
+from ..measures.disturbances import DIGITS, Disturbance, arms_by_disturbance, disturbance_table
+from .rendering import ShownTable
+from .scores import RunScores, Scores
+
+MAX_NAMED = 3
+"""The number of further disturbances that each get a sentence. More are counted."""
+
+LONG_NAME = 28
+"""Beside a longer name of an arm, the full headings do not fit into a terminal."""
+
+
+class Effects(NamedTuple):
+    """The `sentence` that names a disturbance, and the `table` of what it did, whose caption names the others."""
+
+    sentence: str
+    table: ShownTable
+
+
+def first_effects(scores: RunScores) -> Effects | None:
+    """Describe each arm's first disturbance. Returns None if no task has lived to see one."""
+    scenario = scores.scenario
+    scheduled = arms_by_disturbance(scenario, scores.arms)
+    if not scheduled:
+        return None
+    table = disturbance_table(scores.comparison.results)
+    last_s = table.groupby("arm")["task_end_s"].max()
+    happened = {each: arms for each, arms in scheduled.items() if each.start_s < last_s.reindex(arms).max()}
+    firsts = {arm: each for each, arms in reversed(scheduled.items()) for arm in arms if arm in last_s.index}
+    shown = [arm for arm in scores.arms if firsts.get(arm) in happened]
+    if not shown:
+        return None
+
+    # The arms have different first disturbances if, for example, its time is varied.
+    leading = sorted({firsts[arm] for arm in shown})
+    sentence = " ".join(_sentence(scores, each, happened[each]) for each in leading)
+    rows = table[table["arm"].isin(shown)].drop_duplicates(["arm", "seed"])
+    columns = _columns(scores, rows)
+    medians = rows.groupby("arm")[list(columns)].agg(lambda values: values.median(skipna=False))
+    cells = [(arm, [format_score(value) for value in medians.loc[arm]]) for arm in shown]
+
+    further = {each: arms for each, arms in happened.items() if each not in leading}
+    notes = [
+        *_about_servers(scores, happened),
+        *_about_dashes(rows),
+        *_about_instant_links(scores, rows),
+        *_about_returns(rows),
+        *_about_further(scores, further),
+        *_about_overlaps(firsts, happened),
+    ]
+    return Effects(sentence, ShownTable(" ".join(notes), list(columns.values()), cells))
+
+
+def _sentence(scores: Scores, disturbance: Disturbance, arms: list[str]) -> str:
+    start, *end = (f"{time_s:g} {scores.scenario.time_unit}" for time_s in disturbance.times_s)
+    period = f"From {start} to {end[0]}" if end else f"From {start} on"
+    spared = [arm for arm in scores.arms if arm not in arms]
+    if not spared:
+        return f"{period}, {disturbance.clause}."
+    place = f"in {scores.named(arms)}" if len(arms) <= len(spared) else f"(not in {scores.named(spared)})"
+    return f"{period}, {disturbance.clause} {place}."
+
+
+def _columns(scores: Scores, rows: pd.DataFrame) -> dict[str, str]:
+    """Return the heading of each column that is shown."""
+    rate = "steps per s" if scores.scenario.time_unit == "s" else "throughput"
+    columns = {"steps_per_s_before": f"{rate}\nbefore", "steps_per_s_during": "\nduring"}
+    if scores.comparison.has_gradients:
+        name = "consensus distance" if rows["arm"].str.len().max() <= LONG_NAME else "distance"
+        for edge, subject in (("start", name), ("end", "")):
+            times_s = rows[f"{edge}_probe_s"].dropna().unique()
+            time = f"{times_s[0]:g} {scores.scenario.time_unit}" if len(times_s) == 1 else f"the {edge}"
+            columns[f"consensus_distance_at_{edge}"] = f"{subject}\nat {time}"
+    return columns
+
+
+def _about_servers(scores: Scores, happened: dict[Disturbance, list[str]]) -> Iterator[str]:
+    """Name the arms whose server a partition has spared, because they would seem to tolerate partitions."""
+    spared = []
+    for name in (arm for each, arms in happened.items() if each.kind == "partition" for arm in arms):
+        arm = scores.scenario.arms[name]
+        assert arm.network is not None
+        if any(partition.unplaced(range(arm.workers, arm.nodes)) for partition in arm.network.partitions):
+            spared.append(name)
+    if spared:
+        yield f"In {scores.named(spared)}, the server was in no group, and stayed reachable for all workers."
+
+
+def _about_overlaps(firsts: dict[str, Disturbance], happened: dict[Disturbance, list[str]]) -> Iterator[str]:
+    pairs = ((firsts[arm], each) for each, arms in happened.items() for arm in arms if arm in firsts)
+    if any(other != first and other.start_s < first.end_s for first, other in pairs):
+        yield '"During" includes the effects of later disturbances that overlap with the first.'
+
+
+def _about_dashes(rows: pd.DataFrame) -> Iterator[str]:
+    needed_s = rows["end_s"].where(rows["end_s"] < math.inf, rows["start_s"])
+    has_ended = (rows["task_end_s"] < needed_s) | (rows["task_end_s"] <= rows["start_s"])
+    whole = rows[~has_ended]
+    lacks_before = whole["steps_per_s_before"].isna() & (whole["start_s"] > 0)
+    if lacks_before.any() or whole[["steps_per_s_during", "start_probe_s", "end_probe_s"]].isna().any(axis=None):
+        yield "The probes are too far apart for some values: lower probe.every_s."
+    if has_ended.any():
+        yield "Some runs ended too early to show all of it."
+
+
+def _about_instant_links(scores: Scores, rows: pd.DataFrame) -> Iterator[str]:
+    """Warn if the workers can agree again at the very time of the probe that ends a partition."""
+    at_end = rows[(rows["kind"] == "partition") & (rows["end_probe_s"] == rows["end_s"])]
+    networks = [scores.scenario.arms[arm].network for arm in at_end["arm"].unique()]
+    if any(network and network.latency_s == 0 and network.bandwidth_bytes_per_s is None for network in networks):
+        yield "Messages take no time, so the last probe of the partition includes any exchange at its very end."
+
+
+def _about_returns(rows: pd.DataFrame) -> Iterator[str]:
+    """Say on which side of a worker's return the last distance lies, because the distance may jump there."""
+    ended = rows[(rows["kind"] == "crash") & (rows["end_s"] < math.inf) & (rows["consensus_distance_at_end"] > 0)]
+    if (ended["end_probe_s"] == ended["end_s"].round(DIGITS)).any():
+        yield "The last distance includes any worker that has just returned with old or reset parameters."
+    elif len(ended):
+        yield "The last distance is that of the other workers, just before the return."
+
+
+def _about_further(scores: Scores, further: dict[Disturbance, list[str]]) -> Iterator[str]:
+    if len(further) > MAX_NAMED:
+        kinds = Counter(each.kind for each in further)
+        counts = joined([f"{kind} ({count})" for kind, count in kinds.items()])
+        yield f"Further disturbances: {counts}."
+    else:
+        yield from (_sentence(scores, each, arms) for each, arms in further.items())
+    if further:
+        yield "`results.disturbances` has the numbers for all of them."

@@ -1,0 +1,52 @@
+"""The commands that a run suggests: tuning after a diagnosis, and controls after a comparison."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from ...controls.arms import ControlRules
+from ...controls.names import CONTROLS
+from ...errors import InputError
+from ...formatting import shell_line
+from ...process.copies import SUFFIX
+from ...scenario.scenario import Scenario
+from ...tables.run_data import RunData
+from ..comparisons.paired_tasks import RunComparison
+from ..comparisons.ranked_arms import ArmOrder
+from ..measures.diagnosis import Finding
+
+ABOUT_THE_RATE = ("target_not_held", "collapsed", "learned_nothing", "diverged")
+"""The kinds of findings that another learning rate may cure."""
+
+LONG_WAITING = 1 / 3
+"""From this share of its time on, the waiting of synchronous SGD is named as the reason for controls."""
+
+
+def tune_command(scenario: Scenario, findings: Sequence[Finding], directory: str) -> str | None:
+    """Return the command that tunes the run in `directory`, if an arm without Byzantine workers has a bad loss."""
+    diagnosed = [scenario.arms[finding.arm] for finding in findings if finding.kind in ABOUT_THE_RATE]
+    if all(arm.has_byzantine_workers for arm in diagnosed):
+        return None
+    has_rates = all(arm.optimizer and np.any(arm.optimizer.learning_rate) for arm in scenario.arms.values())
+    if not has_rates or any(map(SUFFIX.search, scenario.own_code())):  # only the script has its objects
+        return None
+    return shell_line(["gossim", "tune", f"{directory}/scenario.yaml", "--out", f"{directory},tuned"])
+
+
+def controls_advice(results: RunData) -> str | None:
+    """Return the sentence before the command that adds controls, or None if the run has no use for them."""
+    scenario = results.scenario
+    if len(scenario.arms) == 1 or set(CONTROLS) & set(scenario.arms) or results.is_real:
+        return None
+    try:
+        ControlRules.require_applicable(scenario)
+    except InputError:
+        return None
+    order = ArmOrder(RunComparison(results))
+    baseline = order.baselines.of(order.first)
+    waiting = order.comparison.conduct[baseline].time_shares.get("waiting", 0) if baseline in order.synchronous else 0
+    if waiting >= LONG_WAITING:
+        return "To compare with synchronous SGD that does not wait for slow workers:"
+    return "To try stronger baselines, such as well-run synchronous SGD:"

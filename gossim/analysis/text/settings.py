@@ -1,0 +1,125 @@
+"""Name the settings in which two arms differ."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from fnmatch import fnmatchcase
+from typing import Any, NamedTuple
+
+from ...formatting import joined
+from ...scenario.arm import Arm
+from ...scenario.overrides import get_path, merged_arm
+from ..comparisons.baselines import MAX_SETTINGS
+
+IGNORED_SECTIONS = {"probe", "save_models", "device"}
+"""The sections that do not change how an arm trains."""
+
+LONGEST_SUMMARY = 30
+"""A list or a section that needs more characters than this is named without its value."""
+
+EXPLAINED_KEYS = {"network.loss": "loss of messages", "faults.*.parameters": "model after a crash"}
+"""The keys that would be misread next to a model's loss and parameters, each with its meaning."""
+
+
+def differing_settings(
+    first: Arm, second: Arm, omitted: Sequence[Sequence[str]] = (), names: Sequence[str] = ()
+) -> str | None:
+    """Name the settings in which two arms differ, except those at the `omitted` paths.
+
+    Parameters of algorithms count only if both arms have the same one. The result is None if the arms do not differ,
+    or only in one setting whose values their `names` show.
+    """
+    ignored = IGNORED_SECTIONS if first.algorithm.name == second.algorithm.name else {*IGNORED_SECTIONS, "algorithm"}
+    common = {"workers": min(first.workers, second.workers)}
+    sections = []
+    for arm in (first, second):  # rules for workers that one arm lacks are no further difference
+        dumped = merged_arm(arm.model_dump(mode="json", exclude=ignored), common)
+        dumped["workers"] = arm.workers
+        for *parents, key in omitted:
+            section = get_path(dumped, ".".join(parents)) if parents else dumped
+            if isinstance(section, dict):
+                section.pop(key, None)
+        sections.append(dumped)
+
+    # With unequal numbers of workers, a list has been cut to the smaller cluster, and is not what the user wrote.
+    differences = list(_differences("", sections[0], sections[1], shows_lists=first.workers == second.workers))
+    if not differences or (len(differences) == 1 and differences[0].is_shown_by(names)):
+        return None
+
+    # Settings without values come last, so that a reader does not attach the values of another setting to them.
+    found = [str(each) for each in sorted(differences, key=lambda each: not each.values)]
+    if len(found) > MAX_SETTINGS:
+        found[MAX_SETTINGS - 1 :] = [f"{len(found) - MAX_SETTINGS + 1} others"]
+    return f"the {'setting' if len(found) == 1 else 'settings'} {joined(found)}"
+
+
+class _Difference(NamedTuple):
+    """A `key` in which two arms differ, with their `values` if these are short."""
+
+    key: str
+    values: Sequence[str] = ()
+
+    def __str__(self) -> str:
+        if not self.values:
+            return f'"{self.key}"'
+        meanings = [f"{meaning}: " for pattern, meaning in EXPLAINED_KEYS.items() if fnmatchcase(self.key, pattern)]
+        return f"{self.key} ({''.join(meanings)}{' vs '.join(self.values)})"
+
+    def is_shown_by(self, names: Sequence[str]) -> bool:
+        """Return whether each arm's name contains its value, as `ring` or `H10` does."""
+        parts = [re.findall(r"[^\W\d_]+|\d+(?:\.\d+)?", name) for name in names]
+        if not (parts and self.values):
+            return False
+        return all(
+            value in (name, *its_parts) for value, name, its_parts in zip(self.values, names, parts, strict=True)
+        )
+
+
+def _differences(key: str, first: Any, second: Any, shows_lists: bool) -> Iterator[_Difference]:
+    if first == second:
+        return
+    if isinstance(first, dict) and isinstance(second, dict):
+        inner_keys = list(first | second)
+        if first.get("name") != second.get("name"):
+            yield _Difference(key, [str(first.get("name")), str(second.get("name"))])
+            inner_keys = ["learning_rate"]
+        for inner in inner_keys:
+            # The keys of these sections are clear without their section.
+            is_clear = (
+                key in ("", "algorithm", "optimizer", "problem", "network") and f"{key}.{inner}" != "network.loss"
+            )
+            path = inner if is_clear else f"{key}.{inner}"
+            yield from _differences(path, first.get(inner), second.get(inner), shows_lists)
+    elif not shows_lists and (isinstance(first, list) or isinstance(second, list)):
+        yield _Difference(key)
+    elif _is_list_of_sections(first) and _is_list_of_sections(second) and len(first) == len(second):
+        for index, (one, other) in enumerate(zip(first, second, strict=True)):
+            yield from _differences(f"{key}.{index}", one, other, shows_lists)
+    else:
+        values = [_format_value(first), _format_value(second)]
+        has_short_values = all(0 < len(value) <= LONGEST_SUMMARY for value in values)
+        is_scalar = not any(isinstance(value, dict | list) for value in (first, second))
+        yield _Difference(key, values if is_scalar or has_short_values else ())
+
+
+def _is_list_of_sections(value: object) -> bool:
+    return isinstance(value, list) and all(isinstance(item, dict) for item in value)
+
+
+def _format_value(value: object) -> str:
+    """Format the value of a setting. A section is shown by its name, and as an empty string if it has none."""
+    if value is None:
+        return "unset"
+    if isinstance(value, dict):
+        return str(value.get("name", ""))
+    if isinstance(value, list):
+        items = [_format_value(item) for item in value]
+        if not all(items):
+            return ""
+        if _is_list_of_sections(value) and len(value) <= 1:
+            return items[0] if items else "none"
+        return f"[{', '.join(items)}]"
+    if isinstance(value, float):
+        return f"{value:.12g}"
+    return value if isinstance(value, str) else str(value).lower()
