@@ -43,12 +43,12 @@ class Results(RunData):
         return super().__new__(cls)
 
     def __repr__(self) -> str:
-        from .analysis.text.screen import answer_text
+        from .analysis.answer import answer_text
 
         return answer_text(self)
 
     def _repr_html_(self) -> str:
-        from .analysis.text.screen import answer_html
+        from .analysis.answer import answer_html
 
         return answer_html(self)
 
@@ -171,9 +171,10 @@ class Results(RunData):
             Times to the target are compared as a ratio: how many times faster the first arm reaches the target.
             This ratio is a mean over seeds. It can differ from the printed speedup, which is a ratio of median times.
         """
-        from .analysis.comparisons.paired_means import compare
+        from .analysis.comparisons.paired_means import compare_means
+        from .analysis.measures.run import measure_run
 
-        return compare(self, arms)
+        return compare_means(measure_run(self), arms)
 
     def standings(self, reference: str | None = None) -> pd.DataFrame:
         """Rank the arms, and test each against one reference arm, with a correction for multiple tests.
@@ -197,11 +198,14 @@ class Results(RunData):
         Raises:
             InputError: If there is no such arm.
         """
-        from .analysis.comparisons.paired_tasks import RunComparison
-        from .analysis.measures.diagnosis import diagnose, labels_by_arm
+        from .analysis.comparisons.paired_tasks import paired_tasks
+        from .analysis.comparisons.standings import standings_table
+        from .analysis.measures.diagnosis import labels_by_arm
+        from .analysis.measures.run import measure_run
 
-        standings = RunComparison(self).standings(reference)
-        labels = labels_by_arm(diagnose(self))
+        run = measure_run(self)
+        standings = standings_table(paired_tasks(run), reference)
+        labels = labels_by_arm(run.findings)
         return standings.assign(diagnosis=[labels.get(arm, "") for arm in standings.index])
 
     def speedups(self, arm: str | None = None) -> pd.DataFrame:
@@ -222,10 +226,11 @@ class Results(RunData):
         Raises:
             InputError: If there is no such arm.
         """
-        from .analysis.comparisons.paired_tasks import RunComparison
+        from .analysis.comparisons.paired_tasks import paired_tasks
         from .analysis.comparisons.speedups import speedups
+        from .analysis.measures.run import measure_run
 
-        return speedups(RunComparison(self), arm)
+        return speedups(paired_tasks(measure_run(self)), arm)
 
     @property
     def disturbances(self) -> pd.DataFrame:
@@ -247,7 +252,8 @@ class Results(RunData):
             `unfair_share`, `lost_weight` or `wrong_weight`. The column `seeds` lists the affected seeds. `label` has a
             short description of the finding in the first of these seeds, and `text` has the full description.
         """
-        from .analysis.measures.diagnosis import Finding, diagnose
+        from .analysis.measures.diagnosis import diagnose
+        from .analysis.measures.records import Finding
 
         return pd.DataFrame(diagnose(self), columns=list(Finding._fields))
 
@@ -258,10 +264,10 @@ class Results(RunData):
         comparison, between the best arm and the baseline. In a varied run, each value of a condition is compared and
         tested separately, as on the screen.
         """
-        from .analysis.comparisons.varied import separate_comparisons
+        from .analysis.answer import compare_results
         from .analysis.text.sentences import sentences
 
-        return sentences(*separate_comparisons(self))
+        return sentences(compare_results(self))
 
     @overload
     def plot(self, name: str, **options: Any) -> Figure: ...
@@ -394,12 +400,12 @@ class SweepResults(SweepData):
     """
 
     def __repr__(self) -> str:
-        from .analysis.text.screen import answer_text
+        from .analysis.answer import answer_text
 
         return answer_text(self)
 
     def _repr_html_(self) -> str:
-        from .analysis.text.screen import answer_html
+        from .analysis.answer import answer_html
 
         return answer_html(self)
 

@@ -25,8 +25,7 @@ from matplotlib.figure import Figure
 
 import gossim
 from gossim.analysis import per_seed
-from gossim.analysis.comparisons.paired_tasks import RunComparison
-from gossim.analysis.text.scores import RunScores
+from gossim.analysis.answer import compare_results
 from gossim.formatting import format_score
 from gossim.report import animation_page
 
@@ -178,7 +177,7 @@ class Entry:
 
 def placeholders(results: gossim.Results) -> dict[str, Any]:
     """Return the texts of a run's placeholders, by arm. They are the medians as the command prints them."""
-    scores = RunScores(RunComparison(results))
+    scores = compare_results(results).all_arms
     texts = {key: {arm: format_score(scores.median(arm, name)) for arm in scores.arms} for key, name in NUMBERS.items()}
     texts["own"] = {arm: format_score(scores.own(arm, "test_loss")) for arm in scores.arms}
     texts["accuracy"] = {arm: f"{format_score(100 * scores.median(arm, 'test_accuracy'))}%" for arm in scores.arms}

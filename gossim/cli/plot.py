@@ -280,7 +280,7 @@ def _plot_comparison(
     store: RunDirectory, results: Results, other: RunDirectory, options: FigureOptions, out: Path | None
 ) -> None:
     """Compare two runs in one table and one set of figures."""
-    from ..analysis.measures.fidelity import how_far_off
+    from ..analysis.answer import how_far_off
     from ..analysis.measures.side_by_side import distinct_names
     from ..plots import draw_pair
     from ..plots.comparable import COMPARED, left_out

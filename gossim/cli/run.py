@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from ..analysis.measures.sharing import sharing
 from ..errors import InputError, RunError
 from ..process.activity import shows_activity
 from ..process.console import new_console, show_warnings
@@ -172,6 +173,7 @@ def run_command(
     with _errors_prefixed_with_path(scenario):
         results, failure = _run_with_bars(plan, store, sources, notes)
 
+    results = sharing(results)
     console = new_console(quiet=quiet)
     show_answer(console, results, details, errors_follow=isinstance(failure, RunError))
     if controls and plan.identity.with_gradients:

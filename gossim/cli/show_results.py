@@ -24,8 +24,8 @@ FURTHER_FIGURES = {"sweep.png": "The result against the varied values", "shares.
 
 def show_answer(console: Console, results: Results, details: bool, errors_follow: bool = False) -> None:
     """Print the answer of a run and, with `details`, all that it leaves out."""
+    from ..analysis.answer import answer_text
     from ..analysis.measures.diagnosis import late_warnings
-    from ..analysis.text.screen import answer_text
 
     if results.is_empty or console.quiet:
         return
@@ -41,8 +41,10 @@ def show_answer(console: Console, results: Results, details: bool, errors_follow
 
 
 def _show_details(console: Console, results: Results) -> None:
-    from ..analysis.comparisons.varied import separate_comparisons
-    from ..analysis.measures.mixing_weights import distance_note, weight_note
+    from ..analysis.answer import compare_results
+    from ..analysis.measures.diagnosis import unraised
+    from ..analysis.measures.run import measure_run
+    from ..analysis.text.details import distance_note, weight_note
     from ..analysis.text.rendering import terminal_table
     from ..analysis.text.sentences import paragraphs
     from ..analysis.text.summary_table import shown_table
@@ -52,16 +54,16 @@ def _show_details(console: Console, results: Results) -> None:
 
     scenario = results.scenario
     summary = results.summary()
-    comparison, blocks = separate_comparisons(results)
+    run = measure_run(results)
     classes = dict.fromkeys(map(short, results.manifest.get("classes", {}).values()))
     is_trained = results.manifest.get("device") != "none"
     lines = [
         *(f"classes, numbered from 0: {names}" for names in classes),
         *(f"{name}: {describe_control(scenario.arms[name], is_trained)}" for name in controls_in(scenario)),
-        *(f"Diagnosis of {finding.sentence}" for finding in comparison.findings),
-        *paragraphs(comparison, blocks),
+        *(f"Diagnosis of {finding.sentence}" for finding in unraised(results)),
+        *paragraphs(compare_results(results)),
         *_about_staleness(results),
-        *filter(None, [weight_note(results), distance_note(results, summary)]),
+        *filter(None, [weight_note(run), distance_note(run, summary)]),
     ]
     console.print()
     show_table(console, terminal_table(shown_table(summary, scenario)))
@@ -77,6 +79,7 @@ def _about_staleness(results: Results) -> Iterator[str]:
 
 def show_next_step(console: Console, results: Results, directory: Path, with_controls: str | None) -> None:
     """Print one command: tuning after a diagnosis, or else the one `with_controls`, or else that for the report."""
+    from ..analysis.answer import compare_results
     from ..analysis.measures.diagnosis import diagnose
     from ..analysis.text.next_steps import controls_advice, tune_command
 
@@ -86,7 +89,7 @@ def show_next_step(console: Console, results: Results, directory: Path, with_con
         text = f"To find better learning rates:\n  {command}"
     elif results.manifest["status"] != "complete":
         return
-    elif with_controls and (advice := controls_advice(results)):
+    elif with_controls and (advice := controls_advice(compare_results(results))):
         text = f"{advice}\n  {with_controls}"
     else:
         text = f"For a page with all curves: {shell_line(['gossim', 'report', as_argument(directory)])}"

@@ -120,7 +120,7 @@ def show_sweep(results: SweepResults, store: Path, quiet: bool) -> None:
     Raises:
         RunError: If points failed, with the error of each.
     """
-    from ..analysis.text.screen import answer_text
+    from ..analysis.answer import answer_text
     from ..runner.stored.sweep_directory import SweepDirectory
 
     if not quiet:

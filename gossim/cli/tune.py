@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Any, NoReturn
 
 import typer
 
+from ..analysis.measures.sharing import sharing
 from ..errors import InputError, RunError
 from ..process.activity import shows_activity
 from ..process.console import new_console, show_warnings
@@ -180,6 +181,7 @@ def _interrupted(store: Path, quiet: bool) -> NoReturn:
 
 def _show(tuning: Callable[..., Any], store: Path, quiet: bool, details: bool) -> None:
     """Tune with progress bars, and print the result."""
+    from ..runner.figures import draw_run
     from ..runner.progress_bars import LiveProgress
     from ..runner.stored.manifest import task_errors
     from ..tables.run_directory import RunDirectory
@@ -187,10 +189,13 @@ def _show(tuning: Callable[..., Any], store: Path, quiet: bool, details: bool) -
     console = new_console(quiet=quiet)
     notes = new_console(stderr=True, quiet=quiet)
     try:
-        tuned = tuning(quiet=True, strict=False, progress=lambda scenario: LiveProgress(scenario, notes))
+        tuned = tuning(quiet=True, strict=False, figures=False, progress=lambda scenario: LiveProgress(scenario, notes))
+        results = sharing(tuned.results)
+        draw_run(results, RunDirectory(store))
     except KeyboardInterrupt:
         _interrupted(store, quiet)
-    show_answer(console, tuned.results, details)
+
+    show_answer(console, results, details)
     console.print(tuned.choice(), highlight=False, markup=False)
     show_warnings(list(tuned.warnings), quiet)
     console.print()
@@ -199,6 +204,6 @@ def _show(tuning: Callable[..., Any], store: Path, quiet: bool, details: bool) -
         console.print(computed_on([tuned.results.manifest]) + locations, highlight=False, markup=False, soft_wrap=True)
     show_overview(console, RunDirectory(store), details)
     show_further_figures(console, RunDirectory(store))
-    show_next_step(console, tuned.results, store, None)
+    show_next_step(console, results, store, None)
     if errors := task_errors(tuned.results.manifest):
         raise RunError(errors, tuned.results)

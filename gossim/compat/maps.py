@@ -13,9 +13,10 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ..analysis.comparisons.paired_tasks import RunComparison
+from ..analysis.comparisons.paired_tasks import paired_tasks
 from ..analysis.comparisons.significance import by_median
 from ..analysis.measures.censored import Times, median
+from ..analysis.measures.run import measure_run
 from ..analysis.measures.summary import TIME_TO_MODEL
 from ..controls.arms import describe_control
 from ..controls.names import WITHOUT_COMMUNICATION
@@ -189,9 +190,9 @@ def _row_of_0_4(record: dict[str, Any], resolution_s: float, seeds: int) -> dict
 
 def row_of_0_3(results: Results) -> dict[str, Any]:
     """Return the row of a cell, in which every pair of families counts as a comparison."""
-    comparison = RunComparison(results)
+    comparison = paired_tasks(measure_run(results))
     arms = results.scenario.arms
-    times = dict(iter(comparison.runs.groupby("arm")[TIME_TO_MODEL]))
+    times = dict(iter(comparison.rows.groupby("arm")[TIME_TO_MODEL]))
     families = [name for name in arms if name in FAMILIES]
     leader, *others = by_median({name: times[name] for name in families})
     pairs = max(1, math.comb(len(families), 2))

@@ -12,8 +12,9 @@ from functools import partial
 import pandas as pd
 from matplotlib.figure import Figure
 
+from ..analysis.answer import in_step_remark
 from ..analysis.measures.contraction import shows_contraction
-from ..analysis.measures.sampled_distance import in_step_remark
+from ..analysis.measures.sharing import sharing
 from ..analysis.measures.side_by_side import SideBySide
 from ..analysis.weights.gradient_weights import GradientWeights
 from ..errors import InputError, nearest
@@ -113,22 +114,19 @@ def draw(
     Returns:
         The figures by name. A figure for which the run has no data, or that would show nothing, is omitted.
     """
+    results = sharing(results)
     thinned = thin_probes(results)
     wanted = set(names) - uniform_figures(thinned)
     with style(width_inches, look):
-        figures = {name: _draw_named(name, results, thinned) for name in FIGURES if name in wanted}
+        figures = {name: FIGURES[name](thinned) for name in FIGURES if name in wanted}
         if theory:
             figures["consensus_distance"] = consensus(thinned, theory=True)
     return {name: figure for name, figure in figures.items() if figure is not None}
 
 
-def _draw_named(name: str, results: RunData, thinned: RunData) -> Figure | None:
-    """Draw one of `FIGURES`. Curves need only some of the probes, but a time to the target needs all."""
-    return FIGURES[name](results if name == "sweep" else thinned)
-
-
 def draw_one(results: RunData, name: str, theory: bool, width_inches: float | None, look: Look) -> Figure:
     """Draw one of `FIGURES`, or a column of `probes` against time. Raises InputError if the run has no such data."""
+    results = sharing(results)
     thinned = thin_probes(results)
     columns = [column for column in thinned.probes.select_dtypes("number") if column not in ("seed", "time_s")]
     if name not in (*FIGURES, *columns):
@@ -137,7 +135,7 @@ def draw_one(results: RunData, name: str, theory: bool, width_inches: float | No
         if name == "consensus_distance":
             figure = consensus(thinned, theory=theory)
         else:
-            figure = _draw_named(name, results, thinned) if name in FIGURES else metrics(thinned, [name])
+            figure = FIGURES[name](thinned) if name in FIGURES else metrics(thinned, [name])
     if figure is None:
         remark = in_step_remark(results) if name in OF_DIFFERENCES else ""
         raise InputError("; ".join(filter(None, [f"{name!r}: this run has recorded nothing for it", remark])))
@@ -153,6 +151,7 @@ def _as_png(figure: Figure) -> bytes:
 
 def draw_pair(pair: SideBySide, width_inches: float | None = None, look: Look | None = None) -> dict[str, Figure]:
     """Draw the figures that compare two runs, each with the arms of both runs, and return them by name."""
+    pair = sharing(pair)
     omitted = left_out(pair)
     with style(width_inches, look):
         drawn = {name: FIGURES[name](pair) for name in COMPARED if name not in omitted}

@@ -12,8 +12,9 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.ticker import EngFormatter, MaxNLocator
 
+from ..analysis.answer import in_step_remark
 from ..analysis.measures.cells import BUDGETS, Cell, View, probes_for
-from ..analysis.measures.sampled_distance import arms_in_step, depends_on_phase, in_step_remark, with_sampled_distances
+from ..analysis.measures.sampled_distance import arms_in_step, depends_on_phase, with_sampled_distances
 from ..analysis.measures.some_arms import SomeArms
 from ..analysis.measures.target import is_higher_better
 from ..formatting import column_words, listed

@@ -17,6 +17,7 @@ from matplotlib.ticker import FuncFormatter, MaxNLocator
 
 from ..analysis.measures.contraction import rounding_floor
 from ..analysis.measures.disturbances import disturbances_of
+from ..analysis.text.disturbances import disturbance_label
 from ..formatting import round_significant
 from ..tables.run_data import RunData
 from .drawing.axes import axis_number
@@ -108,7 +109,7 @@ def pairwise_distances(results: RunData) -> Figure | None:
         disturbances = disturbances_of(arms[name])
         for axes, (time_s, cells) in zip(row, maps.items(), strict=False):
             _heat_map(axes, cells, Normalize(0, np.nanmax(list(maps.values()) if is_disturbed else cells)), {})
-            during = [each.label for each in disturbances if each.start_s < time_s <= each.end_s]
+            during = [disturbance_label(each) for each in disturbances if each.start_s < time_s <= each.end_s]
             axes.set(
                 title=as_text("\n".join([f"{name}, {time_s:g} {results.scenario.time_unit}", *during[:1]])),
                 xlabel="",

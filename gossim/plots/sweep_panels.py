@@ -12,7 +12,9 @@ from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 from matplotlib.ticker import FixedLocator, FuncFormatter, NullFormatter
 
+from ..analysis.comparisons.sweeps import time_column
 from ..analysis.measures.records import SweepData
+from ..analysis.measures.summary import TIME_TO_MODEL, TIME_TO_TARGET
 from ..scenario.key_labels import key_label, key_words, needs_prefix, value_label
 from ..scenario.vary import abbreviated
 from ..schema.violations import short
@@ -157,3 +159,10 @@ def crosses(axes: Axes, missing: Sequence[tuple[float, Any]], label: str, marker
         axes.update_datalim([(x, 0)], updatey=False)
         drawn[x] += 1
     axes.scatter([], [], color="0.3", label=label, **look)
+
+
+def about_final_average(table: pd.DataFrame) -> str:
+    """Say whether the `time_column` includes a final average. The text is empty if no task needs one."""
+    if time_column(table) == TIME_TO_TARGET:
+        return "without the final average"
+    return "with the final average" if (table[TIME_TO_MODEL] > table[TIME_TO_TARGET]).any() else ""

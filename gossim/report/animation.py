@@ -11,8 +11,8 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ..analysis.measures.run import time_shares
 from ..analysis.measures.slow_workers import slow_in_first_seed
+from ..analysis.measures.time_use import time_shares
 from ..analysis.text.causes import describe_shares
 from ..analysis.weights.alpha_history import AlphaHistory, Changes, NoHistory, alpha_history
 from ..errors import RunError

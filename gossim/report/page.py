@@ -10,11 +10,12 @@ from string import Template
 
 from plotly.offline import get_plotlyjs
 
+from ..analysis.answer import answer_html, compare_results
 from ..analysis.measures.diagnosis import diagnose
+from ..analysis.measures.sharing import sharing
 from ..analysis.measures.summary import summarise
 from ..analysis.text.next_steps import controls_advice, tune_command
 from ..analysis.text.rendering import html_table
-from ..analysis.text.screen import answer_html
 from ..analysis.text.summary_table import shown_table
 from ..deprecated import warn_deprecated
 from ..errors import InputError
@@ -50,6 +51,8 @@ def page(results: RunData, lead: str = "", lead_charts: Sequence[Chart] = ()) ->
     """
     if results.is_empty:
         raise InputError("the run was stopped before it recorded anything: there is nothing to report")
+
+    results = sharing(results)
     animation_data = animation(results)
     static_charts = charts(results)
     side_charts = animation_charts(results, animation_data["end_s"]) if animation_data else []
@@ -118,7 +121,7 @@ def _comparison_section(results: RunData) -> str:
 
 
 def _controls_hint(results: RunData) -> str:
-    advice = controls_advice(results)
+    advice = controls_advice(compare_results(results))
     return f"<p>{advice} add <code>--controls</code> to <code>gossim run</code>.</p>" if advice else ""
 
 

@@ -10,8 +10,10 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
+from ..analysis.answer import cell_results
+from ..analysis.comparisons.cells import CellResult
 from ..analysis.export.latex import escape_text, format_number, format_row
-from ..analysis.measures.cells import Cell, Outcome, View, outcomes
+from ..analysis.measures.cells import Cell, View
 from ..analysis.measures.censored import median
 from ..analysis.measures.durations import are_unequal, needs_durations
 from ..analysis.measures.sampled_distance import mean_distances
@@ -170,7 +172,7 @@ def result_table(cells: Sequence[Cell], view: View) -> Table:
     scenarios = [cell.results.scenario for cell in cells if cell.results]
     if view.y is None and view.metric(scenarios[0]) == "consensus_distance" and _are_sampled(cells):
         view = view._replace(y=MEAN_DISTANCE)
-    found = [outcomes(cell.results, view) if cell.results else ({}, True) for cell in cells]
+    found = [cell_results(cell.results, view) if cell.results else ({}, True) for cell in cells]
     is_to_target = view.is_to_target(scenarios[0])
     unit = ""
     factor = 1.0
@@ -223,7 +225,7 @@ def _are_sampled(cells: Sequence[Cell]) -> bool:
     return all(mean_distances(cell.results).notna().all() for cell in cells if cell.results)
 
 
-def _standing(arm: str, by_arm: Mapping[str, Outcome], is_to_target: bool, prefers_higher: bool) -> list[Mark]:
+def _standing(arm: str, by_arm: Mapping[str, CellResult], is_to_target: bool, prefers_higher: bool) -> list[Mark]:
     """Return the mark of an arm that has the best number shown in its cell, or is not significantly worse."""
     if not any(outcome.is_best for outcome in by_arm.values()):
         return []
@@ -256,7 +258,7 @@ def _about_average(averages: set[bool | None]) -> str:
     return ", with the final average where it is known" if False in averages else ", with the final average"
 
 
-def _to_target(outcome: Outcome, factor: float, is_bold: bool = False, resolution_s: float | None = None) -> Entry:
+def _to_target(outcome: CellResult, factor: float, is_bold: bool = False, resolution_s: float | None = None) -> Entry:
     """Return the median with its quartiles. The texts show them multiplied by `factor`.
 
     Times end at the first digit of `resolution_s`, the interval between probes, or earlier.
@@ -285,7 +287,7 @@ def _to_target(outcome: Outcome, factor: float, is_bold: bool = False, resolutio
     return Entry(middle, f"{text}{suffix}", f"${latex}${suffix}")
 
 
-def _final(outcome: Outcome, is_bold: bool = False) -> Entry:
+def _final(outcome: CellResult, is_bold: bool = False) -> Entry:
     values = outcome.values
     if outcome.unfinished:
         return Entry.of_words(math.nan, "unfinished")

@@ -10,6 +10,7 @@ from contextlib import suppress
 from functools import cache
 from typing import Any
 
+from ..analysis.measures.sharing import sharing
 from ..errors import FiguresFailed, InputError
 from ..files.atomic import delete
 from ..files.guards import reject_symlinks
@@ -62,15 +63,18 @@ def _mark_as_drawn(manifest: dict[str, Any]) -> dict[str, Any]:
 
 def _draw_all(results: Results, directory: RunDirectory, jobs: int, on_overview: Callable[[], None]) -> None:
     """Draw in forked processes, which need no imports and do not use torch. If one dies, draw in this process."""
+    from ..analysis.answer import compare_results
     from ..plots import drawn_after_a_run
     from ..plots.figure_files import FORMATS
 
+    results = sharing(results)
     names = drawn_after_a_run(results)
     reject_symlinks(directory.figures)
     earlier = (directory.figures / f"{name}.{suffix}" for name in names for suffix in FORMATS)
     delete(*(path for path in earlier if path.is_file()))  # those of partial results may not all be drawn again
 
     if min(jobs, len(names)) > 1 and sys.platform == "linux":
+        compare_results(results)  # before the fork, so that the processes share it
         pool = Pool(min(jobs, len(names)), multiprocessing.get_context("fork"), results)
         try:
             with suppress(BrokenExecutor):

@@ -9,6 +9,7 @@ from typing import Any
 
 from ..analysis.export.trackers import write_logs
 from ..analysis.measures.diagnosis import log_diagnosis
+from ..analysis.measures.sharing import sharing
 from ..compat.stored_form import form_of_run, form_of_trials, with_stored_names
 from ..controls.arms import reject_with_controls
 from ..errors import RunError
@@ -157,11 +158,12 @@ def run(
             log_diagnosis(error.results)
         raise
 
+    shown = sharing(results) if plan.directory and figures else results
     if not quiet:
-        log_diagnosis(results)
+        log_diagnosis(shown)
     if plan.directory and figures:
         with timer.share("writing"):
-            draw_run(results, plan.directory)
+            draw_run(shown, plan.directory)
     if plan.directory and log:
         write_logs(results, log, plan.directory)
     return plan.require_success(results)

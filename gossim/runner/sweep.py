@@ -11,7 +11,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from ..analysis.text.by_value import ValueAnswer
+from ..analysis.answer import compare_results
+from ..analysis.text.remarks import sweep_warnings
 from ..compat.stored_form import form_of_sweep
 from ..errors import InputError, RunError, error_line
 from ..estimates.limits import default_sweep_jobs, likely_device, require_feasible_points
@@ -137,7 +138,7 @@ def sweep(
                 directory.draw(results)
 
     if not (quiet or isinstance(progress, SweepBar)):  # the command prints them with its table
-        log_warnings([*results.warnings, *ValueAnswer(results).warnings()])
+        log_warnings([*results.warnings, *sweep_warnings(compare_results(results))])
     return results
 
 

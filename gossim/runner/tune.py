@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from ..analysis.measures.diagnosis import log_diagnosis
+from ..analysis.measures.sharing import sharing
 from ..errors import InputError, RunError
 from ..estimates.limits import likely_device
 from ..process.activity import shows_activity
@@ -157,10 +158,11 @@ def run_search(
         trials, best = stages.trials(prepared.widened, prepared.prunes)
         final = stages.final(search.final(best), prepared.marked(trials, best))
 
+    shown = sharing(final)
     if not quiet:
-        log_diagnosis(final)
+        log_diagnosis(shown)
     if directory and figures:
-        draw_run(final, directory)
+        draw_run(shown, directory)
     if strict and (errors := task_errors(final.manifest)):
         raise RunError(errors, final)
 

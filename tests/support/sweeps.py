@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from gossim.analysis.answer import answer_text
 from gossim.analysis.comparisons.sweeps import median_speedups
 from gossim.analysis.measures.some_arms import combine_runs
-from gossim.analysis.text.screen import answer_text
 from gossim.results import SweepResults
 from gossim.runner.stored.stored_cells import stored_cells
 from gossim.runner.stored.sweep_directory import sweep_table

@@ -2,62 +2,38 @@
 
 A key is either a *condition*, such as the latency, or a *setting* of the method, such as the learning rate. Each
 combination of conditions is one block, and is compared as a run of its own would be. Within a block, an arm has one
-*entrant* for each combination of the settings that affect it.
+*variant* for each combination of the settings that affect it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from functools import cache
-from typing import Any, NamedTuple
+from typing import Any
 
 import pandas as pd
 
-from ...scenario.key_labels import short_key_words, value_label
 from ...scenario.overrides import split_path
 from ...scenario.sweep import Sweep
-from ...scenario.vary import MAX_VALUE_LENGTH, abbreviated, variant_of
+from ...scenario.vary import variant_of
 from ..measures.records import SweepData
 from .conditions import METHOD
 from .paired_tasks import PairedTasks
-from .sweeps import tasks_by_point
+from .ranked_arms import ArmVariant, RankedArms
+from .sweeps import main_measure, tasks_by_point
 
 
-class Entrant(NamedTuple):
-    """An `arm`, the values of the `settings` that affect it, and the numbers of the `points` at which it has them.
-
-    Its tasks are those of the first of these points.
-    """
-
-    arm: str
-    settings: Mapping[str, Any] = {}
-    points: Sequence[int] = ()
-
-    @property
-    def setting_words(self) -> str:
-        return ", ".join(f"{short_key_words(key, with_arm=False)} {label(key, v)}" for key, v in self.settings.items())
-
-
-class Block(NamedTuple):
-    """The values of the `conditions`, the `entrants` by their names in `tasks`, and these tasks."""
-
-    conditions: dict[str, Any]
-    entrants: dict[str, Entrant]
-    tasks: PairedTasks
-
-
-def label(key: str, value: Any) -> str:
-    """Return a value of a key, with its unit, and abbreviated if it is long."""
-    whole = value_label(key, value)
-    return whole if len(whole) <= MAX_VALUE_LENGTH else value_label(key, abbreviated(value))
+def path_within_arm(sweep: Sweep, key: str) -> Sequence[str]:
+    """Return the parts of a key, without a leading `arms.NAME`."""
+    path = split_path(key, sweep.scenario.arms)
+    return path[2:] if path[0] == "arms" else path
 
 
 def setting_keys(sweep: Sweep) -> list[str]:
     """Return the keys that are settings of the method. One with a single value only labels the blocks."""
     keys = []
     for key in sweep.keys:
-        path = split_path(key, sweep.scenario.arms)
-        within_arm = ".".join(path[2:] if path[0] == "arms" else path)
+        within_arm = ".".join(path_within_arm(sweep, key))
         if within_arm.startswith(METHOD) and len(set(sweep.cells(key))) > 1:
             keys.append(key)
     return keys
@@ -80,7 +56,7 @@ def arms_by_key(sweep: Sweep) -> dict[str, set[str]]:
     return affected
 
 
-def blocks_of(results: SweepData) -> list[Block]:
+def blocks_of(results: SweepData) -> list[RankedArms]:
     """Return the blocks that have a finished task, in the order of the values."""
     sweep = results.sweep
     settings = setting_keys(sweep)
@@ -88,22 +64,23 @@ def blocks_of(results: SweepData) -> list[Block]:
     affected = arms_by_key(sweep) if settings else {}
     tasks_at = {point.number: tasks for point, tasks in tasks_by_point(results)}
 
+    measure = main_measure(results)
     blocks = []
     for numbers in _points_by_values(sweep, conditions):
         finished = [number for number in numbers if number in tasks_at]
         if not finished:
             continue
 
-        entrants = {}
+        variants = {}
         for arm in sweep.scenario.arms:
             keys = [key for key in settings if arm in affected[key]]
             for points in _points_by_values(sweep, keys, finished):
                 values = {key: sweep.points[points[0]].values[key] for key in keys}
-                entrants[variant_of(arm, values, sweep.keys).name] = Entrant(arm, values, points)
+                variants[variant_of(arm, values, sweep.keys).name] = ArmVariant(arm, values, points)
 
         values = {key: sweep.points[finished[0]].values[key] for key in conditions}
-        tasks = _joined_tasks(entrants, tasks_at) if settings else tasks_at[finished[0]]
-        blocks.append(Block(values, entrants, tasks))
+        tasks = _joined_tasks(variants, tasks_at) if settings else tasks_at[finished[0]]
+        blocks.append(RankedArms(tasks, measure, variants, values))
     return blocks
 
 
@@ -115,15 +92,15 @@ def _points_by_values(sweep: Sweep, keys: Sequence[str], among: Iterable[int] | 
     return list(groups.values())
 
 
-def _joined_tasks(entrants: dict[str, Entrant], tasks_at: dict[int, PairedTasks]) -> PairedTasks:
-    """Return the tasks of a run whose arms are these entrants."""
+def _joined_tasks(variants: dict[str, ArmVariant], tasks_at: dict[int, PairedTasks]) -> PairedTasks:
+    """Return the tasks of a run whose arms are these variants."""
     arms = {}
     rows = []
-    conduct = {}
-    for name, (arm, _, points) in entrants.items():
+    diagnostics = {}
+    for name, (arm, _, points) in variants.items():
         tasks = tasks_at[points[0]]
         arms[name] = tasks.scenario.arms[arm]
-        rows.append(tasks.runs[tasks.runs["arm"] == arm].assign(arm=name))
-        conduct[name] = tasks.conduct[arm]
+        rows.append(tasks.rows[tasks.rows["arm"] == arm].assign(arm=name))
+        diagnostics[name] = tasks.diagnostics[arm]
     scenario = tasks.scenario.model_copy(update={"arms": arms})
-    return PairedTasks(scenario, pd.concat(rows, ignore_index=True), tasks.time, conduct)
+    return PairedTasks(scenario, pd.concat(rows, ignore_index=True), tasks.time, diagnostics)

@@ -1,19 +1,18 @@
-"""Say when the probes are too coarse for a time to the target, and which keys make them finer."""
+"""Decide whether the probes are too coarse for a time to the target."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Iterable
+from typing import NamedTuple
 
 import pandas as pd
 
 from ...formatting import round_significant
-from ...scenario.default_probes import EVERY, THIN_AFTER
 from ...scenario.scenario import Scenario
 from ...settings import Settings
 from ..measures.censored import median
 from ..measures.summary import TIME_TO_TARGET
-from ..text.probes import probe_settings
 from .significance import ROUNDING
 
 FEWEST_INTERVALS = 6
@@ -25,8 +24,16 @@ MIN_STEPS = 1.5
 SUGGESTED_PROBES = 32
 
 
-def coarse_probes(scenario: Scenario, tasks: pd.DataFrame, arms: Iterable[str] | None = None) -> str | None:
-    """Return a warning if the fastest of some arms, by default of all, reaches the target within few probes.
+class CoarseProbes(NamedTuple):
+    """An `arm`, the `interval_s` of its probes at the target, and an interval `better_s` that resolves its time."""
+
+    arm: Settings
+    interval_s: float
+    better_s: float
+
+
+def coarse_probes(scenario: Scenario, tasks: pd.DataFrame, arms: Iterable[str] | None = None) -> CoarseProbes | None:
+    """Return the probes of the fastest of some arms, by default of all, if it reaches the target within few probes.
 
     `tasks` has the columns of `per_seed`.
     """
@@ -44,13 +51,11 @@ def coarse_probes(scenario: Scenario, tasks: pd.DataFrame, arms: Iterable[str] |
     return coarse_time(scenario, scenario.arms[fastest], times_s[fastest], step_s)
 
 
-def coarse_time(scenario: Scenario, arm: Settings, time_s: float, step_s: float) -> str | None:
+def coarse_time(scenario: Scenario, arm: Settings, time_s: float, step_s: float) -> CoarseProbes | None:
     """Like `coarse_probes`, for an arm's time to the target and the duration of a worker's step."""
     interval_s = arm.probe.grid.interval_s(time_s)
     if not 0 < time_s <= FEWEST_INTERVALS * interval_s * (1 + ROUNDING) or interval_s < MIN_STEPS * step_s:
         return None
 
     every_s = max(step_s, (time_s - interval_s) / SUGGESTED_PROBES) or interval_s / SUGGESTED_PROBES
-    remedy = probe_settings(scenario, arm, {EVERY: round_significant(every_s, 1), THIN_AFTER: SUGGESTED_PROBES})
-    every = scenario.format_time(interval_s)
-    return f"Times are rounded up to the next evaluation, by up to {every}. This is too coarse, so {remedy}."
+    return CoarseProbes(arm, interval_s, round_significant(every_s, 1))

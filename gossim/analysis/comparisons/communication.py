@@ -21,7 +21,7 @@ class AgainstControls(NamedTuple):
 
     def unbeaten(self, arm: str) -> list[str]:
         """Return the controls over which an arm has no significant lead."""
-        return [control for control, found in self.verdicts[arm].items() if found.outcome != "lower"]
+        return [control for control, verdict in self.verdicts[arm].items() if verdict.outcome != "lower"]
 
     @property
     def winners(self) -> list[str]:

@@ -15,7 +15,7 @@ from .paired_tasks import PairedTasks
 from .significance import ROUNDING, Verdict, verdict
 
 
-class Outcome(Enum):
+class PairStatus(Enum):
     """What a comparison shows. The first that applies counts.
 
     Attributes:
@@ -45,6 +45,10 @@ class Outcome(Enum):
     EXACT = auto()
     UNTESTED = auto()
     NOT_SIGNIFICANT = auto()
+
+
+TIES = (PairStatus.NOT_SIGNIFICANT, PairStatus.SAME)
+LEADS = (PairStatus.AHEAD, PairStatus.EXACT)
 
 
 class Durations(NamedTuple):
@@ -80,7 +84,7 @@ class Pair:
         is_significant: Whether the test has found a difference. This adds information if the loser has no median.
         seeds_needed: The number of seeds that a test needs, if there are fewer.
         durations: The durations, if scores decide, and a limit on work has ended the runs at clearly different times.
-        outcome: What the comparison shows.
+        status: What the comparison shows.
         at_the_end: The comparison of the target's measure at the end, if too few seeds have a time for a verdict.
     """
 
@@ -97,13 +101,18 @@ class Pair:
     is_significant: bool
     seeds_needed: int | None
     durations: Durations | None
-    outcome: Outcome
+    status: PairStatus
     at_the_end: Pair | None
 
     @property
     def compares_speeds(self) -> bool:
         """Whether the measure is a time or a throughput, whose comparison is a ratio."""
         return self.is_timed or self.measure in THROUGHPUTS
+
+    @property
+    def lead(self) -> float:
+        """The size of the winner's lead: a ratio of speeds, or else the distance between the medians."""
+        return self.ratio if self.compares_speeds else abs(self.winner_median - self.loser_median)
 
     def median(self, arm: str) -> float:
         return self.winner_median if arm == self.winner else self.loser_median
@@ -122,108 +131,108 @@ class Pair:
 def compare_pair(tasks: PairedTasks, arm: str, reference: str, measure: str) -> Pair:
     """Compare two arms that have a seed in common, by a column of their tasks."""
     names = (arm, reference)
-    runs = dict(zip(names, tasks.paired(arm, reference), strict=True))
-    signed = {name: median(tasks.signed(runs[name], measure)) for name in names}
+    rows = dict(zip(names, tasks.paired(arm, reference), strict=True))
+    signed = {name: median(tasks.signed(rows[name], measure)) for name in names}
     winner, loser = sorted(names, key=signed.__getitem__)
 
     comparisons = tasks.comparisons(reference, arm)
-    found = tasks.verdict(loser, winner, measure, comparisons)
-    outcome = _outcome(tasks, winner, loser, measure, found)
-    ratio, interval = _lead(tasks, winner, loser, measure, found, comparisons, outcome)
+    tested = tasks.verdict(loser, winner, measure, comparisons)
+    status = _status(tasks, winner, loser, measure, tested)
+    ratio, interval = _lead(tasks, winner, loser, measure, tested, comparisons, status)
 
-    has_scores = math.isfinite(signed[loser]) and outcome is not Outcome.CONVERGED
+    has_scores = math.isfinite(signed[loser]) and status is not PairStatus.CONVERGED
     at_the_end = None
-    if tasks.scenario.target and measure == tasks.time and _lacks_times(tasks, names, found, outcome):
+    if tasks.scenario.target and measure == tasks.time and _lacks_times(tasks, names, tested, status):
         at_the_end = compare_pair(tasks, arm, reference, tasks.scenario.target.measure)
 
     return Pair(
         names=names,
         measure=measure,
         is_timed=measure == tasks.time,
-        seeds=len(runs[arm]),
+        seeds=len(rows[arm]),
         winner=winner,
         loser=loser,
         winner_median=tasks.sign(measure) * signed[winner],
         loser_median=tasks.sign(measure) * signed[loser],
         ratio=ratio,
         interval=interval,
-        is_significant=found.outcome != "unresolved",
-        seeds_needed=found.seeds_needed,
+        is_significant=tested.outcome != "unresolved",
+        seeds_needed=tested.seeds_needed,
         durations=_durations(tasks, names, measure) if has_scores else None,
-        outcome=outcome,
+        status=status,
         at_the_end=at_the_end,
     )
 
 
-def _outcome(tasks: PairedTasks, winner: str, loser: str, measure: str, found: Verdict) -> Outcome:
+def _status(tasks: PairedTasks, winner: str, loser: str, measure: str, tested: Verdict) -> PairStatus:
     is_timed = measure == tasks.time
-    is_significant = found.outcome != "unresolved"
+    is_significant = tested.outcome != "unresolved"
     if tasks.has_failed(winner) or tasks.has_failed(loser):
-        return Outcome.FAILED
+        return PairStatus.FAILED
     if is_timed and tasks.untrained.keys() & {winner, loser}:
-        return Outcome.UNTRAINED
+        return PairStatus.UNTRAINED
     if is_timed and tasks.starts_at_target:
-        return Outcome.MET_AT_START
+        return PairStatus.MET_AT_START
     if tasks.both_converge(winner, loser, measure):
-        return Outcome.CONVERGED
+        return PairStatus.CONVERGED
     if not is_significant and tasks.ended_early(winner, loser, measure):
-        return Outcome.TOO_SHORT
+        return PairStatus.TOO_SHORT
 
-    best, other = (tasks.signed(runs, measure) for runs in tasks.paired(winner, loser))
+    best, other = (tasks.signed(rows, measure) for rows in tasks.paired(winner, loser))
     if median(best) == math.inf:
-        return Outcome.BOTH_MISSED
+        return PairStatus.BOTH_MISSED
     if median(other) == math.inf:
-        return Outcome.MISSED
+        return PairStatus.MISSED
     if is_significant:
-        return Outcome.AHEAD
-    if not found.seeds_needed:
-        return Outcome.SAME if not is_timed and (best == other).all() else Outcome.NOT_SIGNIFICANT
+        return PairStatus.AHEAD
+    if not tested.seeds_needed:
+        return PairStatus.SAME if not is_timed and (best == other).all() else PairStatus.NOT_SIGNIFICANT
 
     # Times of the same probe differ only by the final average.
     gap = median(other) - median(best)
     resolution_s = tasks.resolution_s(winner, loser) if is_timed else 0.0
     looks_equal = not is_timed and format_score(median(best)) == format_score(median(other))
     if looks_equal or gap <= resolution_s / 2:
-        return Outcome.SAME
-    is_exact = tasks.conduct[winner].is_exact and tasks.conduct[loser].is_exact
-    return Outcome.EXACT if is_exact and gap >= resolution_s * (1 - ROUNDING) else Outcome.UNTESTED
+        return PairStatus.SAME
+    is_exact = tasks.diagnostics[winner].is_exact and tasks.diagnostics[loser].is_exact
+    return PairStatus.EXACT if is_exact and gap >= resolution_s * (1 - ROUNDING) else PairStatus.UNTESTED
 
 
 def _lead(
-    tasks: PairedTasks, winner: str, loser: str, measure: str, found: Verdict, comparisons: int, outcome: Outcome
+    tasks: PairedTasks, winner: str, loser: str, measure: str, tested: Verdict, comparisons: int, status: PairStatus
 ) -> tuple[float, tuple[float, float]]:
     """Return the `ratio` and the `interval` of a pair, given the verdict on the loser."""
     unknown = (math.nan, math.nan)
-    if outcome in (Outcome.FAILED, Outcome.UNTRAINED, Outcome.MET_AT_START, Outcome.BOTH_MISSED):
+    if status in (PairStatus.FAILED, PairStatus.UNTRAINED, PairStatus.MET_AT_START, PairStatus.BOTH_MISSED):
         return math.nan, unknown
 
     if measure == tasks.time:
         speedup, at_least, _ = tasks.time_ratio(winner, loser)
-        return at_least if math.isnan(speedup) else speedup, (found.low, found.high)
+        return at_least if math.isnan(speedup) else speedup, (tested.low, tested.high)
 
     if measure in THROUGHPUTS:
         # The verdict is on the difference, as in the standings. An interval of the ratio that disagrees is omitted.
-        faster, slower = (runs[measure].fillna(0) for runs in tasks.paired(winner, loser))
+        faster, slower = (rows[measure].fillna(0) for rows in tasks.paired(winner, loser))
         by_ratio = verdict(faster, slower, comparisons)
-        agrees = (by_ratio.outcome == "unresolved") == (found.outcome == "unresolved")
+        agrees = (by_ratio.outcome == "unresolved") == (tested.outcome == "unresolved")
         return by_ratio.estimate, (by_ratio.low, by_ratio.high) if agrees else unknown
 
-    low, high = sorted(-tasks.sign(measure) * end for end in (found.low, found.high))
+    low, high = sorted(-tasks.sign(measure) * end for end in (tested.low, tested.high))
     return math.nan, (low, high)
 
 
-def _lacks_times(tasks: PairedTasks, names: tuple[str, str], found: Verdict, outcome: Outcome) -> bool:
+def _lacks_times(tasks: PairedTasks, names: tuple[str, str], tested: Verdict, status: PairStatus) -> bool:
     """Return whether misses prevent a verdict on the times, although the final scores can be compared."""
-    if found.outcome != "unresolved" or outcome is Outcome.TOO_SHORT or tasks.has_stopped_tasks:
+    if tested.outcome != "unresolved" or status is PairStatus.TOO_SHORT or tasks.has_stopped_tasks:
         return False
-    is_incomplete = any(not (runs[tasks.time] > 0).all() for runs in tasks.paired(*names))
-    has_estimate = 0 < found.estimate < math.inf
-    lacks_interval = math.isnan(found.low) and not found.seeds_needed
+    is_incomplete = any(not (rows[tasks.time] > 0).all() for rows in tasks.paired(*names))
+    has_estimate = 0 < tested.estimate < math.inf
+    lacks_interval = math.isnan(tested.low) and not tested.seeds_needed
     return is_incomplete and (lacks_interval or not has_estimate)
 
 
 def _durations(tasks: PairedTasks, names: tuple[str, str], measure: str) -> Durations | None:
-    ends_s = {name: median(runs["time_s"].dropna()) for name, runs in zip(names, tasks.paired(*names), strict=True)}
+    ends_s = {name: median(rows["time_s"].dropna()) for name, rows in zip(names, tasks.paired(*names), strict=True)}
     if not needs_durations(tasks.scenario, measure) or not are_unequal(ends_s.values()):
         return None
     shorter, longer = sorted(ends_s, key=ends_s.__getitem__)

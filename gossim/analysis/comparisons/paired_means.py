@@ -9,7 +9,7 @@ its 95% confidence interval is Student's t interval for paired samples:
 For a ratio, the estimate and the bounds are exponentiated, so the estimate is a geometric mean, and the interval also
 allows for the rounding of the times to the probes. There is no correction for multiple comparisons: one interval in
 twenty is expected to miss the true value, and more if the differences are skewed.
-`gossim.analysis.significance` decides which differences are reported.
+`gossim.analysis.comparisons.significance` decides which differences are reported.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ import pandas as pd
 from numpy.typing import ArrayLike
 
 from ...errors import InputError, nearest
-from ...tables.run_data import RunData
-from ..measures.diagnosis import diagnose, untrained_arms
-from ..measures.summary import TIME_TO_TARGET, finished_tasks, per_seed_with_notes
+from ..measures.diagnosis import untrained_arms
+from ..measures.run import MeasuredRun
+from ..measures.summary import TIME_TO_TARGET
 from ..measures.target import missed_until_s, resolution_s
 from .significance import paired_mean
 
@@ -75,7 +75,7 @@ def interval(differences: ArrayLike) -> tuple[float, float, float]:
     return mean, float(low), float(high)
 
 
-def compare(results: RunData, arms: Sequence[str] = ()) -> pd.DataFrame:
+def compare_means(run: MeasuredRun, arms: Sequence[str] = ()) -> pd.DataFrame:
     """Compare pairs of arms on the seeds that they have in common.
 
     A ratio of times to target is reported only if both arms reached the target in all of these seeds. Dropping the
@@ -84,7 +84,7 @@ def compare(results: RunData, arms: Sequence[str] = ()) -> pd.DataFrame:
     ratio if an arm learned nothing or collapsed.
 
     Args:
-        results: The results of the run.
+        run: The measures of the run.
         arms: Two or more arms to compare. By default, all are compared, in the order of the scenario.
 
     Returns:
@@ -100,29 +100,31 @@ def compare(results: RunData, arms: Sequence[str] = ()) -> pd.DataFrame:
         - `first_reached`, `second_reached`: the number of seeds in which each arm reached the target.
         - `at_least`, `at_most`: the bounds described above.
     """
-    runs = finished_tasks(results, per_seed_with_notes(results)[0])
+    tasks = run.tasks
     for arm in arms:
-        if arm not in list(results.scenario.arms):
-            raise InputError(f"unknown arm {arm!r}{nearest(str(arm), results.scenario.arms)}")
+        if arm not in list(run.scenario.arms):
+            raise InputError(f"unknown arm {arm!r}{nearest(str(arm), run.scenario.arms)}")
     if len(set(arms)) == 1:
         raise InputError(f"compare: needs two arms; `standings({arms[0]!r})` compares all others with this one")
-    untrained = untrained_arms(diagnose(results))
+
+    untrained = untrained_arms(run.findings)
     rows: list[dict[str, Any]] = []
-    for first, second in itertools.combinations(dict.fromkeys(arms or results.scenario.arms), 2):
-        both = runs[runs["arm"] == first].merge(runs[runs["arm"] == second], on="seed", suffixes=("_1", "_2"))
+    for first, second in itertools.combinations(dict.fromkeys(arms or run.scenario.arms), 2):
+        both = tasks[tasks["arm"] == first].merge(tasks[tasks["arm"] == second], on="seed", suffixes=("_1", "_2"))
         label = {"first": first, "second": second, "seeds": len(both)}
-        for measure in (*FINAL_MEASURES, *results.scenario.metric_columns):
-            if results.scenario.unlike(measure, (first, second)):
+        for measure in (*FINAL_MEASURES, *run.scenario.metric_columns):
+            if run.scenario.unlike(measure, (first, second)):
                 continue
             differences = (both[f"{measure}_1"] - both[f"{measure}_2"]).astype(float).dropna()
-            if runs.loc[runs["arm"].isin([first, second]), measure].notna().any():
+            if tasks.loc[tasks["arm"].isin([first, second]), measure].notna().any():
                 estimate = dict(zip(("estimate", "low", "high"), interval(differences), strict=True))
                 rows.append({**label, "measure": measure, "kind": "difference", "pairs": len(differences), **estimate})
-        target = results.scenario.target
-        if target and not both.empty and not results.scenario.unlike(target.measure, (first, second)):
+
+        target = run.scenario.target
+        if target and not both.empty and not run.scenario.unlike(target.measure, (first, second)):
             every_s = []
             for number, name in enumerate((first, second), start=1):
-                grid = results.scenario.arms[name].probe.grid
+                grid = run.scenario.arms[name].probe.grid
                 every_s.append(resolution_s(grid, both[f"{TIME_TO_TARGET}_{number}"]))
                 both[f"time_s_{number}"] = missed_until_s(both[f"time_s_{number}"], target, grid)
             ratio = _time_ratio(both, target.measure, every_s)
@@ -139,11 +141,12 @@ def _time_ratio(both: pd.DataFrame, measure: str, every_s: list[float]) -> dict[
     result = {"pairs": 0, "estimate": math.nan, "low": math.nan, "high": math.nan, **reached}
     if (first_s == 0).any() or (second_s == 0).any():
         return result  # the target was met before the first step
+
     # A run counts as having missed the target only if it was measured until the end.
     all_measured = both[[f"{measure}_1", f"{measure}_2"]].notna().all(axis=None)
     if first_s.notna().all() and second_s.notna().all():
-        found = paired_mean(np.array([second_s, first_s], dtype=float), every_s[::-1])
-        estimate, low, high = np.exp([found.mean, found.low, found.high])
+        logarithm = paired_mean(np.array([second_s, first_s], dtype=float), every_s[::-1])
+        estimate, low, high = np.exp([logarithm.mean, logarithm.low, logarithm.high])
         result |= {"pairs": len(both), "estimate": estimate, "low": low, "high": high}
     elif all_measured and first_s.notna().all() and second_s.isna().all():
         result["at_least"] = (both["time_s_2"] / first_s).min()

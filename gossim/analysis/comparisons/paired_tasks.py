@@ -1,13 +1,10 @@
-"""Apply `gossim.analysis.significance` to the arms of a run: choose the measure, and pair the seeds."""
+"""Apply the tests of `significance` to the arms of a run: choose the measure, and pair the seeds."""
 
 from __future__ import annotations
 
-import copy
 import math
 from collections.abc import Mapping
-from functools import cache, partial
-from itertools import groupby
-from typing import Any
+from functools import cache
 
 import numpy as np
 import pandas as pd
@@ -16,31 +13,26 @@ from ...algorithms.allreduce import AllReduce
 from ...controls.names import WITHOUT_COMMUNICATION, controls_in
 from ...errors import InputError, nearest
 from ...scenario.scenario import Scenario
-from ...tables.run_data import RunData
 from ..measures.censored import Times, median
-from ..measures.diagnosis import ERRORS, diagnose
-from ..measures.durations import are_unequal, long_final_average_s
-from ..measures.final_measures import RATES, final_measures, sign_of
-from ..measures.records import Conduct
-from ..measures.run import conduct_of
+from ..measures.final_measures import final_measures, sign_of
+from ..measures.records import ArmDiagnostics
+from ..measures.run import MeasuredRun
 from ..measures.sampled_distance import DISTANCE
-from ..measures.summary import TIME_TO_MODEL, TIME_TO_TARGET, finished_tasks, per_seed_with_notes
+from ..measures.summary import TIME_TO_TARGET
 from ..measures.target import missed_until_s, resolution_s
 from .communication import AgainstControls, against_controls
 from .significance import ROUNDING, Verdict, compare_finals, compare_times, ended_early
 
-STANDINGS = ["arm", "measure", "median", "seeds", "reached", *Verdict._fields]
 
-
-def lacks(runs: pd.DataFrame, measure: str) -> bool:
+def lacks(rows: pd.DataFrame, measure: str) -> bool:
     """Return whether an arm has completed tasks, but its problem does not define `measure`."""
-    values = runs.loc[runs["status"] == "complete", measure]
+    values = rows.loc[rows["status"] == "complete", measure]
     return not values.empty and not values.count()
 
 
-def synchronous_in(scenario: Scenario, conduct: Mapping[str, Conduct]) -> set[str]:
+def synchronous_in(scenario: Scenario, diagnostics: Mapping[str, ArmDiagnostics]) -> set[str]:
     """Return the synchronous arms. All-reduce counts even if the run has no record of it, as before gossim 0.6."""
-    with_means = {name for name, each in conduct.items() if each.steps_with_means}
+    with_means = {name for name, each in diagnostics.items() if each.steps_with_means}
     return {
         name
         for name, arm in scenario.arms.items()
@@ -52,9 +44,9 @@ class PairedTasks:
     """Finished tasks of a scenario, compared by their time if one reaches the target, and else by a final score.
 
     Attributes:
-        runs: One row per task, as in `finished_tasks`.
+        rows: One row per task, as in `finished_tasks`.
         time: The column by which times are compared.
-        conduct: What was observed of each arm.
+        diagnostics: What was observed of each arm.
         untrained: The arms that are known to have learned nothing or collapsed, each with those words.
         synchronous: The arms in which several workers took all their steps with the mean of an all-reduce.
         has_stopped_tasks: Whether `until.target` ended a task, so that final scores come from different times.
@@ -62,30 +54,37 @@ class PairedTasks:
         finals: The columns that compare the arms at the end, in order of preference.
     """
 
-    def __init__(self, scenario: Scenario, runs: pd.DataFrame, time: str, conduct: Mapping[str, Conduct]):
+    def __init__(self, scenario: Scenario, rows: pd.DataFrame, time: str, diagnostics: Mapping[str, ArmDiagnostics]):
         self.scenario = scenario
-        self.runs = runs
+        self.rows = rows
         self.time = time
-        self.conduct = {arm: conduct.get(arm, Conduct()) for arm in scenario.arms}
-        self.untrained = {arm: each.untrained for arm, each in self.conduct.items() if each.untrained}
-        self.has_stopped_tasks = any(each.stopped_at_target for each in self.conduct.values())
-        self.has_gradients = not lacks(runs, DISTANCE)
-        self.synchronous = synchronous_in(scenario, conduct)
-        self._comparable: dict[str, list[str]] = {}
-        self._by_arm = {arm: runs[runs["arm"] == arm].set_index("seed") for arm in scenario.arms}
-        self.converged = cache(self._converged)
-        self._lacks = cache(lambda arm, column: column in runs and lacks(self._by_arm[arm], column))
+        self.diagnostics = {arm: diagnostics.get(arm, ArmDiagnostics()) for arm in scenario.arms}
+        self.untrained = {arm: each.untrained for arm, each in self.diagnostics.items() if each.untrained}
+        self.has_stopped_tasks = any(each.stopped_at_target for each in self.diagnostics.values())
+        self.has_gradients = not lacks(rows, DISTANCE)
+        self.synchronous = synchronous_in(scenario, diagnostics)
 
-        self.starts_at_target = scenario.target is not None and bool((runs[TIME_TO_TARGET] == 0).any())
+        self._comparable: dict[str, list[str]] = {}
+        self._by_arm = {arm: rows[rows["arm"] == arm].set_index("seed") for arm in scenario.arms}
+        self.converged = cache(self._converged)
+        self._lacks = cache(lambda arm, column: column in rows and lacks(self._by_arm[arm], column))
+
+        self.starts_at_target = scenario.target is not None and bool((rows[TIME_TO_TARGET] == 0).any())
         trained = [rows for arm, rows in self._by_arm.items() if arm not in self.untrained]
         has_times = scenario.target is not None and any(median(rows[time]) < math.inf for rows in trained)
         self.is_timed = has_times and not self.starts_at_target
-        self.finals = final_measures(scenario, runs, with_target=not self.is_timed) or ["train_loss"]
+        self.finals = final_measures(scenario, rows, with_target=not self.is_timed) or ["train_loss"]
+
+    def of(self, arm: str) -> pd.DataFrame:
+        """Return the rows of an arm, by seed."""
+        return self._by_arm[arm]
 
     def paired(self, first: str, second: str) -> tuple[pd.DataFrame, pd.DataFrame]:
         """Return the rows of two arms for the seeds that have finished in both."""
         one = self._by_arm[first]
         other = self._by_arm[second]
+        if one.index.equals(other.index):
+            return one, other
         seeds = one.index.intersection(other.index)
         return one.loc[seeds], other.loc[seeds]
 
@@ -137,19 +136,21 @@ class PairedTasks:
             return Verdict(math.nan, math.nan, math.nan, "unresolved", None)
         if self.both_converge(arm, reference, measure):
             return Verdict(0.0, math.nan, math.nan, "unresolved", None)
+
         if measure == self.time:
-            found = compare_times(self._times(arm, reference), self._times(reference, arm), comparisons)
+            verdict = compare_times(self._times(arm, reference), self._times(reference, arm), comparisons)
             if self.untrained.keys() & {arm, reference}:  # such an arm can lose, but by no particular factor
-                winner = arm if found.outcome == "lower" else reference
-                outcome = "unresolved" if winner in self.untrained else found.outcome
-                return Verdict(math.nan, math.nan, math.nan, outcome, found.seeds_needed)
-            return found
+                winner = arm if verdict.outcome == "lower" else reference
+                outcome = "unresolved" if winner in self.untrained else verdict.outcome
+                return Verdict(math.nan, math.nan, math.nan, outcome, verdict.seeds_needed)
+            return verdict
+
         values, others = (self.signed(rows, measure) for rows in self.paired(arm, reference))
         return compare_finals(values, others, comparisons)
 
     def both_converge(self, first: str, second: str, measure: str) -> bool:
         """Return whether the error of one arm is at its floor, and that of the other is below the same bound."""
-        floors = [self.conduct[arm].floors.get(measure) for arm in (first, second)]
+        floors = [self.diagnostics[arm].floors.get(measure) for arm in (first, second)]
         bounds = [floor.bound for floor in floors if floor and floor.is_reached]
         return (
             bool(bounds)
@@ -159,7 +160,7 @@ class PairedTasks:
 
     def _converged(self, measure: str) -> list[str]:
         """Return the arms whose errors are at their floors, and those that tie with one of them."""
-        floors = {arm: each.floors[measure] for arm, each in self.conduct.items() if measure in each.floors}
+        floors = {arm: each.floors[measure] for arm, each in self.diagnostics.items() if measure in each.floors}
         bound = max((floor.bound for floor in floors.values() if floor.is_reached), default=-math.inf)
         return [arm for arm in floors if median(self._by_arm[arm][measure]) <= bound]
 
@@ -176,7 +177,7 @@ class PairedTasks:
 
     def time_ratio(self, arm: str, other: str) -> tuple[float, float, float]:
         """Return an arm's speedup in median time, and its lower and upper bound. At most one of them is not NaN."""
-        time_s, other_s = (median(runs[self.time]) for runs in self.paired(arm, other))
+        time_s, other_s = (median(rows[self.time]) for rows in self.paired(arm, other))
         if max(time_s, other_s) < math.inf:
             return other_s / time_s, math.nan, math.nan
 
@@ -206,7 +207,7 @@ class PairedTasks:
         """Return the arms that can be compared with `reference`, each with its measure, in the order of the medians."""
         measures = {arm: self.measure(reference, arm) for arm in self.scenario.arms if arm != reference}
         comparable = {arm: measure for arm, measure in measures.items() if measure}
-        return dict(sorted(comparable.items(), key=lambda pair: self.place(*pair)))
+        return dict(sorted(comparable.items(), key=lambda pair: self.sort_key(*pair)))
 
     def comparisons(self, arm: str, reference: str) -> int:
         """Return the number of comparisons with `reference` that are corrected together with that of an arm.
@@ -236,13 +237,13 @@ class PairedTasks:
 
         return against_controls(arms, controls, compare)
 
-    def place(self, arm: str, measure: str) -> tuple[str, float, float]:
+    def sort_key(self, arm: str, measure: str) -> tuple[str, float, float]:
         """Return the key that orders arms: by the median of a measure, and then by the seeds without a value.
 
         Arms that have converged come first, in the order in which they did.
         """
         if arm in self.converged(measure):
-            return measure, -math.inf, self.conduct[arm].floors[measure].time_s
+            return measure, -math.inf, self.diagnostics[arm].floors[measure].time_s
         values = self.signed(self._by_arm[arm], measure)
         return measure, median(values), int((~np.isfinite(values)).sum())
 
@@ -253,69 +254,7 @@ class PairedTasks:
             raise InputError(f"{argument} = {name!r}: there is no such arm{nearest(name, arms)}")
         return next(iter(arms)) if name is None else name
 
-    def standings(self, reference: str | None = None) -> pd.DataFrame:
-        """Return the table of `Results.standings`. Raises InputError if there is no arm `reference`."""
-        reference = self.named_arm("reference", reference)
-        rows = []
-        for arm, measure in self._ranked(reference).items():
-            sign = self.sign(measure)
-            values = self.signed(self._by_arm[arm], measure)
-            seeds = len(self._by_arm[arm])
-            row: dict[str, Any] = {"arm": arm, "measure": measure, "median": sign * median(values)}
-            row |= {"seeds": seeds, "reached": int(np.isfinite(values).sum()), "outcome": "reference"}
-            if arm != reference:
-                found = self.verdict(arm, reference, measure, self.comparisons(arm, reference))
-                low, high = sorted((sign * found.low, sign * found.high))
-                outcome = {"lower": "better", "higher": "worse"}.get(found.outcome, found.outcome)
-                row |= {"estimate": sign * found.estimate, "low": low, "high": high, "outcome": outcome}
-                row["seeds_needed"] = found.seeds_needed or math.nan
-            rows.append(row)
-        return pd.DataFrame(rows, columns=STANDINGS).astype({"seeds_needed": "Int64"}).set_index("arm")
 
-    def _ranked(self, reference: str) -> dict[str, str]:
-        """Return the arms of the standings, best first, each with its measure.
-
-        The time remains the measure if no arm reaches the target, because an arm with a worse final score might still
-        reach it first. Final scores only order the arms whose times tie, and whose runs last equally long.
-        """
-        others = [arm for arm in self.scenario.arms if arm != reference]
-        deciding = {arm: measure for arm in (*others, reference) if (measure := self.measure(reference, arm))}
-        measures = dict(deciding)
-        if self.scenario.target and self.finals[0] not in RATES:
-            measures |= {arm: self.time for arm in deciding if self.can_compare(reference, arm, self.time)}
-
-        places = {arm: self.place(arm, measure) for arm, measure in measures.items()}
-        order = []
-        for _, group in groupby(sorted(places, key=places.__getitem__), key=lambda arm: places[arm][:2]):
-            tied = list(group)
-            if not are_unequal(map(self.duration_s, tied)):
-                tied.sort(key=lambda arm: self.place(arm, deciding[arm]))
-            order += tied
-        return {arm: measures[arm] for arm in order}
-
-
-class RunComparison(PairedTasks):
-    """The finished tasks of a run. Their time is that to the model, or to the target if some average is unknown.
-
-    Attributes:
-        unknown: For each arm whose final average is unknown, the reason.
-        findings: The diagnosis, except for the errors that the run has raised.
-        long_average_s: Returns the `long_final_average_s` of an arm for a measure.
-    """
-
-    def __init__(self, results: RunData):
-        by_seed, self.unknown = per_seed_with_notes(results)
-        time = TIME_TO_TARGET if self.unknown else TIME_TO_MODEL
-        self.results = results
-        findings = diagnose(results)
-        self.findings = [finding for finding in findings if finding.kind not in ERRORS]
-        self.long_average_s = cache(partial(long_final_average_s, results))
-        super().__init__(results.scenario, finished_tasks(results, by_seed), time, conduct_of(results, findings))
-
-    def restricted(self, scenario: Scenario) -> RunComparison:
-        """Return the comparison that a run would make if it had only the arms of `scenario`."""
-        part = copy.copy(self)
-        part.findings = [finding for finding in self.findings if finding.arm in scenario.arms]
-        runs = self.runs[self.runs["arm"].isin(list(scenario.arms))]
-        PairedTasks.__init__(part, scenario, runs, self.time, self.conduct)
-        return part
+def paired_tasks(run: MeasuredRun) -> PairedTasks:
+    """Return the tasks of all arms of a run."""
+    return PairedTasks(run.scenario, run.tasks, run.time, run.diagnostics)

@@ -3,25 +3,48 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import cache, cached_property
 from itertools import islice
+from typing import Any, NamedTuple
 
 import pandas as pd
 
 from ...controls.names import controls_in
+from ...formatting import format_score
+from ...settings import AGREEMENT
 from ..measures.censored import median
+from ..measures.durations import are_unequal, needs_durations
+from ..measures.records import ArmDiagnostics
+from ..measures.shares import Shares
+from ..measures.summary import TIME_TO_TARGET
+from ..measures.target import is_higher_better, is_met
 from .baselines import Baselines
+from .coarse_probes import coarse_probes
 from .pair import Pair, compare_pair
 from .paired_tasks import PairedTasks, lacks
 
 
-class ArmOrder:
-    """The measure that decides between the arms, their order, and their baselines.
+class ArmVariant(NamedTuple):
+    """An `arm`, the values of the `settings` that affect it, and the numbers of the `points` at which it has them.
+
+    Its tasks are those of the first of these points.
+    """
+
+    arm: str
+    settings: Mapping[str, Any] = {}
+    points: Sequence[int] = ()
+
+
+class RankedArms:
+    """The measure that decides between the arms, their order, and their baselines. A plain run is one block.
 
     Args:
-        comparison: The finished tasks.
+        tasks: The finished tasks.
         measure: The column that the pairs compare, if it must be that of the other points of a sweep. The order and
             the baselines remain those of a run.
+        variants: For the arms of a block, their plain names and their varied settings.
+        conditions: The varied conditions of a block, by dotted key.
 
     Attributes:
         arms: The arms that have a finished task.
@@ -33,33 +56,41 @@ class ArmOrder:
         baselines: The arm with which each one is compared.
     """
 
-    def __init__(self, comparison: PairedTasks, measure: str | None = None):
-        self.comparison = comparison
-        self.scenario = comparison.scenario
-        self.runs = comparison.runs
-        self.synchronous = comparison.synchronous
+    def __init__(
+        self,
+        tasks: PairedTasks,
+        measure: str | None = None,
+        variants: Mapping[str, ArmVariant] = {},
+        conditions: Mapping[str, Any] = {},
+    ):
+        self.tasks = tasks
+        self.scenario = tasks.scenario
+        self.diagnostics = tasks.diagnostics
+        self.conditions = conditions
+        self.variants = {arm: variants.get(arm, ArmVariant(arm)) for arm in self.scenario.arms}
+        self.synchronous = tasks.synchronous
         self.controls = controls_in(self.scenario)
         self.pair = cache(self._pair)
-        self._rows = {arm: self.runs[self.runs["arm"] == arm] for arm in self.scenario.arms}
-        self.arms = [arm for arm, rows in self._rows.items() if len(rows)]
+        self.median = cache(self._median)
+        self.arms = [arm for arm in self.scenario.arms if len(tasks.of(arm))]
 
         self._typical_first = sorted(self.arms, key=self._mismatches)
         self.first = next(iter(self._typical_first or self.scenario.arms))
 
         self.final = self._final_measure()
-        trained = [arm for arm in self.arms if arm not in comparison.untrained]
-        self.is_timed = comparison.is_timed
-        self.measure = comparison.time if self.is_timed else self.final
+        trained = [arm for arm in self.arms if arm not in tasks.untrained]
+        self.is_timed = tasks.is_timed
+        self.measure = tasks.time if self.is_timed else self.final
 
         comparable = [arm for arm in trained if arm == self.first or self.are_comparable(self.first, arm)]
-        self.order = sorted(comparable, key=lambda arm: (comparison.place(arm, self.measure), arm))
+        self.order = sorted(comparable, key=lambda arm: (tasks.sort_key(arm, self.measure), arm))
         several = [arm for arm in self.arms if self.scenario.arms[arm].workers > 1]
         self.silent = [arm for arm in several if self.median(arm, "bytes_sent") == 0]
         self.baselines = Baselines(self.scenario, self.order, self.synchronous, self.silent)
 
         if measure:
             self.measure = measure
-            self.is_timed = measure == comparison.time
+            self.is_timed = measure == tasks.time
             self.final = self.final if self.is_timed else measure
 
     def _mismatches(self, arm: str) -> float:
@@ -70,17 +101,17 @@ class ArmOrder:
         return sum(bool(self.scenario.unlike(loss, (arm, other))) for loss in losses for other in self.arms)
 
     def _final_measure(self) -> str:
-        finals = self.comparison.finals
+        finals = self.tasks.finals
         others = [*self._typical_first[1:], self.first]
-        shared = (name for arm in others for name in finals if self.comparison.can_compare(self.first, arm, name))
+        shared = (name for arm in others for name in finals if self.tasks.can_compare(self.first, arm, name))
         return next(shared, finals[0])
 
     def are_comparable(self, arm: str, other: str) -> bool:
         """Return whether two arms have seeds in common, and the `measure` means the same in both."""
-        return self.comparison.can_compare(arm, other, self.measure)
+        return self.tasks.can_compare(arm, other, self.measure)
 
     def _pair(self, arm: str, other: str) -> Pair | None:
-        return compare_pair(self.comparison, arm, other, self.measure) if self.are_comparable(arm, other) else None
+        return compare_pair(self.tasks, arm, other, self.measure) if self.are_comparable(arm, other) else None
 
     def against_baseline(self, arm: str) -> Pair | None:
         """Compare an arm with its baseline. Returns None for a baseline, and if the two cannot be compared."""
@@ -105,10 +136,129 @@ class ArmOrder:
         return pairs[:1] + [pair for pair in further if math.isfinite(pair.winner_median)]
 
     def rows(self, arm: str) -> pd.DataFrame:
-        return self._rows[arm]
+        return self.tasks.of(arm)
 
-    def median(self, arm: str, column: str) -> float:
+    def _median(self, arm: str, column: str) -> float:
         """Return the median over the seeds. One that has diverged or missed the target counts as infinitely bad."""
-        if column not in self.runs:
+        if column not in self.tasks.rows:
             return math.nan
-        return self.comparison.sign(column) * median(self.comparison.signed(self.rows(arm), column)) + 0.0  # never −0
+        return self.tasks.sign(column) * median(self.tasks.signed(self.rows(arm), column)) + 0.0  # never −0
+
+    @cached_property
+    def has_unequal_durations(self) -> bool:
+        """Whether final scores decide, although a limit on work has ended the runs at clearly different times."""
+        return durations_differ(rows_of([self]))
+
+    @property
+    def converged(self) -> list[str]:
+        """The arms whose errors are at the level of rounding errors."""
+        return self.tasks.converged(self.measure)
+
+    @property
+    def shares(self) -> dict[str, tuple[int, Shares]]:
+        """The seed and the workers' shares of each arm in which slow workers have their own data."""
+        return {arm: each.shares for arm, each in self.diagnostics.items() if each.shares}
+
+    def own(self, arm: str, column: str) -> float:
+        """Return the median final score of the workers' own models, or NaN if they were not scored."""
+        return self.diagnostics[arm].own_scores.get(column, math.nan)
+
+    def samples(self, arms: Collection[str]) -> dict[str, float]:
+        """Return the median number of training samples of each arm, or nothing if those of one cannot be counted."""
+        if not all(self.diagnostics[arm].counts_samples for arm in arms):
+            return {}
+        return {arm: median([work.final_samples for work in self.diagnostics[arm].work.values()]) for arm in arms}
+
+    def rivals(self, pair: Pair) -> list[str]:
+        """Return the arms that run under the conditions of a pair, best first."""
+        contests = (contest.arms for contest in self.baselines.contests if pair.names[0] in contest.arms)
+        return next(contests, [pair.winner, pair.loser])
+
+    def better_third(self, pair: Pair) -> str | None:
+        """Return the best of a pair's rivals, if that is a third arm whose median is visibly better."""
+        best = self.rivals(pair)[0]
+        if pair.winner in self.tasks.converged(self.measure):
+            return None
+        shown = {format_score(self.median(arm, self.measure)) for arm in (best, pair.winner)}
+        return best if best not in pair.names and len(shown) > 1 else None
+
+    def error(self, arm: str) -> str:
+        """Return `diverged` or `failed` if that is why all of the arm's seeds without a result have none."""
+        tasks = self.rows(arm)
+        statuses = set(tasks.loc[tasks[self.measure].isna(), "status"])
+        return "" if "complete" in statuses else " or ".join(sorted(statuses))
+
+    def unconfirmed_seeds(self, arm: str) -> int:
+        """Count the tasks that meet the target at their end, but have not yet held it for `hold_probes`."""
+        target = self.scenario.target
+        tasks = self.rows(arm)
+        if target is None or target.measure not in tasks:
+            return 0
+        finals = tasks.loc[tasks[TIME_TO_TARGET].isna() & (tasks["status"] == "complete"), target.measure]
+        return int(is_met(finals, target.goal, is_higher_better(self.scenario, target.measure)).sum())
+
+    def why_no_median(self, arm: str) -> str:
+        """Return `unconfirmed`, `diverged`, `failed` or `missed`. It is empty if the arm lacks the measure."""
+        target = self.scenario.target
+        settings = self.scenario.arms[arm]
+        if not (self.is_timed and target and settings.problem):
+            return self.error(arm)
+        if target.measure not in (*settings.probed_measures, *AGREEMENT):
+            return self.error(arm)
+        is_unconfirmed = 0 < self.unconfirmed_seeds(arm) == self.rows(arm)[self.measure].isna().sum()
+        return "unconfirmed" if is_unconfirmed else self.error(arm) or "missed"
+
+
+class ArmResult(NamedTuple):
+    """An arm in a `block`, with its `name` there. It is one row of the answer's table."""
+
+    block: RankedArms
+    name: str
+
+    @property
+    def variant(self) -> ArmVariant:
+        return self.block.variants[self.name]
+
+    @property
+    def diagnostics(self) -> ArmDiagnostics:
+        return self.block.diagnostics[self.name]
+
+    @property
+    def pair(self) -> Pair | None:
+        """Its comparison with its baseline."""
+        return self.block.against_baseline(self.name)
+
+    @property
+    def value(self) -> float:
+        """The median of the measure that decides."""
+        return self.median(self.block.measure)
+
+    @property
+    def duration_s(self) -> float:
+        return self.block.tasks.duration_s(self.name)
+
+    @property
+    def counted_seeds(self) -> tuple[int, int] | None:
+        """The seeds that have a time or, without a median, those that lack one, and all seeds. None if they agree."""
+        times_s = self.block.rows(self.name)[self.block.measure]
+        count = times_s.count() if math.isfinite(self.value) else times_s.isna().sum()
+        return (int(count), len(times_s)) if 0 < count < len(times_s) else None
+
+    @property
+    def is_upper_bound(self) -> bool:
+        """Whether it has a time to the target that its probes do not resolve."""
+        return math.isfinite(self.value) and bool(coarse_probes(self.block.scenario, self.block.rows(self.name)))
+
+    def median(self, column: str) -> float:
+        return self.block.median(self.name, column)
+
+
+def rows_of(blocks: Iterable[RankedArms]) -> list[ArmResult]:
+    """Return the arms that have a finished task."""
+    return [ArmResult(block, arm) for block in blocks for arm in block.arms]
+
+
+def durations_differ(rows: Sequence[ArmResult]) -> bool:
+    """Return whether final scores decide, although a limit on work has ended some runs at clearly different times."""
+    has_limit = any(needs_durations(block.scenario, block.measure) for block in {row.block for row in rows})
+    return has_limit and are_unequal(row.duration_s for row in rows)

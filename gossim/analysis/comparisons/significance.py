@@ -174,17 +174,17 @@ def verdict(
     is_resolved = False
 
     if is_paired:
-        found = paired_mean(both, resolution, comparisons, ratio=ratio)
+        difference = paired_mean(both, resolution, comparisons, ratio=ratio)
         noise = ROUNDING * (1 if ratio else np.abs(capped).max())
         side = math.copysign(1, estimate)
-        is_significant = abs(estimate) > noise and side * found.mean - found.margin > noise
+        is_significant = abs(estimate) > noise and side * difference.mean - difference.margin > noise
         # The interval may end at 0, because a value that was rounded up lies strictly above the previous step.
-        survives_rounding = min(side * found.low, side * found.high) >= -noise
+        survives_rounding = min(side * difference.low, side * difference.high) >= -noise
         is_resolved = is_significant and (
             survives_rounding or _is_mostly_a_step_higher(capped, resolution, int(side < 0), comparisons)
         )
         if present.all():
-            ends = _interval_of_medians(found, estimate, is_resolved)
+            ends = _interval_of_medians(difference, estimate, is_resolved)
 
     # Ranks remain defined where misses rule out a mean.
     if not (is_resolved or (is_paired and math.isfinite(estimate))):
@@ -254,16 +254,16 @@ def compare_times(arm: Times, reference: Times, comparisons: int = 1) -> Verdict
     If one of them `ended_early`, a difference must also hold with the other's times after that end counted as misses.
     """
     resolution_s = (arm.resolution_s, reference.resolution_s)
-    found = verdict(arm.seconds, reference.seconds, comparisons, resolution_s)
+    result = verdict(arm.seconds, reference.seconds, comparisons, resolution_s)
     if ended_early(reference, arm):
         censored = verdict(_until(arm, reference.missed_until_s), reference.seconds, comparisons, resolution_s)
     elif ended_early(arm, reference):
         censored = verdict(arm.seconds, _until(reference, arm.missed_until_s), comparisons, resolution_s)
     else:
-        return found
-    if censored.outcome == found.outcome != "unresolved":
-        return found
-    return found._replace(outcome="unresolved")
+        return result
+    if censored.outcome == result.outcome != "unresolved":
+        return result
+    return result._replace(outcome="unresolved")
 
 
 def compare_finals(values: np.ndarray, reference: np.ndarray, comparisons: int = 1) -> Verdict:
@@ -272,13 +272,13 @@ def compare_finals(values: np.ndarray, reference: np.ndarray, comparisons: int =
     Errors and losses vary in proportion to their size, so the differences between a large and a small one are too
     skewed for a t test. Unless a value is negative, their logarithms decide. An interval that disagrees is omitted.
     """
-    found = verdict(values, reference, comparisons, ratio=False)
+    result = verdict(values, reference, comparisons, ratio=False)
     floor = NEGLIGIBLE_ERROR * max(median(values), median(reference))
     if not 0 < floor < math.inf or (np.append(values, reference) <= -floor).any():
-        return found
+        return result
 
     outcome = verdict(values + floor, reference + floor, comparisons).outcome
-    return found if outcome == found.outcome else found._replace(low=math.nan, high=math.nan, outcome=outcome)
+    return result if outcome == result.outcome else result._replace(low=math.nan, high=math.nan, outcome=outcome)
 
 
 def standings(by_arm: Mapping[str, Times], reference: str | None = None) -> list[Standing]:
@@ -301,8 +301,8 @@ def standings(by_arm: Mapping[str, Times], reference: str | None = None) -> list
     for arm in order:
         times = by_arm[arm]
         reached = int(np.isfinite(times.seconds).sum())
-        found = None if arm == reference else compare_times(times, by_arm[reference], comparisons)
-        rows.append(Standing(arm, median(times.seconds), reached, found))
+        result = None if arm == reference else compare_times(times, by_arm[reference], comparisons)
+        rows.append(Standing(arm, median(times.seconds), reached, result))
     return rows
 
 
@@ -350,10 +350,10 @@ def _is_mostly_a_step_higher(both: np.ndarray, resolution: ArrayLike, row: int, 
     return bool(bdtrc(count - 1, gaps.size, 0.5) <= level(comparisons) / 2)
 
 
-def _interval_of_medians(found: PairedMean, estimate: float, is_resolved: bool) -> list[float]:
+def _interval_of_medians(difference: PairedMean, estimate: float, is_resolved: bool) -> list[float]:
     """Return the interval of the mean, extended to have its margin around the estimate from the medians too."""
-    low = min(found.low, estimate - found.margin)
-    high = max(found.high, estimate + found.margin)
+    low = min(difference.low, estimate - difference.margin)
+    high = max(difference.high, estimate + difference.margin)
     if not is_resolved:
         return [low, high]
     return [max(low, 0.0), high] if estimate > 0 else [low, min(high, 0.0)]
@@ -371,8 +371,8 @@ def _seeds_for_t_test(mean: float, deviation: float, comparisons: int, power: fl
         return not misses > 1 - power  # NaN where it underflows
 
     counts = range(fewest_seeds(comparisons), MAX_SEEDS + 1)
-    place = bisect_left(counts, True, key=is_enough)
-    return counts[place] if place < len(counts) else None
+    index = bisect_left(counts, True, key=is_enough)
+    return counts[index] if index < len(counts) else None
 
 
 def _rank_test(both: np.ndarray) -> tuple[float, float]:

@@ -9,17 +9,15 @@ from typing import Any, NamedTuple
 import pandas as pd
 
 from ...scenario.scenario import Scenario
-from ...tables.run_data import RunData
-from ..measures.diagnosis import diagnose
-from ..measures.durations import long_final_average_s, needs_durations
-from ..measures.final_average import RECORDED
+from ..measures.censored import median
 from ..measures.final_measures import final_measures
-from ..measures.records import Conduct, SweepData
-from ..measures.run import conduct_of
-from ..measures.summary import TIME_TO_MODEL, TIME_TO_TARGET
-from .pair import Outcome, Pair
+from ..measures.records import ArmDiagnostics, SweepData
+from ..measures.sharing import shared
+from ..measures.summary import TIME_TO_MODEL, TIME_TO_TARGET, TIMES
+from .coarse_probes import coarse_probes
+from .pair import Pair, PairStatus
 from .paired_tasks import PairedTasks
-from .ranked_arms import ArmOrder
+from .ranked_arms import RankedArms
 
 ENDED = ("complete", "diverged")
 """The statuses that say something about an arm. A task that failed may have lacked memory, or never have started."""
@@ -35,6 +33,7 @@ def time_column(table: pd.DataFrame) -> str:
     return TIME_TO_MODEL if TIME_TO_MODEL in reached and reached[TIME_TO_MODEL].notna().all() else TIME_TO_TARGET
 
 
+@shared
 def main_measure(results: SweepData) -> str | None:
     """Return the column that a sweep prints and draws: the time if it decides at some point, or else a final one."""
     points = [tasks for _, tasks in tasks_by_point(results)]
@@ -44,29 +43,8 @@ def main_measure(results: SweepData) -> str | None:
     # If the losses of two arms cannot be compared, another score decides, as in a run.
     completed = results.table[results.table["status"] == "complete"]
     finals = final_measures(results.scenario, completed)
-    deciding = (ArmOrder(tasks).final for tasks in points if (tasks.runs["status"] == "complete").all())
+    deciding = (RankedArms(tasks).final for tasks in points if (tasks.rows["status"] == "complete").all())
     return next((name for name in deciding if name in finals), finals[0] if finals else None)
-
-
-def conduct_at_point(results: RunData) -> dict[str, Conduct]:
-    """Return what a sweep keeps of the run at one point, besides the rows of its table."""
-    scenario = results.scenario
-    conduct = conduct_of(results, diagnose(results))
-    if "train_loss" not in scenario.measured or not needs_durations(scenario, "train_loss"):
-        return conduct
-    if any(RECORDED in entry for entry in results.manifest["runs"]):  # times to the target decide, and include it
-        return conduct
-    for arm in conduct:
-        average_s = long_final_average_s(results, arm, "train_loss") or 0
-        conduct[arm] = conduct[arm]._replace(has_long_average=average_s > 0)
-    return conduct
-
-
-def about_final_average(table: pd.DataFrame) -> str:
-    """Say whether the `time_column` includes a final average. The text is empty if no task needs one."""
-    if time_column(table) == TIME_TO_TARGET:
-        return "without the final average"
-    return "with the final average" if (table[TIME_TO_MODEL] > table[TIME_TO_TARGET]).any() else ""
 
 
 def median_speedups(results: SweepData) -> pd.DataFrame:
@@ -83,12 +61,13 @@ def median_speedups(results: SweepData) -> pd.DataFrame:
     for point, tasks in tasks_by_point(results):
         if not point.scenario.target:
             continue
-        order = ArmOrder(tasks)
+        order = RankedArms(tasks)
         for arm in order.scenario.arms:
             row = {**point.values, "arm": arm, "baseline": order.baselines.of(arm), "resolved": False, "tested": False}
             if order.is_timed and (pair := order.against_baseline(arm)):
                 row |= _speedup_columns(tasks, pair)
             rows.append(row)
+
     numbers = [*SPEEDUPS, "lowest", "highest"]
     frame = pd.DataFrame(rows, columns=[*results.sweep.keys, "arm", "baseline", *numbers, "resolved", "tested"])
     return frame.astype(dict.fromkeys(numbers, float) | {"resolved": bool, "tested": bool})
@@ -100,7 +79,7 @@ class PointRows(NamedTuple):
     values: dict[str, Any]
     scenario: Scenario
     rows: pd.DataFrame
-    conduct: Mapping[str, Conduct]
+    diagnostics: Mapping[str, ArmDiagnostics]
     number: int
 
 
@@ -112,25 +91,26 @@ def rows_by_point(results: SweepData, table: pd.DataFrame) -> Iterator[PointRows
     for values, rows in table.groupby(list(sweep.keys), dropna=False, sort=False):
         number = numbers[tuple(None if pd.isna(value) else value for value in values)]
         point = sweep.points[number]
-        conduct = results.conduct.get(point.name, {})
-        yield PointRows(dict(zip(sweep.keys, values, strict=True)), point.scenario, rows, conduct, number)
+        diagnostics = results.diagnostics.get(point.name, {})
+        yield PointRows(dict(zip(sweep.keys, values, strict=True)), point.scenario, rows, diagnostics, number)
 
 
-def tasks_by_point(results: SweepData) -> Iterator[tuple[PointRows, PairedTasks]]:
-    """Yield each point that has rows in the table, with its tasks. Those that did not complete have no measures."""
+@shared
+def tasks_by_point(results: SweepData) -> list[tuple[PointRows, PairedTasks]]:
+    """Return each point that has rows in the table, with its tasks. Those that did not complete have no measures."""
     time = time_column(results.table)
     table = results.table.copy()
     measures = table.columns.difference([*results.sweep.keys, "arm", "seed", "status"])
     table.loc[table["status"] != "complete", measures] = math.nan
-    for point in rows_by_point(results, table):
-        yield point, PairedTasks(point.scenario, point.rows, time, point.conduct)
+    points = rows_by_point(results, table)
+    return [(point, PairedTasks(point.scenario, point.rows, time, point.diagnostics)) for point in points]
 
 
 def _speedup_columns(tasks: PairedTasks, pair: Pair) -> dict[str, Any]:
     """Return the columns of `median_speedups` for the first arm of a pair, if it has a speedup or a bound."""
-    if pair.outcome in (Outcome.FAILED, Outcome.UNTRAINED):
+    if pair.status in (PairStatus.FAILED, PairStatus.UNTRAINED):
         return {}
-    row: dict[str, Any] = {"resolved": pair.is_significant or pair.outcome is Outcome.EXACT}
+    row: dict[str, Any] = {"resolved": pair.is_significant or pair.status is PairStatus.EXACT}
     row["tested"] = not pair.seeds_needed
 
     is_ahead = pair.winner == pair.names[0]
@@ -144,3 +124,32 @@ def _speedup_columns(tasks: PairedTasks, pair: Pair) -> dict[str, Any]:
     if ratios.notna().all():
         row |= {"lowest": ratios.min(), "highest": ratios.max()}
     return row
+
+
+def with_judged_times(results: SweepData) -> pd.DataFrame:
+    """Return the table with the column `is_bound`, which marks arms that met the target within too few probes.
+
+    An arm that learned nothing or collapsed gets a status of its own, so that its time is not drawn.
+    """
+    table = results.table.assign(is_bound=False)
+    for point in rows_by_point(results, results.table):
+        for arm, tasks in point.rows.groupby("arm"):
+            table.loc[tasks.index, "is_bound"] = coarse_probes(point.scenario, tasks) is not None
+            if arm in point.diagnostics and point.diagnostics[arm].untrained:
+                table.loc[tasks.index, "status"] = "learned nothing or collapsed"
+    return table
+
+
+def medians_by_value(rows: pd.DataFrame, measure: str, key: str, sign: int) -> pd.DataFrame:
+    """Return the finite medians by `key` and arm, with the `lowest` and `highest` value of the completed seeds.
+
+    A seed that missed the target extends `highest` to the end of its run. A failed seed leaves the median unknown.
+    """
+    medians = []
+    for (position, arm), tasks in rows.groupby([key, "arm"], dropna=False):
+        is_complete = tasks["status"] == "complete"
+        values = tasks[measure].where(is_complete & (tasks[measure] < math.inf))
+        if tasks["status"].isin(ENDED).all() and math.isfinite(middle := sign * median(sign * values)):
+            extended = values.fillna(tasks["time_s"].where(is_complete)) if measure in TIMES else values
+            medians.append((position, arm, middle, values.min(), extended.max()))
+    return pd.DataFrame(medians, columns=[key, "arm", "median", "lowest", "highest"])

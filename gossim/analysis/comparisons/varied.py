@@ -4,81 +4,49 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 import pandas as pd
 from pydantic import BaseModel
 
-from ...scenario.edits import VariedArm
 from ...scenario.scenario import Scenario
 from ...scenario.sweep import Point, Sweep
-from ...tables.run_data import RunData
 from ..measures.records import SweepData
-from .blocks import Block, blocks_of
-from .paired_tasks import RunComparison
+from ..measures.run import MeasuredRun
+from ..measures.typical_arms import arms_at
 
 
-class VariedRun(NamedTuple):
-    """A varied run as a `sweep`, the `comparison` of all its variants, and the `names` of each point's arms in it."""
-
-    sweep: SweepData
-    comparison: RunComparison
-    names: list[dict[str, str]]
-
-    def variants_in(self, block: Block) -> dict[str, str]:
-        """Return the name of each entrant of a block in the run."""
-        return {name: self.names[entrant.points[0]][entrant.arm] for name, entrant in block.entrants.items()}
-
-    def comparison_in(self, block: Block) -> RunComparison:
-        """Return the comparison of a block, with the probes of the run, and with the names that the run gives."""
-        scenario = block.tasks.scenario
-        arms = {variant: scenario.arms[name] for name, variant in self.variants_in(block).items()}
-        return self.comparison.restricted(scenario.model_copy(update={"arms": arms}))
-
-
-def as_sweep(results: RunData) -> VariedRun | None:
-    """Return the varied values as the points of a sweep, or None if nothing was varied.
+def as_sweep(run: MeasuredRun) -> tuple[SweepData, Sequence[Mapping[str, str]]]:
+    """Return the varied values as the points of a sweep, and the names that each point's arms have in the run.
 
     As in a sweep, an arm that a key does not affect has the same results at all its values.
     """
-    if not results.scenario.variants:
-        return None
-    points, names = zip(*_points(results), strict=True)
-    sweep = Sweep(tuple(results.whole_scenario.edits.grid), points, {})
-    comparison = RunComparison(results)
+    points, names = zip(*_points(run), strict=True)
+    sweep = Sweep(tuple(run.whole_scenario.edits.grid), points, {})
+    tasks = {name: rows.to_dict("records") for name, rows in run.tasks.groupby("arm")}
 
     rows = []
-    conduct = {}
+    diagnostics = {}
     for point, variants, *cells in zip(points, names, *map(sweep.cells, sweep.keys), strict=True):
         values = dict(zip(sweep.keys, cells, strict=True))
-        for arm, variant in variants.items():
-            tasks = comparison.runs[comparison.runs["arm"] == variant]
-            rows += [values | row | {"arm": arm} for row in tasks.to_dict("records")]
-        conduct[point.name] = {
-            arm: comparison.conduct[each] for arm, each in variants.items() if each in comparison.conduct
+        for arm, name in variants.items():
+            rows += [values | task | {"arm": arm} for task in tasks.get(name, ())]
+        diagnostics[point.name] = {
+            arm: run.diagnostics[name] for arm, name in variants.items() if name in run.diagnostics
         }
-    table = pd.DataFrame(rows, columns=[*sweep.keys, *comparison.runs.columns])
-    return VariedRun(SweepData(sweep, table, {}, conduct), comparison, list(names))
+
+    table = pd.DataFrame(rows, columns=[*sweep.keys, *run.tasks.columns])
+    return SweepData(sweep, table, {}, diagnostics), names
 
 
-def separate_comparisons(results: RunData) -> tuple[RunComparison, list[RunComparison]]:
-    """Return the comparison of all arms of a run, and those of its blocks. A run without rivals in a block is one."""
-    varied = as_sweep(results)
-    if varied is None:
-        comparison = RunComparison(results)
-        return comparison, [comparison]
-    blocks = [varied.comparison_in(block) for block in blocks_of(varied.sweep) if len(block.entrants) > 1]
-    return varied.comparison, blocks or [varied.comparison]
-
-
-def _points(results: RunData) -> Iterator[tuple[Point, dict[str, str]]]:
+def _points(run: MeasuredRun) -> Iterator[tuple[Point, dict[str, str]]]:
     """Yield each combination of the varied values, and the variant of each shown arm that runs with it."""
-    whole = results.whole_scenario
-    shown = {variant.arm for variant in results.scenario.variants.values()}
+    whole = run.whole_scenario
+    shown = {variant.arm for variant in run.scenario.variants.values()}
     values = {key: whole.edits.values(key) for key in whole.edits.grid}
     for combination in itertools.product(*(range(len(each)) for each in values.values())):
         indices = dict(zip(values, combination, strict=True))
-        variants = _arms_at(whole.variants, indices)
+        variants = arms_at(whole.variants, indices)
         names = {arm: name for name, arm in variants.items() if arm in shown}
         scenario = _with_shared_values(whole, list(variants))
         scenario = scenario.model_copy(update={"arms": {arm: whole.arms[name] for arm, name in names.items()}})
@@ -113,32 +81,3 @@ def _with_value(section: Any, source: Any, path: Sequence[str]) -> Any:
         return source
     key, *rest = path
     return section.model_copy(update={key: _with_value(getattr(section, key), getattr(source, key), rest)})
-
-
-def typical_arms(results: RunData) -> list[str]:
-    """Return the arms at one combination of the varied values, or all arms if nothing was varied.
-
-    The combinations are ordered by the time in which workers do not compute, and the upper median is chosen. At the
-    lowest, nothing may happen, and at the highest, the fast workers' steps may be too short to see.
-    """
-    variants = results.scenario.variants
-    first = next(iter(variants.values()), None)
-    if first is None:
-        return list(results.scenario.arms)
-    activities = results.activities
-    idle_s = activities[["waiting_s", "sending_s", "down_s"]].sum(axis="columns")
-    total_s = idle_s + activities["computing_s"]
-
-    def idle_share(arms: list[str]) -> float:
-        rows = activities["arm"].isin(arms)
-        return float(idle_s[rows].sum() / (total_s[rows].sum() or 1))
-
-    everywhere = {key: len(values) // 2 for key, values in results.scenario.edits.grid.items()}
-    own = (variant.indices for variant in variants.values() if variant.arm == first.arm)
-    groups = [list(_arms_at(variants, everywhere | indices)) for indices in own]
-    return sorted(groups, key=idle_share)[len(groups) // 2]
-
-
-def _arms_at(variants: Mapping[str, VariedArm], indices: Mapping[str, int]) -> dict[str, str]:
-    """Return the variants that run at one combination of values, each with its original arm."""
-    return {name: variant.arm for name, variant in variants.items() if variant.indices.items() <= indices.items()}

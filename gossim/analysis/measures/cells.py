@@ -1,4 +1,4 @@
-"""Compare arms in the cells of a grid, by a chosen metric and against a chosen budget."""
+"""The cells of a grid, the metric and the budget by which they are shown, and what each arm spends of that budget."""
 
 from __future__ import annotations
 
@@ -11,15 +11,13 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ...controls.names import controls_in
 from ...errors import InputError, nearest
 from ...problems.scoring.metrics import SUBOPTIMALITY, on_part, part_of
 from ...scenario.scenario import Scenario
 from ...scenario.vary import format_values, short_keys
 from ...tables.run_data import RunData
-from ..comparisons.paired_tasks import RunComparison
-from ..comparisons.significance import by_median, compare_times, fewest_seeds
-from .censored import Times, median
+from .censored import Times
+from .run import measure_run
 from .samples import samples_at, why_uncounted
 from .summary import SPENT, TIME_TO_MODEL, final_columns, time_to_target
 from .target import is_higher_better
@@ -133,67 +131,19 @@ def probes_for(results: RunData, x: str) -> pd.DataFrame:
     return probes.assign(samples=samples)
 
 
-class Outcome(NamedTuple):
-    """An arm in a cell.
+def spent_by_arm(results: RunData, view: View) -> dict[str, Times]:
+    """Return the steps, samples or bytes that each arm needs for the target. It is empty if the view shows neither."""
+    if view.x == "time" or not view.is_to_target(results.scenario):
+        return {}
 
-    Attributes:
-        values: Its value in each finished seed. NaN marks a missed target or a divergence.
-        unfinished: The number of its other seeds.
-        is_best: Whether it has the best median, or the seeds do not show that it is worse than that arm. It is false
-            for all arms if there are too few seeds for any verdict, if none has a median, or if they cannot be
-            compared.
-        duration_s: The median duration of its runs.
-    """
-
-    values: np.ndarray
-    unfinished: int
-    is_best: bool
-    duration_s: float = math.inf
-
-
-def outcomes(results: RunData, view: View) -> tuple[dict[str, Outcome], bool | None]:
-    """Return the outcome of each arm, and whether its budget includes a final average; None if no arm needs one."""
-    scenario = results.scenario
-    comparison = RunComparison(results)
-    metric = view.metric(scenario)
-    rows = {arm: comparison.paired(arm, arm)[0] for arm in scenario.arms}
-    pairs = max(1, math.comb(len(scenario.arms), 2))
-    has_average = comparison.time == TIME_TO_MODEL and view.x in ("time", "bytes")
-    measure = comparison.time if view.is_to_target(scenario) else metric
-    if view.is_to_target(scenario) and view.x != "time":
-        probes = probes_for(results, view.x)
-        spent = {arm: _spent(scenario, probes[probes["arm"] == arm], rows[arm], view.x, has_average) for arm in rows}
-        values = signed = {arm: np.asarray(times.seconds, dtype=float) for arm, times in spent.items()}
-    else:
-        spent = {}
-        values = {arm: rows[arm][measure].to_numpy(dtype=float) for arm in rows}
-        signed = {arm: comparison.signed(rows[arm], measure) for arm in rows}
-
-    own = scenario.arms.keys() - controls_in(scenario)
-
-    def is_worse(arm: str, best: str) -> bool:
-        count = math.comb(len(own), 2) if {arm, best} <= own else pairs  # controls change no verdict between own arms
-        if spent:
-            return compare_times(spent[arm], spent[best], count).outcome == "higher"
-        return comparison.verdict(arm, best, measure, count).outcome == "higher"
-
-    has_order = view.is_to_target(scenario) or (metric in scenario.measured and scenario.measured[metric].better)
-    is_complete = all(len(each) == scenario.repeats for each in values.values())
-    has_verdicts = len(rows) > 1 and is_complete and scenario.repeats >= fewest_seeds(pairs)
-    untrained = comparison.untrained if view.is_to_target(scenario) else {}  # they have only touched the target
-    best = min(by_median(signed), key=lambda arm: arm in untrained)
-    has_winner = has_verdicts and median(signed[best]) < math.inf
-    are_comparable = not scenario.unlike(metric) and (view.is_to_target(scenario) or not results.has_stopped_tasks)
-    is_ranked = bool(has_order and has_winner and are_comparable)
-    found = {}
-    for arm, each in values.items():
-        is_best = is_ranked and arm not in untrained and (arm == best or not is_worse(arm, best))
-        found[arm] = Outcome(each, scenario.repeats - len(each), is_best, comparison.duration_s(arm))
-    if not view.is_to_target(scenario) or view.x not in ("time", "bytes"):
-        return found, False
-    to_target, to_model = (comparison.runs[column] for column in SPENT[BUDGETS[view.x]])
-    is_needless = has_average and not (to_model > to_target).any()
-    return found, None if is_needless else has_average
+    run = measure_run(results)
+    probes = probes_for(results, view.x)
+    has_average = run.time == TIME_TO_MODEL and view.x == "bytes"
+    spent = {}
+    for arm in run.scenario.arms:
+        tasks = run.tasks[run.tasks["arm"] == arm].set_index("seed")
+        spent[arm] = _spent(run.scenario, probes[probes["arm"] == arm], tasks, view.x, has_average)
+    return spent
 
 
 def _spent(scenario: Scenario, probes: pd.DataFrame, finished: pd.DataFrame, x: str, has_average: bool) -> Times:

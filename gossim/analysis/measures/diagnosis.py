@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, Final, Literal, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 import pandas as pd
@@ -20,7 +20,9 @@ from ...tables.manifest import TaskEntry
 from ...tables.run_data import RunData
 from .learning import judged_columns, target_not_held, untrained_seeds
 from .mixing_weights import weight_totals
+from .records import Finding, Kind
 from .shares import stored_shares
+from .sharing import shared
 
 STALLED_FACTOR = 10
 """A worker has stalled if its last wait is this many times as long as any earlier wait, and as the slowest step."""
@@ -50,22 +52,6 @@ MIN_PROBES = 5
 ROUNDED_DISTANCE = 1e-4
 """A consensus distance up to this may consist of rounding errors, which grow by any factor."""
 
-Kind = Literal[
-    "failed",
-    "diverged",
-    "stalled",
-    "growing_distance",
-    "stays_apart",
-    "disconnected",
-    "discarded_updates",
-    "unfair_share",
-    "lost_weight",
-    "wrong_weight",
-    "learned_nothing",
-    "collapsed",
-    "target_not_held",
-    "too_short",
-]
 
 ERRORS: Final = ("failed", "diverged")
 """The kinds that a run also raises as errors."""
@@ -86,20 +72,7 @@ class Symptom(NamedTuple):
     advice: str = ""
 
 
-class Finding(NamedTuple):
-    """What is wrong in the `seeds` of an arm. `label` and `text` describe the first of them."""
-
-    arm: str
-    kind: Kind
-    seeds: tuple[int, ...]
-    label: str
-    text: str
-
-    @property
-    def sentence(self) -> str:
-        return f"{self.arm}: {self.text}."
-
-
+@shared
 def diagnose(results: RunData) -> list[Finding]:
     """Return the findings, in the order of the arms. A healthy run has none."""
     weights = weight_totals(results).to_dict("index")

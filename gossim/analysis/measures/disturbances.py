@@ -14,7 +14,7 @@ import pandas as pd
 from ...cluster.faults import Crash
 from ...cluster.selection import Chosen
 from ...columns import DISTURBANCES
-from ...formatting import counted, format_workers, round_significant
+from ...formatting import round_significant
 from ...scenario.arm import Arm
 from ...scenario.scenario import Scenario
 from ...tables.frames import with_types
@@ -49,23 +49,6 @@ class Disturbance(NamedTuple):
     factor: float = 1
 
     @property
-    def label(self) -> str:
-        """A few words for a figure."""
-        return self.kind if self.kind == "partition" else self._described("is", "are")
-
-    @property
-    def clause(self) -> str:
-        """The same in the past tense, for a sentence."""
-        if self.kind == "partition":
-            return f"the network was split into {'two' if self.size == 2 else self.size} groups"
-        return self._described("was", "were")
-
-    def _described(self, singular: str, plural: str) -> str:
-        subject = format_workers(self.workers) if self.workers else counted(self.size, "random worker")
-        state = self.state if self.factor == 1 else f"{self.factor:g}× {self.state}"
-        return f"{subject} {singular if self.size == 1 else plural} {state}"
-
-    @property
     def is_permanent_crash(self) -> bool:
         return self.kind == "crash" and self.end_s == math.inf
 
@@ -77,8 +60,8 @@ class Disturbance(NamedTuple):
 
 def disturbances_of(arm: Arm) -> list[Disturbance]:
     """Return the disturbances that begin before an arm's time limit, in order."""
-    found = {*_slowdowns(arm), *_crashes(arm), *_partitions(arm)}
-    return sorted(each for each in found if each.start_s < (arm.until.time_s or math.inf))
+    scheduled = {*_slowdowns(arm), *_crashes(arm), *_partitions(arm)}
+    return sorted(each for each in scheduled if each.start_s < (arm.until.time_s or math.inf))
 
 
 def arms_by_disturbance(scenario: Scenario, names: Iterable[str]) -> dict[Disturbance, list[str]]:
@@ -93,7 +76,7 @@ def arms_by_disturbance(scenario: Scenario, names: Iterable[str]) -> dict[Distur
             general = each._replace(factor=1)
             variants.setdefault(general, set()).add(each)
             arms.setdefault(general, {})[name] = None
-    described = {general if len(found) > 1 else min(found): list(arms[general]) for general, found in variants.items()}
+    described = {general if len(alike) > 1 else min(alike): list(arms[general]) for general, alike in variants.items()}
     return dict(sorted(described.items()))
 
 
@@ -103,11 +86,11 @@ def _slowdowns(arm: Arm) -> Iterator[Disturbance]:
         is_scheduled = profile.from_s > 0 or profile.until_s < math.inf
         if not is_scheduled or profile.factor == 1 or not rule.count(arm.workers):
             continue
-        found = Disturbance(profile.from_s, profile.until_s, "slowdown", *_hit_by(rule, arm))
+        slowdown = Disturbance(profile.from_s, profile.until_s, "slowdown", *_hit_by(rule, arm))
         if profile.factor > 1:
-            yield found._replace(state="slower", factor=profile.factor)
+            yield slowdown._replace(state="slower", factor=profile.factor)
         else:
-            yield found._replace(state="faster", factor=round_significant(1 / profile.factor, 3))
+            yield slowdown._replace(state="faster", factor=round_significant(1 / profile.factor, 3))
 
 
 def _crashes(arm: Arm) -> Iterator[Disturbance]:

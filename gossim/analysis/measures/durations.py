@@ -6,11 +6,11 @@ import math
 from collections.abc import Iterable
 from fractions import Fraction
 from functools import partial
+from typing import Any, NamedTuple
 
 import pandas as pd
 
 from ...columns import MEAN_DISTANCE
-from ...formatting import counted
 from ...optimizers import OptimizerSettings
 from ...scenario.arm import Arm
 from ...scenario.scenario import Scenario
@@ -39,20 +39,20 @@ def needs_durations(scenario: Scenario, measure: str) -> bool:
     return any(map(_limits_on_work, scenario.arms.values()))
 
 
-def _limits_on_work(arm: Arm) -> list[str]:
-    until = arm.until
-    limits = []
-    if until.epochs:
-        limits.append("1 epoch" if until.epochs == 1 else f"{until.epochs:g} epochs")
-    if until.steps:
-        limits.append(f"{counted(until.steps, 'step')} per worker")
-    if until.gradient_steps:
-        limits.append(counted(until.gradient_steps, "gradient step"))
-    return limits
+class WorkLimit(NamedTuple):
+    """A `key` of `until` that limits the work, and its `amount`."""
+
+    key: str
+    amount: Any
 
 
-def work_done(arm: Arm, last_end_s: float) -> str | None:
-    """Return the limit on work that has ended all runs of an arm, such as `5 epochs`, or None if that is uncertain."""
+def _limits_on_work(arm: Arm) -> list[WorkLimit]:
+    limits = (WorkLimit(key, getattr(arm.until, key)) for key in ("epochs", "steps", "gradient_steps"))
+    return [limit for limit in limits if limit.amount]
+
+
+def work_done(arm: Arm, last_end_s: float) -> WorkLimit | None:
+    """Return the limit on work that has ended all runs of an arm, or None if that is uncertain."""
     until = arm.until
     limits = _limits_on_work(arm)
     has_other_end = until.cost or until.energy_kwh or last_end_s >= (until.time_s or math.inf)

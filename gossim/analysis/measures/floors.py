@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Hashable, Mapping
 
 import numpy as np
 import pandas as pd
 
 from ...problems.models.average import Average
 from ...problems.points import InFile, Points
+from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...rng import Purpose
 from ...settings import AGREEMENT
 from ...tables.run_data import RunData
 from .censored import median
 from .records import Floor
+from .summary import TIME_TO_TARGET
 
 ROUNDING_STEPS = 1000
 """Rounding errors can add up to this many times the spacing of the numbers near the largest value."""
@@ -26,6 +29,13 @@ FALLING = 1.5
 
 SAMPLED_WORKERS = 1024
 """The largest value is taken among at most this many workers, evenly spaced."""
+
+
+FLOAT32_FLOOR = 1e-6
+"""The share of the initial error, about ten times the machine epsilon, below which rounding errors may dominate."""
+
+FLOAT32_LOSS_FLOOR = 1e-9
+"""The same for a squared distance, which stops falling once a step is smaller than the spacing of the numbers."""
 
 
 def floors_of(results: RunData) -> dict[str, dict[str, Floor]]:
@@ -83,3 +93,32 @@ def _largest_value(results: RunData, name: str, probes: pd.DataFrame) -> float:
 
     workers = np.unique(np.linspace(0, arm.workers - 1, SAMPLED_WORKERS).astype(int)).tolist()
     return max(float(np.linalg.norm(points.of(worker, arm.workers, scenario.seed))) for worker in workers)
+
+
+def near_rounding_error(results: RunData, tasks: pd.DataFrame, floors: Mapping[str, Mapping[str, Floor]]) -> list[str]:
+    """Return the arms in float32 whose distance from the exact solution has stopped falling at a tiny value."""
+    is_small: Mapping[Hashable, bool] | pd.Series
+    if any(floors.values()):
+        is_small = {arm: each["mean_error"].is_reached for arm, each in floors.items() if each}
+    elif SUBOPTIMALITY in tasks:
+        probes = pd.concat(results.pieces("probes", ["arm", "seed", "time_s", SUBOPTIMALITY]))
+        is_small = {arm: True for (arm, _), task in probes.groupby(["arm", "seed"]) if _stops_near_optimum(task)}
+    elif TIME_TO_TARGET in tasks and tasks[TIME_TO_TARGET].notna().all():
+        return []  # the final losses decide nothing
+    else:
+        probes = pd.concat(results.pieces("probes", ["arm", "seed", "train_loss"]))
+        is_small = probes.groupby(["arm", "seed"])["train_loss"].apply(_stops_near_zero).groupby("arm").any()
+    return [name for name, arm in results.scenario.arms.items() if arm.number_bits == 32 and is_small.get(name)]
+
+
+def _stops_near_optimum(probes: pd.DataFrame) -> bool:
+    errors = np.abs(probes[SUBOPTIMALITY].to_numpy(dtype=float))
+    is_tiny = errors[-1] < FLOAT32_FLOOR * errors[0]
+    has_crossed_zero = (probes[SUBOPTIMALITY] <= 0).any()
+    return bool(is_tiny and (has_crossed_zero or has_stopped_falling(probes["time_s"].to_numpy(), errors)))
+
+
+def _stops_near_zero(losses: pd.Series) -> bool:
+    """Return whether a loss has become tiny, and has not halved over the last fifth of the probes."""
+    earlier = losses.iloc[(len(losses) - 1) * 4 // 5]
+    return bool(0 < earlier / 2 < losses.iloc[-1] < FLOAT32_LOSS_FLOOR * losses.iloc[0])

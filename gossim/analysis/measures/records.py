@@ -1,19 +1,24 @@
-"""The data of a sweep: its points and its result table."""
+"""The records in which the measures reach the comparisons. A run and each point of a sweep have the same."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import math
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import Any, Literal, NamedTuple
 
 import pandas as pd
 
 from ...scenario.scenario import Scenario
 from ...scenario.sweep import Sweep
 from ...tables.run_data import Origin, origins_of_one
+from .shares import Shares
+
+ROUNDING_ERROR = 1e-9
+"""A sum of weights that is further from 1 is not explained by rounding."""
 
 
-class Weights(NamedTuple):
+class MixingWeights(NamedTuple):
     """The mixing weights of an arm.
 
     Attributes:
@@ -27,6 +32,10 @@ class Weights(NamedTuple):
     is_lost: bool
     error: float
     in_flight: float
+
+    @property
+    def stayed_one(self) -> bool:
+        return self.error <= ROUNDING_ERROR and not self.is_lost
 
 
 class Floor(NamedTuple):
@@ -45,36 +54,120 @@ class Floor(NamedTuple):
     time_s: float
 
 
-class Conduct(NamedTuple):
-    """What a comparison needs to know about an arm, besides the final values of its tasks.
+Kind = Literal[
+    "failed",
+    "diverged",
+    "stalled",
+    "growing_distance",
+    "stays_apart",
+    "disconnected",
+    "discarded_updates",
+    "unfair_share",
+    "lost_weight",
+    "wrong_weight",
+    "learned_nothing",
+    "collapsed",
+    "target_not_held",
+    "too_short",
+]
+
+
+class Finding(NamedTuple):
+    """What is wrong in the `seeds` of an arm. `label` and `text` describe the first of them."""
+
+    arm: str
+    kind: Kind
+    seeds: tuple[int, ...]
+    label: str
+    text: str
+
+    @property
+    def sentence(self) -> str:
+        return f"{self.arm}: {self.text}."
+
+
+class Work(NamedTuple):
+    """The work of a completed task. Samples that cannot be counted are NaN.
+
+    Attributes:
+        time_s: The time at which it reached the target, or else ended.
+        steps: The gradient steps until then.
+        samples: The training samples until then.
+        final_samples: The training samples until its end.
+    """
+
+    time_s: float
+    steps: float
+    samples: float
+    final_samples: float
+
+
+class StepTimes(NamedTuple):
+    """The mean compute times of a step, until the target.
+
+    Attributes:
+        slow_factors: For each worker that is slow in every seed, its time divided by that of the fast workers.
+        fast_s: The median time of the fast workers, by seed.
+        fewest_steps: The fewest steps from which a worker's time is known, on average over the seeds.
+    """
+
+    slow_factors: Mapping[int, float] = {}
+    fast_s: Mapping[int, float] = {}
+    fewest_steps: float = math.inf
+
+
+class ArmDiagnostics(NamedTuple):
+    """What a comparison needs to know about an arm, besides the rows of its tasks.
 
     Attributes:
         untrained: The words that say that it learned nothing or collapsed, or an empty string.
-        findings: The texts of its diagnosis, by kind.
+        findings: Its diagnosis, by kind.
         is_exact: Whether it has used no random number, so that all seeds give the same result.
         stopped_at_target: Whether `until.target` ended a task.
         steps_with_means: Whether its workers took all their steps with the mean of an all-reduce.
+        has_own_update_rule: Whether it stepped with other vectors than gradients, or without the optimizer.
         abandons_steps: Whether a late worker abandoned a gradient, in a group that does not state `stop`.
+        discards_updates: Whether some updates arrived, but were not used.
         relies_on_detector: Whether only the failure detector kept it from waiting for workers that were down.
         has_output: Whether a server's model or the algorithm's output is scored, instead of the mean model.
-        has_long_average: Whether a final average would clearly lengthen its runs. Only a sweep sets this.
+        is_near_rounding: Whether its error in float32 has stopped falling at a tiny value.
+        unknown_average: Why the time of its final average is unknown, or an empty string.
+        long_average_s: The result of `long_final_average_s`, if a limit on work may have ended its runs.
         time_shares: The share of each activity in the time of its workers.
+        computing_share: The share of the time until the target in which its workers computed.
+        step_times: The step times of its workers, if these may explain a result.
+        counts_samples: Whether its training samples can be counted.
+        work: The work of its completed tasks, by seed.
+        own_scores: The median final scores of its workers' own models by column, and the number of these `workers`.
+        shares: A seed, and the shares of its workers in the model of that seed, if slow workers have their own data.
         weights: Its mixing weights, if it has any.
         floors: In plain averaging, the floor of each error.
+        probes_from: The function of that name, for this arm. It needs whole curves, which a sweep does not keep.
     """
 
     untrained: str = ""
-    findings: Mapping[str, str] = {}
+    findings: Mapping[str, Finding] = {}
     is_exact: bool = False
     stopped_at_target: bool = False
     steps_with_means: bool = False
+    has_own_update_rule: bool = False
     abandons_steps: bool = False
+    discards_updates: bool = False
     relies_on_detector: bool = False
     has_output: bool = False
-    has_long_average: bool = False
+    is_near_rounding: bool = False
+    unknown_average: str = ""
+    long_average_s: float | None = None
     time_shares: Mapping[str, float] = {}
-    weights: Weights | None = None
+    computing_share: float = math.nan
+    step_times: StepTimes = StepTimes()
+    counts_samples: bool = False
+    work: Mapping[int, Work] = {}
+    own_scores: Mapping[str, float] = {}
+    shares: tuple[int, Shares] | None = None
+    weights: MixingWeights | None = None
     floors: Mapping[str, Floor] = {}
+    probes_from: Callable[[pd.DataFrame, str, float], pd.DataFrame | None] | None = None
 
 
 @dataclass(frozen=True, eq=False)
@@ -84,17 +177,22 @@ class SweepData:
     Attributes:
         sweep: The swept keys and the points.
         table: One row per point, arm and seed. The columns are the swept keys, `arm`, `seed`, `status` (`complete`,
-            `diverged` or `failed`), and those of `gossim.analysis.summary.per_seed` at the last probe.
+            `diverged` or `failed`), and those of `gossim.analysis.per_seed` at the last probe.
         errors: The error message of each failed point, by the `name` of the point.
-        conduct: What was observed of each arm of a finished point, by the `name` of the point and by arm.
+        diagnostics: What was observed of each arm of a finished point, by the `name` of the point and by arm.
         warnings: The warnings about the scenario that only its runs could give.
     """
 
     sweep: Sweep
     table: pd.DataFrame
     errors: Mapping[str, str]
-    conduct: Mapping[str, Mapping[str, Conduct]] = field(default_factory=dict)
+    diagnostics: Mapping[str, Mapping[str, ArmDiagnostics]] = field(default_factory=dict)
     warnings: Sequence[str] = ()
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        from ...compat.pickles import current_sweep_state
+
+        vars(self).update(current_sweep_state(state))
 
     @property
     def scenario(self) -> Scenario:

@@ -1,76 +1,138 @@
-"""Observe what a comparison needs to know about each arm of a run, besides the final values of its tasks."""
+"""Measure a run: one row per task, and the diagnostics of each arm."""
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
+from functools import cached_property, partial
 
 import pandas as pd
 
+from ...columns import TABLES
 from ...scenario.arm import Arm
+from ...settings import AGREEMENT, Target
 from ...sim.core.summary import Observed
 from ...tables.run_data import RunData
-from .diagnosis import Finding, untrained_arms
-from .floors import floors_of
-from .mixing_weights import weight_in_flight, weight_totals
-from .records import Conduct, Weights
-from .scored_model import arms_with_output
-
-ACTIVITIES = ("computing", "waiting", "sending", "down")
-
-
-def conduct_of(results: RunData, findings: Sequence[Finding]) -> dict[str, Conduct]:
-    """Return the conduct of each arm, given the diagnosis of the run."""
-    untrained = untrained_arms(findings)
-    with_output = arms_with_output(results)
-    shares = time_shares(results)
-    weights = _weights(results)
-    floors = floors_of(results)
-
-    conduct = {}
-    for name, arm in results.scenario.arms.items():
-        entries = [entry for entry in results.manifest["runs"] if entry["arm"] == name]
-        records = list(filter(None, map(Observed.of_entry, entries)))
-        conduct[name] = Conduct(
-            untrained=untrained.get(name, ""),
-            findings={finding.kind: finding.text for finding in findings if finding.arm == name},
-            is_exact=all(entry.get("is_exact") for entry in entries),
-            stopped_at_target=any("stopped_at_target_s" in entry for entry in entries),
-            steps_with_means=bool(records) and records[-1].steps_only_with_means,
-            abandons_steps=any(record.stopped_by_default for record in records),
-            relies_on_detector=_relies_on_detector(arm, records, shares.get(name, {})),
-            has_output=name in with_output,
-            time_shares=shares.get(name, {}),
-            weights=weights.get(name),
-            floors=floors.get(name, {}),
-        )
-    return conduct
+from .diagnosis import diagnose, untrained_arms
+from .disturbances import disturbance_table
+from .durations import long_final_average_s, needs_durations, probes_from
+from .final_measures import final_measures
+from .floors import floors_of, near_rounding_error
+from .mixing_weights import mixing_weights
+from .records import ArmDiagnostics, StepTimes
+from .sampled_distance import arms_in_step
+from .samples import why_uncounted, work_by_arm
+from .scored_model import arms_with_output, own_scores
+from .shares import stored_shares
+from .sharing import shared
+from .summary import TIME_TO_MODEL, TIME_TO_TARGET, finished_tasks, per_seed_with_notes
+from .time_use import computing_times, time_shares
 
 
-def time_shares(results: RunData) -> dict[str, dict[str, float]]:
-    """Return the share of each activity in the time of the workers, over all seeds, for each arm that has stored it."""
-    columns = [f"{activity}_s" for activity in ACTIVITIES]
-    parts = [piece.groupby("arm")[columns].sum() for piece in results.pieces("activities", ["arm", *columns])]
-    shares = {}
-    for arm, seconds in pd.concat(parts).groupby("arm").sum().iterrows():
-        if seconds.sum():
-            shares[str(arm)] = dict(zip(ACTIVITIES, seconds / seconds.sum(), strict=True))
-    return shares
+class MeasuredRun:
+    """All that the comparisons and the text may know of a run.
+
+    Attributes:
+        scenario: The scenario with the arms that are shown.
+        whole_scenario: The scenario with all arms.
+        by_seed: The rows of `per_seed`, without varied values.
+        tasks: The rows of `finished_tasks`.
+        time: The column of the time to the model, or that of the time to the target if a final average is unknown.
+        findings: The diagnosis of all arms.
+    """
+
+    def __init__(self, results: RunData):
+        self._results = results
+        self.scenario = results.scenario
+        self.whole_scenario = results.whole_scenario
+        self.time_words = results.time_words
+        self.is_real = results.is_real
+
+        self.by_seed, self._unknown_averages = per_seed_with_notes(results)
+        self.tasks = finished_tasks(results, self.by_seed)
+        self.time = TIME_TO_TARGET if self._unknown_averages else TIME_TO_MODEL
+        self.findings = diagnose(results)
+
+    @cached_property
+    def diagnostics(self) -> dict[str, ArmDiagnostics]:
+        """The diagnostics of each arm."""
+        results = self._results
+        untrained = untrained_arms(self.findings)
+        with_output = arms_with_output(results)
+        activities = time_shares(results)
+        computing_shares, step_times = computing_times(results, self.tasks)
+        work = work_by_arm(results, self.tasks)
+        shares = {name: (seed, each) for name, (seed, each) in stored_shares(results).items() if each.slow}
+        weights = mixing_weights(results)
+        floors = floors_of(results)
+        rounded = near_rounding_error(results, self.tasks, floors)
+        long_averages_s = self._long_averages_s()
+        rows = self.tasks.to_dict("records")
+
+        diagnostics = {}
+        for name, arm in self.scenario.arms.items():
+            entries = [entry for entry in results.manifest["runs"] if entry["arm"] == name]
+            records = list(filter(None, map(Observed.of_entry, entries)))
+            tasks = [row for row in rows if row["arm"] == name]
+            diagnostics[name] = ArmDiagnostics(
+                untrained=untrained.get(name, ""),
+                findings={finding.kind: finding for finding in self.findings if finding.arm == name},
+                is_exact=all(entry.get("is_exact") for entry in entries),
+                stopped_at_target=any("stopped_at_target_s" in entry for entry in entries),
+                steps_with_means=bool(records) and records[-1].steps_only_with_means,
+                has_own_update_rule=any(record.stepped_with_other or not record.stepped for record in records),
+                abandons_steps=any(record.stopped_by_default for record in records),
+                discards_updates=any("discarded" in entry for entry in entries),
+                relies_on_detector=_relies_on_detector(arm, records, activities.get(name, {})),
+                has_output=name in with_output,
+                is_near_rounding=name in rounded,
+                unknown_average=self._unknown_averages.get(name, ""),
+                long_average_s=long_averages_s.get(name),
+                time_shares=activities.get(name, {}),
+                computing_share=computing_shares.get(name, math.nan),
+                step_times=step_times.get(name, StepTimes()),
+                counts_samples=not why_uncounted(results, name),
+                work=work.get(name, {}),
+                own_scores=own_scores(self.scenario, tasks, entries, name in with_output),
+                shares=shares.get(name),
+                weights=weights.get(name),
+                floors=floors.get(name, {}),
+                probes_from=partial(probes_from, results, name),
+            )
+        return diagnostics
+
+    def _long_averages_s(self) -> dict[str, float | None]:
+        finals = final_measures(self.scenario, self.tasks)
+        if not finals or finals[0] in AGREEMENT or not needs_durations(self.scenario, finals[0]):
+            return {}
+        return {name: long_final_average_s(self._results, name, finals[0]) for name in self.scenario.arms}
+
+    @cached_property
+    def disturbances(self) -> pd.DataFrame:
+        """The `disturbance_table`."""
+        return disturbance_table(self._results)
+
+    @cached_property
+    def arms_in_step(self) -> list[str]:
+        """The arms whose probes keep falling on the same phases of their rounds."""
+        return arms_in_step(self._results)
+
+    def with_target(self, target: Target) -> MeasuredRun:
+        """Measure the same curves against another target."""
+        tables = {name: vars(self._results)[name] for name in TABLES}
+        scenario = self.scenario.model_copy(update={"target": target})
+        return MeasuredRun(RunData(scenario, self._results.manifest, **tables))
 
 
-def _weights(results: RunData) -> dict[str, Weights]:
-    totals = weight_totals(results)
-    if totals.empty:
-        return {}
-    in_flight = weight_in_flight(results)
-    weights = {}
-    for arm, tasks in totals.groupby("arm"):
-        weights[str(arm)] = Weights(
-            total=float(tasks["alpha_sum"].median()),
-            is_lost=bool((tasks["alpha_lost"] > 0).any()),
-            error=float(tasks["error"].max()),
-            in_flight=float(in_flight.get(arm, 0.0)),
-        )
-    return weights
+@shared
+def measure_run(results: RunData) -> MeasuredRun:
+    """Return the measures of a run."""
+    return MeasuredRun(results)
+
+
+def diagnostics_at_point(run: MeasuredRun) -> dict[str, ArmDiagnostics]:
+    """Return what a sweep keeps of the run at one point, besides its rows."""
+    return {arm: each._replace(probes_from=None) for arm, each in run.diagnostics.items()}
 
 
 def _relies_on_detector(arm: Arm, records: Sequence[Observed], shares: dict[str, float]) -> bool:

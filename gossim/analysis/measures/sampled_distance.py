@@ -8,14 +8,10 @@ from collections.abc import Collection
 import pandas as pd
 
 from ...columns import MEAN_DISTANCE
-from ...formatting import joined, joined_names, listed, round_significant
-from ...scenario.default_probes import EVERY
+from ...formatting import round_significant
 from ...scenario.scenario import Scenario
-from ...scenario.vary import short_names
-from ...settings import Settings
 from ...settings.probe_grid import GOLDEN
 from ...tables.run_data import RunData
-from ..text.probes import probe_settings
 
 DISTANCE = "consensus_distance"
 TASK = ["arm", "seed"]
@@ -59,8 +55,8 @@ def arms_in_step(results: RunData, among: Collection[str] | None = None) -> list
     """Return the arms whose probes keep falling on the same phases of their rounds, in the order of the scenario."""
     probes = _distances(results)
     probes["before"] = probes.groupby(TASK)[DISTANCE].shift()
-    found = {arm for arm, intervals in probes.dropna().groupby("arm") if _misses_samples(intervals)}
-    return [arm for arm in results.scenario.arms if arm in found and (among is None or arm in among)]
+    in_step = {arm for arm, intervals in probes.dropna().groupby("arm") if _misses_samples(intervals)}
+    return [arm for arm in results.scenario.arms if arm in in_step and (among is None or arm in among)]
 
 
 def _misses_samples(intervals: pd.DataFrame) -> bool:
@@ -97,50 +93,6 @@ def depends_on_phase(scenario: Scenario, column: str) -> bool:
     """Return whether a column of `probes` compares the workers' own models, but is not sampled between the probes."""
     is_of_own_models = column.startswith(("own_", "worst_"))
     return is_of_own_models or column in ("consensus_max", "consensus_variance", *scenario.custom_measures)
-
-
-def in_step_remark(results: RunData, among: Collection[str] | None = None) -> str:
-    """Return the remark for a figure of such a quantity, or an empty string if it applies to none of these arms."""
-    arms = arms_in_step(results, among)
-    if not arms:
-        return ""
-    names = listed(short_names(results.scenario, arms))
-    interval_s = out_of_step_s(results.scenario, arms)
-    return f"the probes are in step with the rounds of {names}; probe.every_s={interval_s:.10g} is not"
-
-
-def in_step_warning(results: RunData, printed: Collection[str] = ()) -> str:
-    """Warn of what was recorded in step with the rounds, and name better probes. Returns "" if there is nothing.
-
-    `printed` has the arms whose distance at a disturbance is shown.
-    """
-    scenario = results.scenario
-    recorded = {name: _recorded(arm, name in printed) for name, arm in scenario.arms.items()}
-    candidates = [name for name, quantities in recorded.items() if quantities]
-    arms = arms_in_step(results, candidates) if candidates else []
-    if not arms:
-        return ""
-
-    quantities = dict.fromkeys(quantity for arm in arms for quantity in recorded[arm])
-    remedy = probe_settings(scenario, scenario.arms[arms[0]], {EVERY: out_of_step_s(scenario, arms)})
-    return (
-        f"The probes are in step with the rounds of {joined_names(short_names(scenario, arms))}, which distorts "
-        f"{joined(list(quantities))}. To probe all phases of a round, {remedy}."
-    )
-
-
-def _recorded(arm: Settings, has_disturbance: bool) -> list[str]:
-    """Name the optional quantities of an arm that only its probes measure."""
-    quantities = {
-        "the gradient gap": arm.probe.gradient_gap,
-        "the scores of the own models": arm.probe.own_models,
-        "the pairwise distances": arm.probe.pairwise,
-        "the distances by layer": arm.probe.layers,
-        "the modes": arm.probe.modes,
-        "any custom measure of disagreement": arm.probe.measures,
-        "the distances at the disturbance": has_disturbance,
-    }
-    return [words for words, is_recorded in quantities.items() if is_recorded]
 
 
 def out_of_step_s(scenario: Scenario, arms: Collection[str]) -> float:

@@ -1,9 +1,19 @@
-"""Name the model that the losses and metrics of a run refer to."""
+"""Find the model that the losses and metrics of a run refer to, and the scores of the workers' own models."""
 
 from __future__ import annotations
 
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from ...scenario.scenario import Scenario
 from ...sim.core.summary import Observed
+from ...tables.manifest import TaskEntry
 from ...tables.run_data import RunData
+from .censored import median
+from .final_measures import sign_of
 
 
 def arms_with_output(results: RunData) -> list[str]:
@@ -17,3 +27,26 @@ def arms_with_output(results: RunData) -> list[str]:
 def scored_model(results: RunData) -> str:
     """Return the name of the scored model, for the label of an axis."""
     return "mean or server model" if any(map(arms_with_output, results.runs)) else "mean model"
+
+
+def own_scores(
+    scenario: Scenario, tasks: Sequence[Mapping[str, Any]], entries: Sequence[TaskEntry], has_output: bool
+) -> dict[str, float]:
+    """Return the median final scores of the workers' own models, given the rows and the entries of an arm's tasks."""
+    stored = {entry["seed"]: entry.get("final_own_models") for entry in entries}
+    by_task: list[Mapping[str, Any]] = []
+    for task in tasks:
+        if scores := stored[task["seed"]]:
+            by_task.append(scores)
+        elif task["consensus_distance"] == 0 and not has_output:
+            by_task.append(task)
+        else:
+            by_task.append({column: task.get(f"own_{column}", math.nan) for column in task})
+
+    medians = {}
+    for column in (*scenario.measured, "workers"):
+        values = np.array([each.get(column, math.nan) for each in by_task], dtype=float)
+        if not np.isnan(values).all():
+            sign = sign_of(scenario, column)
+            medians[column] = sign * median(sign * values)
+    return medians

@@ -5,7 +5,7 @@ The screen, the figures, the animation and the shares all use this definition.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from itertools import product
 
@@ -33,22 +33,20 @@ DRAWN_FACTOR = 1.1
 """The step times of a slow worker must also be this much longer. Dropped gradients alone do not make it slow."""
 
 
-def slow_by_seed(results: RunData, name: str, seeds: Collection[int]) -> dict[int, list[int]]:
-    """Return the slow workers of an arm in each of these seeds, judged at the last probe."""
-    probes = pd.concat(results.pieces("probes", ["arm", "seed", "time_s"]))
-    ends = probes[(probes["arm"] == name) & probes["seed"].isin(seeds)].drop_duplicates("seed", keep="last")
-    arm = results.scenario.arms[name]
-    slow: dict[int, list[int]] = {seed: [] for seed in seeds}
-    for seed, rows in rows_at(results, "workers", name, ends, ["steps", "busy_s"]).groupby("seed"):
-        steps = rows["steps"].tolist()
-        slow[seed] = slow_workers(arm, int(seed), steps, rows["busy_s"].tolist(), rows["time_s"].max())
-    return slow
+def slow_by_seed(arm: Arm, workers: pd.DataFrame) -> dict[int, list[int]]:
+    """Return the slow workers of an arm in each seed, given the rows of `workers` at the last probes."""
+    return {
+        seed: slow_workers(arm, int(seed), rows["steps"].tolist(), rows["busy_s"].tolist(), rows["time_s"].max())
+        for seed, rows in workers.groupby("seed")
+    }
 
 
 def slow_in_first_seed(results: RunData, name: str) -> list[int]:
     """Return the slow workers of an arm in the seed that the figures show."""
     seed = results.scenario.seed
-    return slow_by_seed(results, name, [seed])[seed]
+    last_probe = results.of_run("probes", name, seed, ["arm", "seed", "time_s"]).tail(1)
+    workers = rows_at(results, "workers", last_probe, ["steps", "busy_s"])
+    return slow_by_seed(results.scenario.arms[name], workers).get(seed, [])
 
 
 def slow_workers(arm: Arm, seed: int, steps: Sequence[int], busy_s: Sequence[float], end_s: float) -> list[int]:

@@ -21,6 +21,7 @@ from .censored import median
 from .final_average import UnknownCharge, stored_charge
 from .logged import last_logged
 from .sampled_distance import mean_distances
+from .sharing import shared
 from .target import TargetDetector, is_higher_better
 from .throughput import USEFUL_THROUGHPUT, has_useful_steps, useful_steps
 
@@ -53,6 +54,8 @@ TIME_TO_TARGET = "time_to_target_s"
 
 TIME_TO_MODEL = "time_to_model_s"
 """The name of the column that adds the time of the final average, after which a node has the model, in seconds."""
+
+TIMES = (TIME_TO_MODEL, TIME_TO_TARGET)
 
 MEDIAN_TIME_TO_MODEL = "median_time_to_model_s"
 
@@ -168,6 +171,7 @@ def _varied_values(scenario: Scenario) -> pd.DataFrame:
     return pd.DataFrame(columns, index=list(scenario.arms))
 
 
+@shared
 def per_seed_with_notes(results: RunData) -> tuple[pd.DataFrame, dict[str, str]]:
     """Return `per_seed`, and for each arm whose final average is unknown, the reason."""
     scenario = results.scenario
@@ -216,8 +220,8 @@ def per_seed_with_notes(results: RunData) -> tuple[pd.DataFrame, dict[str, str]]
     if any(len(piece) for piece in results.pieces("logs", ["seed"])):
         frame = frame.join(last_logged(results), on=["arm", "seed"])
     order = {name: position for position, name in enumerate(scenario.arms)}
-    by_place = frame.sort_values(["arm", "seed"], key=lambda c: c.map(order) if c.name == "arm" else c)
-    return by_place.reset_index(drop=True), unknown
+    ordered = frame.sort_values(["arm", "seed"], key=lambda c: c.map(order) if c.name == "arm" else c)
+    return ordered.reset_index(drop=True), unknown
 
 
 def summarise(results: RunData) -> pd.DataFrame:
@@ -230,17 +234,17 @@ def summarise(results: RunData) -> pd.DataFrame:
     other columns to the target and to the model. `median_time_to_model_s` counts the other seeds as infinity. The
     last columns have the values of the varied keys.
     """
-    runs, _ = per_seed_with_notes(results)
+    tasks, _ = per_seed_with_notes(results)
     status = pd.DataFrame(results.manifest["runs"], columns=["arm", "seed", "status"])
-    finished = runs.merge(status[status["status"] == "complete"], on=["arm", "seed"])
+    finished = tasks.merge(status[status["status"] == "complete"], on=["arm", "seed"])
     rows = []
     to_target = spent_columns(results.scenario)
     for arm in results.scenario.arms:
-        arm_runs = finished[finished["arm"] == arm]
+        arm_tasks = finished[finished["arm"] == arm]
         diverged = ((status["arm"] == arm) & (status["status"] == "diverged")).sum()
-        row = {"arm": arm, "seeds": results.scenario.repeats, "finished": len(arm_runs), "diverged": int(diverged)}
-        for name in runs.columns[2:]:
-            values = arm_runs[name].astype(float)
+        row = {"arm": arm, "seeds": results.scenario.repeats, "finished": len(arm_tasks), "diverged": int(diverged)}
+        for name in tasks.columns[2:]:
+            values = arm_tasks[name].astype(float)
             if name == TIME_TO_TARGET:
                 row["reached"] = int(values.notna().sum())
             if name in to_target:
@@ -250,7 +254,7 @@ def summarise(results: RunData) -> pd.DataFrame:
                 row[f"{name}_se"] = (values - values.min()).sem()  # exactly 0 if all are equal
         if to_target:
             ended = ((status["arm"] == arm) & (status["status"] != "interrupted")).sum()
-            times = arm_runs[TIME_TO_MODEL].astype(float)
+            times = arm_tasks[TIME_TO_MODEL].astype(float)
             is_known = ended and times.count() == row["reached"]
             row[MEDIAN_TIME_TO_MODEL] = median([*times, *[math.nan] * (ended - len(times))]) if is_known else math.nan
         rows.append(row)
@@ -264,9 +268,9 @@ def finished_tasks(results: RunData, by_seed: pd.DataFrame) -> pd.DataFrame:
     """
     entries = pd.DataFrame(results.manifest["runs"], columns=["arm", "seed", "status"])
     entries = entries[entries["status"].isin(["complete", "diverged", "failed"])]
-    runs = entries.merge(by_seed, on=["arm", "seed"], how="left")
-    runs.loc[runs["status"] != "complete", runs.columns[3:]] = math.nan
-    return runs
+    tasks = entries.merge(by_seed, on=["arm", "seed"], how="left")
+    tasks.loc[tasks["status"] != "complete", tasks.columns[3:]] = math.nan
+    return tasks
 
 
 def spent_to_target(results: RunData, column: str) -> dict[str, list[float]]:

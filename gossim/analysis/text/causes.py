@@ -1,23 +1,19 @@
-"""What may explain a verdict: where an arm's time went, as measured, and the settings in which two arms differ."""
+"""Word what may explain a verdict: the two factors of a speedup, and where an arm's time went."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import NamedTuple
+import math
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
-import pandas as pd
-
-from ...formatting import format_share, format_workers, joined, round_significant
-from ..comparisons.paired_tasks import RunComparison
-from ..comparisons.speedups import counted_until
-from ..measures.samples import rows_at
-from ..measures.slow_workers import ROUNDING, SLOW_FACTOR, slow_by_seed
-
-NOTABLE_SHARE = 0.05
-"""A share of the workers' time below this explains nothing."""
-
-MIN_STEPS = 5
-"""A worker's step time is known once it has taken this many steps."""
+from ...formatting import format_ratio, format_share, format_workers, joined, round_significant
+from ...scenario.arm import Arm
+from ..comparisons.caveats import slowdown_of_single
+from ..comparisons.pair import Pair
+from ..comparisons.paired_tasks import PairedTasks
+from ..comparisons.speedups import notable_speedup, visible_charge_s
+from ..measures.records import StepTimes
+from ..measures.slow_workers import ROUNDING
+from ..measures.time_use import NOTABLE_SHARE
 
 EXACT_STEPS = 50
 """With fewer steps per worker, the ratio of two step times is called approximate."""
@@ -31,18 +27,17 @@ def describe_shares(shares: Mapping[str, float]) -> str:
     return joined(parts)
 
 
-def where_time_went(comparison: RunComparison, name: str, show: Callable[[str], str] = str) -> str | None:
+def where_time_went(tasks: PairedTasks, name: str, show: Callable[[str], str] = str) -> Iterator[str]:
     """Say how an arm's workers spent their time, and which of them were slow while others waited.
 
     `show` formats the arm's name.
     """
-    results = comparison.results
-    workers = _workers_at_target(comparison, name)
-    if not workers["time_s"].sum():
-        return None
+    diagnostics = tasks.diagnostics[name]
+    shares = diagnostics.time_shares
+    computing = diagnostics.computing_share
+    if math.isnan(computing):
+        return
 
-    shares = comparison.conduct[name].time_shares
-    computing = workers["busy_s"].sum() / workers["time_s"].sum()
     if shares and abs(shares["computing"] - computing) < NOTABLE_SHARE:
         text = f"{show(name)} spends {describe_shares(shares)}"
         waiting = shares["waiting"]
@@ -51,88 +46,37 @@ def where_time_went(comparison: RunComparison, name: str, show: Callable[[str], 
         shares = {"computing": computing, "not computing": waiting}
         text = f"Until the target, {show(name)} spends {describe_shares(shares)}"
 
-    arm = results.scenario.arms[name]
+    arm = tasks.scenario.arms[name]
     if (at_once := arm.algorithm.training_at_once(arm.workers)) < arm.workers:
         text += f", with {at_once:g} of its {arm.workers:,} workers training at a time"
-    if any("discarded" in entry for entry in results.manifest["runs"] if entry["arm"] == name):
-        return f"{text}."  # the time of discarded gradients belongs to no step
-    if waiting < NOTABLE_SHARE:
-        return f"{text}."
+    yield f"{text}."
 
-    # A slow worker explains the waiting only if its steps were long before the target, and in every seed.
-    times = _step_times(comparison, name)
-    slow = (times.slow_s / times.fast_s).dropna().mean(axis=1)
-    slow = slow[slow.round(2) >= SLOW_FACTOR]
-    if slow.empty:
-        return f"{text}."
+    # The time of discarded gradients belongs to no step.
+    if waiting >= NOTABLE_SHARE and diagnostics.step_times.slow_factors and not diagnostics.discards_updates:
+        yield _about_slow_workers(arm, diagnostics.step_times)
 
-    factors = _format_factors([slow.min(), slow.max()], times.fewest_steps)
+
+def _about_slow_workers(arm: Arm, times: StepTimes) -> str:
+    slow = times.slow_factors
+    workers = format_workers(slow, "slowest")
     verb = "takes" if len(slow) == 1 else "take"
-    reference = "the fast worker" if len(slow) == len(times.slow_s) - 1 else "the fast workers"
-    workers_named = format_workers(slow.index, "slowest")
-    subject = workers_named[0].upper() + workers_named[1:]
-    rules = results.scenario.arms[name].compute.stragglers
+    factors = _format_factors([min(slow.values()), max(slow.values())], times.fewest_steps)
+
+    reference = "the fast worker" if len(slow) == arm.workers - 1 else "the fast workers"
+    rules = arm.compute.stragglers
     is_constant = rules and all(rule.profile(0).is_constant for rule in rules)
     qualifier = "" if is_constant else ", on average"
-    return f"{text}. {subject} {verb} {factors}× as long per step as {reference}{qualifier}."
+    return f"{workers.capitalize()} {verb} {factors}× as long per step as {reference}{qualifier}."
 
 
-def slow_single_worker(
-    comparison: RunComparison, name: str, other: str, show: Callable[[str], str] = str
-) -> str | None:
-    """Say so if an arm has one worker, and that is slower than the fast workers of the `other` arm.
-
-    `show` formats the names of the arms.
-    """
-    alone = comparison.scenario.arms[name]
-    cluster = comparison.scenario.arms[other]
-    if alone.has_full_batches or cluster.has_full_batches:
-        return None
-    if alone.workers > 1 or cluster.workers == 1 or set(alone.batch_sizes) != set(cluster.batch_sizes):
-        return None
-
-    own = _step_times(comparison, name)
-    others = _step_times(comparison, other)
-    slowdown = (own.fast_s / alone.accumulate / (others.fast_s / cluster.accumulate)).dropna()
-    if slowdown.empty or slowdown.median() < SLOW_FACTOR:
-        return None
-
-    factor = _format_factors([slowdown.median()], min(own.fewest_steps, others.fewest_steps))
-    return (
-        f"{show(name)} runs on a slow worker, whose gradients take {factor}× as long as those of a fast one "
-        f"in {show(other)}."
-    )
-
-
-def _workers_at_target(comparison: RunComparison, name: str) -> pd.DataFrame:
-    runs, _ = comparison.paired(name, name)
-    return rows_at(comparison.results, "workers", name, counted_until(runs), ["worker", "steps", "busy_s"])
-
-
-class _StepTimes(NamedTuple):
-    """The mean compute times of a step until the target.
-
-    Attributes:
-        slow_s: The time of each worker in each seed, which is NaN unless the worker is slow.
-        fast_s: The median time of the other workers in each seed.
-        fewest_steps: The fewest steps from which a worker's time is known, on average over the seeds.
-    """
-
-    slow_s: pd.DataFrame
-    fast_s: pd.Series
-    fewest_steps: float
-
-
-def _step_times(comparison: RunComparison, name: str) -> _StepTimes:
-    workers = _workers_at_target(comparison, name)
-    steps = workers["steps"].where(workers["steps"] >= MIN_STEPS)
-    fewest_steps = steps.groupby(workers["worker"]).mean().min()
-
-    workers["step_s"] = workers["busy_s"] / steps
-    step_s = workers.pivot(index="worker", columns="seed", values="step_s")
-    slow = slow_by_seed(comparison.results, name, step_s.columns)
-    is_slow = pd.DataFrame({seed: step_s.index.isin(slow[seed]) for seed in slow}, step_s.index)
-    return _StepTimes(step_s.where(is_slow), step_s.mask(is_slow).median(), fewest_steps)
+def slow_single_worker(tasks: PairedTasks, name: str, other: str, show: Callable[[str], str] = str) -> Iterator[str]:
+    """Say so if an arm has one worker, and that is slower than the fast workers of the `other` arm."""
+    if slowdown := slowdown_of_single(tasks, name, other):
+        steps = min(tasks.diagnostics[arm].step_times.fewest_steps for arm in (name, other))
+        yield (
+            f"{show(name)} runs on a slow worker, whose gradients take {_format_factors([slowdown], steps)}× as long "
+            f"as those of a fast one in {show(other)}."
+        )
 
 
 def _format_factors(factors: Sequence[float], steps: float) -> str:
@@ -150,3 +94,46 @@ def _format_factors(factors: Sequence[float], steps: float) -> str:
 
     text = " to ".join(dict.fromkeys(texts))
     return f"about {text}" if steps < EXACT_STEPS else text
+
+
+def about_factors(tasks: PairedTasks, pair: Pair, arm: str, subject: str) -> list[str]:
+    """Return sentences on the samples per second and the samples needed of one arm of a pair, their `subject`."""
+    speedup = notable_speedup(tasks, pair, arm)
+    if speedup is None:
+        return []
+
+    scenario = tasks.scenario
+    verb = "processes" if speedup.unit == "samples" else "takes"
+    period = "per second" if scenario.time_unit == "s" else "per round of steps"
+    throughput = f"{verb} " + _as_many(speedup.throughput_ratio, f"{speedup.unit} {period}")
+    if any(visible_charge_s(tasks, pair, name) for name in pair.names):
+        throughput += ", counting the time of the final average"
+
+    sentences = []
+    if math.isnan(speedup.samples_ratio):
+        doubt = ", which alone does not explain the difference" if speedup.exceeds_throughput else ""
+        sentences.append(f"{subject} {throughput}{doubt}.")
+    else:
+        needs = "needs " + _as_many(speedup.samples_ratio, f"{speedup.unit} to reach the target")
+        is_trade_off = (speedup.throughput_ratio - 1) * (speedup.samples_ratio - 1) > 0
+        if _format_near_one(speedup.throughput_ratio) != "1.00":
+            sentences.append(f"{subject} {throughput}, {'but' if is_trade_off else 'and'} {needs}.")
+        elif _format_near_one(speedup.samples_ratio) != "1.00":
+            sentences.append(f"{subject} {needs}.")
+
+    problems = (scenario.arms[name].problem for name in pair.names)
+    if speedup.unit != "samples" and any(problem and problem.data for problem in problems):
+        sentences.append("The samples of these arms cannot be counted.")
+    return sentences
+
+
+def _format_near_one(factor: float) -> str:
+    return f"{factor:.2f}" if 0.9 < factor < 1.1 else format_ratio(factor)
+
+
+def _as_many(factor: float, things: str) -> str:
+    """Format a ratio of two counts, and say in words that a factor below 1 means fewer."""
+    shown = _format_near_one(factor)
+    if factor < 1 and shown != "1.00":
+        return f"fewer {things} ({shown}× as many)"
+    return f"{shown}× as many {things}"

@@ -3,56 +3,48 @@
 from __future__ import annotations
 
 import math
+import textwrap
 from collections.abc import Callable, Iterable, Sequence
 
 from ...columns import MEAN_DISTANCE
-from ...formatting import byte_unit, format_ratio, format_score
-from ..comparisons.pair import Outcome, Pair
+from ...formatting import byte_unit, format_percent, format_score
+from ...scenario.key_labels import short_key_words
+from ...settings import AGREEMENT
+from ..comparisons.pair import Pair
+from ..comparisons.ranked_arms import ArmResult, RankedArms, rows_of
 from ..measures.final_measures import RATES
 from ..measures.logged import logged_name
 from ..measures.throughput import THROUGHPUT, USEFUL_THROUGHPUT
-from .paragraph import format_speedup
-from .scores import Row, Scores, words
+from .names import measure_words, short_label
+from .verdicts import BASELINE
 
 Columns = dict[str, list[str]]
 """The cells of each column, by heading."""
 
 TIME = "time to\ntarget"
-DISTANCE = "consensus\ndistance"
+ONLY_DISTANCE = "consensus\ndistance"
 MEAN = "distance\nmean"
-FINAL = "\nfinal"
+FINAL_DISTANCE = "\nfinal"
 OWN = "own\nmodels"
 IDLE = "idle\n[%]"
 SHARE = "share\nof slow"
 WEIGHT = "Σα"
 
-BASELINE = "baseline"
 OWN_BASELINE = "its baseline"
 LONGEST_REFERENCE = 18
 
-
-def width_of(columns: Columns) -> int:
-    return sum(2 + max(map(len, [*heading.splitlines(), *cells])) for heading, cells in columns.items()) - 2
-
-
-def add_while_fitting(columns: Columns, further: Columns, width: int) -> None:
-    """Add those of some further columns that tell the rows apart, as long as all fit into `width` characters."""
-    for heading, cells in further.items():
-        if heading in columns or (heading == FINAL and MEAN not in columns):  # the two distances share a heading
-            continue
-        is_informative = len(set(cells)) > 1 or (len(cells) == 1 and cells != ["–"])
-        if is_informative and width_of({**columns, heading: cells}) <= width:
-            columns[heading] = cells
+NARROWEST_HEADING = 9
+"""The name of a key is broken into lines that are as long as its values, or at least this long."""
 
 
-def medians(rows: Sequence[Row], column: str, scale: float = 1) -> list[str]:
+def medians(rows: Sequence[ArmResult], column: str, scale: float = 1) -> list[str]:
     return [format_score(scale * row.median(column)) for row in rows]
 
 
 def heading_of(column: str) -> str:
     """Break the name of a column before its last word."""
     short_headings = {THROUGHPUT: "steps\nper s", USEFUL_THROUGHPUT: "useful\nsteps/s", MEAN_DISTANCE: MEAN}
-    return short_headings.get(column) or "\n".join(words(column).rsplit(" ", 1))
+    return short_headings.get(column) or "\n".join(measure_words(column).rsplit(" ", 1))
 
 
 def versus_heading(baselines: Iterable[str], pairs: Sequence[Pair], with_interval: bool = True) -> str:
@@ -64,23 +56,23 @@ def versus_heading(baselines: Iterable[str], pairs: Sequence[Pair], with_interva
     return f"vs {name}\n({'95% CI' if all(pair.compares_speeds for pair in pairs) else 'difference, 95% CI'})"
 
 
-def duration_column(rows: Sequence[Row]) -> Columns:
-    unit = "steps" if all(row.scores.scenario.time_unit == "steps" for row in rows) else "s"
-    return {f"time\n[{unit}]": [format_score(row.scores.comparison.duration_s(row.name)) for row in rows]}
+def duration_column(rows: Sequence[ArmResult]) -> Columns:
+    unit = "steps" if all(row.block.scenario.time_unit == "steps" for row in rows) else "s"
+    return {f"time\n[{unit}]": [format_score(row.duration_s) for row in rows]}
 
 
-def weight_column(rows: Sequence[Row]) -> Columns:
+def weight_column(rows: Sequence[ArmResult]) -> Columns:
     """Return the column of Σα if weight was lost, and otherwise none."""
-    weights = [row.conduct.weights for row in rows]
+    weights = [row.diagnostics.weights for row in rows]
     if not any(each.is_lost for each in weights if each):
         return {}
     return {WEIGHT: [format_score(each.total) if each else "–" for each in weights]}
 
 
-def further_columns(rows: Sequence[Row]) -> Columns:
+def further_columns(rows: Sequence[ArmResult]) -> Columns:
     """Return the columns that are shown if there is room, the most important first."""
-    scores = rows[0].scores
-    scenario = scores.scenario
+    block = rows[0].block
+    scenario = block.scenario
     columns = duration_column(rows)
     for column in ("cost_to_model", "cost"):
         currency = f" [{scenario.currency}]" if scenario.currency else ""
@@ -88,14 +80,14 @@ def further_columns(rows: Sequence[Row]) -> Columns:
     for column in ("goodput", "energy_kwh", *scenario.custom_measures):
         columns[heading_of(column)] = medians(rows, column)
 
-    unit, scale = byte_unit(max(row.scores.rows(row.name)["bytes_sent"].fillna(0).max() for row in rows))
+    unit, scale = byte_unit(max(row.block.rows(row.name)["bytes_sent"].fillna(0).max() for row in rows))
     columns[f"sent\n[{unit}]"] = medians(rows, "bytes_sent", scale)
-    if "test_accuracy" not in (scores.final, scenario.target and scenario.target.measure):
+    if "test_accuracy" not in (block.final, scenario.target and scenario.target.measure):
         columns["acc.\n[%]"] = medians(rows, "test_accuracy", 100)
-    if scores.final in RATES:
+    if block.final in RATES:
         columns[IDLE] = medians(rows, "idle_share", 100)
 
-    for column in map(str, scores.runs):
+    for column in map(str, block.tasks.rows):
         if (name := logged_name(column)) is not None:
             columns[f"last\n{name}"] = medians(rows, column)
         elif column in scenario.metric_columns and column.startswith("test_"):
@@ -103,77 +95,85 @@ def further_columns(rows: Sequence[Row]) -> Columns:
     return columns
 
 
-def counted_seeds(row: Row) -> tuple[int, int] | None:
-    """Count the seeds that have reached the target or, without a median, have not. None if all or none count."""
-    times_s = row.scores.rows(row.name)[row.scores.measure]
-    count = times_s.count() if math.isfinite(row.median(row.scores.measure)) else times_s.isna().sum()
-    return (int(count), len(times_s)) if 0 < count < len(times_s) else None
-
-
-def time_cell(row: Row) -> str:
+def time_cell(row: ArmResult) -> str:
     """Format the median time to the target, or say why it is missing, with the `counted_seeds`."""
-    median_s = row.median(row.scores.measure)
+    median_s = row.value
     if math.isfinite(median_s):
-        time = row.scores.scenario.format_time(median_s)
+        time = row.block.scenario.format_time(median_s)
     else:
-        time = row.scores.why_no_median(row.name) or "–"
-    seeds = counted_seeds(row)
+        time = row.block.why_no_median(row.name) or "–"
+    seeds = row.counted_seeds
     return f"{time} {seeds[0]}/{seeds[1]}" if seeds else time
 
 
-def versus_cell(row: Row, describe: Callable[[Scores, Pair, str], str]) -> str:
+def versus_cell(row: ArmResult, describe: Callable[[RankedArms, Pair, str], str]) -> str:
     """Say how an arm compares with its baseline. `describe` formats a pair for one of its arms."""
-    baseline = row.scores.baselines.of(row.name)
+    baseline = row.block.baselines.of(row.name)
     if baseline is None:
         return "–"
     if baseline == row.name:
         return BASELINE
-    return describe(row.scores, row.pair, row.name) if row.pair else "not comparable"
+    return describe(row.block, row.pair, row.name) if row.pair else "not comparable"
 
 
-def verdict_cell(scores: Scores, pair: Pair, arm: str, with_interval: bool = True) -> str:
-    """Describe the result of a test for one arm of a pair, or return a dash if there was none."""
-    if pair.outcome is Outcome.TOO_SHORT:
-        return "runs too short"
-    if pair.outcome is Outcome.CONVERGED:
-        return "both converge"
-    if pair.outcome is Outcome.SAME:
-        return "same"
-    low, high = pair.interval_for(arm) if with_interval else (math.nan, math.nan)
-
-    if pair.outcome is Outcome.NOT_SIGNIFICANT:
-        return "n.s." + _interval(low, high, format_ratio if pair.compares_speeds else _two_digits)
-    if pair.outcome not in (Outcome.AHEAD, Outcome.MISSED) or not pair.is_significant:
-        return "–"
-
-    side = side_of(scores, pair, arm)
-    if pair.compares_speeds:
-        factor = format_speedup(pair, "≥")
-        low, high = pair.interval if with_interval else (low, high)
-        return f"{factor}× {side}{_interval(low, high, _ratio)}" if factor else side
-    if 0 in (low, high):  # the test has cut the interval off at 0
-        return f"{side} (by up to {_two_digits(high - low)})"
-    return side + _interval(low, high, _two_digits)
+def share_columns(block: RankedArms) -> Columns:
+    cells = dict.fromkeys(block.arms, "–")
+    for arm, (_, shares) in block.shares.items():
+        cells[arm] = format_percent(shares.total(shares.slow)[0])
+    return {IDLE: medians(rows_of([block]), "idle_share", 100), SHARE: [cells[arm] for arm in block.arms]}
 
 
-def side_of(scores: Scores, pair: Pair, arm: str) -> str:
-    """Describe an arm's result beside its rival's. The scores of unequally long runs do not show who is better."""
-    if pair.compares_speeds:
-        return "faster" if arm == pair.winner else "slower"
-    if scores.has_unequal_durations or pair.durations:
-        return "lower" if pair.median(arm) < pair.median(pair.rival(arm)) else "higher"
-    return "better" if arm == pair.winner else "worse"
+def consensus_columns(block: RankedArms) -> Columns:
+    rows = rows_of([block])
+    columns = {}
+    differing = [arm for arm in block.arms if 0 < block.median(arm, "consensus_distance") < math.inf]
+    for column in dict.fromkeys([block.final, "test_loss", "train_loss"]):
+        if column not in AGREEMENT and any(not math.isnan(block.own(arm, column)) for arm in differing):
+            columns[heading_of(column)] = medians(rows, column)
+            columns[OWN] = [format_score(block.own(arm, column)) for arm in block.arms]
+            break
+
+    has_drifted = any(0 < row.median(MEAN_DISTANCE) < math.inf for row in rows)
+    if has_drifted and block.scenario.can_sample_distance:
+        columns[MEAN] = medians(rows, MEAN_DISTANCE)
+        columns[FINAL_DISTANCE] = medians(rows, "consensus_distance")
+    elif differing:
+        columns[ONLY_DISTANCE] = medians(rows, "consensus_distance")
+    return columns
 
 
-def _ratio(ratio: float) -> str:
-    return "1.00" if format_ratio(ratio) == "1" else format_ratio(ratio)
+def label_columns(rows: Sequence[ArmResult]) -> Columns:
+    """Return the columns of the conditions, the arm and its settings. A value stands only where it changes."""
+    previous_rows = [None, *rows[:-1]]
+    columns = {}
+    for key in rows[0].block.conditions:
+        cells = []
+        for row, previous in zip(rows, previous_rows, strict=True):
+            starts_block = previous is None or previous.block is not row.block
+            cells.append(short_label(key, row.block.conditions[key]) if starts_block else "")
+        columns[short_key_words(key)] = cells
+
+    variants = [row.variant for row in rows]
+    columns["arm"] = [variant.arm for variant in variants]
+    for index, variant in enumerate(variants):
+        for key, value in variant.settings.items():
+            columns.setdefault(short_key_words(key, with_arm=False), [""] * len(rows))[index] = short_label(key, value)
+    return with_narrow_headings(columns)
 
 
-def _two_digits(value: float) -> str:
-    return format_score(value) if abs(value) >= 100 else f"{value:z.2g}"
+def with_narrow_headings(columns: Columns) -> Columns:
+    narrow = {}
+    for heading, cells in columns.items():
+        width = max(NARROWEST_HEADING, len(heading) // 3, *map(len, cells))
+        narrow[textwrap.fill(heading, width, break_long_words=False)] = cells
+    return narrow
 
 
-def _interval(low: float, high: float, formatter: Callable[[float], str]) -> str:
-    if not (math.isfinite(low) and math.isfinite(high)):
-        return ""
-    return f" ({formatter(low)}{'–' if low >= 0 else ' to '}{formatter(high)})"
+def measure_cell(row: ArmResult) -> str:
+    block, name = row
+    value = row.value
+    if not block.is_timed:
+        return format_score(value) if math.isfinite(value) else block.error(name) or "–"
+    if row.diagnostics.untrained:
+        return row.diagnostics.untrained
+    return f"≤{time_cell(row)}" if row.is_upper_bound else time_cell(row)

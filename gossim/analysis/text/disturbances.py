@@ -9,10 +9,12 @@ from typing import NamedTuple
 
 import pandas as pd
 
-from ...formatting import format_score, joined
-from ..measures.disturbances import DIGITS, Disturbance, arms_by_disturbance, disturbance_table
+from ...formatting import counted, format_score, format_workers, joined
+from ..comparisons.comparison import Comparison
+from ..comparisons.ranked_arms import RankedArms
+from ..measures.disturbances import DIGITS, Disturbance, arms_by_disturbance, disturbances_of
+from .names import named
 from .rendering import ShownTable
-from .scores import RunScores, Scores
 
 MAX_NAMED = 3
 """The number of further disturbances that each get a sentence. More are counted."""
@@ -28,73 +30,92 @@ class Effects(NamedTuple):
     table: ShownTable
 
 
-def first_effects(scores: RunScores) -> Effects | None:
+def first_effects(comparison: Comparison) -> Effects | None:
     """Describe each arm's first disturbance. Returns None if no task has lived to see one."""
-    scenario = scores.scenario
-    scheduled = arms_by_disturbance(scenario, scores.arms)
-    if not scheduled:
+    run = comparison.run
+    if not (run and any(map(disturbances_of, run.scenario.arms.values()))):
         return None
-    table = disturbance_table(scores.comparison.results)
+
+    block = comparison.all_arms
+    scheduled = arms_by_disturbance(block.scenario, block.arms)
+    table = run.disturbances
     last_s = table.groupby("arm")["task_end_s"].max()
     happened = {each: arms for each, arms in scheduled.items() if each.start_s < last_s.reindex(arms).max()}
     firsts = {arm: each for each, arms in reversed(scheduled.items()) for arm in arms if arm in last_s.index}
-    shown = [arm for arm in scores.arms if firsts.get(arm) in happened]
+    shown = [arm for arm in block.arms if firsts.get(arm) in happened]
     if not shown:
         return None
 
     # The arms have different first disturbances if, for example, its time is varied.
     leading = sorted({firsts[arm] for arm in shown})
-    sentence = " ".join(_sentence(scores, each, happened[each]) for each in leading)
+    sentence = " ".join(_sentence(block, each, happened[each]) for each in leading)
     rows = table[table["arm"].isin(shown)].drop_duplicates(["arm", "seed"])
-    columns = _columns(scores, rows)
+    columns = _columns(block, rows)
     medians = rows.groupby("arm")[list(columns)].agg(lambda values: values.median(skipna=False))
     cells = [(arm, [format_score(value) for value in medians.loc[arm]]) for arm in shown]
 
     further = {each: arms for each, arms in happened.items() if each not in leading}
     notes = [
-        *_about_servers(scores, happened),
+        *_about_servers(block, happened),
         *_about_dashes(rows),
-        *_about_instant_links(scores, rows),
+        *_about_instant_links(block, rows),
         *_about_returns(rows),
-        *_about_further(scores, further),
+        *_about_further(block, further),
         *_about_overlaps(firsts, happened),
     ]
     return Effects(sentence, ShownTable(" ".join(notes), list(columns.values()), cells))
 
 
-def _sentence(scores: Scores, disturbance: Disturbance, arms: list[str]) -> str:
-    start, *end = (f"{time_s:g} {scores.scenario.time_unit}" for time_s in disturbance.times_s)
+def disturbance_label(disturbance: Disturbance) -> str:
+    """Return a few words for a figure."""
+    return disturbance.kind if disturbance.kind == "partition" else _state_of_workers(disturbance, "is", "are")
+
+
+def _clause(disturbance: Disturbance) -> str:
+    if disturbance.kind == "partition":
+        return f"the network was split into {'two' if disturbance.size == 2 else disturbance.size} groups"
+    return _state_of_workers(disturbance, "was", "were")
+
+
+def _state_of_workers(disturbance: Disturbance, singular: str, plural: str) -> str:
+    subject = format_workers(disturbance.workers) if disturbance.workers else counted(disturbance.size, "random worker")
+    factor = "" if disturbance.factor == 1 else f"{disturbance.factor:g}× "
+    return f"{subject} {singular if disturbance.size == 1 else plural} {factor}{disturbance.state}"
+
+
+def _sentence(block: RankedArms, disturbance: Disturbance, arms: list[str]) -> str:
+    start, *end = (f"{time_s:g} {block.scenario.time_unit}" for time_s in disturbance.times_s)
     period = f"From {start} to {end[0]}" if end else f"From {start} on"
-    spared = [arm for arm in scores.arms if arm not in arms]
+    spared = [arm for arm in block.arms if arm not in arms]
     if not spared:
-        return f"{period}, {disturbance.clause}."
-    place = f"in {scores.named(arms)}" if len(arms) <= len(spared) else f"(not in {scores.named(spared)})"
-    return f"{period}, {disturbance.clause} {place}."
+        return f"{period}, {_clause(disturbance)}."
+    where = f"in {named(block, arms)}" if len(arms) <= len(spared) else f"(not in {named(block, spared)})"
+    return f"{period}, {_clause(disturbance)} {where}."
 
 
-def _columns(scores: Scores, rows: pd.DataFrame) -> dict[str, str]:
+def _columns(block: RankedArms, rows: pd.DataFrame) -> dict[str, str]:
     """Return the heading of each column that is shown."""
-    rate = "steps per s" if scores.scenario.time_unit == "s" else "throughput"
+    rate = "steps per s" if block.scenario.time_unit == "s" else "throughput"
     columns = {"steps_per_s_before": f"{rate}\nbefore", "steps_per_s_during": "\nduring"}
-    if scores.comparison.has_gradients:
+    if block.tasks.has_gradients:
         name = "consensus distance" if rows["arm"].str.len().max() <= LONG_NAME else "distance"
         for edge, subject in (("start", name), ("end", "")):
             times_s = rows[f"{edge}_probe_s"].dropna().unique()
-            time = f"{times_s[0]:g} {scores.scenario.time_unit}" if len(times_s) == 1 else f"the {edge}"
+            time = f"{times_s[0]:g} {block.scenario.time_unit}" if len(times_s) == 1 else f"the {edge}"
             columns[f"consensus_distance_at_{edge}"] = f"{subject}\nat {time}"
     return columns
 
 
-def _about_servers(scores: Scores, happened: dict[Disturbance, list[str]]) -> Iterator[str]:
+def _about_servers(block: RankedArms, happened: dict[Disturbance, list[str]]) -> Iterator[str]:
     """Name the arms whose server a partition has spared, because they would seem to tolerate partitions."""
     spared = []
     for name in (arm for each, arms in happened.items() if each.kind == "partition" for arm in arms):
-        arm = scores.scenario.arms[name]
+        arm = block.scenario.arms[name]
         assert arm.network is not None
         if any(partition.unplaced(range(arm.workers, arm.nodes)) for partition in arm.network.partitions):
             spared.append(name)
     if spared:
-        yield f"In {scores.named(spared)}, the server was in no group, and stayed reachable for all workers."
+        yield f"In {named(block, spared)}, the server was in no group, and stayed reachable for all workers."
 
 
 def _about_overlaps(firsts: dict[str, Disturbance], happened: dict[Disturbance, list[str]]) -> Iterator[str]:
@@ -114,10 +135,10 @@ def _about_dashes(rows: pd.DataFrame) -> Iterator[str]:
         yield "Some runs ended too early to show all of it."
 
 
-def _about_instant_links(scores: Scores, rows: pd.DataFrame) -> Iterator[str]:
+def _about_instant_links(block: RankedArms, rows: pd.DataFrame) -> Iterator[str]:
     """Warn if the workers can agree again at the very time of the probe that ends a partition."""
     at_end = rows[(rows["kind"] == "partition") & (rows["end_probe_s"] == rows["end_s"])]
-    networks = [scores.scenario.arms[arm].network for arm in at_end["arm"].unique()]
+    networks = [block.scenario.arms[arm].network for arm in at_end["arm"].unique()]
     if any(network and network.latency_s == 0 and network.bandwidth_bytes_per_s is None for network in networks):
         yield "Messages take no time, so the last probe of the partition includes any exchange at its very end."
 
@@ -131,12 +152,12 @@ def _about_returns(rows: pd.DataFrame) -> Iterator[str]:
         yield "The last distance is that of the other workers, just before the return."
 
 
-def _about_further(scores: Scores, further: dict[Disturbance, list[str]]) -> Iterator[str]:
+def _about_further(block: RankedArms, further: dict[Disturbance, list[str]]) -> Iterator[str]:
     if len(further) > MAX_NAMED:
         kinds = Counter(each.kind for each in further)
         counts = joined([f"{kind} ({count})" for kind, count in kinds.items()])
         yield f"Further disturbances: {counts}."
     else:
-        yield from (_sentence(scores, each, arms) for each, arms in further.items())
+        yield from (_sentence(block, each, arms) for each, arms in further.items())
     if further:
         yield "`results.disturbances` has the numbers for all of them."

@@ -12,10 +12,8 @@ from ...errors import InputError
 from ...formatting import shell_line
 from ...process.copies import SUFFIX
 from ...scenario.scenario import Scenario
-from ...tables.run_data import RunData
-from ..comparisons.paired_tasks import RunComparison
-from ..comparisons.ranked_arms import ArmOrder
-from ..measures.diagnosis import Finding
+from ..comparisons.comparison import Comparison
+from ..measures.records import Finding
 
 ABOUT_THE_RATE = ("target_not_held", "collapsed", "learned_nothing", "diverged")
 """The kinds of findings that another learning rate may cure."""
@@ -35,18 +33,19 @@ def tune_command(scenario: Scenario, findings: Sequence[Finding], directory: str
     return shell_line(["gossim", "tune", f"{directory}/scenario.yaml", "--out", f"{directory},tuned"])
 
 
-def controls_advice(results: RunData) -> str | None:
+def controls_advice(comparison: Comparison) -> str | None:
     """Return the sentence before the command that adds controls, or None if the run has no use for them."""
-    scenario = results.scenario
-    if len(scenario.arms) == 1 or set(CONTROLS) & set(scenario.arms) or results.is_real:
+    scenario = comparison.scenario
+    if len(scenario.arms) == 1 or set(CONTROLS) & set(scenario.arms) or not comparison.run or comparison.run.is_real:
         return None
     try:
         ControlRules.require_applicable(scenario)
     except InputError:
         return None
-    order = ArmOrder(RunComparison(results))
+
+    order = comparison.all_arms
     baseline = order.baselines.of(order.first)
-    waiting = order.comparison.conduct[baseline].time_shares.get("waiting", 0) if baseline in order.synchronous else 0
+    waiting = order.diagnostics[baseline].time_shares.get("waiting", 0) if baseline in order.synchronous else 0
     if waiting >= LONG_WAITING:
         return "To compare with synchronous SGD that does not wait for slow workers:"
     return "To try stronger baselines, such as well-run synchronous SGD:"

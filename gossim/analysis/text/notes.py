@@ -7,21 +7,25 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from ...cluster.compute.work_time import WorkTime
 from ...controls.names import MEANINGS, controls_in
-from ...formatting import format_percent, format_share, joined_names
+from ...formatting import format_percent, format_share
 from ...optimizers.schedules import Scheduler
 from ...scenario.defaults import NO_CLUSTER_NOTE
 from ...scenario.overrides import get_path
 from ...scenario.scenario import Scenario
 from ...schema.violations import short
 from ...settings import Target
+from ..comparisons.comparison import Comparison
 from ..comparisons.conditions import base_name
-from ..comparisons.pair import Outcome
+from ..comparisons.pair import PairStatus
+from ..comparisons.ranked_arms import ArmResult, RankedArms, rows_of
 from ..measures.final_average import VISIBLE_CHARGE
-from ..measures.mixing_weights import ROUNDING_ERROR
+from ..measures.records import ROUNDING_ERROR
 from ..measures.summary import TIME_TO_TARGET
 from ..measures.throughput import THROUGHPUT, USEFUL_THROUGHPUT
-from .columns import DISTANCE, FINAL, MEAN, OWN, SHARE, Columns, counted_seeds
-from .scores import Row, RunScores, Scores, rows_of
+from .columns import FINAL_DISTANCE, MEAN, ONLY_DISTANCE, OWN, SHARE, Columns
+from .names import full_name, named, plain_names, quoted
+from .remarks import about_unaffected_arms
+from .table import TableBuilder
 
 STOPPED = (
     "Each run stopped when it had reached the target, so a later divergence would not be seen. The final scores "
@@ -35,43 +39,39 @@ MUCH_IN_FLIGHT = 0.15
 """If more than this share of the mixing weight is in messages on average, the mean model learns noticeably slower."""
 
 
-def notes(blocks: Sequence[Scores], columns: Columns, time_words: str) -> Iterator[str]:
-    """Yield the paragraphs below the table of a run, which is one block, or of a sweep. Some may be empty."""
-    rows = rows_of(blocks)
-    scenarios = [scores.scenario for scores in blocks]
-    has_losses = any(scores.runs["train_loss"].count() for scores in blocks)
+def notes(comparison: Comparison, table: TableBuilder, details: bool) -> Iterator[str]:
+    """Yield the paragraphs below the table. Some may be empty. `details` adds the definitions."""
+    blocks = comparison.blocks
+    rows = comparison.rows
+    columns = table.columns
+    scenarios = [block.scenario for block in blocks]
+    has_losses = any(block.tasks.rows["train_loss"].count() for block in blocks)
 
-    baselines = dict.fromkeys(sentence for scores in blocks for sentence in _about_baselines(scores))
+    yield " ".join(filter(None, [table.note, *about_unaffected_arms(comparison)]))
+    baselines = dict.fromkeys(sentence for block in blocks for sentence in _about_baselines(block))
     yield " ".join([*baselines, *_about_ring(rows)])
-    yield " ".join([*_about_statistics(blocks, time_words), *(_about_rates(rows) if has_losses else ())])
+    yield " ".join([*_about_statistics(blocks, comparison.time_words), *(_about_rates(rows) if has_losses else ())])
     yield from _about_batches(scenarios)
     yield from _about_measure(scenarios, blocks[0].final)
-    if any(scores.comparison.has_stopped_tasks for scores in blocks):
+    if any(block.tasks.has_stopped_tasks for block in blocks):
         yield STOPPED
 
     yield " ".join(_about_models(rows, columns, has_losses))
     yield from _about_weights(rows)
-    if late := _plain_names(row for row in rows if row.conduct.abandons_steps):
+    if late := plain_names(row for row in rows if row.diagnostics.abandons_steps):
         yield f"In {late}, a late worker abandons its step at no cost. To make it finish that step, set `stop: false`."
-    if helped := _plain_names(row for row in rows if row.conduct.relies_on_detector):
+    if helped := plain_names(row for row in rows if row.diagnostics.relies_on_detector):
         yield f"The failure detector (heartbeat_timeout_s) lets {helped} continue without the workers that are down."
 
-
-def run_notes(scores: RunScores, columns: Columns, details: bool) -> Iterator[str]:
-    """Yield the `notes` of a run, and those on what only its table has."""
-    yield from notes([scores], columns, scores.comparison.results.time_words)
+    block = blocks[0]
     if OWN in columns:
-        yield from _about_sampled_models(scores)
+        yield from _about_sampled_models(block)
     if SHARE in columns:
-        yield " ".join(_about_shares(scores))
-    if scores.controls:
-        yield f"Added baselines: {'; '.join(f'{name} {MEANINGS[name]}' for name in scores.controls)}."
-    if details:
-        yield " ".join(_definitions(scores, columns))
-
-
-def _plain_names(rows: Iterable[Row]) -> str:
-    return joined_names([row.scores.quoted(row.name, with_setting=False) for row in rows])
+        yield " ".join(_about_shares(block))
+    if block.controls:
+        yield f"Added baselines: {'; '.join(f'{name} {MEANINGS[name]}' for name in block.controls)}."
+    if details and not comparison.grid:
+        yield " ".join(_definitions(block, columns))
 
 
 def _about_batches(scenarios: Iterable[Scenario]) -> Iterator[str]:
@@ -84,7 +84,7 @@ def _about_batches(scenarios: Iterable[Scenario]) -> Iterator[str]:
             follows_batch = isinstance(time_s, WorkTime) or time_s == "measured" or arm.trace
             if arm.problem and arm.problem.data and not follows_batch:
                 sizes.setdefault(repr(arm.compute), set()).add(repr(arm.problem.batch_size))
-    if any(len(found) > 1 for found in sizes.values()):
+    if any(len(each) > 1 for each in sizes.values()):
         yield (
             "A step takes the same time with any batch size, which favors large batches. "
             "To charge for each sample, set `compute.time_s: {per_sample_s: …}`."
@@ -112,62 +112,62 @@ def _about_measure(scenarios: Iterable[Scenario], measure: str | None) -> Iterat
         )
 
 
-def _about_baselines(scores: Scores) -> Iterator[str]:
+def _about_baselines(block: RankedArms) -> Iterator[str]:
     """Say which arm has which baseline, unless the heading of the comparisons does."""
     compared: dict[str, list[str]] = {}
-    for pair in filter(None, map(scores.against_baseline, scores.arms)):
-        if not pair.seeds_needed or scores.conditions:
+    for pair in filter(None, map(block.against_baseline, block.arms)):
+        if not pair.seeds_needed or block.conditions:
             compared.setdefault(pair.names[1], []).append(pair.names[0])
-    if len(compared) > 1 and (scores.baselines.ablations or len(set(map(base_name, compared))) > 1):
+    if len(compared) > 1 and (block.baselines.ablations or len(set(map(base_name, compared))) > 1):
         *rarer, usual = sorted(compared, key=lambda baseline: len(compared[baseline]))
         for baseline in rarer:
             verb = "is" if len(compared[baseline]) == 1 else "are"
-            yield f"{scores.named(compared[baseline])} {verb} compared with {scores.quoted(baseline)}."
-        yield f"The other arms are compared with {scores.quoted(usual)}."
+            yield f"{named(block, compared[baseline])} {verb} compared with {quoted(block, baseline)}."
+        yield f"The other arms are compared with {quoted(block, usual)}."
 
-    explained = scores.baselines.simple_ablations()
-    if others := [arm for arm in scores.baselines.ablations if arm not in explained]:
-        yield f"No other arm runs on the same cluster and task as {scores.named(others)}."
+    explained = block.baselines.simple_ablations()
+    if others := [arm for arm in block.baselines.ablations if arm not in explained]:
+        yield f"No other arm runs on the same cluster and task as {named(block, others)}."
 
 
-def _about_ring(rows: Sequence[Row]) -> Iterator[str]:
+def _about_ring(rows: Sequence[ArmResult]) -> Iterator[str]:
     """Say if a baseline loses much time in a plain ring, unless another collective is among the arms."""
-    options = [row.scores.scenario.arms[row.name].algorithm.model_dump() for row in rows]
-    own = [each for row, each in zip(rows, options, strict=True) if row.name not in row.scores.controls]
+    options = [row.block.scenario.arms[row.name].algorithm.model_dump() for row in rows]
+    own = [each for row, each in zip(rows, options, strict=True) if row.name not in row.block.controls]
     if any(each.get("buckets") or get_path(each, "collective.name") not in ("ring", None) for each in own):
         return
 
-    baselines = [Row(row.scores, row.pair.names[1]) for row in rows if row.pair]
-    for scores, name in baselines:
-        arm = scores.scenario.arms[name]
-        if name in scores.controls or name not in scores.synchronous or not hasattr(arm.algorithm, "collective"):
+    baselines = [ArmResult(row.block, row.pair.names[1]) for row in rows if row.pair]
+    for block, name in baselines:
+        arm = block.scenario.arms[name]
+        if name in block.controls or name not in block.synchronous or not hasattr(arm.algorithm, "collective"):
             continue
         has_partitions = arm.network and arm.network.partitions  # every collective stands still in them
-        if scores.conduct[name].time_shares.get("sending", 0) >= LONG_SENDING and not has_partitions:
-            subject = f"The ring all-reduce of {scores.quoted(name, with_setting=False)}"
+        if block.diagnostics[name].time_shares.get("sending", 0) >= LONG_SENDING and not has_partitions:
+            subject = f"The ring all-reduce of {quoted(block, name, with_setting=False)}"
             yield f"{subject} does not overlap with computing. Another `collective` may be faster."
             return
 
 
-def _about_shares(scores: RunScores) -> Iterator[str]:
+def _about_shares(block: RankedArms) -> Iterator[str]:
     arms_by_fair: dict[str, list[str]] = {}
-    for arm, (_, shares) in scores.shares.items():
+    for arm, (_, shares) in block.shares.items():
         arms_by_fair.setdefault(format_percent(shares.total(shares.slow)[1]), []).append(arm)
     *others, usual = sorted(arms_by_fair, key=lambda fair: len(arms_by_fair[fair]))
-    exceptions = "".join(f", or {fair} in {scores.named(arms_by_fair[fair])}" for fair in others)
-    seed = next(iter(scores.shares.values()))[0]
+    exceptions = "".join(f", or {fair} in {named(block, arms_by_fair[fair])}" for fair in others)
+    seed = next(iter(block.shares.values()))[0]
     yield '"Share of slow" says how much the slow workers\' gradients count in the final model.'
     yield f"A fair share would be {usual}{exceptions}."
     yield f"The shares are for seed {seed}, with plain SGD as the optimizer."
-    if not scores.shares.keys() >= set(scores.arms):
+    if not block.shares.keys() >= set(block.arms):
         yield "A dash marks an arm that has no slow steps, sends nothing, or cannot be replayed."
 
 
-def _about_weights(rows: Sequence[Row]) -> Iterator[str]:
+def _about_weights(rows: Sequence[ArmResult]) -> Iterator[str]:
     """Say that Σα stayed 1, and in which arm much of it was in messages. Otherwise, the diagnosis speaks."""
-    weights = {row: row.conduct.weights for row in rows if row.conduct.weights}
+    weights = {row: row.diagnostics.weights for row in rows if row.diagnostics.weights}
     error = max((each.error for each in weights.values()), default=math.inf)
-    if error > ROUNDING_ERROR or any("lost_weight" in row.conduct.findings for row in rows):
+    if error > ROUNDING_ERROR or any("lost_weight" in row.diagnostics.findings for row in rows):
         return
 
     sentence = "The total mixing weight Σα stayed 1"
@@ -175,17 +175,20 @@ def _about_weights(rows: Sequence[Row]) -> Iterator[str]:
         sentence += f", up to a rounding error of {error:.1g}"
     most = max(weights, key=lambda row: weights[row].in_flight)
     if weights[most].in_flight > MUCH_IN_FLIGHT:
-        sentence += f", but in {most.full_name}, {format_share(weights[most].in_flight)} of it was in flight on average"
+        sentence += (
+            f", but in {full_name(most)}, {format_share(weights[most].in_flight)} of it was in flight on average"
+        )
     yield f"{sentence}."
 
 
-def _about_statistics(blocks: Sequence[Scores], time_words: str) -> Iterator[str]:
+def _about_statistics(blocks: Sequence[RankedArms], time_words: str) -> Iterator[str]:
     rows = rows_of(blocks)
     repeats = blocks[0].scenario.repeats
     seeds = "one seed" if repeats == 1 else f"medians of {repeats:,} seeds"
-    if any(len(scores.runs) < len(scores.scenario.arms) * repeats for scores in blocks):
+    if any(len(block.tasks.rows) < len(block.scenario.arms) * repeats for block in blocks):
         seeds = "medians of the finished seeds"
-    has_ties = any(row.pair.outcome is Outcome.NOT_SIGNIFICANT for row in rows if row.pair)
+
+    has_ties = any(row.pair.status is PairStatus.NOT_SIGNIFICANT for row in rows if row.pair)
     legend = ' ("n.s.": not significant)' if has_ties else ""
     if time_words == "steps":
         yield f"The table shows {seeds}{legend}. {NO_CLUSTER_NOTE}"
@@ -196,77 +199,80 @@ def _about_statistics(blocks: Sequence[Scores], time_words: str) -> Iterator[str
     if not blocks[0].is_timed:
         return
 
-    counts = {row: count for row in rows if (count := counted_seeds(row))}
-    if reached := next((counts[row] for row in counts if math.isfinite(row.median(row.scores.measure))), None):
+    counts = {row: count for row in rows if (count := row.counted_seeds)}
+    if reached := next((counts[row] for row in counts if math.isfinite(row.value)), None):
         yield f"A fraction after a time, such as {reached[0]}/{reached[1]}, counts the seeds that reached the target."
-    without_time = (row for row in counts if not math.isfinite(row.median(row.scores.measure)))
-    if missed := next((counts[row] for row in without_time if row.scores.why_no_median(row.name) == "missed"), None):
+    without_time = (row for row in counts if not math.isfinite(row.value))
+    if missed := next((counts[row] for row in without_time if row.block.why_no_median(row.name) == "missed"), None):
         yield f'"missed {missed[0]}/{missed[1]}" means that {missed[0]} of {missed[1]} seeds did not reach the target.'
-    if any((each.runs[each.measure] > (1 + VISIBLE_CHARGE) * each.runs[TIME_TO_TARGET]).any() for each in blocks):
+    if any(
+        (each.tasks.rows[each.measure] > (1 + VISIBLE_CHARGE) * each.tasks.rows[TIME_TO_TARGET]).any()
+        for each in blocks
+    ):
         yield "The time to target includes a final all-reduce of the workers' models."
 
 
-def _definitions(scores: Scores, columns: Columns) -> Iterator[str]:
+def _definitions(block: RankedArms, columns: Columns) -> Iterator[str]:
     """Yield the sentences that are the same in every run, or that repeat what the user has written."""
-    scenario = scores.scenario
+    scenario = block.scenario
     if OWN in columns:
         yield '"Own models" is the average score of the workers\' individual models x_m.'
-    if scores.runs["train_loss"].count() and len(_learning_rates(rows_of([scores]))) > 1:
+    if block.tasks.rows["train_loss"].count() and len(_learning_rates(rows_of([block]))) > 1:
         yield "The arms have different learning rates."
-    if scenario.target and scores.is_timed and scenario.target.hold_probes > 1:
+    if scenario.target and block.is_timed and scenario.target.hold_probes > 1:
         yield f"The target counts as reached only if {scenario.target.hold_probes} evaluations in a row meet it."
-        yield _held_for(scores, scenario.target)
+        yield _held_for(block, scenario.target)
 
 
-def _held_for(scores: Scores, target: Target) -> str:
+def _held_for(block: RankedArms, target: Target) -> str:
     """Say how much time the probes that confirm the target span, at each arm's median time to the target."""
-    reached = scores.runs.groupby("arm")[TIME_TO_TARGET].median().dropna()
-    arms = scores.scenario.arms
+    reached = block.tasks.rows.groupby("arm")[TIME_TO_TARGET].median().dropna()
+    arms = block.scenario.arms
     spans_s = [arms[arm].probe.grid.span_s(time_s, target.hold_probes) for arm, time_s in reached.items()]
-    shortest, longest = map(scores.scenario.format_time, (min(spans_s), max(spans_s)))
+    shortest, longest = map(block.scenario.format_time, (min(spans_s), max(spans_s)))
     if shortest == longest:
         return f"These {target.hold_probes} evaluations typically span {shortest}."
     return f"These {target.hold_probes} evaluations typically span between {shortest} and {longest}."
 
 
-def _about_models(rows: Sequence[Row], columns: Columns, has_losses: bool) -> Iterator[str]:
+def _about_models(rows: Sequence[ArmResult], columns: Columns, has_losses: bool) -> Iterator[str]:
     """Define the scored model and the consensus distance."""
-    has_distance = bool(columns.keys() & {DISTANCE, MEAN, FINAL})
+    has_distance = bool(columns.keys() & {ONLY_DISTANCE, MEAN, FINAL_DISTANCE})
     if has_losses and has_distance:
         yield "Scores are for the mean model x̄; the distance is the average ‖x_m − x̄‖."
     elif has_losses:
         yield "Scores are for the mean x̄ of the workers' models."
     elif has_distance:
         yield "The distance is the average ‖x_m − x̄‖ of the workers from their mean x̄."
-    if has_losses and (arms := _plain_names(row for row in rows if row.conduct.has_output)):
+    if has_losses and (arms := plain_names(row for row in rows if row.diagnostics.has_output)):
         yield f"In {arms}, the server's model or the algorithm's output is scored instead."
 
 
-def _about_sampled_models(scores: RunScores) -> Iterator[str]:
-    sizes = {(scores.own(arm, "workers"), scores.scenario.arms[arm].workers) for arm in scores.arms}
+def _about_sampled_models(block: RankedArms) -> Iterator[str]:
+    sizes = {(block.own(arm, "workers"), block.scenario.arms[arm].workers) for arm in block.arms}
     if sampled := [(count, total) for count, total in sizes if count < total]:
         count, total = min(sampled)
         where = "Only" if len(sizes) == 1 else "In some arms, only"
         yield f"{where} {int(count)} of the {total:,} own models were evaluated."
 
 
-def _learning_rates(rows: Sequence[Row]) -> set[object]:
+def _learning_rates(rows: Sequence[ArmResult]) -> set[object]:
     """Return the learning rates of the user's arms."""
-    arms = [scores.scenario.arms[name] for scores, name in rows if name not in scores.controls]
+    arms = [block.scenario.arms[name] for block, name in rows if name not in block.controls]
     return {arm.optimizer.learning_rate for arm in arms if arm.optimizer}
 
 
-def _about_rates(rows: Sequence[Row]) -> Iterator[str]:
+def _about_rates(rows: Sequence[ArmResult]) -> Iterator[str]:
     """Say if the user's arms share their learning rate, although they differ in something that moves the best one."""
     rates = _learning_rates(rows)
     if len(rates) != 1:
         return
-    own = [row for row in rows if row.name not in row.scores.controls]
-    if all(name in scores.scenario.edits.tuned for scores, name in own):
+    own = [row for row in rows if row.name not in row.block.controls]
+    if all(name in block.scenario.edits.tuned for block, name in own):
         yield f"Tuning chose the learning rate {short(rates.pop())} for each arm."
         return
 
-    arms = [scores.scenario.arms[name] for scores, name in own]
+    arms = [block.scenario.arms[name] for block, name in own]
     methods = set()
     for arm in arms:
         batch = (arm.problem.batch_size, arm.accumulate) if arm.problem else None

@@ -1,13 +1,18 @@
-"""Spell out the keys with which a user can change the probes."""
+"""Say where the probes distort a result, and spell out the keys with which a user can change them."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping, Sequence
 
-from ...scenario.default_probes import PROBE_KEYS
+from ...formatting import joined, joined_names, listed
+from ...scenario.default_probes import EVERY, PROBE_KEYS, THIN_AFTER
 from ...scenario.defaults import derived_values
 from ...scenario.scenario import Scenario
+from ...scenario.vary import short_names
 from ...settings import Settings
+from ..comparisons.coarse_probes import SUGGESTED_PROBES, CoarseProbes
+from ..measures.run import MeasuredRun
+from ..measures.sampled_distance import out_of_step_s
 
 
 def probe_settings(scenario: Scenario, arm: Settings, changes: Mapping[str, float]) -> str:
@@ -19,3 +24,52 @@ def probe_settings(scenario: Scenario, arm: Settings, changes: Mapping[str, floa
     keys = ", ".join(f"{key}={values[key]:.10g}" for key in PROBE_KEYS if values.get(key))
     where = "" if arm.probe.grid == scenario.probe.grid else " in every arm"
     return f"use these settings{where}: {keys}"
+
+
+def about_arms_in_step(scenario: Scenario, arms: Sequence[str]) -> str:
+    """Return the remark for a figure whose probes are in step with these arms. Without arms, it is empty."""
+    if not arms:
+        return ""
+    names = listed(short_names(scenario, arms))
+    interval_s = out_of_step_s(scenario, arms)
+    return f"the probes are in step with the rounds of {names}; probe.every_s={interval_s:.10g} is not"
+
+
+def in_step_warning(run: MeasuredRun, printed: Collection[str] = ()) -> str:
+    """Warn of what was recorded in step with the rounds, and name better probes. Returns "" if there is nothing.
+
+    `printed` has the arms whose distance at a disturbance is shown.
+    """
+    scenario = run.scenario
+    recorded = {name: _recorded(arm, name in printed) for name, arm in scenario.arms.items()}
+    arms = [name for name, quantities in recorded.items() if quantities and name in run.arms_in_step]
+    if not arms:
+        return ""
+
+    quantities = dict.fromkeys(quantity for arm in arms for quantity in recorded[arm])
+    remedy = probe_settings(scenario, scenario.arms[arms[0]], {EVERY: out_of_step_s(scenario, arms)})
+    return (
+        f"The probes are in step with the rounds of {joined_names(short_names(scenario, arms))}, which distorts "
+        f"{joined(list(quantities))}. To probe all phases of a round, {remedy}."
+    )
+
+
+def _recorded(arm: Settings, has_disturbance: bool) -> list[str]:
+    """Name the optional quantities of an arm that only its probes measure."""
+    quantities = {
+        "the gradient gap": arm.probe.gradient_gap,
+        "the scores of the own models": arm.probe.own_models,
+        "the pairwise distances": arm.probe.pairwise,
+        "the distances by layer": arm.probe.layers,
+        "the modes": arm.probe.modes,
+        "any custom measure of disagreement": arm.probe.measures,
+        "the distances at the disturbance": has_disturbance,
+    }
+    return [words for words, is_recorded in quantities.items() if is_recorded]
+
+
+def about_coarse_probes(scenario: Scenario, coarse: CoarseProbes) -> str:
+    """Warn that times are rounded too much, and name finer probes."""
+    remedy = probe_settings(scenario, coarse.arm, {EVERY: coarse.better_s, THIN_AFTER: SUGGESTED_PROBES})
+    every = scenario.format_time(coarse.interval_s)
+    return f"Times are rounded up to the next evaluation, by up to {every}. This is too coarse, so {remedy}."

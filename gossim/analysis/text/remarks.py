@@ -1,177 +1,306 @@
-"""What a reader must know before quoting a verdict. A run and each value of a sweep get the same remarks."""
+"""What a reader must know before quoting a verdict. A run, a varied run and a sweep get the same remarks."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 
-from ...formatting import counted, format_ratio, format_score, joined_names
-from ...scenario.overrides import LEARNING_RATE
-from ..comparisons.pair import Outcome, Pair
-from ..measures.diagnosis import ERRORS
-from ..measures.durations import are_unequal
+from ...formatting import counted, format_score, joined, joined_names, listed
+from ..comparisons.blocks import arms_by_key, path_within_arm
+from ..comparisons.caveats import (
+    coarsest_probes,
+    is_healthy,
+    most_idle,
+    rows_by_finding,
+    seeds_for_all_tests,
+    tie_with_silence,
+    unconfirmed_arms,
+    unequal_intervals_s,
+    untrained_leader,
+    with_all_data,
+    with_more_samples,
+    with_worse_own_models,
+)
+from ..comparisons.comparison import Comparison
+from ..comparisons.equal_work import first_to_end
+from ..comparisons.pair import Pair
+from ..comparisons.ranked_arms import ArmResult, RankedArms
+from ..measures.durations import are_unequal, needs_durations
 from ..measures.final_measures import RATES
-from .causes import NOTABLE_SHARE, slow_single_worker
-from .paragraph import COARSE_RESOLUTION
-from .scores import Row, RunScores, Scores, rows_of, words
-from .settings import differing_settings
+from .causes import about_factors, slow_single_worker, where_time_went
+from .communication import about_communication
+from .equal_work import about_durations, omitted_averages
+from .names import conditions_in_words, full_name, measure_words, named, quoted
+from .probes import about_coarse_probes
+from .results import describe_result, format_factor, format_value
+from .settings import about_settings
 
-WORSE_OWN_MODELS = 1.25
-"""The winner's own models undermine its lead if their loss is this many times that of its rival's."""
-
-UNEQUAL_SAMPLES = 1.3
-"""Final scores get a note if one arm has trained on more than this many times the samples of the other."""
+MAX_SENTENCES = 3
+"""The number of sentences that one subject may take, if it differs between the varied values."""
 
 
-def too_few_seeds(blocks: Sequence[Scores]) -> Iterator[str]:
-    """Ask for more seeds, unless these would repeat the same numbers."""
-    rows = rows_of(blocks)
-    if all(row.conduct.is_exact for row in rows):
-        return
-    pairs = [row.pair for row in rows if row.pair and row.pair.outcome is not Outcome.UNTRAINED]
-    if needed := max((pair.seeds_needed or 0 for pair in pairs), default=0):
+def remarks(comparison: Comparison) -> Iterator[str]:
+    """Yield what may undermine the headline, then what explains it, and then what the other arms add."""
+    yield from of_pairs(comparison, _first_to_end)
+    yield from of_blocks(comparison, _omitted_averages)
+    yield from about_seeds(comparison.rows)
+    yield from _coarse_probes(comparison)
+    yield from of_pairs(comparison, _worse_own_models)
+    yield from of_pairs(comparison, _unequal_probes)
+    yield from of_blocks(comparison, _silence)
+    yield from _differences(comparison)
+
+    yield from _factors(comparison)
+    yield from _idle_time(comparison)
+
+    yield from of_pairs(comparison, _better_third)
+    yield from of_pairs(comparison, _lengths_of_runs)
+    yield from of_pairs(comparison, unequal_samples)
+    yield from of_pairs(comparison, _slow_single)
+    yield from of_blocks(comparison, _pooled_data)
+    yield from of_pairs(comparison, _no_lead_over_silence)
+    yield from of_blocks(comparison, _untrained_leader)
+    yield from of_blocks(comparison, _unconfirmed)
+
+
+def sweep_warnings(comparison: Comparison) -> Iterator[str]:
+    """Yield the remarks that also concern a script that reads only the table of a sweep."""
+    if comparison.blocks:
+        yield from _coarse_probes(comparison)
+        yield from about_unaffected_arms(comparison)
+        yield from of_blocks(comparison, _omitted_averages)
+        yield from about_findings(comparison, errors_follow=False)
+
+
+def about_findings(comparison: Comparison, errors_follow: bool) -> Iterator[str]:
+    """Yield each kind of finding once. With `errors_follow`, the errors of failed tasks are not quoted."""
+    for kind, (first, *others) in rows_by_finding(comparison.rows).items():
+        text = "see the error below" if errors_follow and kind == "failed" else first.diagnostics.findings[kind].text
+        likewise = f" The same kind of problem occurs in {names_of(comparison, others)}." if others else ""
+        yield f"Diagnosis of {full_name(first)}: {text}.{likewise}"
+
+    grid = comparison.grid
+    unstarted = [error for point, error in grid.errors.items() if point not in grid.diagnostics] if grid else []
+    if unstarted and not errors_follow:
+        yield f"{counted(len(unstarted), 'point')} could not start: {unstarted[0]}"
+
+
+def closing_remarks(comparison: Comparison) -> Iterator[str]:
+    """Say where rounding may decide, why a final average is not charged, and what the controls show."""
+    if rounded := [row for row in comparison.rows if row.diagnostics.is_near_rounding]:
+        arms = names_of(comparison, rounded) if comparison.grid else listed([row.name for row in rounded])
+        yield f"Rounding in float32 may limit the result of {arms}; compare with `dtype: float64`."
+
+    by_reason: dict[str, list[str]] = {}
+    for row in comparison.rows:
+        if row.diagnostics.unknown_average:
+            by_reason.setdefault(row.diagnostics.unknown_average, []).append(row.variant.arm)
+    for reason, names in by_reason.items():
+        yield f"These times omit the final average, which is unknown for {listed(names)}: {reason}."
+
+    yield from of_blocks(comparison, lambda block: filter(None, [about_communication(block.tasks)]))
+
+
+def of_blocks(comparison: Comparison, describe: Callable[[RankedArms], Iterable[str]]) -> Iterator[str]:
+    """Yield the distinct remarks on all blocks, each with the conditions under which it holds."""
+    blocks_by_remark: dict[tuple[str, ...], list[RankedArms]] = {}
+    for block in comparison.blocks:
+        if remark := tuple(describe(block)):
+            blocks_by_remark.setdefault(remark, []).append(block)
+
+    groups = list(blocks_by_remark.items())
+    for remark, blocks in groups[:MAX_SENTENCES]:
+        yield from (_with_conditions(comparison, sentence, blocks) for sentence in remark)
+    if others := [block for _, blocks in groups[MAX_SENTENCES:] for block in blocks]:
+        yield f"Similar remarks apply with {conditions_in_words(others)}."
+
+
+def of_pairs(comparison: Comparison, describe: Callable[[RankedArms, Pair], Iterable[str]]) -> Iterator[str]:
+    """Like `of_blocks`, for a remark on the headline's pairs."""
+    pairs = {block: pair for block, pair in comparison.followed if pair and math.isfinite(pair.winner_median)}
+    return of_blocks(comparison, lambda block: describe(block, pairs[block]) if block in pairs else ())
+
+
+def names_of(comparison: Comparison, rows: Iterable[ArmResult]) -> str:
+    """Name some arms, each with the conditions at which it is meant."""
+    blocks_by_name: dict[str, list[RankedArms]] = {}
+    for row in rows:
+        blocks_by_name.setdefault(quoted(*row), []).append(row.block)
+    return joined_names([_with_conditions(comparison, name, blocks) for name, blocks in blocks_by_name.items()])
+
+
+def _with_conditions(comparison: Comparison, text: str, blocks: Sequence[RankedArms]) -> str:
+    """Add to a sentence or a name the conditions of some blocks, unless these are all."""
+    if len(blocks) == len(comparison.blocks):
+        return text
+    where = conditions_in_words(blocks)
+    return f"{text[:-1]} (with {where})." if text.endswith(".") else f"{text} with {where}"
+
+
+def about_seeds(rows: Sequence[ArmResult]) -> Iterator[str]:
+    if needed := seeds_for_all_tests(rows):
         yield f"There are too few seeds to test every difference: that needs repeats={needed}."
 
 
-def most_idle(blocks: Sequence[Scores]) -> Row | None:
-    """Return the arm whose workers idle most, if their share is notable. Of equal ones, a baseline comes first."""
-    idle = [row for row in rows_of(blocks) if NOTABLE_SHARE <= row.median("idle_share") < math.inf]
-    return max(idle, key=lambda row: (row.median("idle_share"), row.pair is None), default=None)
-
-
-def first_to_end(scores: Scores, pair: Pair) -> Iterator[str]:
-    """With equal work, name a further arm that ends clearly before both arms of a pair."""
-    if not (scores.has_unequal_durations and scores.order):
+def about_unaffected_arms(comparison: Comparison) -> Iterator[str]:
+    """Name the arms that a shared condition does not change, because they stand beside its values."""
+    if not comparison.grid:
         return
-    duration_s = scores.comparison.duration_s
-    first = min(scores.order, key=duration_s)
-    if duration_s(first) < (earlier_s := min(map(duration_s, pair.names))) and are_unequal(
-        [duration_s(first), earlier_s]
-    ):
-        time = scores.scenario.format_time(duration_s(first))
-        score = scores.format_final(scores.median(first, scores.final))
-        yield f"{scores.quoted(first)} ends first, after {time}, at {words(scores.final)} {score}."
+    sweep = comparison.grid.sweep
+    for key, affected in arms_by_key(sweep).items():
+        is_condition = key in comparison.blocks[0].conditions and not key.startswith("arms.")
+        others = [arm for arm in sweep.scenario.arms if arm not in affected]
+        if is_condition and affected and others:
+            yield f"The values of {key} do not apply to {listed(others)}: an arm keeps its own setting."
 
 
-def silence(scores: Scores, *arms: str) -> Iterator[str]:
-    for arm in arms:
-        if arm in scores.silent:
-            yield f"The workers of {scores.quoted(arm)} never communicate."
+def _first_to_end(block: RankedArms, pair: Pair) -> Iterator[str]:
+    if first := first_to_end(block, pair):
+        time = block.scenario.format_time(first.duration_s)
+        score = f"{measure_words(block.measure)} {format_value(block, first.value)}"
+        yield f"{quoted(*first)} ends first, after {time}, at {score}."
 
 
-def differences(scores: Scores, pair: Pair) -> list[str]:
-    """Return what distinguishes two arms, apart from the names of their algorithms."""
-    return [*silence(scores, pair.winner, pair.loser), *settings_that_differ(scores, pair)]
+def _omitted_averages(block: RankedArms) -> Iterator[str]:
+    if needs_durations(block.scenario, block.measure):
+        yield from omitted_averages(block.tasks, block.order, partial(quoted, block))
 
 
-def settings_that_differ(scores: Scores, pair: Pair, varied: Sequence[Sequence[str]] = ()) -> Iterator[str]:
-    """Name the settings in which two arms differ, except those at the `varied` paths within an arm."""
-    is_with_control = {*pair.names} & {*scores.controls} and pair.names[0] not in scores.baselines.ablations
-    names = [scores.entrants[arm].arm for arm in (pair.winner, pair.loser)]
-    if is_with_control or names[0] == names[1]:
+def _coarse_probes(comparison: Comparison) -> Iterator[str]:
+    if coarsest := coarsest_probes(comparison.blocks):
+        yield about_coarse_probes(*coarsest)
+
+
+def _worse_own_models(block: RankedArms, pair: Pair) -> Iterator[str]:
+    arm = with_worse_own_models(block, pair)
+    if arm is None:
         return
 
-    # The note below the table covers a rate that differs alone, but a list of differences must be complete.
-    one, other = (scores.scenario.arms[arm] for arm in (pair.winner, pair.loser))
-    if not differing_settings(one, other, omitted=[*varied, LEARNING_RATE.split(".")]):
-        return
-    if settings := differing_settings(one, other, omitted=varied, names=names):
-        winner, loser = (scores.quoted(arm, with_setting=False) for arm in (pair.winner, pair.loser))
-        yield f"The arms {winner} and {loser} differ in {settings}."
-
-
-def with_all_data(scores: Scores) -> list[str]:
-    """Return the arms with a single worker, if they are compared with a cluster that trains on non-IID data."""
-    arms = {name: scores.scenario.arms[name] for name in scores.order}
-    if scores.final in RATES or all(arm.workers == 1 or arm.is_iid for arm in arms.values()):
-        return []
-    return [name for name, arm in arms.items() if arm.workers == 1]
-
-
-def pooled_data(scores: Scores) -> Iterator[str]:
-    if pooled := with_all_data(scores):
-        yield f"In {scores.named(pooled)}, one worker has all the data, and not a non-IID part."
-
-
-def unconfirmed(scores: Scores) -> Iterator[str]:
-    """Name the arms that would have a median time if the seeds that end at the target could confirm it."""
-    arms = []
-    for arm in scores.arms:
-        rows = scores.rows(arm)
-        seeds = scores.unconfirmed_seeds(arm)
-        reached = rows[scores.comparison.time].count() if seeds else 0
-        if reached <= len(rows) / 2 < reached + seeds:
-            arms.append(f"{scores.quoted(arm)} ({counted(seeds, 'seed')})")
-    if arms:
-        yield f"The runs of {joined_names(arms)} end at the target, but are too short to confirm it: raise `until`."
-
-
-def rows_by_finding(blocks: Sequence[Scores]) -> dict[str, list[Row]]:
-    """Return the arms with each kind of finding. Of those that lost weight, the one that lost most comes first."""
-    by_kind: dict[str, list[Row]] = {}
-    for row in rows_of(blocks):
-        for kind in row.conduct.findings:
-            by_kind.setdefault(kind, []).append(row)
-    by_kind.get("lost_weight", []).sort(key=lambda row: row.conduct.weights.total if row.conduct.weights else 1)
-    return by_kind
-
-
-def diagnosis(kind: str, first: Row, name: str, others: str, errors_follow: bool) -> str:
-    """Return the text of a finding in the `first` arm that has it, given its `name` and those of the `others`."""
-    text = "see the error below" if errors_follow and kind == ERRORS[0] else first.conduct.findings[kind]
-    likewise = f" The same kind of problem occurs in {others}." if others else ""
-    return f"Diagnosis of {name}: {text}.{likewise}"
-
-
-def worse_own_models(scores: RunScores, pair: Pair) -> Iterator[str]:
-    """Say if the workers' own models are much worse than the mean model, by which a pair is compared."""
-    if scores.comparison.sign(scores.final) < 0:
-        return
-    winner, loser = map(scores.quoted, (pair.winner, pair.loser))
-    own, rival = (scores.own(arm, scores.final) for arm in (pair.winner, pair.loser))
-    expected = max(rival, scores.median(pair.winner, scores.final))
-    rival_mean = scores.median(pair.loser, scores.final)
-    if own > WORSE_OWN_MODELS * expected > 0:
+    name = quoted(block, arm)
+    measure = measure_words(block.final)
+    own = format_score(block.own(arm, block.final))
+    if arm == pair.winner:
+        rival = f"{format_score(block.own(pair.loser, block.final))} in {quoted(block, pair.loser)}"
         yield (
-            f"This result is for the mean model of {winner}. The individual workers' models end at an average "
-            f"{words(scores.final)} of {format_score(own)} in {winner}, and of {format_score(rival)} in {loser}."
+            f"This result is for the mean model of {name}. The individual workers' models end at an average "
+            f"{measure} of {own} in {name}, and of {rival}."
         )
-    elif scores.scenario.arms[pair.loser].probe.own_models and rival > WORSE_OWN_MODELS * rival_mean > 0:
+    else:
         yield (
-            f"The mean model of {loser} ends at {words(scores.final)} {format_score(rival_mean)}, "
-            f"whereas the individual workers' models end at {format_score(rival)} on average."
+            f"The mean model of {name} ends at {measure} {format_score(block.median(arm, block.final))}, "
+            f"whereas the individual workers' models end at {own} on average."
         )
 
 
-def unequal_probes(scores: Scores, pair: Pair) -> Iterator[str]:
+def _unequal_probes(block: RankedArms, pair: Pair) -> Iterator[str]:
     """Say if the loser has coarser probes. That happens only if arms state them, or in a run of an earlier version."""
-    if not pair.is_timed:
-        return
-    grids = (scores.scenario.arms[arm].probe.grid for arm in (pair.winner, pair.loser))
-    fine_s, coarse_s = (grid.interval_s(pair.loser_median) for grid in grids)
-    if coarse_s > max(fine_s, COARSE_RESOLUTION * pair.loser_median):
-        fine, coarse = map(scores.scenario.format_time, (fine_s, coarse_s))
+    if intervals_s := unequal_intervals_s(block, pair):
+        fine, coarse = map(block.scenario.format_time, intervals_s)
         yield (
-            f"Times are rounded up to the next probe, which favors {scores.quoted(pair.winner)}: it has one every "
-            f"{fine}, and {scores.quoted(pair.loser)} every {coarse}. For a fair comparison, set one probe.every_s "
+            f"Times are rounded up to the next probe, which favors {quoted(block, pair.winner)}: it has one every "
+            f"{fine}, and {quoted(block, pair.loser)} every {coarse}. For a fair comparison, set one probe.every_s "
             "for both."
         )
 
 
-def unequal_samples(scores: RunScores, pair: Pair) -> Iterator[str]:
-    """Say if the final scores of two arms come from clearly different numbers of training samples."""
-    samples = {} if pair.is_timed or pair.measure in RATES else scores.samples(pair.names)
-    if not samples:
+def _silence(block: RankedArms) -> Iterator[str]:
+    """Name the arms that could pass for a single worker. The notes explain the control of this kind."""
+    if silent := [arm for arm in block.silent if arm not in block.controls or arm in block.order[:1]]:
+        yield f"The workers of {named(block, silent)} never communicate."
+
+
+def _differences(comparison: Comparison) -> Iterable[str]:
+    """Name the settings in which the headline's arms differ. They are the same at all values, so one suffices."""
+    grid = comparison.grid
+    varied = [path_within_arm(grid.sweep, key) for key in grid.sweep.keys] if grid else []
+
+    by_arms: dict[frozenset[str], Iterable[str]] = {}
+    for block, pair in comparison.followed:
+        if pair:
+            arms = frozenset(quoted(block, name) for name in pair.names)
+            by_arms.setdefault(arms, about_settings(block, pair, varied))
+    return dict.fromkeys(sentence for remark in by_arms.values() for sentence in remark)
+
+
+def _factors(comparison: Comparison) -> Iterator[str]:
+    """Explain the largest speedup. A measured one takes precedence over a bound."""
+    pairs = {block: pair for block, pair in comparison.followed if pair and pair.ratio > 0 and is_healthy(block, pair)}
+    if not pairs:
         return
-    fewer, more = sorted(samples, key=samples.__getitem__)
-    if 0 < UNEQUAL_SAMPLES * samples[fewer] < samples[more] < math.inf:
-        factor = format_ratio(samples[more] / samples[fewer])
-        yield f"{scores.quoted(more)} trains on {factor}× as many samples as {scores.quoted(fewer)}."
+
+    block, pair = max(pairs.items(), key=lambda each: (math.isfinite(each[1].loser_median), each[1].ratio))
+    subject = f"Compared with {quoted(block, pair.loser)}, {quoted(block, pair.winner)}"
+    for sentence in about_factors(block.tasks, pair, pair.winner, subject):
+        yield _with_conditions(comparison, sentence, [block])
 
 
-def slow_single(scores: RunScores, pair: Pair) -> Iterator[str]:
+def _idle_time(comparison: Comparison) -> Iterator[str]:
+    idlest = most_idle(comparison.rows)
+    if idlest is None:
+        return
+    block, name = idlest
+    if reasons := list(where_time_went(block.tasks, name, partial(quoted, block))):
+        yield " ".join([_with_conditions(comparison, reasons[0], [block]), *reasons[1:]])
+
+
+def _better_third(block: RankedArms, pair: Pair) -> Iterator[str]:
+    best = block.better_third(pair)
+    if best and math.isfinite(block.median(best, block.measure)):
+        # Without its number, one sentence serves all varied values.
+        result = quoted(block, best) if block.conditions else describe_result(ArmResult(block, best))
+        yield f"Another arm has the best median: {result}."
+
+
+def _lengths_of_runs(block: RankedArms, pair: Pair) -> Iterator[str]:
+    """Final scores can be compared only if the reader knows that the runs differ in length."""
+    if block.is_timed or block.final in RATES or block.has_unequal_durations:
+        return
+
+    first = min(block.order, key=lambda arm: block.median(arm, "time_s"), default=None)
+    arms = filter(None, [pair.winner, pair.loser, block.better_third(pair), first])
+    ends_s = {arm: block.median(arm, "time_s") for arm in arms}
+    ends = {arm: block.scenario.format_time(end_s) for arm, end_s in ends_s.items() if math.isfinite(end_s)}
+
+    # Small differences would take a sentence for each varied value.
+    if len(set(ends.values())) > 1 and (are_unequal(ends_s.values()) or not block.conditions):
+        yield f"The runs last {joined([f'{end} for {quoted(block, arm)}' for arm, end in ends.items()])}."
+
+
+def unequal_samples(block: RankedArms, pair: Pair) -> Iterator[str]:
+    if more := with_more_samples(block, pair):
+        arm, factor = more
+        rival = quoted(block, pair.rival(arm))
+        yield f"{quoted(block, arm)} trains on {format_factor(factor)} as many samples as {rival}."
+
+
+def _slow_single(block: RankedArms, pair: Pair) -> Iterator[str]:
     """Name the first arm whose single worker is a slow one."""
-    for arm in scores.order:
-        if slow := slow_single_worker(scores.comparison, arm, pair.names[0], scores.quoted):
-            yield slow
+    for arm in block.order:
+        for sentence in slow_single_worker(block.tasks, arm, pair.names[0], partial(quoted, block)):
+            yield sentence
             return
+
+
+def _pooled_data(block: RankedArms) -> Iterator[str]:
+    if pooled := with_all_data(block):
+        yield f"In {named(block, pooled)}, one worker has all the data, and not a non-IID part."
+
+
+def _no_lead_over_silence(block: RankedArms, pair: Pair) -> Iterator[str]:
+    if tie := tie_with_silence(block, pair):
+        winner, silent = (quoted(block, name) for name in tie.names)
+        yield f"{winner} has no significant lead over {silent}, which sends nothing."
+        if tie.durations:
+            yield about_durations(block.scenario, tie.durations, partial(quoted, block))
+
+
+def _untrained_leader(block: RankedArms) -> Iterator[str]:
+    if best := untrained_leader(block):
+        result = describe_result(ArmResult(block, best))
+        yield f"Another arm has the best median: {result}, but it {block.tasks.untrained[best]}."
+
+
+def _unconfirmed(block: RankedArms) -> Iterator[str]:
+    if arms := [f"{quoted(block, arm)} ({counted(seeds, 'seed')})" for arm, seeds in unconfirmed_arms(block).items()]:
+        yield f"The runs of {joined_names(arms)} end at the target, but are too short to confirm it: raise `until`."

@@ -42,9 +42,9 @@ class ShownTable(NamedTuple):
     rows: list[tuple[str, list[str]]]
 
     def without_empty_columns(self) -> ShownTable:
-        kept = [place for place in range(len(self.headings)) if any(cells[place] != "–" for _, cells in self.rows)]
-        rows = [(label, [cells[place] for place in kept]) for label, cells in self.rows]
-        return ShownTable(self.caption, [self.headings[place] for place in kept], rows)
+        kept = [index for index in range(len(self.headings)) if any(cells[index] != "–" for _, cells in self.rows)]
+        rows = [(label, [cells[index] for index in kept]) for label, cells in self.rows]
+        return ShownTable(self.caption, [self.headings[index] for index in kept], rows)
 
     def frame(self) -> pd.DataFrame:
         """Return the cells as a DataFrame, one row per arm, without line breaks."""
@@ -65,8 +65,8 @@ def terminal_table(
     rendered = Table(title=escape(printable(name)) or None, caption=escape(caption) or None, pad_edge=False)
     rendered.box = box.HORIZONTALS if has_rules else None
     rendered.padding = (0, 1 if has_rules else 2, 0, 0)
-    for place, heading in enumerate([labels[0], *headings]):
-        rendered.add_column(escape(printable(heading)), justify="left" if place < len(labels) else "right")
+    for index, heading in enumerate([labels[0], *headings]):
+        rendered.add_column(escape(printable(heading)), justify="left" if index < len(labels) else "right")
     for label, cells in rows:
         rendered.add_row(*(escape(printable(text)) for text in (label, *cells)))
     return rendered

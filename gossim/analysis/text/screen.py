@@ -3,27 +3,22 @@
 from __future__ import annotations
 
 import html
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
-from ...tables.run_data import RunData
-from ..comparisons.paired_tasks import RunComparison
-from ..comparisons.varied import VariedRun, as_sweep
-from ..measures.records import SweepData
-from ..measures.sampled_distance import in_step_warning
-from .by_value import ValueAnswer
-from .columns import Columns
+from ..comparisons.comparison import Comparison
 from .disturbances import first_effects
-from .lead import lead
-from .notes import run_notes
+from .headline import further_verdicts, headline
+from .notes import notes
+from .probes import in_step_warning
+from .remarks import about_findings, closing_remarks, remarks
 from .rendering import ShownTable, html_table, table_text, wrapped
-from .scores import RunScores
-from .table import run_columns
+from .table import answer_table
 
 WIDTH = 80
 
 
-class Part(NamedTuple):
+class Section(NamedTuple):
     """Some `lines` of an answer, and the `table` below them, if any. Its first columns, the `labels`, name the rows."""
 
     lines: Sequence[str]
@@ -31,16 +26,14 @@ class Part(NamedTuple):
     labels: Sequence[str] = ("arm",)
 
 
-def answer_text(
-    results: RunData | SweepData, width: int = WIDTH, details: bool = False, errors_follow: bool = False
-) -> str:
+def screen_text(comparison: Comparison, width: int = WIDTH, details: bool = False, errors_follow: bool = False) -> str:
     """Return who wins and why, the table of the arms, and its notes, in lines of at most `width` characters.
 
     With `details`, the notes also have the further definitions, and repeat settings of the scenario. With
     `errors_follow`, the caller prints the errors of failed tasks.
     """
     paragraphs = []
-    for lines, table, labels in answer_parts(results, width, details, errors_follow):
+    for lines, table, labels in answer_sections(comparison, width, details, errors_follow):
         texts = [wrapped(line, width) for line in lines]
         if table:
             texts.append(table_text(table, width, labels))
@@ -50,10 +43,10 @@ def answer_text(
     return "\n\n".join(filter(None, paragraphs))
 
 
-def answer_html(results: RunData | SweepData, details: bool = False) -> str:
+def screen_html(comparison: Comparison, details: bool = False) -> str:
     """Return the same answer as an HTML fragment."""
     fragments = []
-    for lines, table, labels in answer_parts(results, 2 * WIDTH, details):
+    for lines, table, labels in answer_sections(comparison, 2 * WIDTH, details):
         if any(lines):
             fragments.append(f"<p>{'<br>'.join(map(html.escape, lines))}</p>")
         if table:
@@ -61,46 +54,31 @@ def answer_html(results: RunData | SweepData, details: bool = False) -> str:
     return "".join(fragments)
 
 
-def answer_parts(
-    results: RunData | SweepData, width: int, details: bool = False, errors_follow: bool = False
-) -> list[Part]:
-    """Return the parts of the answer, with tables that fit into `width` characters if possible."""
-    if isinstance(results, SweepData):
-        return _value_parts(results, None, width, errors_follow)
-    title = Part([results.scenario.shown_title])
-    if results.is_empty:
-        return [title]
+def answer_sections(
+    comparison: Comparison, width: int, details: bool = False, errors_follow: bool = False
+) -> list[Section]:
+    """Return the sections of the answer, with tables that fit into `width` characters if possible."""
+    if not comparison.blocks:
+        return [Section(["No task has finished."])]
 
-    if varied := as_sweep(results):
-        scores = RunScores(varied.comparison)
-        parts = _value_parts(varied.sweep, varied, width, errors_follow)
-    else:
-        scores = RunScores(RunComparison(results))
-        parts = [Part(lead(scores, errors_follow))]
-        if scores.arms and len(columns := run_columns(scores, width)) > 1:
-            parts.append(_table_part(title.lines, columns, 1, run_notes(scores, columns, details)))
+    verdicts = list(headline(comparison))
+    findings = list(about_findings(comparison, errors_follow))
+    if comparison.has_result:
+        further = [] if comparison.grid else further_verdicts(comparison.all_arms)
+        findings = [*remarks(comparison), *further, *findings, *closing_remarks(comparison)]
+    sections = [Section(verdicts), Section(findings)] if comparison.grid else [Section(verdicts + findings)]
+
+    table = answer_table(comparison, width) if comparison.rows else None
+    if table and len(table.columns) > 1:
+        title = (comparison.grid or comparison).scenario.shown_title
+        sections.append(Section([title], table.finish(notes(comparison, table, details)), table.labels))
 
     # Without a target, the disturbance is what a run is about.
-    effects = first_effects(scores)
+    effects = first_effects(comparison)
     if effects:
-        place = len(parts) if results.scenario.target or varied else 0
-        parts.insert(place, Part([effects.sentence], effects.table))
-    return [*parts, Part([in_step_warning(results, [arm for arm, _ in effects.table.rows] if effects else [])])]
-
-
-def _value_parts(results: SweepData, run: VariedRun | None, width: int, errors_follow: bool) -> list[Part]:
-    answer = ValueAnswer(results, run)
-    if not answer.blocks:
-        return [Part(["No task has finished."])]
-    table = answer.table(width)
-    return [
-        Part(answer.headline()),
-        Part(list(answer.remarks(errors_follow))),
-        _table_part([results.scenario.shown_title], table.columns, table.labels, answer.notes(table)),
-    ]
-
-
-def _table_part(lines: Sequence[str], columns: Columns, labels: int, notes: Iterable[str]) -> Part:
-    headings = list(columns)
-    rows = [(first, cells) for first, *cells in zip(*columns.values(), strict=True)]
-    return Part(lines, ShownTable("\n".join(filter(None, notes)), headings[1:], rows), headings[:labels])
+        index = len(sections) if comparison.scenario.target or comparison.grid else 0
+        sections.insert(index, Section([effects.sentence], effects.table))
+    if comparison.run:
+        disturbed = [arm for arm, _ in effects.table.rows] if effects else []
+        sections.append(Section([in_step_warning(comparison.run, disturbed)]))
+    return sections

@@ -9,8 +9,11 @@ from typing import Any, NamedTuple
 
 from ...formatting import joined
 from ...scenario.arm import Arm
-from ...scenario.overrides import get_path, merged_arm
+from ...scenario.overrides import LEARNING_RATE, get_path, merged_arm
 from ..comparisons.baselines import MAX_SETTINGS
+from ..comparisons.pair import Pair
+from ..comparisons.ranked_arms import RankedArms
+from .names import quoted
 
 IGNORED_SECTIONS = {"probe", "save_models", "device"}
 """The sections that do not change how an arm trains."""
@@ -48,10 +51,10 @@ def differing_settings(
         return None
 
     # Settings without values come last, so that a reader does not attach the values of another setting to them.
-    found = [str(each) for each in sorted(differences, key=lambda each: not each.values)]
-    if len(found) > MAX_SETTINGS:
-        found[MAX_SETTINGS - 1 :] = [f"{len(found) - MAX_SETTINGS + 1} others"]
-    return f"the {'setting' if len(found) == 1 else 'settings'} {joined(found)}"
+    phrases = [str(each) for each in sorted(differences, key=lambda each: not each.values)]
+    if len(phrases) > MAX_SETTINGS:
+        phrases[MAX_SETTINGS - 1 :] = [f"{len(phrases) - MAX_SETTINGS + 1} others"]
+    return f"the {'setting' if len(phrases) == 1 else 'settings'} {joined(phrases)}"
 
 
 class _Difference(NamedTuple):
@@ -123,3 +126,19 @@ def _format_value(value: object) -> str:
     if isinstance(value, float):
         return f"{value:.12g}"
     return value if isinstance(value, str) else str(value).lower()
+
+
+def about_settings(block: RankedArms, pair: Pair, varied: Sequence[Sequence[str]] = ()) -> Iterator[str]:
+    """Name the settings in which the arms of a pair differ, except those at the `varied` paths within an arm."""
+    is_with_control = {*pair.names} & {*block.controls} and pair.names[0] not in block.baselines.ablations
+    names = [block.variants[arm].arm for arm in (pair.winner, pair.loser)]
+    if is_with_control or names[0] == names[1]:
+        return
+
+    # The note below the table covers a rate that differs alone, but a list of differences must be complete.
+    one, other = (block.scenario.arms[arm] for arm in (pair.winner, pair.loser))
+    if not differing_settings(one, other, omitted=[*varied, LEARNING_RATE.split(".")]):
+        return
+    if settings := differing_settings(one, other, omitted=varied, names=names):
+        winner, loser = (quoted(block, arm, with_setting=False) for arm in (pair.winner, pair.loser))
+        yield f"The arms {winner} and {loser} differ in {settings}."

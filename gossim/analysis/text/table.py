@@ -1,120 +1,285 @@
-"""The table of a run's answer, with one row per arm."""
+"""Build the table of an answer: choose its columns, as far as there is room."""
 
 from __future__ import annotations
 
 import math
+import textwrap
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from functools import partial
 
 from ...columns import MEAN_DISTANCE
-from ...formatting import format_percent, format_score
-from ...settings import AGREEMENT
+from ...scenario.key_labels import short_key_words
+from ...scenario.sweep import Sweep
+from ..comparisons.comparison import BlockComparison, Comparison
 from ..comparisons.conditions import base_name
-from ..comparisons.pair import Outcome, Pair
+from ..comparisons.pair import Pair, PairStatus
+from ..comparisons.ranked_arms import ArmResult, RankedArms, durations_differ, rows_of
 from .columns import (
-    BASELINE,
-    DISTANCE,
-    FINAL,
+    FINAL_DISTANCE,
     IDLE,
     MEAN,
+    ONLY_DISTANCE,
     OWN,
-    SHARE,
+    OWN_BASELINE,
     TIME,
     Columns,
-    add_while_fitting,
+    consensus_columns,
     duration_column,
     further_columns,
     heading_of,
+    label_columns,
+    measure_cell,
     medians,
-    side_of,
+    share_columns,
     time_cell,
-    verdict_cell,
     versus_cell,
     versus_heading,
     weight_column,
-    width_of,
+    with_narrow_headings,
 )
-from .scores import RunScores, Scores, rows_of
+from .names import measure_words, short_label
+from .rendering import ShownTable
+from .verdicts import BASELINE, UNTESTED, wording_of
+
+MAX_ROWS = 24
 
 
-def run_columns(scores: RunScores, width: int) -> Columns:
-    """Return the arms, the columns that carry the answer, and as many others as fit into `width` characters."""
-    columns = {"arm": scores.arms}
-    columns |= {heading: cells for heading, cells in _main_columns(scores).items() if set(cells) - {BASELINE, "–"}}
-    for headings in _expendable(scores):
-        if width_of(columns) > width:  # rather than split the table
-            columns = {heading: cells for heading, cells in columns.items() if heading not in headings}
-    if width_of(columns) > width:  # the split may part the two distances
-        columns = {"distance\nfinal" if heading == FINAL else heading: cells for heading, cells in columns.items()}
+class TableBuilder:
+    """Collects the columns of a table that should fit into `width` characters.
 
-    add_while_fitting(columns, further_columns(rows_of([scores])), width)
-    if scores.shares:
-        add_while_fitting(columns, _consensus_columns(scores), width)
-    return columns
+    Attributes:
+        labels: The headings of the leading columns, which name the rows.
+        note: What the cells show, if the headings do not say it.
+    """
+
+    def __init__(self, labels: Columns, width: int):
+        self.columns = dict(labels)
+        self.labels = list(labels)
+        self.width = width
+        self.note = ""
+
+    def has_room(self, further: Columns) -> bool:
+        columns = self.columns | further
+        widths = [max(map(len, [*heading.splitlines(), *cells])) for heading, cells in columns.items()]
+        return sum(widths) + 2 * (len(widths) - 1) <= self.width
+
+    def add(self, columns: Columns) -> None:
+        self.columns |= columns
+
+    def add_fitting(self, columns: Columns) -> None:
+        """Add each of some columns for which there is room."""
+        for heading, cells in columns.items():
+            lacks_heading = heading == FINAL_DISTANCE and MEAN not in self.columns  # the two distances share one
+            if heading not in self.columns and not lacks_heading and self.has_room({heading: cells}):
+                self.columns[heading] = cells
+
+    def shrink(self, expendable: Iterable[Collection[str]]) -> None:
+        """Give up groups of columns in turn, rather than split the table."""
+        for headings in expendable:
+            if not self.has_room({}):
+                self.columns = {heading: cells for heading, cells in self.columns.items() if heading not in headings}
+        if not self.has_room({}):  # the split may part the two distances
+            self.columns = {
+                "distance\nfinal" if key == FINAL_DISTANCE else key: cells for key, cells in self.columns.items()
+            }
+
+    def finish(self, notes: Iterable[str]) -> ShownTable:
+        rows = [(first, cells) for first, *cells in zip(*self.columns.values(), strict=True)]
+        return ShownTable("\n".join(filter(None, notes)), list(self.columns)[1:], rows)
 
 
-def _expendable(scores: RunScores) -> list[tuple[str, ...]]:
+def answer_table(comparison: Comparison, width: int) -> TableBuilder:
+    """Return a row for each arm at each varied value or, if these are many, for each point."""
+    rows = comparison.rows
+    if comparison.grid and len(rows) > MAX_ROWS:
+        return _by_point(comparison.grid.sweep, comparison.followed, width)
+
+    table = TableBuilder(label_columns(rows), width)
+    if comparison.grid:
+        _add_results_by_value(table, rows)
+    else:
+        _add_results(table, comparison.all_arms)
+
+    table.add_fitting(_informative(further_columns(rows)))
+    if not comparison.grid and comparison.all_arms.shares:
+        table.add_fitting(_informative(consensus_columns(comparison.all_arms)))
+    return table
+
+
+def _informative(columns: Columns) -> Columns:
+    """Keep the columns that tell the rows apart, or that have a value for the only row."""
+    kept = {}
+    for heading, cells in columns.items():
+        if len(set(cells)) > 1 or (len(cells) == 1 and cells != ["–"]):
+            kept[heading] = cells
+    return kept
+
+
+def _add_results(table: TableBuilder, block: RankedArms) -> None:
+    """Add the main columns of a plain run."""
+    rows = rows_of([block])
+    pairs = [row.pair for row in rows if row.pair]
+    columns = {TIME: [time_cell(row) for row in rows]} if block.is_timed else {}
+
+    baselines = set(filter(None, map(block.baselines.of, block.arms)))
+    if len(baselines) > 1 and not block.baselines.ablations:
+        baselines = set(map(base_name, baselines))
+    has_intervals = any(pair.status is not PairStatus.CONVERGED for pair in pairs)
+    columns[versus_heading(baselines, pairs, has_intervals)] = [versus_cell(row, _tested_verdict) for row in rows]
+
+    if target := block.scenario.target:
+        columns[heading_of(target.measure)] = medians(rows, target.measure)
+    columns[heading_of(block.final)] = medians(rows, block.final)
+    if block.has_unequal_durations or any(pair.at_the_end.durations for pair in pairs if pair.at_the_end):
+        columns |= duration_column(rows)
+
+    # If slow workers have their own data, the trade-off is between waiting for them and neglecting them.
+    columns |= share_columns(block) if block.shares else consensus_columns(block)
+    columns |= weight_column(rows)
+    table.add({heading: cells for heading, cells in columns.items() if set(cells) - {BASELINE, "–"}})
+    table.shrink(_expendable(block))
+
+
+def _expendable(block: RankedArms) -> list[tuple[str, ...]]:
     """Return the main columns that a narrow table gives up, in that order."""
-    distances = (DISTANCE, MEAN, FINAL)
-    if not scores.has_unequal_durations or heading_of(scores.final) in distances:
+    distances = (ONLY_DISTANCE, MEAN, FINAL_DISTANCE)
+    if not block.has_unequal_durations or heading_of(block.final) in distances:
         return [(OWN,)]
-    if any(scores.comparison.long_average_s(arm, scores.final) is not None for arm in scores.order):
+    if any(block.diagnostics[arm].long_average_s is not None for arm in block.order):
         return [distances]  # at the end of such a run, the workers have only their own models
     return [(OWN,), distances]
 
 
-def _main_columns(scores: RunScores) -> Columns:
-    rows = rows_of([scores])
-    pairs = [row.pair for row in rows if row.pair]
-    columns = {}
-    if scores.is_timed:
-        columns[TIME] = [time_cell(row) for row in rows]
-
-    baselines = set(filter(None, map(scores.baselines.of, scores.arms)))
-    if len(baselines) > 1 and not scores.baselines.ablations:
-        baselines = set(map(base_name, baselines))
-    has_intervals = any(pair.outcome is not Outcome.CONVERGED for pair in pairs)
-    columns[versus_heading(baselines, pairs, has_intervals)] = [versus_cell(row, _describe) for row in rows]
-
-    if target := scores.scenario.target:
-        columns[heading_of(target.measure)] = medians(rows, target.measure)
-    columns[heading_of(scores.final)] = medians(rows, scores.final)
-    if scores.has_unequal_durations or any(pair.at_the_end.durations for pair in pairs if pair.at_the_end):
-        columns |= duration_column(rows)
-
-    # If slow workers have their own data, the trade-off is between waiting for them and neglecting them.
-    columns |= _share_columns(scores) if scores.shares else _consensus_columns(scores)
-    return columns | weight_column(rows)
-
-
-def _describe(scores: Scores, pair: Pair, arm: str) -> str:
-    """Describe a pair for one of its arms. Without a test, the headline already has all that can be said."""
-    if pair.seeds_needed or pair.outcome in (Outcome.FAILED, Outcome.UNTRAINED):
+def _tested_verdict(block: RankedArms, pair: Pair, arm: str) -> str:
+    """Describe a pair for one of its arms. Without a test, the headline of a run already has all that can be said."""
+    if pair.seeds_needed or pair.status in (PairStatus.FAILED, PairStatus.UNTRAINED):
         return "–"
     if pair.at_the_end and pair.at_the_end.is_significant:
-        return f"{side_of(scores, pair.at_the_end, arm)} at the end"
-    return verdict_cell(scores, pair, arm)
+        return f"{wording_of(block, pair.at_the_end).side_of(arm)} at the end"
+    return wording_of(block, pair).cell(arm, with_interval=True)
 
 
-def _share_columns(scores: RunScores) -> Columns:
-    cells = dict.fromkeys(scores.arms, "–")
-    for arm, (_, shares) in scores.shares.items():
-        cells[arm] = format_percent(shares.total(shares.slow)[0])
-    return {IDLE: medians(rows_of([scores]), "idle_share", 100), SHARE: [cells[arm] for arm in scores.arms]}
+def _add_results_by_value(table: TableBuilder, rows: Sequence[ArmResult]) -> None:
+    """Add the main columns of a varied run or a sweep, whose labels leave less room."""
+    block = rows[0].block
+    pairs = [row.pair for row in rows if row.pair]
+    table.add({TIME if block.is_timed else heading_of(block.measure): [measure_cell(row) for row in rows]})
+
+    needs_time = durations_differ(rows) or any(pair.status is PairStatus.TOO_SHORT for pair in pairs)
+    essential = (duration_column(rows) if needs_time else {}) | weight_column(rows)
+    useful = {MEAN: medians(rows, MEAN_DISTANCE), IDLE: [_percent(row.median("idle_share")) for row in rows]}
+    useful = {heading: cells for heading, cells in useful.items() if set(cells) - {"0", "–"}}
+
+    score = {}
+    target = block.scenario.target
+    if target and block.is_timed:
+        heading = heading_of(target.measure).replace("accuracy", "acc.")  # leaves room for the intervals
+        score[heading] = medians(rows, target.measure)
+    if not all(math.isfinite(row.value) for row in rows):  # after a miss, it shows how close the arm came
+        useful = score | useful
+
+    versus = _versus(rows, pairs, is_brief=False)
+    if not table.has_room(versus | essential | useful):
+        versus = _versus(rows, pairs, is_brief=True)
+    table.add(versus | essential)
+    table.add_fitting(useful)
+    table.add_fitting(_informative(score))
 
 
-def _consensus_columns(scores: RunScores) -> Columns:
-    rows = rows_of([scores])
-    columns = {}
-    differing = [arm for arm in scores.arms if 0 < scores.median(arm, "consensus_distance") < math.inf]
-    for column in dict.fromkeys([scores.final, "test_loss", "train_loss"]):
-        if column not in AGREEMENT and any(not math.isnan(scores.own(arm, column)) for arm in differing):
-            columns[heading_of(column)] = medians(rows, column)
-            columns[OWN] = [format_score(scores.own(arm, column)) for arm in scores.arms]
-            break
+def _any_verdict(block: RankedArms, pair: Pair, arm: str, with_interval: bool, marks_heading: bool) -> str:
+    cell = wording_of(block, pair).cell_among_values(arm, with_interval)
+    return cell.removesuffix(UNTESTED) if marks_heading else cell
 
-    has_drifted = any(0 < row.median(MEAN_DISTANCE) < math.inf for row in rows)
-    if has_drifted and scores.scenario.can_sample_distance:
-        columns[MEAN] = medians(rows, MEAN_DISTANCE)
-        columns[FINAL] = medians(rows, "consensus_distance")
-    elif differing:
-        columns[DISTANCE] = medians(rows, "consensus_distance")
-    return columns
+
+def _percent(share: float) -> str:
+    return f"{100 * share:.0f}" if math.isfinite(share) else "–"
+
+
+def _versus(rows: Sequence[ArmResult], pairs: Sequence[Pair], is_brief: bool) -> Columns:
+    """Return the column of the comparisons. A brief one has no intervals, and says only once that none is tested."""
+    if not pairs:
+        return {}
+    has_intervals = not is_brief and any(math.isfinite(pair.interval[0]) for pair in pairs)
+    heading = versus_heading({pair.names[1] for pair in pairs}, pairs, has_intervals).replace(OWN_BASELINE, BASELINE)
+    marks_heading = is_brief and _are_untested(pairs)
+    if marks_heading:
+        heading = f"{heading.strip()}\n{UNTESTED.strip()}"
+    describe = partial(_any_verdict, with_interval=has_intervals, marks_heading=marks_heading)
+    return {heading: [versus_cell(row, describe) for row in rows]}
+
+
+def _are_untested(pairs: Sequence[Pair]) -> bool:
+    statuses = {pair.status for pair in pairs}
+    return PairStatus.UNTESTED in statuses and not statuses & {
+        PairStatus.AHEAD,
+        PairStatus.EXACT,
+        PairStatus.NOT_SIGNIFICANT,
+    }
+
+
+def _by_point(sweep: Sweep, followed: Sequence[BlockComparison], width: int) -> TableBuilder:
+    """Return one row for each of the first points, with the result of each arm and the headline's comparison."""
+    all_rows = rows_of(compared.block for compared in followed)
+    with_durations = durations_differ(all_rows)
+    points = sorted(_points(followed), key=lambda point: point[0])
+    shown = points[:MAX_ROWS]
+
+    columns = {
+        short_key_words(key): [short_label(key, sweep.points[n].values[key]) for n, *_ in shown] for key in sweep.keys
+    }
+    table = TableBuilder(with_narrow_headings(columns), width)
+    for arm in sweep.scenario.arms:  # the line break keeps its name apart from that of a key
+        table.add({f"\n{arm}": [_point_cell(rows.get(arm), with_durations) for _, rows, _ in shown]})
+    if len(sweep.scenario.arms) > 1:
+        table.add(_point_comparisons([_contender(rows, compared) for _, rows, compared in shown]))
+
+    block = followed[0].block
+    table.note = f"The cells have the {'time to the target' if block.is_timed else measure_words(block.measure)}."
+    if len(shown) < len(points):
+        table.note += f" Only the first {len(shown)} of {len(points):,} points are shown."
+    return table
+
+
+def _points(followed: Sequence[BlockComparison]) -> Iterator[tuple[int, dict[str, ArmResult], BlockComparison]]:
+    """Yield the number of each point, the row of each arm at it, and its block."""
+    for compared in followed:
+        by_point: dict[int, dict[str, ArmResult]] = {}
+        for row in rows_of([compared.block]):
+            variant = compared.block.variants[row.name]
+            for number in variant.points:
+                by_point.setdefault(number, {})[variant.arm] = row
+        yield from ((number, rows, compared) for number, rows in by_point.items())
+
+
+def _point_cell(row: ArmResult | None, with_duration: bool) -> str:
+    if row is None:
+        return "–"
+    duration_s = row.duration_s
+    is_shown = with_duration and math.isfinite(duration_s)
+    return measure_cell(row) + (f" after {row.block.scenario.format_time(duration_s)}" if is_shown else "")
+
+
+def _contender(rows: dict[str, ArmResult], compared: BlockComparison) -> ArmResult | None:
+    """Return the row that the headline's contender has at a point."""
+    return rows.get(compared.block.variants[compared.pair.names[0]].arm) if compared.pair else None
+
+
+def _point_comparisons(contenders: Sequence[ArmResult | None]) -> Columns:
+    """Compare the contender of each point with its baseline. The heading names both if they are always the same."""
+    compared = {row: row.pair for row in contenders if row and row.pair}
+    if not compared:
+        return {}
+    subjects = {}
+    for row, pair in compared.items():
+        arm, baseline = (row.block.variants[name] for name in pair.names)
+        subjects[row] = f"{arm.arm} vs {'best ' if baseline.settings else ''}{baseline.arm}"
+
+    is_uniform = len(set(subjects.values())) == 1
+    heading = next(iter(subjects.values())) if is_uniform else "comparison"
+    marks_heading = _are_untested(list(compared.values()))
+    cells = {}
+    for row, pair in compared.items():
+        verdict = _any_verdict(row.block, pair, row.name, False, marks_heading)
+        cells[row] = verdict if is_uniform else f"{subjects[row]}: {verdict}"
+    heading = textwrap.fill(heading + (UNTESTED if marks_heading else ""), max(15, *map(len, cells.values())))
+    return {heading: [cells.get(row, "–") if row else "–" for row in contenders]}

@@ -12,6 +12,7 @@ from typing import Any
 
 from ...analysis.comparisons.coarse_probes import coarse_time
 from ...analysis.measures.censored import Times, median
+from ...analysis.text.probes import about_coarse_probes
 from ...controls.arms import describe_control
 from ...errors import InputError
 from ...formatting import round_significant
@@ -160,7 +161,7 @@ class Contest:
             notes.append("the target is met before any training in some seeds; choose a stricter one")
         fastest_s = min(median(self._score(family).spent.get("time_s", [math.inf])) for family in self.families)
         if coarse := coarse_time(self.cluster, self.cluster, fastest_s, median_step_s(self.cluster)):
-            notes.append(coarse)
+            notes.append(about_coarse_probes(self.cluster, coarse))
         return notes
 
     def _require(self, key: str, names: list[str], seeds: int = 1) -> None:

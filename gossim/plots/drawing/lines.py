@@ -10,8 +10,8 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.collections import PolyCollection
 
+from ...analysis.answer import in_step_remark
 from ...analysis.measures.diagnosis import diagnose, labels_by_arm
-from ...analysis.measures.sampled_distance import in_step_remark
 from ...analysis.measures.summary import format_counts
 from ...scenario.vary import varied_values
 from ...tables.run_data import RunData

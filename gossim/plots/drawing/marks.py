@@ -13,6 +13,7 @@ from matplotlib.ticker import MaxNLocator
 
 from ...analysis.comparisons.conditions import base_name
 from ...analysis.measures.disturbances import Disturbance, arms_by_disturbance, failure_times_s
+from ...analysis.text.disturbances import disturbance_label
 from ...tables.run_data import RunData
 from ..names import as_text, drawable, shorten_text, text_width, wrap_text
 from ..style import points
@@ -61,7 +62,7 @@ def marks_of(results: RunData, arms: Collection[str]) -> list[Mark]:
         return []
 
     def mark(each: Disturbance) -> Mark:
-        label = f"{each.kind if is_crowded else each.label}{places[each]}"
+        label = f"{each.kind if is_crowded else disturbance_label(each)}{places[each]}"
         end_s = each.start_s if each.is_permanent_crash else min(each.end_s, last_s)
         return Mark(label, each.start_s, end_s, COLOURS[each.kind])
 

@@ -9,9 +9,9 @@ from typing import Any
 
 import pandas as pd
 
-from ...analysis.comparisons.sweeps import conduct_at_point
 from ...analysis.measures.cells import Cell
 from ...analysis.measures.records import SweepData
+from ...analysis.measures.run import diagnostics_at_point, measure_run
 from ...errors import InputError
 from ...files import yaml12
 from ...files.atomic import write_text
@@ -79,12 +79,13 @@ def stored_sweep(path: Path, cells: list[Cell], imports: bool) -> SweepData:
     sweep = sweep.with_edits(next((cell.results.scenario.edits for cell in cells if cell.results), Edits()))
 
     rows = {}
-    conduct = {}
+    diagnostics = {}
     for point, cell in zip(sweep.points, cells, strict=True):
         if cell.results and cell.results.manifest["status"] in FINAL_STATUSES:
-            rows[point.name] = point_rows(point.scenario, cell.results)
-            conduct[point.name] = conduct_at_point(cell.results)
-    return SweepData(sweep, sweep_table(sweep, rows), {}, conduct)
+            run = measure_run(cell.results)
+            rows[point.name] = point_rows(point.scenario, run)
+            diagnostics[point.name] = diagnostics_at_point(run)
+    return SweepData(sweep, sweep_table(sweep, rows), {}, diagnostics)
 
 
 def _tuned_points(path: Path) -> list[dict[str, Any]]:

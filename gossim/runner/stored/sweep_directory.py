@@ -13,11 +13,11 @@ from typing import Any
 import pandas as pd
 from pydantic import TypeAdapter
 
-from ...analysis.comparisons.sweeps import conduct_at_point
 from ...analysis.measures.diagnosis import late_warnings
 from ...analysis.measures.logged import logged_name
-from ...analysis.measures.records import Conduct
-from ...analysis.measures.summary import final_columns, per_seed, spent_columns
+from ...analysis.measures.records import ArmDiagnostics
+from ...analysis.measures.run import MeasuredRun, diagnostics_at_point, measure_run
+from ...analysis.measures.summary import final_columns, spent_columns
 from ...analysis.measures.throughput import THROUGHPUT, USEFUL_THROUGHPUT
 from ...columns import MEAN_DISTANCE
 from ...errors import InputError, RunError
@@ -74,7 +74,7 @@ class SweepDirectory:
         self._folders: dict[str, str] = {}  # for points stored under an earlier name
         self._rows: dict[str, list[dict[str, Any]]] = {}
         self._errors: dict[str, str] = {}
-        self._conduct: dict[str, dict[str, Conduct]] = {}
+        self._diagnostics: dict[str, dict[str, ArmDiagnostics]] = {}
         self._warnings: dict[str, list[str]] = {}
         self._archive: Path | None = None
 
@@ -259,11 +259,13 @@ class SweepDirectory:
 
     def add(self, point: Point, results: RunData | None, error: str | None = None) -> None:
         """Add a point's rows to the table. If it could not start, `results` is None and all its rows are `failed`."""
+        run = None
         if results is not None:
+            run = measure_run(results)
             error = error or results.manifest.get("error")
-            self._conduct[point.name] = conduct_at_point(results)
+            self._diagnostics[point.name] = diagnostics_at_point(run)
             self._warnings[point.name] = late_warnings(results)
-        self._rows[point.name] = point_rows(point.scenario, results)
+        self._rows[point.name] = point_rows(point.scenario, run)
         if error:
             self._errors[point.name] = error
 
@@ -275,7 +277,7 @@ class SweepDirectory:
             for warning in self._warnings.get(point.name, ()):
                 first_points.setdefault(warning, point)
         warnings = [f"{point}: {warning}" for warning, point in first_points.items()]
-        return SweepResults(sweep, table, self._errors, self._conduct, warnings)
+        return SweepResults(sweep, table, self._errors, self._diagnostics, warnings)
 
     def draw(self, results: SweepResults) -> None:
         """Write the figures. Raises RunError if they cannot be written."""
@@ -287,14 +289,14 @@ class SweepDirectory:
             raise RunError(f"the figures could not be written: {error}; the table is complete") from None
 
 
-def point_rows(scenario: Scenario, results: RunData | None) -> list[dict[str, Any]]:
+def point_rows(scenario: Scenario, run: MeasuredRun | None) -> list[dict[str, Any]]:
     """Return the rows of a point in the table. Without results, all are `failed`."""
     rows = pd.DataFrame([(arm, seed) for arm in scenario.arms for seed in scenario.seeds], columns=["arm", "seed"])
-    if results is None:
+    if run is None:
         rows["status"] = "failed"
     else:
-        status = pd.DataFrame(results.manifest["runs"], columns=["arm", "seed", "status"])
-        rows = rows.merge(status, how="left").fillna({"status": "failed"}).merge(per_seed(results), how="left")
+        status = run.tasks[["arm", "seed", "status"]]
+        rows = rows.merge(status, how="left").fillna({"status": "failed"}).merge(run.by_seed, how="left")
         if not scenario.has_restarts and USEFUL_THROUGHPUT not in rows:  # other points of the sweep may have restarts
             rows[USEFUL_THROUGHPUT] = rows[THROUGHPUT]
     return list(rows.to_dict("records"))

@@ -19,6 +19,7 @@ import pandas as pd
 
 from ...analysis.measures.cells import View, check_view
 from ...analysis.measures.diagnosis import log_diagnosis
+from ...analysis.measures.run import measure_run
 from ...columns import TABLES
 from ...errors import InputError, RunError, error_line
 from ...estimates.limits import affordable_jobs, default_sweep_jobs, likely_device
@@ -246,7 +247,7 @@ class _Tuning:
         return task_errors(self.tuned.results.manifest).splitlines() if strict else []
 
     def rows(self) -> list[dict[str, Any]]:
-        return point_rows(self.prepared.search.scenario, self.tuned.results if self.tuned else None)
+        return point_rows(self.prepared.search.scenario, measure_run(self.tuned.results) if self.tuned else None)
 
     def outcome(self, is_kept: bool) -> TunedPoint:
         if self.tuned and not is_kept:  # the temporary directory is about to be deleted

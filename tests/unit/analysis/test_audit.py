@@ -10,9 +10,8 @@ import pytest
 from rich.console import Console
 
 import gossim
-from gossim.analysis.comparisons.paired_tasks import RunComparison
-from gossim.analysis.text.scores import RunScores
-from gossim.analysis.text.screen import answer_parts
+from gossim.analysis.answer import compare_results
+from gossim.analysis.text.screen import answer_sections
 from gossim.cli.show_results import show_answer
 from support.known_winners import KINDS, TIME, run, variations, without_samples
 
@@ -70,14 +69,16 @@ class Audit:
         self.good = next(arm for arm in self.arms if "good" in arm)
         self.poor = next(arm for arm in self.arms if "poor" in arm)
 
-        self.scores = RunScores(RunComparison(results))
+        self.scores = compare_results(results).all_arms
         assert self.scores.measure == measure
         self.is_significant = self.scores.pair(self.good, self.poor).is_significant
         durations_s = results.summary()["time_s"]
         self.is_slower = measure == "test_loss" and durations_s[self.good] > 2 * durations_s[self.poor]
 
     def check_text_and_tables(self):
-        self.check_headline([line for part in answer_parts(self.results, 80) for line in part.lines])
+        self.check_headline(
+            [line for part in answer_sections(compare_results(self.results), 80) for line in part.lines]
+        )
         self.check_table()
         self.check_sentences(self.results.sentences())
         self.check_details()
@@ -103,7 +104,7 @@ class Audit:
     def check_table(self):
         frame = next(
             part.table
-            for part in answer_parts(self.results, 80)
+            for part in answer_sections(compare_results(self.results), 80)
             if part.table and part.table.headings[0] != "steps per s\nbefore"
         ).frame()
         self.check_values(frame.filter(regex=f"^{self.names.heading}").iloc[:, 0].map(number_in))
@@ -238,7 +239,9 @@ def test_a_varied_run_and_a_sweep_agree(name):
         scenario |= {"problem": "none", "target": None, "network": scenario["network"] | {"message_bytes": 40}}
     varied = run(kind, scenario)
     sweep = gossim.sweep(scenario, scenario.pop("vary"), jobs=1, quiet=True)
-    (headline, _, table, *_), (swept_headline, _, swept_table) = (answer_parts(each, 200) for each in (varied, sweep))
+    (headline, _, table, *_), (swept_headline, _, swept_table) = (
+        answer_sections(compare_results(each), 200) for each in (varied, sweep)
+    )
     assert headline == swept_headline
     assert table.table[1:] == swept_table.table[1:]
 

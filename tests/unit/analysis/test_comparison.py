@@ -14,7 +14,6 @@ from scipy import stats
 import gossim
 from gossim import Results, Scenario
 from gossim.analysis.comparisons.paired_means import interval
-from gossim.analysis.comparisons.paired_tasks import RunComparison
 from gossim.compat.maps import row_of_0_3
 from support.commands import gossim_command
 from support.runs import results_with
@@ -260,12 +259,12 @@ def test_arms_are_compared_with_the_first_in_the_order_of_their_medians() -> Non
     assert [re.findall(r"\b[bcd]\b", sentence)[0] for sentence in results.sentences()] == ["c", "d", "b"]
     assert len(results.compare().query("kind == 'ratio'")) == 6
     assert list(results.summary()["median_time_to_model_s"]) == [5, 9, 1, 2]
-    table = RunComparison(results).standings()
+    table = results.standings()
     assert table["outcome"].to_dict() == {"c": "unresolved", "d": "better", "a": "reference", "b": "worse"}
     assert list(table["reached"]) == [4, 5, 5, 5]
-    assert RunComparison(results).standings("d").loc["b", "estimate"] == pytest.approx(4.5)
+    assert results.standings("d").loc["b", "estimate"] == pytest.approx(4.5)
     with pytest.raises(gossim.InputError, match="reference = 'e': there is no such arm"):
-        RunComparison(results).standings("e")
+        results.standings("e")
 
 
 CANNOT = "problem cannot tell the algorithms apart: no arm of the scenario is shown to beat both no_communication and"

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import math
 
-from gossim.analysis.measures.mixing_weights import weight_note
+from gossim.analysis.measures.run import measure_run
+from gossim.analysis.text.details import weight_note
 from support.runs import results_with
 from support.scenarios import scenario
 
@@ -26,7 +27,7 @@ def test_each_arm_gets_the_sentence_that_its_sums_support():
     arms = {arm: {"algorithm": {"name": "sgd"}} for arm in sums}
     runs = [{"arm": arm, "seed": 0, "status": "complete"} for arm in sums]
     results = results_with(scenario(arms=arms), runs, probes=probes)
-    assert weight_note(results).endswith("stayed 1 at every probe of kept (largest error 2.2e-16).")
+    assert weight_note(measure_run(results)).endswith("stayed 1 at every probe of kept (largest error 2.2e-16).")
     found = results.diagnosis().set_index("arm")["text"]
     assert list(found.index) == ["leaky", "wrong", "nan"]
     assert "fell from 1 to 1 − 9.5e-07, because" in found["leaky"]

@@ -14,7 +14,8 @@ from matplotlib.text import Text
 
 import gossim
 from gossim.analysis import per_seed
-from gossim.analysis.measures.cells import Cell, Outcome, View
+from gossim.analysis.comparisons.cells import CellResult
+from gossim.analysis.measures.cells import Cell, View
 from gossim.plots import arm_colours, draw
 from gossim.plots.drawing.layout import caption_of, named_in
 from gossim.plots.names import as_text
@@ -153,7 +154,7 @@ def test_a_figure_for_a_paper_has_its_explanations_in_a_caption(varied):
 def test_the_bold_entry_of_a_table_of_means_has_the_best_mean(varied, monkeypatch):
     """The first arm has the better median, but the worse mean."""
     first, second, *_ = varied.scenario.arms
-    found = {first: Outcome(np.array([1.0, 1, 7]), 0, True), second: Outcome(np.array([2.0, 2, 2]), 0, True)}
+    found = {first: CellResult(np.array([1.0, 1, 7]), 0, True), second: CellResult(np.array([2.0, 2, 2]), 0, True)}
     monkeypatch.setattr(paper_tables, "outcomes", lambda *_: (found, False))
     table = paper_tables.result_table([Cell({}, varied, {})], View("test_loss")).latex()
     assert table.count("mathbf") == 1

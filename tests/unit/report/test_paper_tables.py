@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
+from gossim.analysis.comparisons.cells import CellResult
 from gossim.analysis.export.latex import escape_text
-from gossim.analysis.measures.cells import Outcome
 from gossim.report.paper_tables import BEST, BEST_MEAN, TIE, _final, _standing, _to_target
 
 
@@ -21,7 +21,7 @@ from gossim.report.paper_tables import BEST, BEST_MEAN, TIE, _final, _standing, 
     ],
 )
 def test_the_median_and_its_quartiles(values, factor, latex):
-    assert _to_target(Outcome(np.array(values, dtype=float), 0, False), factor).latex == latex
+    assert _to_target(CellResult(np.array(values, dtype=float), 0, False), factor).latex == latex
 
 
 @pytest.mark.parametrize(
@@ -29,7 +29,7 @@ def test_the_median_and_its_quartiles(values, factor, latex):
     [([0.8, 1.0], "0.900 ± 0.100"), ([-3.0, -1.0], "-2.00 ± 1.00"), ([1e-9, 3e-9], "2.00e-09 ± 1.00e-09")],
 )
 def test_the_mean_and_its_standard_error(values, text):
-    assert _final(Outcome(np.array(values), 0, False)).text == text
+    assert _final(CellResult(np.array(values), 0, False)).text == text
 
 
 @pytest.mark.parametrize(
@@ -44,19 +44,19 @@ def test_the_mean_and_its_standard_error(values, text):
     ],
 )
 def test_a_time_has_only_the_digits_that_the_probes_resolve(values, resolution_s, latex):
-    assert _to_target(Outcome(np.array(values, dtype=float), 0, False), 1, resolution_s=resolution_s).latex == latex
+    assert _to_target(CellResult(np.array(values, dtype=float), 0, False), 1, resolution_s=resolution_s).latex == latex
 
 
 def test_only_the_best_median_time_is_best():
     values = {"tie": [1, 3, 4], "best": [2, 2, 9], "equal": [1, 2, 3], "missed": [1, np.nan, np.nan], "worse": [9] * 3}
-    by_arm = {arm: Outcome(np.array(each), 0, arm != "worse") for arm, each in values.items()}
+    by_arm = {arm: CellResult(np.array(each), 0, arm != "worse") for arm, each in values.items()}
     assert [_standing(arm, by_arm, True, False) for arm in by_arm] == [[TIE], [BEST], [BEST], [TIE], []]
 
 
 @pytest.mark.parametrize("sign", [1, -1])
 def test_only_the_best_mean_of_a_final_value_is_best(sign):
     values = {"best_median": [2, 2, 9], "best_mean": [1, 3, 4], "worse": [9] * 3}
-    by_arm = {arm: Outcome(sign * np.array(each), 0, arm != "worse") for arm, each in values.items()}
+    by_arm = {arm: CellResult(sign * np.array(each), 0, arm != "worse") for arm, each in values.items()}
     assert [_standing(arm, by_arm, False, sign < 0) for arm in by_arm] == [[TIE], [BEST_MEAN], []]
 
 

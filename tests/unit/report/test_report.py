@@ -15,7 +15,7 @@ import yaml
 
 import gossim
 from gossim import InputError, Results
-from gossim.analysis.text.screen import answer_html
+from gossim.analysis.answer import answer_html
 from gossim.report import animation as animations
 from gossim.report.animation import node_layout
 from gossim.report.curves import tick_marks

@@ -1,0 +1,68 @@
+"""Lead results through the three layers: measure them, compare the measures, and word the comparisons."""
+
+from __future__ import annotations
+
+import html
+from collections.abc import Collection
+
+from ..tables.run_data import RunData
+from .comparisons.cells import CellResult, compare_cell, includes_final_average
+from .comparisons.comparison import Comparison
+from .comparisons.paired_tasks import paired_tasks
+from .measures.cells import View, spent_by_arm
+from .measures.fidelity import deviations
+from .measures.records import SweepData
+from .measures.run import measure_run
+from .measures.sampled_distance import arms_in_step
+from .measures.sharing import shared, sharing
+from .text.fidelity import about_deviation
+from .text.probes import about_arms_in_step
+from .text.rendering import wrapped
+from .text.screen import WIDTH, screen_html, screen_text
+
+
+@shared
+def compare_results(results: RunData | SweepData) -> Comparison:
+    """Return the comparison of a run or a sweep. A sweep has measured its points while it ran."""
+    return Comparison(results if isinstance(results, SweepData) else measure_run(results))
+
+
+def answer_text(
+    results: RunData | SweepData, width: int = WIDTH, details: bool = False, errors_follow: bool = False
+) -> str:
+    """Return the `screen_text` of some results. A run without a probe has only its title."""
+    if isinstance(results, RunData) and results.is_empty:
+        return wrapped(results.scenario.shown_title, width)
+    return screen_text(compare_results(sharing(results)), width, details, errors_follow)
+
+
+def answer_html(results: RunData | SweepData, details: bool = False) -> str:
+    """Return the same answer as an HTML fragment."""
+    if isinstance(results, RunData) and results.is_empty:
+        return f"<p>{html.escape(results.scenario.shown_title)}</p>"
+    return screen_html(compare_results(sharing(results)), details)
+
+
+def in_step_remark(results: RunData, among: Collection[str] | None = None) -> str:
+    """Return a remark for a figure if the probes are in step with any of some arms, and otherwise an empty string."""
+    return about_arms_in_step(results.scenario, arms_in_step(results, among))
+
+
+def cell_results(results: RunData, view: View) -> tuple[dict[str, CellResult], bool | None]:
+    """Return the result of each arm in a cell of a grid, and `includes_final_average`."""
+    results = sharing(results)
+    tasks = paired_tasks(measure_run(results))
+    return compare_cell(tasks, view, spent_by_arm(results, view)), includes_final_average(tasks, view)
+
+
+def how_far_off(first: RunData, second: RunData) -> list[str]:
+    """Describe the error of a simulation, and the warnings of the real run. It is empty unless one run is real."""
+    if first.is_real == second.is_real:
+        return []
+
+    real, simulated = (first, second) if first.is_real else (second, first)
+    by_arm = deviations(real, simulated)
+    lines = [about_deviation(arm, by_arm.get(arm)) for arm in first.scenario.arms]
+    for entry in real.manifest["runs"]:
+        lines += [f"{entry['arm']}, real run of seed {entry['seed']}: {text}." for text in entry.get("warnings", [])]
+    return lines

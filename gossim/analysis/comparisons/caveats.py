@@ -1,0 +1,219 @@
+"""Find what may undermine or explain a verdict. A run and each value of a sweep are examined in the same way."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+
+from ...scenario.scenario import Scenario
+from ..measures.censored import median
+from ..measures.diagnosis import ABOUT_THE_TARGET
+from ..measures.final_measures import RATES
+from ..measures.slow_workers import SLOW_FACTOR
+from ..measures.time_use import NOTABLE_SHARE
+from .coarse_probes import CoarseProbes, coarse_probes
+from .pair import TIES, Pair, PairStatus
+from .paired_tasks import PairedTasks
+from .ranked_arms import ArmResult, RankedArms
+from .speedups import speedup_of
+
+WORSE_OWN_MODELS = 1.25
+"""The winner's own models undermine its lead if their loss is this many times that of its rival's."""
+
+UNEQUAL_SAMPLES = 1.3
+"""Final scores get a note if one arm has trained on more than this many times the samples of the other."""
+
+
+COARSE_RESOLUTION = 0.05
+"""The time resolution is reported if the probe interval exceeds this fraction of the time to target."""
+
+
+WRONG_VALUE = 10
+"""A value is wrong if its squared distance from the true mean is this many times what the target allows."""
+
+
+HARMLESS_FOR_FACTORS = ("unfair_share", *ABOUT_THE_TARGET)
+"""The kinds of findings beside which the two factors still explain a speedup."""
+
+
+SAME_SAMPLES = 0.01
+"""Two arms need the same samples if these differ by less than this share."""
+
+
+def seeds_for_all_tests(rows: Sequence[ArmResult]) -> int:
+    """Return the seeds that the untested pairs need, or 0 if there are none or more seeds would repeat the numbers."""
+    if all(row.diagnostics.is_exact for row in rows):
+        return 0
+    pairs = [row.pair for row in rows if row.pair and row.pair.status is not PairStatus.UNTRAINED]
+    return max((pair.seeds_needed or 0 for pair in pairs), default=0)
+
+
+def most_idle(rows: Sequence[ArmResult]) -> ArmResult | None:
+    """Return the arm whose workers idle most, if their share is notable. Of equal ones, a baseline comes first."""
+    idle = [row for row in rows if NOTABLE_SHARE <= row.median("idle_share") < math.inf]
+    return max(idle, key=lambda row: (row.median("idle_share"), row.pair is None), default=None)
+
+
+def rows_by_finding(rows: Sequence[ArmResult]) -> dict[str, list[ArmResult]]:
+    """Return the arms with each kind of finding. Of those that lost weight, the one that lost most comes first."""
+    by_kind: dict[str, list[ArmResult]] = {}
+    for row in rows:
+        for kind in row.diagnostics.findings:
+            by_kind.setdefault(kind, []).append(row)
+    by_kind.get("lost_weight", []).sort(key=lambda row: row.diagnostics.weights.total if row.diagnostics.weights else 1)
+    return by_kind
+
+
+def coarsest_probes(blocks: Sequence[RankedArms]) -> tuple[Scenario, CoarseProbes] | None:
+    """Return the probes of the fastest block that does not resolve its time. Their remedy serves all blocks."""
+    timed = [block for block in blocks if block.is_timed and block.order]
+    for block in sorted(timed, key=lambda block: block.median(block.order[0], block.measure)):
+        if coarse := coarse_probes(block.scenario, block.tasks.rows, block.order):
+            return block.scenario, coarse
+    return None
+
+
+def unequal_intervals_s(block: RankedArms, pair: Pair) -> tuple[float, float] | None:
+    """Return the intervals between the winner's and the loser's probes, if the latter is longer and matters."""
+    if not pair.is_timed:
+        return None
+    grids = (block.scenario.arms[arm].probe.grid for arm in (pair.winner, pair.loser))
+    fine_s, coarse_s = (grid.interval_s(pair.loser_median) for grid in grids)
+    return (fine_s, coarse_s) if coarse_s > max(fine_s, COARSE_RESOLUTION * pair.loser_median) else None
+
+
+def with_all_data(block: RankedArms) -> list[str]:
+    """Return the arms with a single worker, if they are compared with a cluster that trains on non-IID data."""
+    arms = {name: block.scenario.arms[name] for name in block.order}
+    if block.final in RATES or all(arm.workers == 1 or arm.is_iid for arm in arms.values()):
+        return []
+    return [name for name, arm in arms.items() if arm.workers == 1]
+
+
+def unconfirmed_arms(block: RankedArms) -> dict[str, int]:
+    """Return the arms that would have a median time if they could confirm the target, each with these seeds' number."""
+    arms = {}
+    for arm in block.arms:
+        rows = block.rows(arm)
+        seeds = block.unconfirmed_seeds(arm)
+        reached = rows[block.tasks.time].count() if seeds else 0
+        if reached <= len(rows) / 2 < reached + seeds:
+            arms[arm] = seeds
+    return arms
+
+
+def with_worse_own_models(block: RankedArms, pair: Pair) -> str | None:
+    """Return the arm of a pair whose workers' own models are much worse than the mean model that is compared."""
+    if block.tasks.sign(block.final) < 0:
+        return None
+    own = block.own(pair.winner, block.final)
+    rival = block.own(pair.loser, block.final)
+    if own > WORSE_OWN_MODELS * max(rival, block.median(pair.winner, block.final)) > 0:
+        return pair.winner
+
+    is_asked_for = block.scenario.arms[pair.loser].probe.own_models
+    if is_asked_for and rival > WORSE_OWN_MODELS * block.median(pair.loser, block.final) > 0:
+        return pair.loser
+    return None
+
+
+def with_more_samples(block: RankedArms, pair: Pair) -> tuple[str, float] | None:
+    """Return the arm whose final score comes from clearly more training samples than its rival's, and the factor."""
+    samples = {} if pair.is_timed or pair.measure in RATES else block.samples(pair.names)
+    if not samples:
+        return None
+    fewer, more = sorted(samples, key=samples.__getitem__)
+    if 0 < UNEQUAL_SAMPLES * samples[fewer] < samples[more] < math.inf:
+        return more, samples[more] / samples[fewer]
+    return None
+
+
+def slowdown_of_single(tasks: PairedTasks, name: str, other: str) -> float | None:
+    """Return how much slower the only worker of an arm is than the fast workers of the `other`, if it is slow."""
+    alone = tasks.scenario.arms[name]
+    cluster = tasks.scenario.arms[other]
+    if alone.has_full_batches or cluster.has_full_batches:
+        return None
+    if alone.workers > 1 or cluster.workers == 1 or set(alone.batch_sizes) != set(cluster.batch_sizes):
+        return None
+
+    own_s = tasks.diagnostics[name].step_times.fast_s
+    fast_s = tasks.diagnostics[other].step_times.fast_s
+    ratio = median([own_s[seed] / fast_s[seed] for seed in own_s if fast_s.get(seed)])
+    slowdown = ratio * cluster.accumulate / alone.accumulate
+    return slowdown if SLOW_FACTOR <= slowdown < math.inf else None
+
+
+def is_healthy(block: RankedArms, pair: Pair) -> bool:
+    """Return whether no diagnosis explains a pair's speedup better than its two factors do."""
+    return all(kind in HARMLESS_FOR_FACTORS for arm in pair.names for kind in block.diagnostics[arm].findings)
+
+
+def worst_rival(block: RankedArms, pair: Pair) -> Pair | None:
+    """Compare the worst arm with the baseline, if that is only the runner-up, so that the pair hides the range."""
+    rivals = block.rivals(pair)
+    rivals = [arm for arm in rivals if block.median(arm, "bytes_sent")] or rivals  # beating silence says little
+    if len(rivals) <= 2 or block.synchronous.intersection(rivals):
+        return None
+
+    worst = rivals[-1]
+    last = block.against_baseline(worst)
+    if last is None or last.status in TIES or not math.isfinite(last.median(worst)):
+        return None
+    return last if block.tasks.sign(block.measure) * (last.median(worst) - pair.loser_median) > 0 else None
+
+
+def tie_with_silence(block: RankedArms, pair: Pair) -> Pair | None:
+    """Compare a pair's winner with a further arm that sends nothing, if the test shows no lead over that."""
+    if block.controls or block.final in RATES:
+        return None
+
+    # With non-IID data, a single worker shows nothing about the need to communicate.
+    excluded = (*pair.names, *with_all_data(block))
+    for arm in block.rivals(pair)[1:]:
+        against = None if arm in excluded or block.median(arm, "bytes_sent") else block.pair(pair.winner, arm)
+        if against and not (against.is_significant or against.seeds_needed or against.status is PairStatus.FAILED):
+            return against
+    return None
+
+
+def untrained_leader(block: RankedArms) -> str | None:
+    """Return the arm with the best median, if its diagnosis has kept it out of the comparison."""
+    if not block.order:
+        return None
+    untrained = block.tasks.untrained
+    arms = [block.order[0], *(arm for arm in untrained if block.are_comparable(block.order[0], arm))]
+    best = min(arms, key=lambda arm: block.tasks.sort_key(arm, block.measure))
+    return best if best in untrained and math.isfinite(block.median(best, block.measure)) else None
+
+
+def wrong_values(block: RankedArms) -> dict[str, float]:
+    """Return the arms that meet a target on their agreement far from the true mean, each with its distance."""
+    target = block.scenario.target
+    if target is None or target.measure not in ("consensus_variance", "consensus_distance"):
+        return {}
+    tolerance = target.goal**2 if target.measure == "consensus_distance" else target.goal
+
+    distances = {}
+    for arm in block.arms:
+        floor = block.diagnostics[arm].floors.get("mean_error")
+        if floor is None or not math.isfinite(block.median(arm, block.tasks.time)):
+            continue
+        rows = block.rows(arm)
+        squared_bias = (rows["mean_error"] - rows["consensus_variance"]).median()
+        if squared_bias > WRONG_VALUE * max(tolerance, floor.bound):
+            distances[arm] = math.sqrt(squared_bias)
+    return distances
+
+
+def have_same_results(tasks: PairedTasks, arm: str, other: str) -> bool:
+    rows, other_rows = (tasks.of(name).drop(columns="arm") for name in (arm, other))
+    return bool((rows["status"] == "complete").all() and rows.equals(other_rows))
+
+
+def have_same_times(tasks: PairedTasks, arm: str, other: str) -> bool:
+    """Return whether two arms reach the target at the same time in every seed, and with the same samples."""
+    times_s = tasks.of(arm).get(tasks.time)
+    if times_s is None or times_s.isna().any() or not times_s.equals(tasks.of(other)[tasks.time]):
+        return False
+    return abs(speedup_of(tasks, arm, other).samples_ratio - 1) < SAME_SAMPLES

@@ -1,0 +1,142 @@
+"""The comparison of a whole run, varied run or sweep. The screen, the figures and the report all show this record."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection
+from functools import cached_property
+from itertools import permutations
+from statistics import mode
+from typing import NamedTuple
+
+from ...settings import Target
+from ..measures.records import SweepData
+from ..measures.run import MeasuredRun
+from ..measures.sharing import sharing
+from .blocks import blocks_of
+from .pair import Pair
+from .paired_tasks import PairedTasks, paired_tasks
+from .ranked_arms import ArmResult, RankedArms, rows_of
+from .varied import as_sweep
+
+
+class BlockComparison(NamedTuple):
+    """A `block`, and the `pair` that the headline has of it, or None if no arms can be compared."""
+
+    block: RankedArms
+    pair: Pair | None
+
+
+class Comparison:
+    """The blocks in which the arms compete, and the pair that the headline has of each.
+
+    Attributes:
+        run: The measures of a run. A sweep has none.
+        grid: The points of a sweep or of a varied run. A plain run has none.
+    """
+
+    def __init__(self, measured: MeasuredRun | SweepData):
+        self.scenario = measured.scenario
+        self.run: MeasuredRun | None = None
+        self.grid: SweepData | None = None
+        if isinstance(measured, SweepData):
+            self.grid = sharing(measured)
+            self.time_words = "steps" if measured.sweep.time_unit == "steps" else "simulated time"
+            return
+
+        self.run = measured
+        self.time_words = measured.time_words
+        if self.scenario.variants:
+            grid, self._names_in_run = as_sweep(measured)
+            self.grid = sharing(grid)
+
+    @cached_property
+    def all_arms(self) -> RankedArms:
+        """All arms of a run as one block, also if they have different varied values."""
+        assert self.run is not None
+        return RankedArms(paired_tasks(self.run))
+
+    @cached_property
+    def blocks(self) -> list[RankedArms]:
+        """One block for each combination of the varied conditions. All have the same measure."""
+        return blocks_of(self.grid) if self.grid else [self.all_arms]
+
+    @cached_property
+    def rows(self) -> list[ArmResult]:
+        return rows_of(self.blocks)
+
+    @cached_property
+    def followed(self) -> list[BlockComparison]:
+        """The headline's pair of each block. It follows the arm that most blocks would put first alone."""
+        if not self.grid:
+            return [BlockComparison(self.all_arms, next(iter(self.all_arms.headline_pairs), None))]
+
+        contested = [block for block in self.blocks if block.headline_pairs]
+        leaders = [block.variants[block.headline_pairs[0].names[0]].arm for block in contested]
+        contender = mode(leaders) if leaders else None
+        return [BlockComparison(block, _pair_with(block, contender)) for block in self.blocks]
+
+    @property
+    def has_result(self) -> bool:
+        """Whether some arm has a median by which it can be ranked."""
+        return any(math.isfinite(row.value) for row in self.rows if self.grid or row.name in row.block.order)
+
+    def count_tasks(self) -> tuple[int, int]:
+        """Return the number of the finished tasks, and that of all."""
+        if self.run:
+            return len(self.run.tasks), len(self.scenario.arms) * self.scenario.repeats
+        assert self.grid is not None
+        scenarios = [point.scenario for point in self.grid.sweep.points]
+        return len(self.grid.table), sum(len(scenario.arms) * scenario.repeats for scenario in scenarios)
+
+    def name_in_run(self, block: RankedArms, name: str) -> str:
+        """Return the name that an arm of a block has in the tables of the run."""
+        variant = block.variants[name]
+        return self._names_in_run[variant.points[0]][variant.arm] if self.grid else name
+
+    def headline_arms(self, preferred: Collection[str]) -> list[str]:
+        """Return the headline's two arms in the run, from the block that has the most of some preferred ones."""
+
+        def overlap(block: RankedArms) -> int:
+            return sum(self.name_in_run(block, name) in preferred for name in block.variants)
+
+        pairs = {block: pair for block, pair in self.followed if pair}
+        if not pairs:
+            return []
+        block = max(pairs, key=overlap)
+        return [self.name_in_run(block, name) for name in pairs[block].names]
+
+    def blocks_in_run(self) -> list[RankedArms]:
+        """Return the blocks that have rivals, with the names of the run. Without any, all arms form one block."""
+        run = self.run
+        assert run is not None
+        blocks = []
+        for block in self.blocks:
+            if self.grid and len(block.variants) > 1:
+                arms = {self.name_in_run(block, name): arm for name, arm in block.scenario.arms.items()}
+                scenario = block.scenario.model_copy(update={"arms": arms})
+                rows = run.tasks[run.tasks["arm"].isin(list(arms))]
+                blocks.append(RankedArms(PairedTasks(scenario, rows, run.time, run.diagnostics)))
+        return blocks or [self.all_arms]
+
+    def until_converged(self) -> RankedArms:
+        """Rank a plain run by a target just above the floors of all arms that have converged."""
+        assert self.run is not None
+        block = self.all_arms
+        level = max(block.diagnostics[arm].floors[block.measure].level for arm in block.converged)
+        return RankedArms(paired_tasks(self.run.with_target(Target.model_validate({block.measure: level}))))
+
+
+def _pair_with(block: RankedArms, contender: str | None) -> Pair | None:
+    """Compare the contender's best variant with its baseline. If it is the baseline, the block's own pair serves."""
+    names = list(dict.fromkeys([*block.order, *block.arms]))
+    best = next((name for name in names if block.variants[name].arm == contender), None)
+    if best and block.against_baseline(best):
+        return block.against_baseline(best)
+
+    # Arms that have not learned are in no contest, so a block may have no pair of its own.
+    candidates = [pair.names for pair in block.headline_pairs] or permutations(names, 2)
+    for arm, other in candidates:
+        if block.variants[arm].arm != block.variants[other].arm and block.pair(arm, other):
+            return block.pair(arm, other)
+    return None

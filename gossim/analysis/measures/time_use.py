@@ -1,0 +1,69 @@
+"""Measure how the workers of each arm spent their time, and how long their steps took."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+import pandas as pd
+
+from ...tables.run_data import RunData
+from .records import StepTimes
+from .samples import counted_until, rows_at
+from .sharing import shared
+from .slow_workers import SLOW_FACTOR, slow_by_seed
+
+ACTIVITIES = ("computing", "waiting", "sending", "down")
+
+
+NOTABLE_SHARE = 0.05
+"""A share of the workers' time below this explains nothing."""
+
+MIN_STEPS = 5
+"""A worker's step time is known once it has taken this many steps."""
+
+
+@shared
+def time_shares(results: RunData) -> dict[str, dict[str, float]]:
+    """Return the share of each activity in the time of the workers, over all seeds, for each arm that has stored it."""
+    columns = [f"{activity}_s" for activity in ACTIVITIES]
+    parts = [piece.groupby("arm")[columns].sum() for piece in results.pieces("activities", ["arm", *columns])]
+    shares = {}
+    for arm, seconds in pd.concat(parts).groupby("arm").sum().iterrows():
+        if seconds.sum():
+            shares[str(arm)] = dict(zip(ACTIVITIES, seconds / seconds.sum(), strict=True))
+    return shares
+
+
+def computing_times(results: RunData, tasks: pd.DataFrame) -> tuple[dict[str, float], dict[str, StepTimes]]:
+    """Return each arm's share of the time spent computing, and its step times. Both count only until the target."""
+    columns = ["worker", "steps", "busy_s"]
+    at_target = rows_at(results, "workers", counted_until(tasks), columns)
+    totals = at_target.groupby("arm")[["busy_s", "time_s"]].sum()
+    shares = (totals["busy_s"] / totals["time_s"]).to_dict()
+
+    # Step times explain waiting, or the speed of a single worker. They are costly in a large cluster.
+    arms = results.scenario.arms
+    has_single = any(arm.workers == 1 for arm in arms.values())
+    explained = {name for name, share in shares.items() if has_single or 1 - share >= NOTABLE_SHARE / 2}
+    if not explained:
+        return shares, {}
+
+    at_end = rows_at(results, "workers", tasks.dropna(subset="time_s"), columns).groupby("arm")
+    step_times = {}
+    for name, workers in at_target.groupby("arm"):
+        if name in explained:
+            step_times[name] = _step_times(workers, slow_by_seed(arms[name], at_end.get_group(name)))
+    return shares, step_times
+
+
+def _step_times(workers: pd.DataFrame, slow: Mapping[int, list[int]]) -> StepTimes:
+    steps = workers["steps"].where(workers["steps"] >= MIN_STEPS)
+    fewest_steps = steps.groupby(workers["worker"]).mean().min()
+
+    step_s = workers.assign(step_s=workers["busy_s"] / steps).pivot(index="worker", columns="seed", values="step_s")
+    is_slow = pd.DataFrame({seed: step_s.index.isin(slow[seed]) for seed in step_s}, step_s.index)
+    fast_s = step_s.mask(is_slow).median()
+
+    # A slow worker explains a result only if its steps were long before the target, and in every seed.
+    factors = (step_s.where(is_slow) / fast_s).dropna().mean(axis=1)
+    return StepTimes(factors[factors.round(2) >= SLOW_FACTOR].to_dict(), fast_s.dropna().to_dict(), fewest_steps)

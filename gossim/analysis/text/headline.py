@@ -1,0 +1,185 @@
+"""The first lines of an answer: who wins a run, or how one contender fares across the varied values."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from functools import partial
+from itertools import groupby
+
+from ...formatting import counted, format_score, joined
+from ..comparisons.caveats import worst_rival, wrong_values
+from ..comparisons.comparison import BlockComparison, Comparison
+from ..comparisons.pair import LEADS, Pair, PairStatus
+from ..comparisons.paired_tasks import PairedTasks
+from ..comparisons.ranked_arms import ArmResult, RankedArms, rows_of
+from .equal_work import about_equal_time
+from .names import conditions_in_words, named, quoted
+from .remarks import MAX_SENTENCES, about_seeds, of_blocks, of_pairs, unequal_samples
+from .results import MAX_LISTED, describe_result
+from .settings import about_settings
+from .trend import about_one_arm
+from .verdicts import NO_PAIR, WORDINGS, wording_of
+
+SET_A_TARGET = "To compare how fast they converge, set a target, such as `target: {mean_error: 1e-6}`."
+
+
+def headline(comparison: Comparison) -> Iterator[str]:
+    """Yield the premises of the verdict, and the verdict."""
+    yield from _premises(comparison)
+    if not comparison.has_result:
+        yield "No arm has a usable result."
+        return
+
+    if not comparison.grid:
+        yield from _of_plain_run(comparison)
+    elif len(comparison.grid.scenario.arms) == 1:
+        yield from about_one_arm(comparison.blocks)
+    else:
+        yield from _across_values(comparison.followed)
+        yield from of_pairs(comparison, _equal_time)
+
+    yield from of_blocks(comparison, _wrong_values)
+    if comparison.grid and sum(len(block.converged) for block in comparison.blocks) > 1:
+        yield SET_A_TARGET
+
+
+def further_verdicts(block: RankedArms) -> Iterator[str]:
+    """Yield the verdicts of a plain run on the arms that have other conditions than the headline's."""
+    for pair in block.headline_pairs[1:]:
+        yield " ".join([*_verdict(block, pair), *about_settings(block, pair), *unequal_samples(block, pair)])
+
+
+def _premises(comparison: Comparison) -> Iterator[str]:
+    finished, planned = comparison.count_tasks()
+    if finished < planned:
+        yield f"Only {finished:,} of {counted(planned, 'task')} finished."
+    yield from of_blocks(comparison, _about_controls)
+    if comparison.has_result and not comparison.blocks[0].is_timed:
+        yield from of_blocks(comparison, lambda block: why_untimed(block.tasks))
+
+
+def _about_controls(block: RankedArms) -> Iterator[str]:
+    own_arms = block.scenario.arms.keys() - set(block.controls)
+    if block.controls and own_arms and not any(map(block.baselines.is_shared, own_arms)):
+        yield "The controls use the shared cluster and task, which all your arms change: make their changes shared."
+
+
+def why_untimed(tasks: PairedTasks) -> list[str]:
+    """Say why the time to the target does not decide, if that needs saying."""
+    target = tasks.scenario.target
+    if target is None or tasks.is_timed or not tasks.has_gradients or tasks.rows.empty:
+        return []
+    if tasks.starts_at_target:
+        return [f"The target, {target.goal_words}, is met before the first step."]
+    return [f"No arm reaches {target.words}{' in most seeds' if tasks.rows[tasks.time].count() else ''}."]
+
+
+def _of_plain_run(comparison: Comparison) -> Iterator[str]:
+    block, pair = comparison.followed[0]
+    if pair is None:
+        yield f"The arm {describe_result(ArmResult(block, block.order[0]))}."
+    elif pair.status is PairStatus.CONVERGED:
+        yield from _race_to_the_floor(block, comparison.until_converged())
+    else:
+        yield from _opening(block, pair)
+
+
+def _opening(block: RankedArms, pair: Pair) -> list[str]:
+    """Return the main verdict. If the baseline is only the runner-up, add the worst arm, which shows the range."""
+    last = worst_rival(block, pair)
+    if last is None:
+        return _verdict(block, pair)
+    if last.is_significant and not pair.is_significant:
+        return [*_verdict(block, last), *_verdict(block, pair)]
+    return [*_verdict(block, pair), f"For comparison, the arm {describe_result(ArmResult(block, last.names[0]))}."]
+
+
+def _race_to_the_floor(block: RankedArms, race: RankedArms) -> Iterator[str]:
+    """Say which of the arms that have converged was the first to reach a level above their floors."""
+    if race.is_timed and race.headline_pairs:
+        yield from _opening(race, race.headline_pairs[0])
+    converged = [arm for arm in block.order if arm in block.converged]
+    yield f"{named(block, converged)} converge up to rounding errors, so their final errors decide nothing."
+    yield from about_seeds(rows_of([race]))
+
+
+def _verdict(block: RankedArms, pair: Pair) -> list[str]:
+    wording = wording_of(block, pair)
+    if wording.shows_durations:
+        return [*wording.with_durations(), *_equal_time(block, pair)]
+    return [wording.headline()]
+
+
+def _equal_time(block: RankedArms, pair: Pair) -> Iterator[str]:
+    return about_equal_time(block.tasks, pair, partial(quoted, block))
+
+
+def _wrong_values(block: RankedArms) -> Iterator[str]:
+    for arm, bias in wrong_values(block).items():
+        distance = format_score(bias)
+        yield f"But {quoted(block, arm)} agrees on a wrong value, which is {distance} away from the true mean."
+
+
+def _across_values(followed: Sequence[BlockComparison]) -> Iterator[str]:
+    """Give one sentence to each run of neighbouring values with the same verdict."""
+
+    def statement(each: BlockComparison) -> object:
+        return wording_of(each.block, each.pair).statement() if each.pair else None
+
+    groups = [list(group) for _, group in groupby(followed, key=statement)]
+    if len(groups) > MAX_SENTENCES:
+        yield from _largest_leads(followed)
+        return
+
+    is_target_named = False
+    for group in groups:
+        yield _about_group(group, names_target=not is_target_named)
+        if group[0].pair and WORDINGS[group[0].pair.status].shows_target:
+            is_target_named = True
+
+
+def _about_group(group: Sequence[BlockComparison], names_target: bool) -> str:
+    where = _where([block for block, _ in group]) or "the best settings"
+    pair = group[0].pair
+    if pair is None:
+        return f"With {where}, {NO_PAIR}."
+
+    wording = WORDINGS[pair.status](group, names_target)
+    if wording.shows_durations:
+        return " ".join(wording.with_durations(where))
+    return f"With {where}, {wording.clause()}."
+
+
+def _largest_leads(followed: Sequence[BlockComparison]) -> Iterator[str]:
+    """Give each arm's largest lead, and count the other verdicts. Untested leads stand in if there are no others."""
+    statuses = {pair.status for _, pair in followed if pair}
+    leading = LEADS if statuses.intersection(LEADS) else (PairStatus.UNTESTED,)
+    leads: dict[str, dict[RankedArms, Pair]] = {}
+    others: Counter[str] = Counter()
+    for block, pair in followed:
+        if pair and pair.status in leading:
+            leads.setdefault(quoted(block, pair.winner, with_setting=False), {})[block] = pair
+        else:
+            others[wording_of(block, pair).summary() if pair else NO_PAIR] += 1
+
+    scope = " where both arms have a result" if PairStatus.MISSED in statuses else ""
+    for index, (arm, pairs) in enumerate(leads.items()):
+        largest = BlockComparison(*max(pairs.items(), key=lambda each: each[1].lead))
+        text = _about_group([largest], names_target=index == 0)
+        yield f"{text} This is the largest of the {len(pairs)} leads of {arm}{scope}." if len(pairs) > 1 else text
+
+    if others:
+        counts = [f"{summary} at {counted(count, _noun(followed[0].block))}" for summary, count in others.items()]
+        yield f"{'Otherwise' if leads else 'In all'}, {joined(counts)}."
+
+
+def _where(blocks: Sequence[RankedArms]) -> str:
+    if len(blocks) <= MAX_LISTED:
+        return conditions_in_words(blocks)
+    first, last = (conditions_in_words([block]) for block in (blocks[0], blocks[-1]))
+    return f"{first}, and the next {len(blocks) - 1} {_noun(blocks[0])}s up to {last}"
+
+
+def _noun(block: RankedArms) -> str:
+    return "value" if len(block.conditions) == 1 else "point"

@@ -1,0 +1,79 @@
+"""Name the arms, the varied values and the measures in sentences and tables."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+from ...formatting import column_words, joined, joined_names
+from ...scenario.key_labels import short_key_words, value_label
+from ...scenario.vary import MAX_VALUE_LENGTH, abbreviated
+from ..comparisons.ranked_arms import ArmResult, ArmVariant, RankedArms
+from ..measures.throughput import THROUGHPUTS
+
+ORDINARY_WORDS = ("acid", "demo", "epidemic", "extra", "hierarchical", "hop", "scaffold", "shatter", "swift")
+"""The names of algorithms that would read as part of a sentence."""
+
+
+def quoted(block: RankedArms, arm: str, with_setting: bool = True) -> str:
+    """Return an arm's name, in quotes if it could read as prose, as `extra` or a user's `mean` would."""
+    variant = block.variants[arm]
+    name = variant.arm
+    is_known = arm in block.controls or name.startswith(block.scenario.arms[arm].algorithm.name)
+    if not is_known or name in ORDINARY_WORDS:
+        name = f'"{name}"'
+    return f"{name} ({settings_in_words(variant)})" if variant.settings and with_setting else name
+
+
+def named(block: RankedArms, arms: Iterable[str]) -> str:
+    """Return the names of several arms for a sentence."""
+    return joined_names([quoted(block, arm) for arm in arms])
+
+
+def plain_names(rows: Iterable[ArmResult]) -> str:
+    """Name the arms of some rows, without their varied values."""
+    return joined_names([quoted(*row, with_setting=False) for row in rows])
+
+
+def full_name(row: ArmResult) -> str:
+    """Return an arm's name with all its varied values."""
+    where = conditions_in_words([row.block])
+    return f"{quoted(*row)} with {where}" if where else quoted(*row)
+
+
+def settings_in_words(variant: ArmVariant) -> str:
+    settings = variant.settings.items()
+    return ", ".join(f"{short_key_words(key, with_arm=False)} {short_label(key, value)}" for key, value in settings)
+
+
+def short_label(key: str, value: Any) -> str:
+    """Return a value of a key, with its unit, and abbreviated if it is long."""
+    whole = value_label(key, value)
+    return whole if len(whole) <= MAX_VALUE_LENGTH else value_label(key, abbreviated(value))
+
+
+def conditions_in_words(blocks: Sequence[RankedArms]) -> str:
+    """Name the conditions of some blocks, as in `latency 1 ms and 10 ms`. The text is empty if none is varied."""
+    keys = list(blocks[0].conditions)
+    if not keys:
+        return ""
+
+    values = [[short_label(key, block.conditions[key]) for key in keys] for block in blocks]
+    if keys == ["workers"]:
+        return f"{joined_names([each[0] for each in values])} {'worker' if values == [['1']] else 'workers'}"
+    if len(keys) == 1:
+        return f"{short_key_words(keys[0])} {joined_names([each[0] for each in values])}"
+    if len(blocks) == 1:
+        return joined([f"{short_key_words(key)} {value}" for key, value in zip(keys, values[0], strict=True)])
+    points = [f"({', '.join(each)})" for each in values]
+    return f"{joined([short_key_words(key) for key in keys])} {joined_names(points)}"
+
+
+def measure_words(column: str) -> str:
+    return THROUGHPUTS.get(column) or column_words(column)
+
+
+def goal_words(blocks: Iterable[RankedArms]) -> str:
+    """Spell out the target of some blocks, unless it differs between them."""
+    goals = {block.scenario.target.goal_words for block in blocks if block.scenario.target}
+    return goals.pop() if len(goals) == 1 else "the target"

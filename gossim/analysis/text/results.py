@@ -1,0 +1,83 @@
+"""Word the result of a single arm, at one varied value or at several."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Sequence
+from functools import partial
+
+from ...columns import MEAN_DISTANCE
+from ...formatting import format_lower_bound, format_ratio, format_score, joined
+from ..comparisons.pair import Pair
+from ..comparisons.ranked_arms import ArmResult, RankedArms, durations_differ
+from ..measures.throughput import THROUGHPUTS
+from .names import goal_words, measure_words, quoted
+
+MAX_LISTED = 5
+"""Of more numbers than this, a sentence gives only the range."""
+
+
+def describe_result(row: ArmResult) -> str:
+    """Return a clause with an arm's name and its median."""
+    block, arm = row
+    name = quoted(block, arm)
+    measure = measure_words(block.measure)
+    format_time = block.scenario.format_time
+    if block.is_timed:
+        return f"{name} {describe_results([row], goal_words([block]))}"
+
+    if arm in block.converged:
+        floor = row.diagnostics.floors[block.measure]
+        when = f" (it reaches {measure} {floor.level:g} in {format_time(floor.time_s)})"
+        return f"{name} converges up to rounding errors{when if floor.time_s < math.inf else ''}"
+    if block.measure in THROUGHPUTS:
+        return f"{name} takes {format_score(row.value)} {measure}"
+    if block.measure == MEAN_DISTANCE:
+        has_one_interval = row.median("time_s") <= block.scenario.arms[arm].probe.grid.every_s
+        doubt = " (from very few samples, so lower probe.every_s)" if has_one_interval else ""
+        return f"{name} has a {measure} of {format_score(row.value)}{doubt}"
+
+    duration = f" after {format_time(row.duration_s)}" if block.has_unequal_durations else ""
+    return f"{name} ends at {measure} {format_value(block, row.value)}{duration}"
+
+
+def describe_results(rows: Sequence[ArmResult], goal: str) -> str:
+    """Return a predicate with the finite medians of one arm at several values."""
+    block = rows[0].block
+    values = listed_numbers([row.value for row in rows], partial(format_value, block))
+    if block.is_timed:
+        return f"reaches {goal} in {values}"
+
+    result = f"has {measure_words(block.measure)} {values}"
+    if not durations_differ(rows):
+        return result
+    return f"{result}, after {listed_numbers([row.duration_s for row in rows], block.scenario.format_time)}"
+
+
+def format_value(block: RankedArms, value: float) -> str:
+    """Format a value of the measure that decides. A score gets more digits if it would seem to be the target."""
+    if block.is_timed:
+        return block.scenario.format_time(value)
+    target = block.scenario.target
+    return f"{value:.6g}" if target and format_score(value) == format_score(target.goal) else format_score(value)
+
+
+def listed_numbers(numbers: Sequence[float], formatter: Callable[[float], str]) -> str:
+    """Format one number per varied value: all of them, or only one if they look alike, or the range of many."""
+    shown = [formatter(number) for number in numbers]
+    if len(set(shown)) == 1:
+        return shown[0]
+    if len(shown) <= MAX_LISTED:
+        return joined(shown)
+    return f"between {formatter(min(numbers))} and {formatter(max(numbers))}"
+
+
+def format_factor(ratio: float) -> str:
+    return f"{format_ratio(ratio)}×"
+
+
+def format_speedup(pair: Pair, at_least: str) -> str:
+    """Format the `ratio` of a pair, with the prefix `at_least` if it is a bound. It is empty unless it is finite."""
+    if not math.isfinite(pair.ratio):
+        return ""
+    return format_ratio(pair.ratio) if math.isfinite(pair.loser_median) else at_least + format_lower_bound(pair.ratio)

@@ -1,0 +1,463 @@
+"""Word the comparison of two arms. Each `PairStatus` has one class, with every form in which it is shown.
+
+An arm is called faster or better only if that is significant, or if nothing is random.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Sequence
+from functools import partial
+
+from ...formatting import column_words, counted, format_ratio, format_score, joined
+from ..comparisons.comparison import BlockComparison
+from ..comparisons.equal_work import equal_work
+from ..comparisons.pair import Pair, PairStatus
+from ..comparisons.ranked_arms import ArmResult, RankedArms
+from ..measures.summary import TIME_TO_TARGET
+from .equal_work import about_durations, work_words
+from .evidence import Evidence
+from .names import goal_words, measure_words, named, quoted
+from .results import describe_result, describe_results, format_factor, format_speedup, format_value, listed_numbers
+
+BASELINE = "baseline"
+UNTESTED = " (untested)"
+NO_PAIR = "no two arms can be compared"
+
+
+class Wording:
+    """The forms of a verdict. This class gives the numbers without a claim, and each subclass adds its own.
+
+    Args:
+        group: The pair of a plain run, or those of neighbouring varied values that have the same `statement`.
+        names_target: Whether a `clause` spells out the target.
+
+    Attributes:
+        doubt: What follows two medians in a sentence.
+        mark: What follows a lead in a varied run.
+        has_winner: Whether its clause depends on which arm has the better median.
+        shows_target: Whether its clause refers to the target.
+    """
+
+    doubt = ""
+    mark = ""
+    has_winner = True
+    shows_target = True
+
+    def __init__(self, group: Sequence[BlockComparison], names_target: bool = True):
+        self.blocks = [block for block, _ in group]
+        self.pairs = [pair for _, pair in group if pair]
+        self.block = self.blocks[0]
+        self.pair = self.pairs[0]
+
+        self.quote = partial(quoted, self.block)
+        self.winner = self.quote(self.pair.winner)
+        self.loser = self.quote(self.pair.loser)
+        self.both = named(self.block, (name for name in self.block.arms if name in self.pair.names))
+        self.measure = measure_words(self.pair.measure)
+        self.side = "lower" if self.pair.winner_median < self.pair.loser_median else "higher"
+        self.goal = goal_words(self.blocks) if names_target else "the target"
+        self.to_target = f" in the time to {self.goal}" if names_target and self.pair.is_timed else ""
+
+        self.winner_converges = self.pair.winner in self.block.converged
+        self.shows_durations = bool(self.pair.durations) and not self.winner_converges
+
+    def headline(self) -> str:
+        """Return the sentence of a plain run."""
+        if self.winner_converges:
+            return f"{self._opening()}, whereas {self.loser} ends at {self._other()}{self.doubt}."
+        return f"{self._opening()}, {self._against()}."
+
+    def clause(self) -> str:
+        """Return what follows the varied values in a sentence."""
+        if self.winner_converges:
+            return f"{self.winner} converges, whereas {self.loser} ends at {self.measure} {self._other()}{self.mark}"
+        if math.isinf(self.pair.ratio):
+            return f"{self.loser} completes no step, unlike {self.winner}"
+        if self.pair.compares_speeds:
+            ratios = listed_numbers([pair.ratio for pair in self.pairs], format_factor)
+            return f"{self.winner} is {ratios} as fast as {self.loser}{self.to_target}{self.mark}"
+        medians = f"{self._best()} against {self._other()}{', untested' if self.mark else ''}"
+        return f"{self.winner} has a {self.side} {self.measure} than {self.loser} ({medians})"
+
+    def with_durations(self, where: str = "") -> list[str]:
+        """Return the sentences on final scores whose runs differ in length. `where` names the varied values."""
+        doubt = self.doubt or (self.mark if where else "")
+        scores = f"{self.winner} has {self.measure} {self._best()}, against {self._other()} for {self.loser}{doubt}"
+        return [f"{self._moment(where)}, {scores}.", self._durations()]
+
+    def summary(self) -> str:
+        """Return a clause without numbers, by which a long headline counts its values."""
+        return f"{self.winner} leads"
+
+    def cell(self, arm: str, with_interval: bool) -> str:
+        """Return the cell of one of the two arms."""
+        return "–"
+
+    def cell_among_values(self, arm: str, with_interval: bool) -> str:
+        """Return that cell in a varied run, whose headline cannot give every comparison."""
+        return self.cell(arm, with_interval)
+
+    def in_full(self) -> str:
+        """Return the verdict on the first arm with all its evidence, for `sentences()` and `--details`."""
+        pair = self.pair
+        first, second = pair.names
+        evidence = self._evidence()
+        if pair.is_timed and math.isnan(pair.ratio):
+            return f"{evidence.arrivals()}: their times cannot be compared{self._remedy(', and ')}."
+
+        details = "; ".join([evidence.interval(), *evidence.medians()])
+        size = f"{evidence.size}×" if evidence.size and pair.compares_speeds else evidence.size
+        if pair.is_significant and pair.is_timed:
+            lead = f"{size} {self.side_of(first)}".lstrip()
+            return f"{first} reaches {self.goal} {lead} than {second} ({details})."
+        if pair.is_significant:
+            lead = f"{size} {self._height_of(first)}".lstrip()
+            return f"The {evidence.subject} of {first} is {lead} than that of {second} ({details})."
+
+        start = f"{first} vs {second}, {evidence.subject}"
+        estimate = [f"a {'ratio' if pair.compares_speeds else 'difference'} of {evidence.size}"] if size else []
+        if pair.seeds_needed and not self._remedy(""):
+            values = [*estimate, *evidence.medians()] if pair.is_timed else evidence.medians()
+            seeds = "One seed allows" if pair.seeds == 1 else f"{pair.seeds} seeds allow"
+            return f"{start}: {'; '.join(values)}. {seeds} no test: {too_few_seeds(pair.seeds_needed)}."
+        result = "too few seeds for a test" if pair.seeds_needed else "no significant difference"
+        return f"{start}: {result} ({', '.join([*estimate, details])}){self._remedy('; ')}."
+
+    def statement(self) -> object:
+        """Return what the sentence on a varied value says, apart from its numbers and its conditions."""
+        pair = self.pair
+        arms = [self.winner, self.loser]
+        if not (self.has_winner or pair.durations):
+            arms.sort()
+        durations = pair.durations and (equal_work(self.block, pair), pair.durations.longer == pair.winner)
+        return pair.status, arms, self.summary(), durations, math.isinf(pair.ratio), self.winner_converges
+
+    def side_of(self, arm: str) -> str:
+        """Describe an arm's result beside its rival's. The scores of unequally long runs do not show who is better."""
+        if self.pair.compares_speeds:
+            return "faster" if arm == self.pair.winner else "slower"
+        if self.block.has_unequal_durations or self.pair.durations:
+            return self._height_of(arm)
+        return "better" if arm == self.pair.winner else "worse"
+
+    def _height_of(self, arm: str) -> str:
+        return "lower" if self.pair.median(arm) < self.pair.median(self.pair.rival(arm)) else "higher"
+
+    def _opening(self) -> str:
+        return f"The arm {describe_result(ArmResult(self.block, self.pair.winner))}"
+
+    def _against(self) -> str:
+        return f"against {self._other()} for {self.loser}{self.doubt}"
+
+    def _best(self) -> str:
+        return listed_numbers([pair.winner_median for pair in self.pairs], partial(format_value, self.block))
+
+    def _other(self) -> str:
+        return listed_numbers([pair.loser_median for pair in self.pairs], partial(format_value, self.block))
+
+    def _moment(self, where: str) -> str:
+        work = equal_work(self.block, self.pair)
+        moment = f"After {work_words(work)}" if work else "At the end of the runs"
+        return f"{moment} with {where}" if where else moment
+
+    def _durations(self) -> str:
+        durations = self.pair.durations
+        assert durations is not None
+        if len(self.pairs) == 1:
+            return about_durations(self.block.scenario, durations, self.quote)
+        return f"{self.quote(durations.longer)} takes {self._as_long()} as {self.quote(durations.shorter)}."
+
+    def _as_long(self) -> str:
+        ratios = [pair.durations.ratio for pair in self.pairs if pair.durations]
+        return f"{listed_numbers(ratios, format_factor)} as long"
+
+    def _evidence(self) -> Evidence:
+        return Evidence(self.block.tasks, self.pair)
+
+    def _remedy(self, separator: str) -> str:
+        return ""
+
+
+class Ahead(Wording):
+    def _against(self) -> str:
+        if self.pair.is_timed:
+            return f"{format_factor(self.pair.ratio)} faster than {self.loser}"
+        return f"{self.side} than {self.loser} ({self._other()})"
+
+    def with_durations(self, where: str = "") -> list[str]:
+        assert self.pair.durations is not None
+        scores = f"{self.winner} has the {self.side} {self.measure} ({self._best()} against {self._other()})"
+        if self.pair.durations.longer == self.pair.winner:
+            return [f"{self._moment(where)}, {scores}, but takes {self._as_long()} as {self.loser}."]
+        return [f"{self._moment(where)}, {scores}, and {self.loser} takes {self._as_long()}."]
+
+    def cell(self, arm: str, with_interval: bool) -> str:
+        side = self.side_of(arm)
+        if self.pair.compares_speeds:
+            factor = format_speedup(self.pair, "≥")
+            interval = _interval(*self.pair.interval, _ratio) if with_interval else ""
+            return f"{factor}× {side}{interval}" if factor else side
+
+        if not with_interval:
+            return side
+        low, high = self.pair.interval_for(arm)
+        if 0 in (low, high):  # the test has cut the interval off at 0
+            return f"{side} (by up to {_two_digits(high - low)})"
+        return side + _interval(low, high, _two_digits)
+
+
+class Untested(Wording):
+    mark = UNTESTED
+
+    def summary(self) -> str:
+        return "the difference is untested"
+
+    def cell_among_values(self, arm: str, with_interval: bool) -> str:
+        if self.pair.compares_speeds:
+            ratio = self.pair.ratio
+            side = self.side_of(arm)
+        else:
+            low, high = sorted((self.pair.winner_median, self.pair.loser_median))
+            ratio = high / low if low > 0 else math.inf
+            side = self._height_of(arm)
+        size = f"{format_factor(ratio)} " if math.isfinite(ratio) else ""
+        return f"{size}{side}{self.mark}"
+
+
+class Exact(Untested):
+    """It has no test either, but needs none."""
+
+    mark = ""
+
+    def _against(self) -> str:
+        if self.pair.is_timed:
+            return f"{format_factor(self.pair.ratio)} faster than {self.loser}"
+        return super()._against()
+
+
+class NotSignificant(Wording):
+    doubt = ", but the difference is not significant"
+    has_winner = False
+
+    def clause(self) -> str:
+        subject = self.to_target if self.pair.is_timed else f" in {self.measure}"
+        return f"{self.both} do not differ significantly{subject}"
+
+    def summary(self) -> str:
+        return "the difference is not significant"
+
+    def cell(self, arm: str, with_interval: bool) -> str:
+        formatter = format_ratio if self.pair.compares_speeds else _two_digits
+        return "n.s." + (_interval(*self.pair.interval_for(arm), formatter) if with_interval else "")
+
+
+class Same(Wording):
+    has_winner = False
+
+    def clause(self) -> str:
+        if self.pair.is_timed:
+            return f"{self.both} reach {self.goal} equally fast"
+        return f"{self.both} have the same {self.measure}"
+
+    def with_durations(self, where: str = "") -> list[str]:
+        return [f"{self._moment(where)}, {self.clause()} ({self._best()}).", self._durations()]
+
+    def summary(self) -> str:
+        return "the arms tie"
+
+    def cell(self, arm: str, with_interval: bool) -> str:
+        return "same"
+
+    def in_full(self) -> str:
+        pair = self.pair
+        evidence = self._evidence()
+        if pair.is_timed or pair.winner_median != pair.loser_median or evidence.failures():
+            return super().in_full()
+        return f"{joined(pair.names)} have the same {evidence.subject} ({counted(pair.seeds, 'seed')})."
+
+
+class Converged(Wording):
+    has_winner = False
+    predicate = "both converge, up to rounding errors"
+
+    def headline(self) -> str:
+        return f"{self.clause()}."
+
+    def clause(self) -> str:
+        return f"{self.both} {self.predicate}"
+
+    def summary(self) -> str:
+        return "both arms converge"
+
+    def cell(self, arm: str, with_interval: bool) -> str:
+        return "both converge"
+
+    def in_full(self) -> str:
+        return f"{joined(self.pair.names)} {self.predicate}."
+
+
+class Missed(Ahead):
+    def headline(self) -> str:
+        missing = self.block.rows(self.pair.loser)[self.pair.measure].isna()
+        return f"{self._opening()}; {self._miss('it')} in {missing.sum()} of {counted(len(missing), 'seed')}."
+
+    def clause(self) -> str:
+        rows = [ArmResult(block, pair.winner) for block, pair in zip(self.blocks, self.pairs, strict=True)]
+        return f"{self.winner} {describe_results(rows, self.goal)}, and {self._miss('it')}"
+
+    def summary(self) -> str:
+        return self._miss("the target")
+
+    def cell(self, arm: str, with_interval: bool) -> str:
+        return super().cell(arm, with_interval) if self.pair.is_significant else "–"
+
+    def cell_among_values(self, arm: str, with_interval: bool) -> str:
+        # A bound would seem to continue the speedups of the other values.
+        reason = self.block.why_no_median(self.pair.loser) or "no result"
+        return f"{BASELINE} {reason}" if arm == self.pair.winner else reason
+
+    def _miss(self, target: str) -> str:
+        reason = self.block.why_no_median(self.pair.loser)
+        if reason in ("missed", "unconfirmed"):
+            verb = "has not held" if self.block.unconfirmed_seeds(self.pair.loser) else "misses"
+            return f"{self.loser} {verb} {target}"
+        return f"{self.loser} {reason or 'has no result'}"
+
+
+class BothMissed(Wording):
+    has_winner = False
+
+    def headline(self) -> str:
+        return f"Neither {self._neither('the target')} in most seeds."
+
+    def clause(self) -> str:
+        return f"neither {self._neither(self.goal)}"
+
+    def summary(self) -> str:
+        return "both arms miss the target" if self.pair.is_timed else "neither arm has a result"
+
+    def in_full(self) -> str:
+        pair = self.pair
+        evidence = self._evidence()
+        if not pair.is_timed:
+            reason = "; ".join(evidence.failures()) or f"no finite {column_words(pair.measure)}"
+            return f"{joined(pair.names)} cannot be compared ({reason})."
+
+        if evidence.failures() or any(rows[TIME_TO_TARGET].count() for rows in evidence.rows.values()):
+            return super().in_full()
+        seeds = f"in any of {pair.seeds} seeds" if pair.seeds > 1 else "(1 seed)"
+        return f"Neither {' nor '.join(pair.names)} reached {evidence.goal} by {evidence.ends()} {seeds}."
+
+    def _neither(self, goal: str) -> str:
+        predicate = f"reaches {goal}" if self.pair.is_timed else "has a result"
+        return f"{self.winner} nor {self.loser} {predicate}"
+
+
+class TooShort(Wording):
+    shows_target = False
+
+    def headline(self) -> str:
+        ends_s = [self.block.median(arm, "time_s") for arm in (self.pair.winner, self.pair.loser)]
+        ends = " and ".join(map(self.block.scenario.format_time, ends_s))
+        return f"{self._opening()}, but a comparison with {self.loser} needs longer runs: they end at {ends}."
+
+    def clause(self) -> str:
+        return f"a comparison with {self.winner} {needs_longer_runs(self.loser)}"
+
+    def summary(self) -> str:
+        return "the runs are too short"
+
+    def cell(self, arm: str, with_interval: bool) -> str:
+        return "runs too short"
+
+    def _remedy(self, separator: str) -> str:
+        return f"{separator}a verdict {needs_longer_runs(self.pair.loser)}"
+
+
+class Failed(Wording):
+    shows_target = False
+
+    def headline(self) -> str:
+        if math.isfinite(self.pair.loser_median):
+            return super().headline()
+        kind = Missed if math.isfinite(self.pair.winner_median) else BothMissed
+        return kind([BlockComparison(self.block, self.pair)]).headline()
+
+    def clause(self) -> str:
+        return f"{named(self.block, filter(self.block.tasks.has_failed, self.pair.names))} failed"
+
+    summary = clause
+
+    def in_full(self) -> str:
+        return BothMissed([BlockComparison(self.block, self.pair)]).in_full()
+
+
+class Untrained(Wording):
+    shows_target = False
+
+    def clause(self) -> str:
+        return joined(self._reasons(self.quote))
+
+    summary = clause
+
+    def in_full(self) -> str:
+        return f"{' vs '.join(self.pair.names)}: no speedup is given, because {', and '.join(self._reasons(str))}."
+
+    def _reasons(self, show: Callable[[str], str]) -> list[str]:
+        untrained = self.block.tasks.untrained
+        return [f"{show(name)} {untrained[name]}" for name in self.pair.names if name in untrained]
+
+
+class MetAtStart(Wording):
+    has_winner = False
+    shows_target = False
+
+    def clause(self) -> str:
+        return "the target is met before the first step"
+
+    summary = clause
+
+
+WORDINGS: dict[PairStatus, type[Wording]] = {
+    PairStatus.FAILED: Failed,
+    PairStatus.UNTRAINED: Untrained,
+    PairStatus.MET_AT_START: MetAtStart,
+    PairStatus.CONVERGED: Converged,
+    PairStatus.TOO_SHORT: TooShort,
+    PairStatus.BOTH_MISSED: BothMissed,
+    PairStatus.MISSED: Missed,
+    PairStatus.AHEAD: Ahead,
+    PairStatus.SAME: Same,
+    PairStatus.EXACT: Exact,
+    PairStatus.UNTESTED: Untested,
+    PairStatus.NOT_SIGNIFICANT: NotSignificant,
+}
+
+
+def wording_of(block: RankedArms, pair: Pair) -> Wording:
+    """Return the forms of the verdict on one pair."""
+    return WORDINGS[pair.status]([BlockComparison(block, pair)])
+
+
+def needs_longer_runs(name: str) -> str:
+    return f"needs longer runs of {name} (raise `until`)"
+
+
+def too_few_seeds(seeds_needed: int | None) -> str:
+    """Name the fewest seeds that can give a verdict. Returns an empty string if the run has that many."""
+    return f"a significance test needs at least {seeds_needed} seeds" if seeds_needed else ""
+
+
+def _ratio(ratio: float) -> str:
+    return "1.00" if format_ratio(ratio) == "1" else format_ratio(ratio)
+
+
+def _two_digits(value: float) -> str:
+    return format_score(value) if abs(value) >= 100 else f"{value:z.2g}"
+
+
+def _interval(low: float, high: float, formatter: Callable[[float], str]) -> str:
+    if not (math.isfinite(low) and math.isfinite(high)):
+        return ""
+    return f" ({formatter(low)}{'–' if low >= 0 else ' to '}{formatter(high)})"

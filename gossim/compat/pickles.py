@@ -1,0 +1,59 @@
+"""Convert the results of a sweep that gossim 0.14 or 0.15 pickled."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Mapping
+from typing import Any
+
+from ..analysis.measures.records import ArmDiagnostics, Finding, Floor, MixingWeights
+
+FLAGS_OF_0_15 = (
+    "is_exact",
+    "stopped_at_target",
+    "steps_with_means",
+    "abandons_steps",
+    "relies_on_detector",
+    "has_output",
+)
+
+
+def current_sweep_state(state: dict[str, Any]) -> dict[str, Any]:
+    """Return the attributes of a `SweepData`, given those that any release has pickled."""
+    if "diagnostics" in state:
+        return state
+
+    diagnostics = {}
+    for point, conduct in state.pop("conduct", {}).items():
+        if isinstance(conduct, dict):
+            diagnostics[point] = {arm: _from_0_15(arm, fields) for arm, fields in conduct.items()}
+        else:
+            diagnostics[point] = _from_0_14(*conduct)
+    return state | {"diagnostics": diagnostics}
+
+
+def _from_0_14(
+    untrained: Mapping[str, str], with_means: Collection[str] = (), with_long_average: Collection[str] = ()
+) -> dict[str, ArmDiagnostics]:
+    return {
+        arm: ArmDiagnostics(
+            untrained=untrained.get(arm, ""),
+            steps_with_means=arm in with_means,
+            long_average_s=math.nan if arm in with_long_average else None,
+        )
+        for arm in (*untrained, *with_means, *with_long_average)
+    }
+
+
+def _from_0_15(arm: str, fields: tuple[Any, ...]) -> ArmDiagnostics:
+    untrained, texts, *flags, has_long_average, time_shares, weights, floors = fields
+    return ArmDiagnostics(
+        untrained=untrained,
+        findings={kind: Finding(arm, kind, (), text, text) for kind, text in texts.items()},
+        long_average_s=math.nan if has_long_average else None,
+        time_shares=time_shares,
+        computing_share=time_shares.get("computing", math.nan),
+        weights=MixingWeights(*weights) if weights else None,
+        floors={measure: Floor(*floor) for measure, floor in floors.items()},
+        **dict(zip(FLAGS_OF_0_15, flags, strict=True)),
+    )

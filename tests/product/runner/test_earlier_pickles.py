@@ -1,0 +1,49 @@
+"""The results that gossim 0.14 and 0.15 pickled load and print. A pickle depends on pandas, so the test writes it."""
+
+import io
+import pickle
+import shutil
+import subprocess
+import sys
+import zipfile
+
+import pytest
+
+from support.commands import ENVIRONMENT, ROOT
+from support.processes import ran
+
+pytestmark = [pytest.mark.system, pytest.mark.release]
+
+SCRIPT = """
+import pickle, gossim
+scenario = {
+    "workers": 3,
+    "problem": {"model": {"name": "average", "values": [0, 1, 5]}},
+    "until": {"steps": 8},
+    "arms": {"push": {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}}, "pairs": {"algorithm": "adpsgd"}},
+}
+grid = {"arms.push.algorithm.push_probability": [0.25, 1]}
+options = {"jobs": 1, "quiet": True}
+results = [gossim.run(scenario, **options), gossim.run(scenario, vary=grid, **options)]
+results += [gossim.sweep(scenario, grid, **options), gossim.tune(scenario, grid, seeds=1, **options)]
+with open("results.pickle", "wb") as file:
+    pickle.dump((gossim.__version__, results), file)
+"""
+
+
+@pytest.mark.parametrize(("version", "commit"), [("0.14.0", "572bad65"), ("0.15.0", "270b2d2b")])
+def test_pickled_results_print(version, commit, tmp_path):
+    command = ["git", "archive", "--format=zip", commit, "gossim", "scenarios"]
+    archive = shutil.which("git") and subprocess.run(command, cwd=ROOT, capture_output=True, check=False).stdout
+    if not archive:
+        pytest.skip(f"needs git, and commit {commit} in the history")
+    with zipfile.ZipFile(io.BytesIO(archive)) as files:
+        files.extractall(tmp_path)
+    done = ran([sys.executable, "-c", SCRIPT], tmp_path, ENVIRONMENT)
+    assert done.returncode == 0, done.stderr
+
+    written_by, (run, varied, sweep, tuned) = pickle.loads((tmp_path / "results.pickle").read_bytes())
+    assert written_by == version
+    error = run.summary().loc["pairs", "mean_error"]
+    for results in (run, varied, sweep, tuned.results, pickle.loads(pickle.dumps(sweep))):
+        assert f"{error:.3g}" in str(results)
