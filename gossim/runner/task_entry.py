@@ -80,5 +80,7 @@ def add_totals(summary: Summary, entry: TaskEntry) -> None:
         entry["waits"] = [wait._asdict() for wait in summary.waits]
     if summary.has_chosen_samples:
         entry["chosen_samples"] = True
+    if summary.mean_weights:
+        entry["mean_weights"] = summary.mean_weights._asdict()
     if summary.stranded_weight:
         entry["stranded_weight"] = summary.stranded_weight

@@ -48,6 +48,18 @@ class StoredDiscards(Frozen):
     never_counted: Annotated[tuple[int, ...], AS_TUPLE]
 
 
+class StoredMeanWeights(Frozen):
+    """The fields of `gossim.sim.core.summary.MeanWeights`."""
+
+    model_config = ConfigDict(extra="allow")
+
+    largest: float
+    smallest: float
+    in_flight: float
+    heavy: dict[Annotated[str, Field(pattern=r"^[0-9]{1,9}$")], float]
+    light: dict[Annotated[str, Field(pattern=r"^[0-9]{1,9}$")], float]
+
+
 class StoredShares(Frozen):
     """The fields of `gossim.analysis.measures.shares.Shares`."""
 
@@ -97,6 +109,7 @@ class TaskEntry(TypedDict, total=False):
     observed: Mapping[str, Any]
     chosen_samples: bool
     stranded_weight: float
+    mean_weights: dict[str, Any]
     graph_parts: int
     undone_steps: list[list[float]]
     shares: dict[str, Any]
@@ -135,6 +148,7 @@ class Entry(Frozen):
     graph_parts: int | None = None
     undone_steps: Annotated[tuple[Annotated[tuple[float, int], AS_TUPLE], ...], AS_TUPLE] = ()
     stranded_weight: Number | None = None
+    mean_weights: StoredMeanWeights | None = None
     shares: StoredShares | None = None
     stopped_at_target_s: Number | None = None
     constant_scores: dict[str, float] | None = None

@@ -97,6 +97,24 @@ class Wait(NamedTuple):
     place: str
 
 
+class MeanWeights(NamedTuple):
+    """Shares of the mixing weight that survives at each instant, on average over time.
+
+    Attributes:
+        largest: The share of the worker that held most.
+        smallest: That of the worker that held least.
+        in_flight: That of the unmerged messages.
+        heavy: The shares of the first workers that held over twice the workers' mean, by their indices as JSON keys.
+        light: The same for under half of that mean.
+    """
+
+    largest: float
+    smallest: float
+    in_flight: float
+    heavy: dict[str, float]
+    light: dict[str, float]
+
+
 @dataclass
 class Observed:
     """What the algorithm did in a task. Charges and warnings follow from this record, and never from its code.
@@ -186,6 +204,7 @@ class Summary(NamedTuple):
         graph_parts: The number of parts into which the workers that are down have split the topology.
         undone_steps: The time of each restart and the steps that it undid, or None if the job cannot restart.
         discarded_gradients: The number of gradients that were abandoned, or finished but not used.
+        mean_weights: Where the mixing weight was, if the algorithm has one.
     """
 
     duration_s: float
@@ -213,3 +232,4 @@ class Summary(NamedTuple):
     graph_parts: int = 1
     undone_steps: list[tuple[float, int]] | None = None
     discarded_gradients: int = 0
+    mean_weights: MeanWeights | None = None

@@ -28,6 +28,7 @@ from .message import Message
 from .slow_start import IdleConnections
 from .staleness import StalenessTracker
 from .traffic import Direction, Exchange, exchange_of
+from .weight_ledger import WeightLedger
 
 SHARING: dict[str, type[Unshared]] = {"none": Unshared, "fifo": Fifo, "fair": Fair}
 """The link-sharing models, by their name in `network.sharing`."""
@@ -80,6 +81,7 @@ class Network:
         self.messages_sent = self.messages_lost = 0
         self.alpha_lost: Any = 0
         self.unit: Any = 1  # the scale factor of all weights, which keeps them from underflowing
+        self.weights: WeightLedger | None = None
         self.ages = StalenessTracker()
 
         self.in_flight: dict[Message, None] = {}  # in order of sending, from sending until merged or lost
@@ -231,13 +233,23 @@ class Network:
             self.ages.unmerged(message)
             message.exchange.age_ticks -= self.clock.now - message.sent
 
+    def weight_in_flight(self) -> Any:
+        """Return the total weight of the unmerged messages, as a multiple of `unit`."""
+        return sum(message.alpha or 0 for message in self.in_flight)
+
+    def lose_weight(self, alpha: Any) -> None:
+        """Count the weight of a message or of a worker as lost."""
+        self.alpha_lost += alpha * self.unit
+        if self.weights:
+            self.weights.lose(float(alpha))
+
     def lose(self, message: Message, then: Callable[[], Any] = lambda: None) -> None:
         """Discard a `message` that will never be merged: count its weight as lost, and free its rows."""
         self.messages_lost += 1
         if self.on_lost:
             self.on_lost(message)
         if message.alpha is not None:
-            self.alpha_lost += message.alpha * self.unit
+            self.lose_weight(message.alpha)
         if message.values is None:
             del self.in_flight[message]
             for row in message.rows:

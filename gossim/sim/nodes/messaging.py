@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Sequence
 from functools import cached_property, partial
+from numbers import Real
 from typing import Any, cast
 
 from ...cluster.topology.mixing import ROUNDING
@@ -28,6 +30,18 @@ class Messaging(Mailbox):
     def __init__(self, context: Context, index: int, alpha: Any, peers: Peers):
         super().__init__(context, index, peers)
         self.alpha = alpha
+
+    @property
+    def alpha(self) -> Any:
+        """The worker's mixing weight α, or None if the algorithm is not `weighted`."""
+        return self._alpha
+
+    @alpha.setter
+    def alpha(self, alpha: Any) -> None:
+        self._alpha = alpha
+        if ledger := self.context.network.weights:
+            is_number = isinstance(alpha, (float, Real))
+            ledger.hold(self.index, float(alpha) if is_number else math.nan)
 
     @cached_property
     def rounds(self) -> RoundLedger:

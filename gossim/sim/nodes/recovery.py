@@ -157,5 +157,5 @@ class Recovering(Asking):
 
     def _lose_weight(self) -> None:
         if self.alpha is not None:
-            self.context.network.alpha_lost += self.alpha * self.context.network.unit
+            self.context.network.lose_weight(self.alpha)
             self.alpha = 0 * self.alpha

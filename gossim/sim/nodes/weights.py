@@ -34,6 +34,8 @@ def enlarge_weights(context: Context, workers: Sequence[Weighted]) -> None:
     if isinstance(holders[0].alpha, float) and 0 < total < 2.0**-100:
         factor = 2.0 ** -math.frexp(total)[1]
         network.unit /= factor
+        if network.weights:
+            network.weights.rescale(factor)
         for holder in holders:
             holder.alpha *= factor
 

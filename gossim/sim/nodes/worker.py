@@ -48,7 +48,6 @@ class Worker(Gossiping):
     Attributes:
         index: The worker's index, from 0 to M − 1.
         row: The row that holds the worker's parameters x.
-        alpha: The worker's mixing weight α, or None if the algorithm is not `weighted`.
         gradients: The number of gradients that the worker has started to compute.
         rng: The worker's random number generator. It has the methods of a `numpy.random.Generator`.
         version: The version of the server parameters that the worker last loaded.
