@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import copy
 import html
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from os import PathLike, fspath
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn, Self, overload
@@ -12,9 +13,10 @@ from typing import TYPE_CHECKING, Any, NoReturn, Self, overload
 import numpy as np
 import pandas as pd
 
+from .analysis.measures.metric import require_recorded
 from .analysis.measures.records import SweepData
 from .analysis.measures.side_by_side import SideBySide
-from .analysis.measures.summary import summarise
+from .analysis.measures.summary import per_seed_with_notes, summarise
 from .analysis.measures.worker_values import worker_values
 from .errors import InputError, nearest
 from .scenario.defaults import NO_CLUSTER_NOTE
@@ -56,6 +58,23 @@ class Results(RunData):
     def of(cls, data: RunData) -> Self:
         """Create results from the data of a run."""
         return cls(**vars(data))
+
+    def with_metric(self, name: str) -> Self:
+        """Return results that print, display and plot by another measure, like `--metric`. They share the tables.
+
+        `standings` and `sentences` use that measure too. A varied run follows each arm along the varied key.
+
+        Args:
+            name: A measured column of `gossim.analysis.per_seed`, such as `mean_consensus_distance`, `largest_alpha`
+                or a custom measure.
+
+        Raises:
+            InputError: If the run has not measured it. The message lists the valid names.
+        """
+        require_recorded(name, [self.scenario], per_seed_with_notes(self)[0])
+        asked = copy.copy(self)
+        vars(asked)["metric"] = name
+        return asked
 
     def summary(self) -> pd.DataFrame:
         """Summarise each arm at the end of the run.
@@ -204,7 +223,7 @@ class Results(RunData):
         from .analysis.measures.run import measure_run
 
         run = measure_run(self)
-        standings = standings_table(paired_tasks(run), reference)
+        standings = standings_table(paired_tasks(run, self.metric), reference)
         labels = labels_by_arm(run.findings)
         return standings.assign(diagnosis=[labels.get(arm, "") for arm in standings.index])
 
@@ -409,6 +428,16 @@ class SweepResults(SweepData):
 
         return answer_html(self)
 
+    def with_metric(self, name: str) -> Self:
+        """Return results that follow each arm along the swept key, by a measured column of `table`.
+
+        Raises:
+            InputError: If the sweep has not measured it. The message lists the valid names.
+        """
+        scenarios = [point.scenario for point in self.sweep.points]
+        require_recorded(name, scenarios, self.table.drop(columns=list(self.sweep.keys)))
+        return replace(self, metric=name)
+
     def values(self, *_: object, **__: object) -> NoReturn:
         """Always raise InputError. The message explains how to get the workers' parameters from a point's own run."""
         folder = f"OUT/points/{self.sweep.points[0].name}"
@@ -418,7 +447,7 @@ class SweepResults(SweepData):
         )
 
     def plot(self) -> dict[str, Figure]:
-        """Draw the figures, if the sweep has one or two keys and one of them is numeric."""
-        from .plots.sweep import draw_sweep
+        """Draw the figures, if the sweep has one or two keys."""
+        from .plots import draw_sweep
 
         return draw_sweep(self)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import html
 from collections.abc import Collection
 
+import pandas as pd
+
 from ..tables.run_data import RunData
 from .comparisons.cells import CellResult, compare_cell, includes_final_average
 from .comparisons.comparison import Comparison
@@ -15,16 +17,29 @@ from .measures.records import SweepData
 from .measures.run import measure_run
 from .measures.sampled_distance import arms_in_step
 from .measures.sharing import shared, sharing
+from .measures.throughput import (
+    MINIBATCH_RATE,
+    SAMPLE_RATE,
+    THROUGHPUT,
+    USEFUL_THROUGHPUT,
+    has_useful_steps,
+    useful_steps,
+)
 from .text.fidelity import about_deviation
 from .text.probes import about_arms_in_step
 from .text.rendering import wrapped
 from .text.screen import WIDTH, screen_html, screen_text
 
 
-@shared
 def compare_results(results: RunData | SweepData) -> Comparison:
     """Return the comparison of a run or a sweep. A sweep has measured its points while it ran."""
-    return Comparison(results if isinstance(results, SweepData) else measure_run(results))
+    return compare_by(results, results.metric)
+
+
+@shared
+def compare_by(results: RunData | SweepData, metric: str | None) -> Comparison:
+    """Return the comparison by a metric, or with None by the default measure."""
+    return Comparison(results if isinstance(results, SweepData) else measure_run(results), metric)
 
 
 def answer_text(
@@ -66,3 +81,19 @@ def how_far_off(first: RunData, second: RunData) -> list[str]:
     for entry in real.manifest["runs"]:
         lines += [f"{entry['arm']}, real run of seed {entry['seed']}: {text}." for text in entry.get("warnings", [])]
     return lines
+
+
+def work_at_probes(results: RunData, probes: pd.DataFrame) -> tuple[str, pd.Series]:
+    """Return the unit of work in which the throughputs of a run are compared, and the work at some of its probes."""
+    unit = "gradient_steps"
+    work = probes[unit]
+    if has_useful_steps(results):
+        unit = "useful_steps"
+        work = useful_steps(results, probes)
+
+    tasks = compare_results(results).all_arms.tasks.rows.set_index(["arm", "seed"])
+    for rate in tasks.columns.intersection([SAMPLE_RATE, MINIBATCH_RATE]):
+        per_step = tasks[rate] / tasks.get(USEFUL_THROUGHPUT, tasks[THROUGHPUT])
+        unit = rate.removesuffix("_per_s")
+        work = work * probes.join(per_step.rename("per_step"), on=["arm", "seed"])["per_step"]
+    return unit, work

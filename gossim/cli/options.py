@@ -43,6 +43,9 @@ NoLimits = Annotated[
     typer.Option("--no-limits", help="Run even if the estimated memory or run time exceeds the limits."),
 ]
 
+Metric = Annotated[
+    str | None, typer.Option(metavar="NAME", help="Answer by this measure, such as mean_consensus_distance.")
+]
 Details = Annotated[bool, typer.Option("--details", help="Also print all numbers and comparisons.")]
 Quiet = Annotated[bool, typer.Option("--quiet", is_eager=True, help="Print errors only.")]
 

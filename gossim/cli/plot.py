@@ -234,10 +234,9 @@ def _plot_cells(
 def _plot_sweep(directory: Path, arms: list[str], options: FigureOptions, out: Path | None, imports: bool) -> None:
     """Draw the curves of the points of a sweep and, unless some curves are selected, its own figures."""
     from ..analysis.measures.some_arms import combine_runs
-    from ..plots import FIGURES, draw
+    from ..plots import FIGURES, draw, draw_sweep
     from ..plots.comparable import COMPARED
     from ..plots.figure_files import write_figures
-    from ..plots.sweep import draw_sweep
     from ..runner.stored.stored_cells import stored_sweep
 
     home = directory / "figures"

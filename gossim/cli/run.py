@@ -25,6 +25,7 @@ from .options import (
     Cluster,
     Details,
     Jobs,
+    Metric,
     NoFigures,
     NoLimits,
     Quiet,
@@ -37,7 +38,15 @@ from .options import (
 )
 from .overrides import default_name, load_with_changes, loader
 from .real import Patience, Real, TimesOf, Verify, preface, real_processes
-from .show_results import computed_on, show_answer, show_further_figures, show_next_step, show_overview, write_files
+from .show_results import (
+    by_metric,
+    computed_on,
+    show_answer,
+    show_first_figure,
+    show_further_figures,
+    show_next_step,
+    write_files,
+)
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -67,6 +76,7 @@ def run_command(
     scenario: ScenarioFile,
     changes: Changes = [],  # noqa: B006 (typer reads it and never changes it)
     vary: Varied = [],  # noqa: B006
+    metric: Metric = None,
     controls: Controls = False,
     out: Out = None,
     device: Annotated[str | None, typer.Option(metavar="D", help="auto, cpu or cuda; overrides the scenario")] = None,
@@ -97,6 +107,7 @@ def run_command(
     Examples:
         gossim run straggler
         gossim run straggler --controls
+        gossim run straggler --metric largest_alpha
         gossim run straggler --set until.time_s=20 --vary workers=8,16
     """
     permit_imports()
@@ -129,6 +140,10 @@ def run_command(
         else:  # bad input is reported before the slow imports
             loaded = load_with_changes(scenario, changes, on_device, grid)
 
+        if metric is not None:
+            from ..analysis.measures.metric import require_measured
+
+            require_measured(metric, [loaded], not no_gradients)
         if split is None:
             reads = any(arm.algorithm.reads_values() for arm in loaded.arms.values())
             split = not (no_gradients or real or reads) and len(loaded.arms) * loaded.repeats < world_size()
@@ -174,16 +189,17 @@ def run_command(
         results, failure = _run_with_bars(plan, store, sources, notes)
 
     results = sharing(results)
+    asked = by_metric(results, metric, has_failed=failure is not None)
     console = new_console(quiet=quiet)
-    show_answer(console, results, details, errors_follow=isinstance(failure, RunError))
+    show_answer(console, asked, details, errors_follow=isinstance(failure, RunError))
     if controls and plan.identity.with_gradients:
         console.print(ONLY_CONTROLS_TUNED)
     if isinstance(failure, Terminated):  # exit promptly; `gossim plot` can draw the figures later
         raise typer.Exit(INTERRUPTED)
 
     console.print()
-    on_overview = None if no_figures else partial(show_overview, console, store, details)
-    write = partial(write_files, results, store, jobs, report, log, on_overview)
+    on_first = None if no_figures else partial(show_first_figure, console, store, details, metric)
+    write = partial(write_files, results, asked, store, jobs, report, log, on_first)
     written, failure = _write(write, failure, stopwatch, console)
     is_unusual = no_figures or report or log or failure or results.manifest.get("device") == "cuda"
     if (details or is_unusual) and results.manifest.get("recorded", 1):

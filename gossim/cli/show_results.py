@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from statistics import fmean
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from ..errors import InputError, RunError
 from ..formatting import listed, shell_line
@@ -15,8 +15,10 @@ from .next_command import as_argument
 if TYPE_CHECKING:
     from rich.console import Console
 
-    from ..results import Results
+    from ..results import Results, SweepResults
     from ..tables.run_directory import RunDirectory
+
+Asked = TypeVar("Asked", "Results", "SweepResults")
 
 FURTHER_FIGURES = {"sweep.png": "The result against the varied values", "shares.png": "The share of each worker"}
 """The figures that only some runs have, and that answer the question of such a run."""
@@ -107,10 +109,23 @@ def computed_on(manifests: Iterable[Mapping[str, Any]]) -> str:
     return f"computed on {listed(list(dict.fromkeys(devices)))}; " if devices else ""
 
 
-def show_overview(console: Console, store: RunDirectory, details: bool) -> None:
+def by_metric(results: Asked, metric: str | None, has_failed: bool) -> Asked:
+    """Apply `--metric`. If a failure has left the results without that measure, the failure is what to report."""
+    try:
+        return results if metric is None else results.with_metric(metric)
+    except InputError as error:
+        if not has_failed:
+            raise
+        show_warnings([str(error)])
+        return results
+
+
+def show_first_figure(console: Console, store: RunDirectory, details: bool, metric: str | None = None) -> None:
     """Name the figure to open first, or the command that adds it to the figures of an earlier version."""
-    path = store.figures / "overview.png"
-    if path.is_file():
+    from ..runner.figures import trends_name
+
+    paths = (store.figures / f"{name}.png" for name in (trends_name(metric), "overview"))
+    if path := next(filter(Path.is_file, paths), None):
         more = "" if details else "    More numbers: --details"
         console.print(f"Figure: {path}{more}", highlight=False, markup=False, soft_wrap=True)
     elif any(store.figures.glob("*.png")):
@@ -119,36 +134,45 @@ def show_overview(console: Console, store: RunDirectory, details: bool) -> None:
 
 
 def show_further_figures(console: Console, store: RunDirectory) -> None:
-    for name, subject in FURTHER_FIGURES.items():
+    figures = dict(FURTHER_FIGURES)
+    if (store.figures / "trends.png").is_file():  # it was named first, and includes `sweep`
+        del figures["sweep.png"]
+        figures["overview.png"] = "The curves over time"
+    for name, subject in figures.items():
         if (store.figures / name).is_file():
             console.print(f"{subject}: {name}, in the same folder", highlight=False, markup=False, soft_wrap=True)
 
 
 def write_files(
     results: Results,
+    asked: Results,
     store: RunDirectory,
     jobs: int | None,
     report: bool,
     trackers: list[str],
-    on_overview: Callable[[], None] | None,
+    on_first: Callable[[], None] | None,
 ) -> str:
     """Write the figures and any requested report and logs, and describe their locations. Raises RunError.
 
-    `on_overview` is called as soon as the overview exists. With None, no figures are drawn.
+    `asked` has the user's metric. `on_first` is called as soon as the first figure exists. With None, no figures
+    are drawn.
     """
     from ..analysis.export.trackers import write_logs
     from ..estimates.machine import cores, under_torchrun
-    from ..runner.figures import draw_run
+    from ..runner.figures import draw_metric, draw_run
 
     where = ""
-    if on_overview:
-        draw_run(results, store, jobs or (1 if under_torchrun() else cores()), on_overview)
+    if on_first:
+        if asked.metric and asked.scenario.variants and not results.is_empty:
+            with store.reserved():
+                draw_metric(asked, store.figures)
+        draw_run(results, store, jobs or (1 if under_torchrun() else cores()), on_first)
     if report and not results.is_empty:
         try:
             with store.reserved():
-                results.report(store.report)
+                asked.report(store.report)
         except InputError as error:
             raise RunError(f"{error}; the tables are complete, and `gossim report` writes it") from None
         where += f"report in {store.report}, "
     where += "".join(f"scalars in {folder}, " for folder in write_logs(results, dict.fromkeys(trackers), store))
-    return f"{where}figures and " if on_overview else where
+    return f"{where}figures and " if on_first else where

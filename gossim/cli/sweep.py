@@ -18,6 +18,7 @@ from .options import (
     Changes,
     Cluster,
     Jobs,
+    Metric,
     NoFigures,
     NoLimits,
     Quiet,
@@ -27,7 +28,7 @@ from .options import (
     permit_imports,
 )
 from .overrides import default_name
-from .show_results import computed_on
+from .show_results import by_metric, computed_on
 
 if TYPE_CHECKING:
     from ..results import SweepResults
@@ -38,6 +39,7 @@ def sweep_command(
     context: typer.Context,
     scenario: ScenarioFile,
     changes: Changes = [],  # noqa: B006 (typer reads it and never changes it)
+    metric: Metric = None,
     out: Annotated[
         Path | None, typer.Option(metavar="DIR", help="Sweep directory  [default: runs/<scenario>, plus the changes]")
     ] = None,
@@ -83,6 +85,11 @@ def sweep_command(
         definition = requested_sweep(scenario, store, load)
     else:
         definition = load(scenario)
+    if metric is not None:
+        from ..analysis.measures.metric import require_measured
+
+        require_measured(metric, [point.scenario for point in definition.points])
+
     from ..estimates.limits import require_feasible_points
 
     show_warnings(definition.warnings, quiet)
@@ -91,6 +98,7 @@ def sweep_command(
     if not no_limits:
         require_feasible_points(points)  # before the slow imports
     from ..runner import sweep as sweeping
+    from ..runner.figures import draw_metric
     from ..runner.progress_bars import SweepBar
 
     try:
@@ -111,6 +119,10 @@ def sweep_command(
             f"interrupted; the same command continues from the results in {store}", highlight=False, markup=False
         )
         raise typer.Exit(INTERRUPTED) from None
+
+    results = by_metric(results, metric, has_failed=bool(results.errors))
+    if results.metric and not (no_figures or place):
+        draw_metric(results, store / "figures")
     show_sweep(results, store, quiet)
 
 
@@ -121,11 +133,14 @@ def show_sweep(results: SweepResults, store: Path, quiet: bool) -> None:
         RunError: If points failed, with the error of each.
     """
     from ..analysis.answer import answer_text
+    from ..runner.figures import trends_name
     from ..runner.stored.sweep_directory import SweepDirectory
 
     if not quiet:
         show_warnings(list(results.warnings))
         print(answer_text(results, new_console().width, errors_follow=True), end="\n\n")
+        if (first := store / "figures" / f"{trends_name(results.metric)}.png").is_file():
+            print(f"Figure: {first}")
         drawn = f", figures in {store / 'figures'}" if any((store / "figures").glob("*.png")) else ""
         directory = SweepDirectory(store)
         device = computed_on(filter(None, map(directory.finished_manifest, results.sweep.points)))

@@ -33,7 +33,7 @@ from .options import (
 )
 from .overrides import default_name, loader
 from .run import Controls
-from .show_results import computed_on, show_answer, show_further_figures, show_next_step, show_overview
+from .show_results import computed_on, show_answer, show_first_figure, show_further_figures, show_next_step
 
 if TYPE_CHECKING:
     from ..analysis.measures.cells import View
@@ -202,7 +202,7 @@ def _show(tuning: Callable[..., Any], store: Path, quiet: bool, details: bool) -
     if details:
         locations = f"tables and figures in {store}, all trials in {store / 'trials.parquet'}"
         console.print(computed_on([tuned.results.manifest]) + locations, highlight=False, markup=False, soft_wrap=True)
-    show_overview(console, RunDirectory(store), details)
+    show_first_figure(console, RunDirectory(store), details)
     show_further_figures(console, RunDirectory(store))
     show_next_step(console, results, store, None)
     if errors := task_errors(tuned.results.manifest):

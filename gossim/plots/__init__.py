@@ -9,11 +9,15 @@ import io
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
 
+import numpy as np
 import pandas as pd
 from matplotlib.figure import Figure
 
-from ..analysis.answer import in_step_remark
+from ..analysis.answer import compare_results, in_step_remark
+from ..analysis.comparisons.sweeps import main_measure
+from ..analysis.comparisons.trends import axis_key
 from ..analysis.measures.contraction import shows_contraction
+from ..analysis.measures.records import SweepData
 from ..analysis.measures.sharing import sharing
 from ..analysis.measures.side_by_side import SideBySide
 from ..analysis.weights.gradient_weights import GradientWeights
@@ -37,9 +41,11 @@ from .own_models import own_models
 from .running_average import running_average
 from .shares import draw_shares, shares
 from .style import Look, style
-from .sweep import against_varied_key
+from .sweep import against_varied_key, custom_figures, draw_measure, sweep_keys
+from .sweep_speedup import draw_speedup
 from .time_shares import time_shares
 from .timeline import timeline
+from .trends import trends
 from .uniform import uniform_figures
 from .worker_values import worker_values
 
@@ -67,6 +73,7 @@ FIGURES: dict[str, Callable[[RunData], Figure | None]] = {
     "contraction": contraction,
     "measures": measures,
     "logs": logs,
+    "trends": trends,
     "sweep": against_varied_key,
     "overview": overview,
 }
@@ -87,11 +94,13 @@ SHARES_FIGURE = "gradient_weight_shares"
 def drawn_after_a_run(results: RunData) -> list[str]:
     """Return the figures that a run draws by itself, in the order of drawing.
 
-    The overview comes first. The heat map is slow because it loads seaborn, so it comes next, and only in a study of
-    consensus.
+    The trends of a varied run and the overview come first. The heat map is slow because it loads seaborn, so it comes
+    next, and only in a study of consensus.
     """
     is_wanted = any(shows_contraction(arm) or arm.probe.pairwise for arm in results.scenario.arms.values())
-    names = sorted(FIGURES, key=lambda name: (name != "overview", name != "worker_distances"))
+    names = sorted(FIGURES, key=lambda name: (name != "trends", name != "overview", name != "worker_distances"))
+    if not (results.scenario.variants and len(results.scenario.edits.grid) <= 2):
+        names.remove("trends")
     return [name for name in names if is_wanted or name != "worker_distances"]
 
 
@@ -147,6 +156,32 @@ def _as_png(figure: Figure) -> bytes:
     content = io.BytesIO()
     figure.savefig(content, format="png", dpi=72)
     return content.getvalue()
+
+
+def draw_sweep(results: SweepData, width_inches: float | None = None, look: Look | None = None) -> dict[str, Figure]:
+    """Draw `trends`, `sweep` and, if the times of two arms can be compared along a numeric key, `speedup`.
+
+    Each custom measure, and each of the first logs, has a figure like `sweep`: `measure_1`, `log_1` and so on.
+    The result is empty if the sweep has more than two keys, or has no completed task.
+    """
+    results = sharing(results)
+    sweep = compare_results(results).grid
+    assert sweep is not None
+    measure = main_measure(sweep)
+    if len(sweep.sweep.keys) > 2 or measure is None:
+        return {}
+
+    completed = sweep.table[sweep.table["status"] == "complete"]
+    with style(width_inches, look):
+        figures = {
+            "trends": trends(results),
+            "sweep": draw_measure(sweep, measure),
+            "speedup": draw_speedup(sweep, *sweep_keys(sweep)) if axis_key(sweep) else None,
+        }
+        for name, column in custom_figures(sweep).items():
+            if np.isfinite(completed[column]).any():
+                figures[name] = draw_measure(sweep, column)
+    return {name: figure for name, figure in figures.items() if figure is not None}
 
 
 def draw_pair(pair: SideBySide, width_inches: float | None = None, look: Look | None = None) -> dict[str, Figure]:

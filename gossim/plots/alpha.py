@@ -13,6 +13,8 @@ from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
 
 from ..analysis.measures.slow_workers import slow_in_first_seed
+from ..analysis.measures.weight_holders import misread_weight
+from ..formatting import format_percent
 from ..tables.run_data import RunData
 from .drawing.layout import entries_of, finish_figure
 from .drawing.marks import mark_time_axis
@@ -74,7 +76,11 @@ def draw_weights_of_arm(results: RunData, arm: str, axes: Axes) -> None:
         probes["time_s"], probes["alpha_sum"], color="black", linewidth=points(3), label=SUM, drawstyle="steps-post"
     )
     mark_time_axis(results, axes, [arm])
-    axes.set(title=as_text(arm), ylabel=r"weight $\alpha$", ylim=(0, 1.1))
+    heading = as_text(arm)
+    if misread := misread_weight(results, arm):
+        shares = f"{format_percent(misread.over_time)} over time, not {format_percent(misread.at_probes)}"
+        heading += f"\nbiased probes: worker {misread.worker} holds {shares}"
+    axes.set(title=heading, ylabel=r"weight $\alpha$", ylim=(0, 1.1))
     if probes["time_s"].max() > 0:
         axes.set_xlim(0, probes["time_s"].max())
 

@@ -31,13 +31,6 @@ DECADE = 10
 """Values that span at least this factor get a logarithmic axis."""
 
 
-def axis_key(results: SweepData) -> str | None:
-    """Return the key for the x-axis: the first numeric key, preferably one without null values, or None."""
-    keys = [key for key in results.sweep.keys if {type(cell) for cell in results.sweep.cells(key)} & {int, float}]
-    keys = [key for key in keys if pd.api.types.is_numeric_dtype(results.table[key])]
-    return min(keys, key=lambda key: None in results.sweep.cells(key), default=None)
-
-
 def shown_values(results: SweepData, key: str) -> dict[Any, str]:
     """Map at most MAX_SHOWN values of `key`, as stored in the sweep table, to their unescaped labels."""
     named = dict(zip(results.sweep.cells(key), [point.values[key] for point in results.sweep.points], strict=True))
@@ -137,10 +130,12 @@ def _have_same_points(line: Line2D, other: Line2D) -> bool:
     return np.allclose(line.get_xydata(), other.get_xydata(), rtol=SAME_RESULT, atol=0, equal_nan=True)
 
 
-def crosses(axes: Axes, missing: Sequence[tuple[float, Any]], label: str, marker: str = "x") -> None:
+def crosses(
+    axes: Axes, missing: Sequence[tuple[float, Any]], label: str, marker: str = "x", at_top: bool = False
+) -> None:
     """Mark missing values with crosses on the x-axis. `missing` contains `(position, colour)` pairs.
 
-    Crosses at the same position are stacked upwards.
+    Crosses at the same position are stacked. `at_top` puts them at the upper edge, where a low value would be good.
     """
     if not missing:
         return
@@ -155,14 +150,15 @@ def crosses(axes: Axes, missing: Sequence[tuple[float, Any]], label: str, marker
         "zorder": 3,
     }
     for x, colour in missing:
-        axes.scatter(x, distance * drawn[x], color=colour, transform=axes.get_xaxis_transform(), **look)
+        height = 1 - distance * drawn[x] if at_top else distance * drawn[x]
+        axes.scatter(x, height, color=colour, transform=axes.get_xaxis_transform(), **look)
         axes.update_datalim([(x, 0)], updatey=False)
         drawn[x] += 1
     axes.scatter([], [], color="0.3", label=label, **look)
 
 
-def about_final_average(table: pd.DataFrame) -> str:
-    """Say whether the `time_column` includes a final average. The text is empty if no task needs one."""
-    if time_column(table) == TIME_TO_TARGET:
+def about_final_average(table: pd.DataFrame, measure: str = TIME_TO_MODEL) -> str:
+    """Say whether the time includes a final average. The text is empty if no task needs one."""
+    if TIME_TO_TARGET in (measure, time_column(table)):
         return "without the final average"
     return "with the final average" if (table[TIME_TO_MODEL] > table[TIME_TO_TARGET]).any() else ""

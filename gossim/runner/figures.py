@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import multiprocessing
+import re
 import sys
 from collections.abc import Callable
 from concurrent.futures import BrokenExecutor
 from contextlib import suppress
 from functools import cache
+from pathlib import Path
 from typing import Any
 
 from ..analysis.measures.sharing import sharing
@@ -15,17 +17,17 @@ from ..errors import FiguresFailed, InputError
 from ..files.atomic import delete
 from ..files.guards import reject_symlinks
 from ..process.children import this_process
-from ..results import Results
+from ..results import Results, SweepResults
 from ..tables.run_directory import RunDirectory
 from .backends.processes import Pool
 
 
 def draw_run(
-    results: Results, directory: RunDirectory, jobs: int = 1, on_overview: Callable[[], None] = lambda: None
+    results: Results, directory: RunDirectory, jobs: int = 1, on_first: Callable[[], None] = lambda: None
 ) -> None:
     """Write the figures of a run, `jobs` at a time, and record that in its manifest. Does nothing if they exist.
 
-    The overview is drawn first. `on_overview` is called as soon as it exists.
+    `on_first` is called as soon as the first figure exists, which is `trends` or else the overview.
 
     Raises:
         FiguresFailed: If they cannot be written. If possible, the manifest records the failure and its cause.
@@ -33,12 +35,12 @@ def draw_run(
     manifest = results.manifest
     is_drawn = manifest.get("figures_drawn", any(directory.figures.glob("*.png")))  # earlier versions do not record it
     if is_drawn and not manifest.get("failed_in"):
-        on_overview()
+        on_first()
         return
 
     with directory.reserved():
         try:
-            _draw_all(results, directory, jobs, cache(on_overview))  # it may draw twice, but announces once
+            _draw_all(results, directory, jobs, cache(on_first))  # it may draw twice, but announces once
             directory.write_manifest(_mark_as_drawn(directory.manifest()))
         except (OSError, InputError) as error:
             failure = FiguresFailed(error)
@@ -48,6 +50,25 @@ def draw_run(
                     directory.write_manifest(manifest)
             raise failure from None
     _mark_as_drawn(manifest)
+
+
+def trends_name(metric: str | None) -> str:
+    """Return the name of the file of `trends`. Any text may name a custom measure."""
+    return f"trends_{re.sub(r'[^A-Za-z0-9_]', '-', metric)[:100]}" if metric else "trends"
+
+
+def draw_metric(results: Results | SweepResults, folder: Path) -> None:
+    """Write the figure `trends` of the user's metric to a file of its own. Raises FiguresFailed."""
+    from ..plots.figure_files import write_figures
+    from ..plots.style import style
+    from ..plots.trends import trends
+
+    with style():
+        figure = trends(results)
+    try:
+        write_figures({trends_name(results.metric): figure} if figure else {}, folder, home=folder)
+    except InputError as error:
+        raise FiguresFailed(error) from None
 
 
 def _mark_as_drawn(manifest: dict[str, Any]) -> dict[str, Any]:
@@ -61,7 +82,7 @@ def _mark_as_drawn(manifest: dict[str, Any]) -> dict[str, Any]:
     return manifest
 
 
-def _draw_all(results: Results, directory: RunDirectory, jobs: int, on_overview: Callable[[], None]) -> None:
+def _draw_all(results: Results, directory: RunDirectory, jobs: int, on_first: Callable[[], None]) -> None:
     """Draw in forked processes, which need no imports and do not use torch. If one dies, draw in this process."""
     from ..analysis.answer import compare_results
     from ..plots import drawn_after_a_run
@@ -80,13 +101,13 @@ def _draw_all(results: Results, directory: RunDirectory, jobs: int, on_overview:
             with suppress(BrokenExecutor):
                 for future in [pool.submit(_draw, None, directory, [name]) for name in names]:
                     future.result()
-                    on_overview()
+                    on_first()
                 return
         finally:
             pool.cancel()
 
     _draw(results, directory, names[:1])
-    on_overview()
+    on_first()
     _draw(results, directory, names[1:])
 
 

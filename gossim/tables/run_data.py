@@ -53,6 +53,7 @@ class RunData:
     parameters: pd.DataFrame = field(default_factory=lambda: new_table("parameters", []), kw_only=True)
     logs: pd.DataFrame = field(default_factory=lambda: new_table("logs", []), kw_only=True)
     model_files: ModelFiles = field(default_factory=ModelFiles, kw_only=True)
+    metric: str | None = field(default=None, kw_only=True)  # see `Results.with_metric`
 
     def pieces(self, table: str, columns: Sequence[str] | None = None) -> Iterator[pd.DataFrame]:
         """Yield the rows of a table in pieces that fit into memory.

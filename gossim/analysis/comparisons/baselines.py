@@ -32,6 +32,7 @@ class Baselines:
         order: The arms that can be compared, best first.
         synchronous: The synchronous arms.
         silent: The arms that have several workers, but sent nothing.
+        preferred: The arm whose best variant replaces a runner-up, so that all varied values have one baseline.
 
     Attributes:
         contests: One for each group of arms under equal conditions, starting with the shared conditions.
@@ -39,12 +40,18 @@ class Baselines:
     """
 
     def __init__(
-        self, scenario: Scenario, order: Sequence[str], synchronous: Collection[str], silent: Collection[str] = ()
+        self,
+        scenario: Scenario,
+        order: Sequence[str],
+        synchronous: Collection[str],
+        silent: Collection[str] = (),
+        preferred: str | None = None,
     ):
         self._arms = scenario.arms
         self._controls = controls_in(scenario)
         self._synchronous = synchronous
         self._silent = silent
+        self._preferred = preferred
         self._conditions = Conditions(scenario)
 
         # Arms without a result count here, so that their rivals are not compared across conditions instead. So does
@@ -81,7 +88,11 @@ class Baselines:
         controls = [arm for arm in order if arm in self._controls and arm not in WITHOUT_COMMUNICATION]
         other_names = [arm for arm in others if base_name(arm) != base_name(best)]
         synchronous = [arm for arm in other_names if arm in self._synchronous]
-        baseline = min([*controls, *synchronous, *other_names, *others, best], key=lambda arm: arm in self._silent)
+
+        are_alike = len({arm in self._synchronous for arm in order if self._arms[arm].workers > 1}) <= 1
+        preferred = [arm for arm in order if are_alike and other_names and base_name(arm) == self._preferred]
+        candidates = [*controls, *preferred, *synchronous, *other_names, *others, best]
+        baseline = min(candidates, key=lambda arm: arm in self._silent)
         return Contest(order, baseline, [arm for arm in contenders if arm != baseline])
 
     def of(self, arm: str) -> str | None:

@@ -13,13 +13,13 @@ from typing import Any
 
 import pandas as pd
 
-from ...scenario.overrides import split_path
+from ...scenario.overrides import get_path, split_path
 from ...scenario.sweep import Sweep
 from ...scenario.vary import variant_of
 from ..measures.records import SweepData
 from .conditions import METHOD
 from .paired_tasks import PairedTasks
-from .ranked_arms import ArmVariant, RankedArms
+from .ranked_arms import ArmVariant, RankedArms, share_one_baseline
 from .sweeps import main_measure, tasks_by_point
 
 
@@ -49,7 +49,7 @@ def arms_by_key(sweep: Sweep) -> dict[str, set[str]]:
     affected: dict[str, set[str]] = {}
     for key in sweep.keys:
         affected[key] = set()
-        for first, *others in _points_by_values(sweep, [other for other in sweep.keys if other != key]):
+        for first, *others in points_by_values(sweep, [other for other in sweep.keys if other != key]):
             for arm in sweep.scenario.arms.keys() - affected[key]:
                 if any(dumped(other, arm) != dumped(first, arm) for other in others):
                     affected[key].add(arm)
@@ -66,7 +66,7 @@ def blocks_of(results: SweepData) -> list[RankedArms]:
 
     measure = main_measure(results)
     blocks = []
-    for numbers in _points_by_values(sweep, conditions):
+    for numbers in points_by_values(sweep, conditions):
         finished = [number for number in numbers if number in tasks_at]
         if not finished:
             continue
@@ -74,17 +74,21 @@ def blocks_of(results: SweepData) -> list[RankedArms]:
         variants = {}
         for arm in sweep.scenario.arms:
             keys = [key for key in settings if arm in affected[key]]
-            for points in _points_by_values(sweep, keys, finished):
+            skipping = [key for key in settings if key not in keys and not key.startswith("arms.")]
+            kept = {key: get_path(sweep.scenario.arms[arm].model_dump(mode="json"), key) for key in skipping}
+            for points in points_by_values(sweep, keys, finished):
                 values = {key: sweep.points[points[0]].values[key] for key in keys}
-                variants[variant_of(arm, values, sweep.keys).name] = ArmVariant(arm, values, points)
+                variants[variant_of(arm, values, sweep.keys).name] = ArmVariant(arm, values, points, kept)
 
         values = {key: sweep.points[finished[0]].values[key] for key in conditions}
         tasks = _joined_tasks(variants, tasks_at) if settings else tasks_at[finished[0]]
         blocks.append(RankedArms(tasks, measure, variants, values))
+
+    share_one_baseline(blocks)
     return blocks
 
 
-def _points_by_values(sweep: Sweep, keys: Sequence[str], among: Iterable[int] | None = None) -> list[list[int]]:
+def points_by_values(sweep: Sweep, keys: Sequence[str], among: Iterable[int] | None = None) -> list[list[int]]:
     """Group the numbers of some points, by default of all, by their values of these keys."""
     groups: dict[str, list[int]] = {}
     for number in range(len(sweep.points)) if among is None else among:
@@ -97,10 +101,10 @@ def _joined_tasks(variants: dict[str, ArmVariant], tasks_at: dict[int, PairedTas
     arms = {}
     rows = []
     diagnostics = {}
-    for name, (arm, _, points) in variants.items():
+    for name, (arm, _, points, _) in variants.items():
         tasks = tasks_at[points[0]]
         arms[name] = tasks.scenario.arms[arm]
         rows.append(tasks.rows[tasks.rows["arm"] == arm].assign(arm=name))
         diagnostics[name] = tasks.diagnostics[arm]
     scenario = tasks.scenario.model_copy(update={"arms": arms})
-    return PairedTasks(scenario, pd.concat(rows, ignore_index=True), tasks.time, diagnostics)
+    return PairedTasks(scenario, pd.concat(rows, ignore_index=True), tasks.time, diagnostics, tasks.metric)

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from ...scenario.scenario import Scenario
 from ..measures.censored import median
 from ..measures.diagnosis import ABOUT_THE_TARGET
-from ..measures.final_measures import RATES
+from ..measures.final_measures import OF_WHOLE_RUN, RATES, TO_TARGET
 from ..measures.slow_workers import SLOW_FACTOR
 from ..measures.time_use import NOTABLE_SHARE
 from .coarse_probes import CoarseProbes, coarse_probes
@@ -38,6 +38,13 @@ HARMLESS_FOR_FACTORS = ("unfair_share", *ABOUT_THE_TARGET)
 
 SAME_SAMPLES = 0.01
 """Two arms need the same samples if these differ by less than this share."""
+
+
+MUCH_IN_FLIGHT = 0.15
+"""If more than this share of the mixing weight is in messages on average, the mean model learns noticeably slower."""
+
+UNEQUAL_IN_FLIGHT = 0.05
+"""Shares of the weight in flight that differ by this much can decide between two arms that train."""
 
 
 def seeds_for_all_tests(rows: Sequence[ArmResult]) -> int:
@@ -119,7 +126,7 @@ def with_worse_own_models(block: RankedArms, pair: Pair) -> str | None:
 
 def with_more_samples(block: RankedArms, pair: Pair) -> tuple[str, float] | None:
     """Return the arm whose final score comes from clearly more training samples than its rival's, and the factor."""
-    samples = {} if pair.is_timed or pair.measure in RATES else block.samples(pair.names)
+    samples = {} if pair.measure in (*TO_TARGET, *OF_WHOLE_RUN) else block.samples(pair.names)
     if not samples:
         return None
     fewer, more = sorted(samples, key=samples.__getitem__)
@@ -165,7 +172,7 @@ def worst_rival(block: RankedArms, pair: Pair) -> Pair | None:
 
 def tie_with_silence(block: RankedArms, pair: Pair) -> Pair | None:
     """Compare a pair's winner with a further arm that sends nothing, if the test shows no lead over that."""
-    if block.controls or block.final in RATES:
+    if block.controls or block.final in RATES or not block.has_better_side:
         return None
 
     # With non-IID data, a single worker shows nothing about the need to communicate.
@@ -179,7 +186,7 @@ def tie_with_silence(block: RankedArms, pair: Pair) -> Pair | None:
 
 def untrained_leader(block: RankedArms) -> str | None:
     """Return the arm with the best median, if its diagnosis has kept it out of the comparison."""
-    if not block.order:
+    if not (block.order and block.has_better_side):
         return None
     untrained = block.tasks.untrained
     arms = [block.order[0], *(arm for arm in untrained if block.are_comparable(block.order[0], arm))]
@@ -217,3 +224,33 @@ def have_same_times(tasks: PairedTasks, arm: str, other: str) -> bool:
     if times_s is None or times_s.isna().any() or not times_s.equals(tasks.of(other)[tasks.time]):
         return False
     return abs(speedup_of(tasks, arm, other).samples_ratio - 1) < SAME_SAMPLES
+
+
+def uneven_weight_in_flight(rows: Sequence[ArmResult]) -> list[tuple[ArmResult, float]]:
+    """Return the arms with the most and the least weight in flight, each with its share, as far as that matters.
+
+    Weight in flight takes no steps, so it acts like a lower learning rate.
+    """
+    shares = [(row, row.diagnostics.weights.in_flight if row.diagnostics.weights else 0.0) for row in rows]
+    shares.sort(key=lambda each: -each[1])
+    training = [each for each in shares if math.isfinite(each[0].median("train_loss"))]
+    if training and training[0][1] - training[-1][1] >= UNEQUAL_IN_FLIGHT:
+        weighted = [each for each in training if each[0].diagnostics.weights]
+        is_among_weighted = weighted[0][1] - weighted[-1][1] >= UNEQUAL_IN_FLIGHT
+        return [weighted[0], weighted[-1]] if is_among_weighted else weighted[:1]
+    return [each for each in shares[:1] if each[1] > MUCH_IN_FLIGHT]
+
+
+def weight_holders(rows: Sequence[ArmResult]) -> dict[ArmResult, tuple[int, float]]:
+    """Return one worker with an uneven weight per arm, and its share, at the varied values where it is most uneven."""
+    holders = {
+        row: row.diagnostics.weights.holder
+        for row in rows
+        if row.diagnostics.weights and row.diagnostics.weights.holder
+    }
+
+    def unevenness(row: ArmResult) -> float:
+        return abs(holders[row][1] * row.block.scenario.arms[row.name].workers - 1)
+
+    by_arm = {row.variant.arm: row for row in sorted(holders, key=unevenness)}
+    return {row: holders[row] for row in sorted(by_arm.values(), key=lambda row: -holders[row][1])}

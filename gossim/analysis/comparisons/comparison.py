@@ -17,6 +17,8 @@ from .blocks import blocks_of
 from .pair import Pair
 from .paired_tasks import PairedTasks, paired_tasks
 from .ranked_arms import ArmResult, RankedArms, rows_of
+from .sweeps import for_comparison
+from .trends import Trend, trends_of
 from .varied import as_sweep
 
 
@@ -31,16 +33,18 @@ class Comparison:
     """The blocks in which the arms compete, and the pair that the headline has of each.
 
     Attributes:
+        metric: The column by which the user compares the arms, instead of the default one.
         run: The measures of a run. A sweep has none.
         grid: The points of a sweep or of a varied run. A plain run has none.
     """
 
-    def __init__(self, measured: MeasuredRun | SweepData):
+    def __init__(self, measured: MeasuredRun | SweepData, metric: str | None = None):
+        self.metric = metric
         self.scenario = measured.scenario
         self.run: MeasuredRun | None = None
         self.grid: SweepData | None = None
         if isinstance(measured, SweepData):
-            self.grid = sharing(measured)
+            self.grid = sharing(for_comparison(measured, metric))
             self.time_words = "steps" if measured.sweep.time_unit == "steps" else "simulated time"
             return
 
@@ -48,13 +52,13 @@ class Comparison:
         self.time_words = measured.time_words
         if self.scenario.variants:
             grid, self._names_in_run = as_sweep(measured)
-            self.grid = sharing(grid)
+            self.grid = sharing(for_comparison(grid, metric))
 
     @cached_property
     def all_arms(self) -> RankedArms:
         """All arms of a run as one block, also if they have different varied values."""
         assert self.run is not None
-        return RankedArms(paired_tasks(self.run))
+        return RankedArms(paired_tasks(self.run, self.metric))
 
     @cached_property
     def blocks(self) -> list[RankedArms]:
@@ -66,6 +70,18 @@ class Comparison:
         return rows_of(self.blocks)
 
     @cached_property
+    def trends(self) -> list[Trend]:
+        """Each arm along the varied key, with a metric or a single arm. Otherwise, the arms race at each value."""
+        if self.grid and (self.metric or len(self.grid.scenario.arms) == 1):
+            return trends_of(self.grid, self.rows)
+        return []
+
+    @property
+    def tested_rows(self) -> list[ArmResult]:
+        """The rows whose pairs the table shows."""
+        return rows_of(self.trends) or self.rows
+
+    @cached_property
     def followed(self) -> list[BlockComparison]:
         """The headline's pair of each block. It follows the arm that most blocks would put first alone."""
         if not self.grid:
@@ -75,6 +91,11 @@ class Comparison:
         leaders = [block.variants[block.headline_pairs[0].names[0]].arm for block in contested]
         contender = mode(leaders) if leaders else None
         return [BlockComparison(block, _pair_with(block, contender)) for block in self.blocks]
+
+    @property
+    def races(self) -> list[BlockComparison]:
+        """The `followed` pairs, unless the headline has `trends` instead."""
+        return [] if self.trends else self.followed
 
     @property
     def has_result(self) -> bool:
@@ -108,15 +129,14 @@ class Comparison:
 
     def blocks_in_run(self) -> list[RankedArms]:
         """Return the blocks that have rivals, with the names of the run. Without any, all arms form one block."""
-        run = self.run
-        assert run is not None
+        whole = self.all_arms.tasks
         blocks = []
         for block in self.blocks:
             if self.grid and len(block.variants) > 1:
                 arms = {self.name_in_run(block, name): arm for name, arm in block.scenario.arms.items()}
                 scenario = block.scenario.model_copy(update={"arms": arms})
-                rows = run.tasks[run.tasks["arm"].isin(list(arms))]
-                blocks.append(RankedArms(PairedTasks(scenario, rows, run.time, run.diagnostics)))
+                rows = whole.rows[whole.rows["arm"].isin(list(arms))]
+                blocks.append(RankedArms(PairedTasks(scenario, rows, whole.time, whole.diagnostics, self.metric)))
         return blocks or [self.all_arms]
 
     def until_converged(self) -> RankedArms:

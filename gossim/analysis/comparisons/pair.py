@@ -78,8 +78,9 @@ class Pair:
         winner_median: The winner's median. A seed that has missed the target or diverged counts as infinitely bad.
         loser_median: The loser's median.
         ratio: For a time or a throughput, how many times as fast the winner is. If the loser has missed the target, it
-            is the lower bound that the ends of its runs give. Otherwise, it is NaN.
-        interval: The 95% confidence interval of `ratio`, or for a score that of the winner's minus the loser's. Its
+            is the lower bound that the ends of its runs give. For positive values of the user's metric, it is the
+            higher median divided by the lower. Otherwise, it is NaN.
+        interval: The 95% confidence interval of `ratio`, or without one that of the winner's minus the loser's. Its
             ends are NaN if it is unknown.
         is_significant: Whether the test has found a difference. This adds information if the loser has no median.
         seeds_needed: The number of seeds that a test needs, if there are fewer.
@@ -110,9 +111,14 @@ class Pair:
         return self.is_timed or self.measure in THROUGHPUTS
 
     @property
+    def has_ratio(self) -> bool:
+        """Whether the comparison is a ratio, and not a difference."""
+        return self.compares_speeds or not math.isnan(self.ratio)
+
+    @property
     def lead(self) -> float:
-        """The size of the winner's lead: a ratio of speeds, or else the distance between the medians."""
-        return self.ratio if self.compares_speeds else abs(self.winner_median - self.loser_median)
+        """The size of the winner's lead: its ratio, or else the distance between the medians."""
+        return self.ratio if self.has_ratio else abs(self.winner_median - self.loser_median)
 
     def median(self, arm: str) -> float:
         return self.winner_median if arm == self.winner else self.loser_median
@@ -121,11 +127,13 @@ class Pair:
         return self.loser if arm == self.winner else self.winner
 
     def interval_for(self, arm: str) -> tuple[float, float]:
-        """Return the interval of an arm's speedup over its rival, or of its score minus that of its rival."""
+        """Return the interval of an arm's speedup, or of the ratio or the difference of its value and its rival's."""
         low, high = self.interval
-        if arm == self.winner:
+        is_ratio_of_values = self.has_ratio and not self.compares_speeds
+        subject = max((self.loser, self.winner), key=self.median) if is_ratio_of_values else self.winner
+        if arm == subject:
             return low, high
-        return (_inverse(high), _inverse(low)) if self.compares_speeds else (-high, -low)
+        return (_inverse(high), _inverse(low)) if self.has_ratio else (-high, -low)
 
 
 def compare_pair(tasks: PairedTasks, arm: str, reference: str, measure: str) -> Pair:
@@ -210,10 +218,12 @@ def _lead(
         speedup, at_least, _ = tasks.time_ratio(winner, loser)
         return at_least if math.isnan(speedup) else speedup, (tested.low, tested.high)
 
-    if measure in THROUGHPUTS:
+    values = [rows[measure].fillna(0) for rows in tasks.paired(loser, winner)]
+    is_positive = all((each > 0).all() for each in values) and not {winner, loser} & {*tasks.converged(measure)}
+    if measure in THROUGHPUTS or (tasks.metric and is_positive):
         # The verdict is on the difference, as in the standings. An interval of the ratio that disagrees is omitted.
-        faster, slower = (rows[measure].fillna(0) for rows in tasks.paired(winner, loser))
-        by_ratio = verdict(faster, slower, comparisons)
+        higher, lower = values[:: tasks.sign(measure)]
+        by_ratio = verdict(higher, lower, comparisons)
         agrees = (by_ratio.outcome == "unresolved") == (tested.outcome == "unresolved")
         return by_ratio.estimate, (by_ratio.low, by_ratio.high) if agrees else unknown
 

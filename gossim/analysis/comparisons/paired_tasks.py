@@ -14,12 +14,14 @@ from ...controls.names import WITHOUT_COMMUNICATION, controls_in
 from ...errors import InputError, nearest
 from ...scenario.scenario import Scenario
 from ..measures.censored import Times, median
-from ..measures.final_measures import final_measures, sign_of
+from ..measures.final_measures import DISTANCES, TO_TARGET, final_measures, sign_of
 from ..measures.records import ArmDiagnostics
 from ..measures.run import MeasuredRun
 from ..measures.sampled_distance import DISTANCE
-from ..measures.summary import TIME_TO_TARGET
+from ..measures.summary import TIME_TO_TARGET, TIMES
 from ..measures.target import missed_until_s, resolution_s
+from ..measures.throughput import with_work_rate
+from . import significance
 from .communication import AgainstControls, against_controls
 from .significance import ROUNDING, Verdict, compare_finals, compare_times, ended_early
 
@@ -28,6 +30,11 @@ def lacks(rows: pd.DataFrame, measure: str) -> bool:
     """Return whether an arm has completed tasks, but its problem does not define `measure`."""
     values = rows.loc[rows["status"] == "complete", measure]
     return not values.empty and not values.count()
+
+
+def always_agree(rows: pd.DataFrame) -> bool:
+    """Return whether the workers of some tasks were never seen to differ."""
+    return bool(len(rows) and (rows.filter(DISTANCES) == 0).all(axis=None))
 
 
 def synchronous_in(scenario: Scenario, diagnostics: Mapping[str, ArmDiagnostics]) -> set[str]:
@@ -46,6 +53,7 @@ class PairedTasks:
     Attributes:
         rows: One row per task, as in `finished_tasks`.
         time: The column by which times are compared.
+        metric: The column by which the user compares the arms. Positive values of it are compared by their ratio.
         diagnostics: What was observed of each arm.
         untrained: The arms that are known to have learned nothing or collapsed, each with those words.
         synchronous: The arms in which several workers took all their steps with the mean of an all-reduce.
@@ -54,10 +62,18 @@ class PairedTasks:
         finals: The columns that compare the arms at the end, in order of preference.
     """
 
-    def __init__(self, scenario: Scenario, rows: pd.DataFrame, time: str, diagnostics: Mapping[str, ArmDiagnostics]):
+    def __init__(
+        self,
+        scenario: Scenario,
+        rows: pd.DataFrame,
+        time: str,
+        diagnostics: Mapping[str, ArmDiagnostics],
+        metric: str | None = None,
+    ):
         self.scenario = scenario
         self.rows = rows
-        self.time = time
+        self.time = TIME_TO_TARGET if metric == TIME_TO_TARGET else time
+        self.metric = metric
         self.diagnostics = {arm: diagnostics.get(arm, ArmDiagnostics()) for arm in scenario.arms}
         self.untrained = {arm: each.untrained for arm, each in self.diagnostics.items() if each.untrained}
         self.has_stopped_tasks = any(each.stopped_at_target for each in self.diagnostics.values())
@@ -67,13 +83,23 @@ class PairedTasks:
         self._comparable: dict[str, list[str]] = {}
         self._by_arm = {arm: rows[rows["arm"] == arm].set_index("seed") for arm in scenario.arms}
         self.converged = cache(self._converged)
-        self._lacks = cache(lambda arm, column: column in rows and lacks(self._by_arm[arm], column))
+        self._lacks = cache(self._cannot_have)
 
         self.starts_at_target = scenario.target is not None and bool((rows[TIME_TO_TARGET] == 0).any())
         trained = [rows for arm, rows in self._by_arm.items() if arm not in self.untrained]
-        has_times = scenario.target is not None and any(median(rows[time]) < math.inf for rows in trained)
+        has_times = scenario.target is not None and any(median(rows[self.time]) < math.inf for rows in trained)
         self.is_timed = has_times and not self.starts_at_target
         self.finals = final_measures(scenario, rows, with_target=not self.is_timed) or ["train_loss"]
+        if metric and metric not in TIMES:
+            self.is_timed = False
+            self.finals = [metric]
+
+    def _cannot_have(self, arm: str, column: str) -> bool:
+        """Return whether an arm has no such column, or is asked for a distance although its workers always agree."""
+        rows = self._by_arm[arm]
+        if column == self.metric and column in DISTANCES:
+            return lacks(rows, column) or always_agree(rows)
+        return column in rows and lacks(rows, column)
 
     def of(self, arm: str) -> pd.DataFrame:
         """Return the rows of an arm, by seed."""
@@ -96,8 +122,8 @@ class PairedTasks:
     def can_compare(self, first: str, second: str, measure: str) -> bool:
         """Return whether two arms have seeds in common, and both have a measure with the same meaning."""
         target = self.scenario.target
-        is_of_target = target is not None and measure == target.measure
-        if measure == DISTANCE and not is_of_target:  # it shows only where in its round a run has ended
+        is_asked_for = measure == self.metric or (target is not None and measure == target.measure)
+        if measure == DISTANCE and not is_asked_for:  # it shows only where in its round a run has ended
             return False
         if not self.share_seeds(first, second) or self.scenario.unlike(self.score_of(measure), (first, second)):
             return False
@@ -107,8 +133,8 @@ class PairedTasks:
         return not set(self._by_arm[first].index).isdisjoint(self._by_arm[second].index)
 
     def score_of(self, measure: str) -> str:
-        """Return the column on which a measure rests. For the time, it is that of the target."""
-        return self.scenario.target.measure if self.scenario.target and measure == self.time else measure
+        """Return the column on which a measure rests. For what is spent until the target, it is the target's."""
+        return self.scenario.target.measure if self.scenario.target and measure in TO_TARGET else measure
 
     def lacking(self, measure: str, *arms: str) -> list[str]:
         """Return those of some arms whose problem does not define a measure."""
@@ -146,6 +172,10 @@ class PairedTasks:
             return verdict
 
         values, others = (self.signed(rows, measure) for rows in self.paired(arm, reference))
+        if measure in TO_TARGET:  # a cost is rounded up to the next probe, like the time
+            rates = {name: (self.of(name)[measure] / self.of(name)[self.time]).median() for name in (arm, reference)}
+            steps = np.nan_to_num([rate * self.resolution_s(name) for name, rate in rates.items()])
+            return significance.verdict(values, others, comparisons, steps, ratio=False)
         return compare_finals(values, others, comparisons)
 
     def both_converge(self, first: str, second: str, measure: str) -> bool:
@@ -255,6 +285,7 @@ class PairedTasks:
         return next(iter(arms)) if name is None else name
 
 
-def paired_tasks(run: MeasuredRun) -> PairedTasks:
+def paired_tasks(run: MeasuredRun, metric: str | None = None) -> PairedTasks:
     """Return the tasks of all arms of a run."""
-    return PairedTasks(run.scenario, run.tasks, run.time, run.diagnostics)
+    arms = [(run.scenario.arms[name], run.diagnostics[name]) for name in run.tasks["arm"]]
+    return PairedTasks(run.scenario, with_work_rate(run.tasks, arms), run.time, run.diagnostics, metric)

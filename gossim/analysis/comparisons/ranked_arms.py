@@ -6,6 +6,7 @@ import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import cache, cached_property
 from itertools import islice
+from statistics import mode
 from typing import Any, NamedTuple
 
 import pandas as pd
@@ -15,25 +16,28 @@ from ...formatting import format_score
 from ...settings import AGREEMENT
 from ..measures.censored import median
 from ..measures.durations import are_unequal, needs_durations
+from ..measures.final_measures import TO_TARGET, has_better_side
 from ..measures.records import ArmDiagnostics
 from ..measures.shares import Shares
 from ..measures.summary import TIME_TO_TARGET
 from ..measures.target import is_higher_better, is_met
 from .baselines import Baselines
 from .coarse_probes import coarse_probes
+from .conditions import base_name
 from .pair import Pair, compare_pair
-from .paired_tasks import PairedTasks, lacks
+from .paired_tasks import PairedTasks
 
 
 class ArmVariant(NamedTuple):
     """An `arm`, the values of the `settings` that affect it, and the numbers of the `points` at which it has them.
 
-    Its tasks are those of the first of these points.
+    Its tasks are those of the first of these points. `kept` has its own values of the varied settings of other arms.
     """
 
     arm: str
     settings: Mapping[str, Any] = {}
     points: Sequence[int] = ()
+    kept: Mapping[str, Any] = {}
 
 
 class RankedArms:
@@ -53,7 +57,6 @@ class RankedArms:
         measure: The column that decides. It is the time to the target if some arm has one, and otherwise `final`.
         order: The arms that have learned and can be compared with each other, best first.
         silent: The arms that have several workers, but sent nothing.
-        baselines: The arm with which each one is compared.
     """
 
     def __init__(
@@ -78,7 +81,8 @@ class RankedArms:
         self.first = next(iter(self._typical_first or self.scenario.arms))
 
         self.final = self._final_measure()
-        trained = [arm for arm in self.arms if arm not in tasks.untrained]
+        needs_training = not tasks.metric or has_better_side(self.scenario, tasks.metric)
+        trained = [arm for arm in self.arms if not (needs_training and arm in tasks.untrained)]
         self.is_timed = tasks.is_timed
         self.measure = tasks.time if self.is_timed else self.final
 
@@ -86,16 +90,19 @@ class RankedArms:
         self.order = sorted(comparable, key=lambda arm: (tasks.sort_key(arm, self.measure), arm))
         several = [arm for arm in self.arms if self.scenario.arms[arm].workers > 1]
         self.silent = [arm for arm in several if self.median(arm, "bytes_sent") == 0]
-        self.baselines = Baselines(self.scenario, self.order, self.synchronous, self.silent)
 
         if measure:
             self.measure = measure
             self.is_timed = measure == tasks.time
             self.final = self.final if self.is_timed else measure
 
+    @cached_property
+    def baselines(self) -> Baselines:
+        return Baselines(self.scenario, self.order, self.synchronous, self.silent)
+
     def _mismatches(self, arm: str) -> float:
         """Count the losses of other arms that cannot be compared with those of this one. Having none is worst."""
-        if lacks(self.rows(arm), "train_loss"):
+        if self.tasks.lacking(self.tasks.metric or "train_loss", arm):
             return math.inf
         losses = filter(self.scenario.unlike, ("train_loss", "test_loss"))
         return sum(bool(self.scenario.unlike(loss, (arm, other))) for loss in losses for other in self.arms)
@@ -113,9 +120,13 @@ class RankedArms:
     def _pair(self, arm: str, other: str) -> Pair | None:
         return compare_pair(self.tasks, arm, other, self.measure) if self.are_comparable(arm, other) else None
 
+    def baseline_of(self, arm: str) -> str | None:
+        """Return the arm with which one is compared. An arm that cannot have the user's metric does not compete."""
+        return None if self.tasks.metric and self.tasks.lacking(self.measure, arm) else self.baselines.of(arm)
+
     def against_baseline(self, arm: str) -> Pair | None:
         """Compare an arm with its baseline. Returns None for a baseline, and if the two cannot be compared."""
-        baseline = self.baselines.of(arm)
+        baseline = self.baseline_of(arm)
         return self.pair(arm, baseline) if baseline and baseline != arm else None
 
     @cached_property
@@ -148,6 +159,10 @@ class RankedArms:
     def has_unequal_durations(self) -> bool:
         """Whether final scores decide, although a limit on work has ended the runs at clearly different times."""
         return durations_differ(rows_of([self]))
+
+    @property
+    def has_better_side(self) -> bool:
+        return has_better_side(self.scenario, self.measure)
 
     @property
     def converged(self) -> list[str]:
@@ -201,7 +216,7 @@ class RankedArms:
         """Return `unconfirmed`, `diverged`, `failed` or `missed`. It is empty if the arm lacks the measure."""
         target = self.scenario.target
         settings = self.scenario.arms[arm]
-        if not (self.is_timed and target and settings.problem):
+        if not (self.measure in TO_TARGET and target and settings.problem):
             return self.error(arm)
         if target.measure not in (*settings.probed_measures, *AGREEMENT):
             return self.error(arm)
@@ -251,6 +266,14 @@ class ArmResult(NamedTuple):
 
     def median(self, column: str) -> float:
         return self.block.median(self.name, column)
+
+
+def share_one_baseline(blocks: Sequence[RankedArms]) -> None:
+    """Give all blocks the baseline that most have, where it is only a runner-up. Call this before any comparison."""
+    own = [base_name(block.baselines.contests[0].baseline) for block in blocks if len(block.order) > 1]
+    if len(set(own)) > 1:
+        for block in blocks:
+            block.baselines = Baselines(block.scenario, block.order, block.synchronous, block.silent, mode(own))
 
 
 def rows_of(blocks: Iterable[RankedArms]) -> list[ArmResult]:

@@ -11,7 +11,7 @@ import pandas as pd
 
 from ..measures.censored import median
 from ..measures.durations import are_unequal
-from ..measures.final_measures import RATES
+from ..measures.final_measures import RATES, has_better_side
 from .paired_tasks import PairedTasks
 from .significance import Verdict
 
@@ -20,6 +20,8 @@ STANDINGS = ["arm", "measure", "median", "seeds", "reached", *Verdict._fields]
 
 def standings_table(tasks: PairedTasks, reference: str | None = None) -> pd.DataFrame:
     """Return the table of `Results.standings`. Raises InputError if there is no arm `reference`."""
+    if reference is None and tasks.metric:
+        reference = next((arm for arm in tasks.scenario.arms if not tasks.lacking(tasks.metric, arm)), None)
     reference = tasks.named_arm("reference", reference)
     rows = []
     for arm, measure in _ranked(tasks, reference).items():
@@ -32,7 +34,9 @@ def standings_table(tasks: PairedTasks, reference: str | None = None) -> pd.Data
         if arm != reference:
             verdict = tasks.verdict(arm, reference, measure, tasks.comparisons(arm, reference))
             low, high = sorted((sign * verdict.low, sign * verdict.high))
-            outcome = {"lower": "better", "higher": "worse"}.get(verdict.outcome, verdict.outcome)
+            is_neutral = measure == tasks.metric and not has_better_side(tasks.scenario, measure)
+            words = {} if is_neutral else {"lower": "better", "higher": "worse"}
+            outcome = words.get(verdict.outcome, verdict.outcome)
             row |= {"estimate": sign * verdict.estimate, "low": low, "high": high, "outcome": outcome}
             row["seeds_needed"] = verdict.seeds_needed or math.nan
         rows.append(row)
@@ -48,7 +52,7 @@ def _ranked(tasks: PairedTasks, reference: str) -> dict[str, str]:
     others = [arm for arm in tasks.scenario.arms if arm != reference]
     deciding = {arm: measure for arm in (*others, reference) if (measure := tasks.measure(reference, arm))}
     measures = dict(deciding)
-    if tasks.scenario.target and tasks.finals[0] not in RATES:
+    if tasks.scenario.target and tasks.finals[0] not in (*RATES, tasks.metric):
         measures |= {arm: tasks.time for arm in deciding if tasks.can_compare(reference, arm, tasks.time)}
 
     sort_keys = {arm: tasks.sort_key(arm, measure) for arm, measure in measures.items()}

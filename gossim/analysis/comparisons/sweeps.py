@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 import pandas as pd
@@ -14,10 +15,11 @@ from ..measures.final_measures import final_measures
 from ..measures.records import ArmDiagnostics, SweepData
 from ..measures.sharing import shared
 from ..measures.summary import TIME_TO_MODEL, TIME_TO_TARGET, TIMES
+from ..measures.throughput import with_work_rate
 from .coarse_probes import coarse_probes
 from .pair import Pair, PairStatus
 from .paired_tasks import PairedTasks
-from .ranked_arms import RankedArms
+from .ranked_arms import RankedArms, share_one_baseline
 
 ENDED = ("complete", "diverged")
 """The statuses that say something about an arm. A task that failed may have lacked memory, or never have started."""
@@ -38,7 +40,9 @@ def main_measure(results: SweepData) -> str | None:
     """Return the column that a sweep prints and draws: the time if it decides at some point, or else a final one."""
     points = [tasks for _, tasks in tasks_by_point(results)]
     if any(tasks.is_timed for tasks in points):
-        return time_column(results.table)
+        return points[0].time
+    if results.metric and results.metric not in TIMES:
+        return results.metric
 
     # If the losses of two arms cannot be compared, another score decides, as in a run.
     completed = results.table[results.table["status"] == "complete"]
@@ -57,15 +61,15 @@ def median_speedups(results: SweepData) -> pd.DataFrame:
             a run of this point reports a difference, and `tested` whether it has enough seeds to find one. The baseline
             itself, and an arm that cannot be compared with it, have no numbers.
     """
+    points = [(point, RankedArms(tasks)) for point, tasks in tasks_by_point(results) if point.scenario.target]
+    share_one_baseline([order for _, order in points])
+
     rows = []
-    for point, tasks in tasks_by_point(results):
-        if not point.scenario.target:
-            continue
-        order = RankedArms(tasks)
+    for point, order in points:
         for arm in order.scenario.arms:
             row = {**point.values, "arm": arm, "baseline": order.baselines.of(arm), "resolved": False, "tested": False}
             if order.is_timed and (pair := order.against_baseline(arm)):
-                row |= _speedup_columns(tasks, pair)
+                row |= _speedup_columns(order.tasks, pair)
             rows.append(row)
 
     numbers = [*SPEEDUPS, "lowest", "highest"]
@@ -103,7 +107,9 @@ def tasks_by_point(results: SweepData) -> list[tuple[PointRows, PairedTasks]]:
     measures = table.columns.difference([*results.sweep.keys, "arm", "seed", "status"])
     table.loc[table["status"] != "complete", measures] = math.nan
     points = rows_by_point(results, table)
-    return [(point, PairedTasks(point.scenario, point.rows, time, point.diagnostics)) for point in points]
+    return [
+        (point, PairedTasks(point.scenario, point.rows, time, point.diagnostics, results.metric)) for point in points
+    ]
 
 
 def _speedup_columns(tasks: PairedTasks, pair: Pair) -> dict[str, Any]:
@@ -153,3 +159,13 @@ def medians_by_value(rows: pd.DataFrame, measure: str, key: str, sign: int) -> p
             extended = values.fillna(tasks["time_s"].where(is_complete)) if measure in TIMES else values
             medians.append((position, arm, middle, values.min(), extended.max()))
     return pd.DataFrame(medians, columns=[key, "arm", "median", "lowest", "highest"])
+
+
+def for_comparison(results: SweepData, metric: str | None) -> SweepData:
+    """Return a sweep that is compared by a metric, and whose table has the column of `with_work_rate`."""
+    table = results.table.reset_index(drop=True)
+    arms = {}
+    for point in rows_by_point(results, table):
+        for index, name in point.rows["arm"].items():
+            arms[index] = point.scenario.arms[name], point.diagnostics.get(name, ArmDiagnostics())
+    return replace(results, table=with_work_rate(table, [arms[index] for index in table.index]), metric=metric)

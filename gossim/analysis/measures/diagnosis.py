@@ -70,12 +70,15 @@ class Symptom(NamedTuple):
     label: str
     text: str
     advice: str = ""
+    is_median: bool = False  # whether its numbers are those of the arm, as in the table
 
 
 @shared
 def diagnose(results: RunData) -> list[Finding]:
     """Return the findings, in the order of the arms. A healthy run has none."""
-    weights = weight_totals(results).to_dict("index")
+    totals = weight_totals(results)
+    medians = totals[["alpha_sum", "alpha_lost"]].groupby("arm").transform("median")
+    weights = totals.join(medians.add_prefix("median_")).to_dict("index")
     probes_by_task = _probes_by_task(results)
     unfair = {finding.arm: finding for finding in _unfair_shares(results)}
     by_arm: dict[str, dict[Kind, dict[int, Symptom]]] = {arm: {} for arm in results.scenario.arms}
@@ -153,9 +156,10 @@ def log_diagnosis(results: RunData, prefix: str = "") -> None:
 
 
 def _finding(arm: str, by_seed: dict[int, Symptom], seeds: int) -> Finding:
-    seed, (kind, label, text, advice) = next(iter(by_seed.items()))
+    seed, (kind, label, text, advice, is_median) = next(iter(by_seed.items()))
     if seeds > 1:
-        text += f" (seed {seed}). gossim found this problem in {len(by_seed)} of {seeds} seeds"
+        source = "median" if is_median else f"seed {seed}"
+        text += f" ({source}). gossim found this problem in {len(by_seed)} of {seeds} seeds"
     if len(by_seed) < seeds:
         label += f" in {len(by_seed)} of {seeds} seeds"
     return Finding(arm, kind, tuple(by_seed), label, f"{text}. {advice}" if advice else text)
@@ -341,9 +345,11 @@ def _weight(totals: Mapping[Any, float], cause: str, advice: str) -> Iterator[Sy
         text = f"Σα, including weight in flight and lost weight, differed from 1 by up to {totals['error']:.2g}"
         yield Symptom("wrong_weight", "Σα is not 1", text)
     elif lost > 0:
-        remaining = f"1 − {lost:.2g}" if lost < 0.001 else f"{totals['alpha_sum']:.3g}"
+        is_median = totals["median_alpha_lost"] > 0
+        lost, left = (totals[f"median_{key}" if is_median else key] for key in ("alpha_lost", "alpha_sum"))
+        remaining = f"1 − {lost:.2g}" if lost < 0.001 else f"{left:.3g}"
         text = f"the total mixing weight Σα fell from 1 to {remaining}, because {cause}"
-        yield Symptom("lost_weight", f"{format_share(lost)} of the weight lost", text, advice)
+        yield Symptom("lost_weight", f"{format_share(lost)} of the weight lost", text, advice, is_median)
 
 
 def _cause_of_loss(results: RunData, entry: TaskEntry) -> str:

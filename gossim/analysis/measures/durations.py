@@ -10,14 +10,13 @@ from typing import Any, NamedTuple
 
 import pandas as pd
 
-from ...columns import MEAN_DISTANCE
 from ...optimizers import OptimizerSettings
 from ...scenario.arm import Arm
 from ...scenario.scenario import Scenario
 from ...tables.run_data import RunData
 from .final_average import UnknownCharge, stored_charge
-from .final_measures import RATES
-from .summary import TIME_TO_MODEL, TIME_TO_TARGET
+from .final_measures import OF_WHOLE_RUN, TO_TARGET
+from .summary import final_columns
 
 UNEQUAL = 1.1
 """Durations, and amounts of work, count as equal within this factor."""
@@ -34,7 +33,7 @@ def are_unequal(amounts: Iterable[float]) -> bool:
 
 def needs_durations(scenario: Scenario, measure: str) -> bool:
     """Return whether a measure is a final score of runs on a cluster, which a limit on work may have ended."""
-    if measure in (TIME_TO_MODEL, TIME_TO_TARGET, MEAN_DISTANCE, *RATES) or scenario.time_unit != "s":
+    if measure in (*TO_TARGET, *OF_WHOLE_RUN) or scenario.time_unit != "s":
         return False
     return any(map(_limits_on_work, scenario.arms.values()))
 
@@ -69,7 +68,10 @@ def probes_from(results: RunData, name: str, finals: pd.DataFrame, measure: str,
         measure: The column to return, besides `time_s` and `gradient_steps`.
         time_s: The time.
     """
-    columns = ["time_s", "gradient_steps", measure]
+    if measure not in final_columns(results.scenario):
+        return None
+
+    columns = list(dict.fromkeys(["time_s", "gradient_steps", measure]))
     firsts = []
     for piece in results.pieces("probes", ["arm", "seed", *columns]):
         later = piece[(piece["arm"] == name) & (piece["time_s"] >= time_s)]

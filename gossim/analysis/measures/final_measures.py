@@ -7,12 +7,23 @@ import pandas as pd
 from ...columns import MEAN_DISTANCE
 from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...scenario.scenario import Scenario
+from .mixing_weights import ALPHA_COLUMNS
 from .sampled_distance import DISTANCE
+from .summary import SPENT
 from .target import is_higher_better
-from .throughput import THROUGHPUT, THROUGHPUTS, USEFUL_THROUGHPUT
+from .throughput import MINIBATCH_RATE, SAMPLE_RATE, THROUGHPUT, THROUGHPUTS, USEFUL_THROUGHPUT
 
 RATES = ("goodput", *THROUGHPUTS)
 """The measures of a timing-only run. Unlike a final score, they do not depend on how long it lasts."""
+
+
+TO_TARGET = tuple(name for names in SPENT.values() for name in names)
+"""The measures that a task lacks if it misses the target."""
+
+OF_WHOLE_RUN = (*RATES, MEAN_DISTANCE, *ALPHA_COLUMNS, "idle_share", "time_s")
+"""The measures that describe a whole run, and not its last probe."""
+
+DISTANCES = (MEAN_DISTANCE, DISTANCE, "consensus_variance")
 
 
 def final_measures(scenario: Scenario, table: pd.DataFrame, with_target: bool = True) -> list[str]:
@@ -27,7 +38,7 @@ def final_measures(scenario: Scenario, table: pd.DataFrame, with_target: bool = 
 
     # gossim 0.12 did not record the steps that restarts had undone, so only the goodput of its runs omits them.
     goodput = ["goodput"] if scenario.has_restarts else []
-    throughputs = [USEFUL_THROUGHPUT, *goodput, THROUGHPUT]
+    throughputs = [SAMPLE_RATE, MINIBATCH_RATE, USEFUL_THROUGHPUT, *goodput, THROUGHPUT]
 
     for names in (scores, ["mean_error"], [MEAN_DISTANCE], [DISTANCE], throughputs):
         if recorded := [name for name in dict.fromkeys(names) if name in table and table[name].count()]:
@@ -38,3 +49,12 @@ def final_measures(scenario: Scenario, table: pd.DataFrame, with_target: bool = 
 def sign_of(scenario: Scenario, measure: str) -> int:
     """Return 1 if lower values of a measure are better, and −1 otherwise."""
     return -1 if is_higher_better(scenario, measure) or measure in RATES else 1
+
+
+def has_better_side(scenario: Scenario, measure: str) -> bool:
+    """Return whether a measure is a score, an error or a speed. Other measures are only higher or lower."""
+    if scenario.target and measure == scenario.target.measure:
+        return True
+    if measure in scenario.measured:
+        return bool(scenario.measured[measure].better)
+    return measure in (*TO_TARGET, *RATES, "mean_error")

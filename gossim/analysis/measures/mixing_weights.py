@@ -3,14 +3,23 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Mapping
+from typing import Any
 
 import numpy as np
 import pandas as pd
 
 from ...tables.run_data import RunData
-from .records import ROUNDING_ERROR, MixingWeights
+from .records import ROUNDING_ERROR
 from .sampled_distance import mean_over_time
 from .sharing import shared
+
+LARGEST_ALPHA = "largest_alpha"
+SMALLEST_ALPHA = "smallest_alpha"
+ALPHA_IN_FLIGHT = "mean_alpha_in_flight"
+
+ALPHA_COLUMNS = {LARGEST_ALPHA: "largest", SMALLEST_ALPHA: "smallest", ALPHA_IN_FLIGHT: "in_flight"}
+"""The field of `MeanWeights` for each column of a task's row."""
 
 NO_WEIGHTS = pd.DataFrame(
     {"error": [], "alpha_lost": [], "alpha_sum": [], "is_conserved": np.array([], bool)},
@@ -46,19 +55,26 @@ def weight_in_flight(results: RunData) -> pd.Series:
     return mean_over_time(probes, "alpha_in_flight").groupby("arm").mean().dropna()
 
 
-def mixing_weights(results: RunData) -> dict[str, MixingWeights]:
-    """Return the record of each arm that has weights."""
-    totals = weight_totals(results)
-    if totals.empty:
+def recorded_weights(results: RunData) -> dict[tuple[str, int], Mapping[str, Any]]:
+    """Return the fields of `MeanWeights` by arm and seed. Shares are undefined if an algorithm does not conserve Σα.
+
+    An arm is left out if an earlier version has completed some of its tasks, which would seem to have diverged.
+    """
+    entries = {(entry["arm"], entry["seed"]): entry for entry in results.manifest["runs"]}
+    recorded = {task: entry["mean_weights"] for task, entry in entries.items() if entry.get("mean_weights")}
+    if not recorded:
         return {}
 
-    in_flight = weight_in_flight(results)
-    weights = {}
-    for arm, tasks in totals.groupby("arm"):
-        weights[str(arm)] = MixingWeights(
-            total=float(tasks["alpha_sum"].median()),
-            is_lost=bool((tasks["alpha_lost"] > 0).any()),
-            error=float(tasks["error"].max()),
-            in_flight=float(in_flight.get(arm, 0.0)),
-        )
-    return weights
+    totals = weight_totals(results)
+    omitted = {arm for arm, _ in totals.index[~totals["is_conserved"]]}
+    omitted |= {task[0] for task, entry in entries.items() if entry["status"] == "complete" and task not in recorded}
+    return {task: weights for task, weights in recorded.items() if task[0] not in omitted}
+
+
+def alpha_columns(results: RunData, tasks: pd.DataFrame) -> dict[str, list[float]]:
+    """Return the `ALPHA_COLUMNS` of some tasks, or none if no task has recorded them."""
+    recorded = recorded_weights(results)
+    if not recorded:
+        return {}
+    records = [recorded.get(task, {}) for task in zip(tasks["arm"], tasks["seed"], strict=True)]
+    return {column: [each.get(name, math.nan) for each in records] for column, name in ALPHA_COLUMNS.items()}

@@ -25,13 +25,15 @@ class MixingWeights(NamedTuple):
         total: The median of Σα at the end.
         is_lost: Whether weight was lost in some seed.
         error: The largest difference between 1 and the sum of Σα and the lost weight.
-        in_flight: The weight in unmerged messages, on average over time and seeds.
+        in_flight: The median share of the surviving weight that was in unmerged messages.
+        holder: A worker whose share is far from that of the others, and the median of this share.
     """
 
     total: float
     is_lost: bool
     error: float
     in_flight: float
+    holder: tuple[int, float] | None = None
 
     @property
     def stayed_one(self) -> bool:
@@ -108,12 +110,14 @@ class StepTimes(NamedTuple):
     Attributes:
         slow_factors: For each worker that is slow in every seed, its time divided by that of the fast workers.
         fast_s: The median time of the fast workers, by seed.
-        fewest_steps: The fewest steps from which a worker's time is known, on average over the seeds.
+        error: The share by which unfinished steps may distort a ratio of these times.
+        is_noisy: Whether they are the means of few random times.
     """
 
     slow_factors: Mapping[int, float] = {}
     fast_s: Mapping[int, float] = {}
-    fewest_steps: float = math.inf
+    error: float = 0.0
+    is_noisy: bool = False
 
 
 class ArmDiagnostics(NamedTuple):
@@ -181,6 +185,7 @@ class SweepData:
         errors: The error message of each failed point, by the `name` of the point.
         diagnostics: What was observed of each arm of a finished point, by the `name` of the point and by arm.
         warnings: The warnings about the scenario that only its runs could give.
+        metric: The column by which the user compares the arms, instead of the default one.
     """
 
     sweep: Sweep
@@ -188,6 +193,7 @@ class SweepData:
     errors: Mapping[str, str]
     diagnostics: Mapping[str, Mapping[str, ArmDiagnostics]] = field(default_factory=dict)
     warnings: Sequence[str] = ()
+    metric: str | None = None
 
     def __setstate__(self, state: dict[str, Any]) -> None:
         from ...compat.pickles import current_sweep_state

@@ -18,7 +18,6 @@ from .disturbances import disturbance_table
 from .durations import long_final_average_s, needs_durations, probes_from
 from .final_measures import final_measures
 from .floors import floors_of, near_rounding_error
-from .mixing_weights import mixing_weights
 from .records import ArmDiagnostics, StepTimes
 from .sampled_distance import arms_in_step
 from .samples import why_uncounted, work_by_arm
@@ -27,6 +26,7 @@ from .shares import stored_shares
 from .sharing import shared
 from .summary import TIME_TO_MODEL, TIME_TO_TARGET, finished_tasks, per_seed_with_notes
 from .time_use import computing_times, time_shares
+from .weight_holders import mixing_weights
 
 
 class MeasuredRun:

@@ -8,9 +8,10 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable
 from functools import wraps
-from typing import TypeVar, cast
+from typing import Concatenate, ParamSpec, TypeVar, cast
 
 Data = TypeVar("Data")
+Arguments = ParamSpec("Arguments")
 Value = TypeVar("Value")
 
 _MEMO = "_memo"
@@ -28,16 +29,17 @@ def sharing(results: Data) -> Data:
     return original
 
 
-def shared(function: Callable[[Data], Value]) -> Callable[[Data], Value]:
+def shared(function: Callable[Concatenate[Data, Arguments], Value]) -> Callable[Concatenate[Data, Arguments], Value]:
     """Decorate a function of results. Its callers must not change the value that it returns."""
 
     @wraps(function)
-    def remembering(results: Data) -> Value:
+    def remembering(results: Data, /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Value:
         if _MEMO not in vars(results):
-            return function(results)
+            return function(results, *args, **kwargs)
         original, values = vars(results)[_MEMO]
-        if function not in values:
-            values[function] = function(original)
-        return cast(Value, values[function])
+        call = (function, args, *kwargs.items())
+        if call not in values:
+            values[call] = function(original, *args, **kwargs)
+        return cast(Value, values[call])
 
     return remembering

@@ -51,6 +51,7 @@ class SomeArms(RunData):
             scenario=results.scenario.model_copy(update={"arms": kept}),
             manifest={**results.manifest, "runs": [e for e in results.manifest["runs"] if e["arm"] in kept]},
             **{name: frame[frame["arm"].isin(list(kept))] for name, frame in tables.items()},
+            metric=results.metric,
             whole=results,
         )
 

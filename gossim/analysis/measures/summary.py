@@ -20,6 +20,7 @@ from ...tables.run_data import RunData
 from .censored import median
 from .final_average import UnknownCharge, stored_charge
 from .logged import last_logged
+from .mixing_weights import ALPHA_COLUMNS, alpha_columns
 from .sampled_distance import mean_distances
 from .sharing import shared
 from .target import TargetDetector, is_higher_better
@@ -56,6 +57,9 @@ TIME_TO_MODEL = "time_to_model_s"
 """The name of the column that adds the time of the final average, after which a node has the model, in seconds."""
 
 TIMES = (TIME_TO_MODEL, TIME_TO_TARGET)
+
+APPENDED = (*ALPHA_COLUMNS,)
+"""The columns that follow all others in the public tables."""
 
 MEDIAN_TIME_TO_MODEL = "median_time_to_model_s"
 
@@ -154,11 +158,20 @@ def per_seed(results: RunData) -> pd.DataFrame:
             if every task has sampled the distance.
         - `useful_steps_per_s`, if an arm has the key `restart`: `steps_per_s` without the steps that were undone.
         - `logged_<name>_last` for each name of `w.log`: the mean, over the nodes that logged it, of their last values.
+        - `largest_alpha`, `smallest_alpha` and `mean_alpha_in_flight`, for arms with mixing weights: the extremes of
+            the workers' weights, and the weight in messages. Each is a share of the surviving Σα, averaged over time.
         - Each key of `vary`, such as `compute.stragglers.0.factor`, with the values that a sweep's table would have. It
             is empty for an arm that the key does not affect.
     """
     reject_as_results(results)
-    return per_seed_with_notes(results)[0].join(_varied_values(results.scenario), on="arm")
+    return _with_varied_values(per_seed_with_notes(results)[0], results.scenario)
+
+
+def _with_varied_values(table: pd.DataFrame, scenario: Scenario) -> pd.DataFrame:
+    """Add the keys of `vary` to a table with the column `arm`. Each column keeps its position of earlier releases."""
+    added = set(APPENDED) - set(scenario.custom_measures)
+    table = table.join(_varied_values(scenario), on="arm")
+    return table[sorted(table, key=lambda column: column.removesuffix("_se") in added)]
 
 
 def _varied_values(scenario: Scenario) -> pd.DataFrame:
@@ -219,6 +232,10 @@ def per_seed_with_notes(results: RunData) -> tuple[pd.DataFrame, dict[str, str]]
         frame[USEFUL_THROUGHPUT] = useful_steps(results, frame) / frame["time_s"].where(frame["time_s"] > 0)
     if any(len(piece) for piece in results.pieces("logs", ["seed"])):
         frame = frame.join(last_logged(results), on=["arm", "seed"])
+    for column, values in alpha_columns(results, frame).items():
+        if column not in frame:  # a custom measure keeps its name
+            frame[column] = values
+
     order = {name: position for position, name in enumerate(scenario.arms)}
     ordered = frame.sort_values(["arm", "seed"], key=lambda c: c.map(order) if c.name == "arm" else c)
     return ordered.reset_index(drop=True), unknown
@@ -231,8 +248,8 @@ def summarise(results: RunData) -> pd.DataFrame:
     measure has a column for its mean over the finished seeds and one for its standard error (suffix `_se`; NaN with a
     single seed). `reached` counts the seeds that reached the target. The time to target is NaN unless all seeds reached
     it, because a mean over only the successful seeds would be biased in the arm's favour. The same holds for the
-    other columns to the target and to the model. `median_time_to_model_s` counts the other seeds as infinity. The
-    last columns have the values of the varied keys.
+    other columns to the target and to the model. `median_time_to_model_s` counts the other seeds as infinity. Further
+    columns have the values of the varied keys.
     """
     tasks, _ = per_seed_with_notes(results)
     status = pd.DataFrame(results.manifest["runs"], columns=["arm", "seed", "status"])
@@ -258,7 +275,7 @@ def summarise(results: RunData) -> pd.DataFrame:
             is_known = ended and times.count() == row["reached"]
             row[MEDIAN_TIME_TO_MODEL] = median([*times, *[math.nan] * (ended - len(times))]) if is_known else math.nan
         rows.append(row)
-    return pd.DataFrame(rows).set_index("arm").join(_varied_values(results.scenario))
+    return _with_varied_values(pd.DataFrame(rows), results.scenario).set_index("arm")
 
 
 def finished_tasks(results: RunData, by_seed: pd.DataFrame) -> pd.DataFrame:

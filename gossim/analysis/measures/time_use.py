@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+import numpy as np
 import pandas as pd
 
 from ...tables.run_data import RunData
@@ -20,6 +21,10 @@ NOTABLE_SHARE = 0.05
 
 MIN_STEPS = 5
 """A worker's step time is known once it has taken this many steps."""
+
+
+MANY_STEPS = 50
+"""From this many steps of each worker on, an unfinished one hardly distorts their mean time."""
 
 
 @shared
@@ -52,18 +57,46 @@ def computing_times(results: RunData, tasks: pd.DataFrame) -> tuple[dict[str, fl
     step_times = {}
     for name, workers in at_target.groupby("arm"):
         if name in explained:
-            step_times[name] = _step_times(workers, slow_by_seed(arms[name], at_end.get_group(name)))
+            step_times[name] = _step_times(results, name, workers, slow_by_seed(arms[name], at_end.get_group(name)))
     return shares, step_times
 
 
-def _step_times(workers: pd.DataFrame, slow: Mapping[int, list[int]]) -> StepTimes:
+def _step_times(results: RunData, name: str, workers: pd.DataFrame, slow: Mapping[int, list[int]]) -> StepTimes:
     steps = workers["steps"].where(workers["steps"] >= MIN_STEPS)
-    fewest_steps = steps.groupby(workers["worker"]).mean().min()
-
     step_s = workers.assign(step_s=workers["busy_s"] / steps).pivot(index="worker", columns="seed", values="step_s")
+    fewest_steps = steps.groupby(workers["worker"]).mean().min()
+    times = _relative_times(step_s, slow)._replace(error=1 / fewest_steps)
+    if fewest_steps >= MANY_STEPS:
+        return times
+
+    # The time of a probe includes unfinished steps. The timeline has each finished one, but only for the first seed.
+    seed = results.scenario.seed
+    finished = _finished_steps(results, name, workers[workers["seed"] == seed])
+    if finished is None:
+        return times
+    exact = _relative_times(finished["mean"].to_frame(seed), slow)
+    factors = {worker: factor for worker, factor in exact.slow_factors.items() if worker in times.slow_factors}
+    return exact._replace(slow_factors=factors, is_noisy=not np.allclose(finished["min"], finished["max"], rtol=1e-3))
+
+
+def _relative_times(step_s: pd.DataFrame, slow: Mapping[int, list[int]]) -> StepTimes:
+    """Compare the slow workers with the others, given the time of each worker (row) in each seed (column)."""
     is_slow = pd.DataFrame({seed: step_s.index.isin(slow[seed]) for seed in step_s}, step_s.index)
     fast_s = step_s.mask(is_slow).median()
 
     # A slow worker explains a result only if its steps were long before the target, and in every seed.
     factors = (step_s.where(is_slow) / fast_s).dropna().mean(axis=1)
-    return StepTimes(factors[factors.round(2) >= SLOW_FACTOR].to_dict(), fast_s.dropna().to_dict(), fewest_steps)
+    return StepTimes(factors[factors.round(2) >= SLOW_FACTOR].to_dict(), fast_s.dropna().to_dict())
+
+
+def _finished_steps(results: RunData, name: str, workers: pd.DataFrame) -> pd.DataFrame | None:
+    """Describe the times of the steps that `workers` have finished at a probe, if the timeline has an interval each."""
+    intervals = results.timeline
+    intervals = intervals[(intervals["arm"] == name) & (intervals["activity"] == "computing")]
+    intervals = intervals[intervals["end_s"] < workers["time_s"].max()]  # the end of a run cuts the last ones off
+    times_s = (
+        (intervals["end_s"] - intervals["start_s"]).groupby(intervals["worker"]).agg(["count", "mean", "min", "max"])
+    )
+
+    uncounted = times_s["count"] - workers.set_index("worker")["steps"]
+    return times_s if len(uncounted) and (uncounted.abs() <= 1).all() else None

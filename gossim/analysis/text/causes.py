@@ -13,10 +13,7 @@ from ..comparisons.paired_tasks import PairedTasks
 from ..comparisons.speedups import notable_speedup, visible_charge_s
 from ..measures.records import StepTimes
 from ..measures.slow_workers import ROUNDING
-from ..measures.time_use import NOTABLE_SHARE
-
-EXACT_STEPS = 50
-"""With fewer steps per worker, the ratio of two step times is called approximate."""
+from ..measures.time_use import MANY_STEPS, NOTABLE_SHARE
 
 
 def describe_shares(shares: Mapping[str, float]) -> str:
@@ -47,8 +44,8 @@ def where_time_went(tasks: PairedTasks, name: str, show: Callable[[str], str] = 
         text = f"Until the target, {show(name)} spends {describe_shares(shares)}"
 
     arm = tasks.scenario.arms[name]
-    if (at_once := arm.algorithm.training_at_once(arm.workers)) < arm.workers:
-        text += f", with {at_once:g} of its {arm.workers:,} workers training at a time"
+    if arm.algorithm.training_at_once(arm.workers) < arm.workers:
+        text += f", with only some of its {arm.workers:,} workers training at a time"
     yield f"{text}."
 
     # The time of discarded gradients belongs to no step.
@@ -60,40 +57,37 @@ def _about_slow_workers(arm: Arm, times: StepTimes) -> str:
     slow = times.slow_factors
     workers = format_workers(slow, "slowest")
     verb = "takes" if len(slow) == 1 else "take"
-    factors = _format_factors([min(slow.values()), max(slow.values())], times.fewest_steps)
+    longer = _as_long([min(slow.values()), max(slow.values())], [times], " per step")
 
     reference = "the fast worker" if len(slow) == arm.workers - 1 else "the fast workers"
     rules = arm.compute.stragglers
     is_constant = rules and all(rule.profile(0).is_constant for rule in rules)
     qualifier = "" if is_constant else ", on average"
-    return f"{workers.capitalize()} {verb} {factors}× as long per step as {reference}{qualifier}."
+    return f"{workers.capitalize()} {verb} {longer} {reference}{qualifier}."
 
 
 def slow_single_worker(tasks: PairedTasks, name: str, other: str, show: Callable[[str], str] = str) -> Iterator[str]:
     """Say so if an arm has one worker, and that is slower than the fast workers of the `other` arm."""
     if slowdown := slowdown_of_single(tasks, name, other):
-        steps = min(tasks.diagnostics[arm].step_times.fewest_steps for arm in (name, other))
-        yield (
-            f"{show(name)} runs on a slow worker, whose gradients take {_format_factors([slowdown], steps)}× as long "
-            f"as those of a fast one in {show(other)}."
-        )
+        longer = _as_long([slowdown], [tasks.diagnostics[arm].step_times for arm in (name, other)])
+        yield f"{show(name)} runs on a slow worker, whose gradients take {longer} those of a fast one in {show(other)}."
 
 
-def _format_factors(factors: Sequence[float], steps: float) -> str:
-    """Format a ratio of step times, or a range of them, with no more digits than this many `steps` determine.
+def _as_long(factors: Sequence[float], times: Sequence[StepTimes], what: str = "") -> str:
+    """Word a ratio of step times, or a range of them, with no more digits than the steps determine."""
+    error = max(each.error for each in times)
+    if error > 1 / MANY_STEPS:
+        return f"longer{what} than"
 
-    A worker's compute time includes its unfinished step, so the ratio can be off by a factor of 1 + 1/`steps`.
-    """
-    error = 1 + 1 / steps
     texts = []
     for factor in factors:
         shown = round_significant(factor, 1)
-        if not factor / error <= shown <= factor * error * (1 + ROUNDING):
+        if not math.isclose(shown, factor, rel_tol=error + ROUNDING):
             shown = round_significant(factor, 2)
         texts.append(f"{shown:,g}")
 
-    text = " to ".join(dict.fromkeys(texts))
-    return f"about {text}" if steps < EXACT_STEPS else text
+    about = "about " if any(each.is_noisy for each in times) else ""
+    return f"{about}{' to '.join(dict.fromkeys(texts))}× as long{what} as"
 
 
 def about_factors(tasks: PairedTasks, pair: Pair, arm: str, subject: str) -> list[str]:

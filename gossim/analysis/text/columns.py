@@ -12,9 +12,11 @@ from ...scenario.key_labels import short_key_words
 from ...settings import AGREEMENT
 from ..comparisons.pair import Pair
 from ..comparisons.ranked_arms import ArmResult, RankedArms, rows_of
-from ..measures.final_measures import RATES
+from ..comparisons.trends import Trend
+from ..measures.final_measures import RATES, final_measures
 from ..measures.logged import logged_name
-from ..measures.throughput import THROUGHPUT, USEFUL_THROUGHPUT
+from ..measures.mixing_weights import LARGEST_ALPHA, SMALLEST_ALPHA
+from ..measures.throughput import MINIBATCH_RATE, SAMPLE_RATE, THROUGHPUT, USEFUL_THROUGHPUT
 from .names import measure_words, short_label
 from .verdicts import BASELINE
 
@@ -43,7 +45,15 @@ def medians(rows: Sequence[ArmResult], column: str, scale: float = 1) -> list[st
 
 def heading_of(column: str) -> str:
     """Break the name of a column before its last word."""
-    short_headings = {THROUGHPUT: "steps\nper s", USEFUL_THROUGHPUT: "useful\nsteps/s", MEAN_DISTANCE: MEAN}
+    short_headings = {
+        THROUGHPUT: "steps\nper s",
+        USEFUL_THROUGHPUT: "useful\nsteps/s",
+        SAMPLE_RATE: "samples\nper s",
+        MINIBATCH_RATE: "minibatches\nper s",
+        MEAN_DISTANCE: MEAN,
+        LARGEST_ALPHA: "largest\nα",
+        SMALLEST_ALPHA: "smallest\nα",
+    }
     return short_headings.get(column) or "\n".join(measure_words(column).rsplit(" ", 1))
 
 
@@ -53,7 +63,7 @@ def versus_heading(baselines: Iterable[str], pairs: Sequence[Pair], with_interva
     name = next((name for name in names if len(names) == 1 and len(name) <= LONGEST_REFERENCE), OWN_BASELINE)
     if not with_interval:
         return f"\nvs {name}"
-    return f"vs {name}\n({'95% CI' if all(pair.compares_speeds for pair in pairs) else 'difference, 95% CI'})"
+    return f"vs {name}\n({'95% CI' if all(pair.has_ratio for pair in pairs) else 'difference, 95% CI'})"
 
 
 def duration_column(rows: Sequence[ArmResult]) -> Columns:
@@ -108,7 +118,7 @@ def time_cell(row: ArmResult) -> str:
 
 def versus_cell(row: ArmResult, describe: Callable[[RankedArms, Pair, str], str]) -> str:
     """Say how an arm compares with its baseline. `describe` formats a pair for one of its arms."""
-    baseline = row.block.baselines.of(row.name)
+    baseline = row.block.baseline_of(row.name)
     if baseline is None:
         return "–"
     if baseline == row.name:
@@ -156,7 +166,7 @@ def label_columns(rows: Sequence[ArmResult]) -> Columns:
     variants = [row.variant for row in rows]
     columns["arm"] = [variant.arm for variant in variants]
     for index, variant in enumerate(variants):
-        for key, value in variant.settings.items():
+        for key, value in {**variant.kept, **variant.settings}.items():
             columns.setdefault(short_key_words(key, with_arm=False), [""] * len(rows))[index] = short_label(key, value)
     return with_narrow_headings(columns)
 
@@ -173,7 +183,28 @@ def measure_cell(row: ArmResult) -> str:
     block, name = row
     value = row.value
     if not block.is_timed:
-        return format_score(value) if math.isfinite(value) else block.error(name) or "–"
+        return format_score(value) if math.isfinite(value) else block.why_no_median(name) or "–"
     if row.diagnostics.untrained:
         return row.diagnostics.untrained
     return f"≤{time_cell(row)}" if row.is_upper_bound else time_cell(row)
+
+
+def trend_label_columns(trends: Sequence[Trend]) -> Columns:
+    """Return the columns of the arm, of the other keys, and of the key along which it is followed."""
+    rows = []
+    for trend in trends:
+        for name, row in trend.results.items():
+            values = {**row.variant.kept, **trend.conditions, **trend.variants[name].settings}
+            if name != trend.arms[0]:  # the arm and its other values stand only in its first row
+                values = dict(trend.variants[name].settings)
+            cells = {short_key_words(key, with_arm=False): short_label(key, value) for key, value in values.items()}
+            rows.append({"arm": trend.arm if name == trend.arms[0] else "", **cells})
+
+    headings = dict.fromkeys(heading for cells in rows for heading in cells)
+    return with_narrow_headings({heading: [cells.get(heading, "") for cells in rows] for heading in headings})
+
+
+def default_result(rows: Sequence[ArmResult]) -> Columns:
+    """Return the column of the final score by which the arms would be compared without the user's metric."""
+    block = rows[0].block
+    return {heading_of(name): medians(rows, name) for name in final_measures(block.scenario, block.tasks.rows)[:1]}

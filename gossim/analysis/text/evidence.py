@@ -5,14 +5,15 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from ...columns import MEAN_DISTANCE
-from ...formatting import column_words, counted, format_ratio
+from ...formatting import counted, format_ratio
 from ..comparisons.caveats import COARSE_RESOLUTION
 from ..comparisons.pair import Pair
 from ..comparisons.paired_tasks import PairedTasks
 from ..comparisons.speedups import visible_charge_s
+from ..measures.final_measures import OF_WHOLE_RUN, TO_TARGET
 from ..measures.summary import TIME_TO_TARGET
 from ..measures.throughput import THROUGHPUTS
+from .names import measure_words
 from .results import format_speedup
 
 
@@ -33,7 +34,7 @@ class Evidence:
             return f"time to {self.goal}"
         if measure in THROUGHPUTS:
             return f"number of {THROUGHPUTS[measure]}"
-        return column_words(measure) if measure in (MEAN_DISTANCE, "goodput") else f"final {column_words(measure)}"
+        return measure_words(measure) if measure in (*OF_WHOLE_RUN, *TO_TARGET) else f"final {measure_words(measure)}"
 
     @property
     def goal(self) -> str:
@@ -43,14 +44,14 @@ class Evidence:
     @property
     def size(self) -> str:
         """The size of the lead. It is empty against an arm that has diverged."""
-        if self.pair.compares_speeds:
+        if self.pair.has_ratio:
             return format_speedup(self.pair, "at least ")
         return f"{self.pair.lead:.3g}" if math.isfinite(self.pair.lead) else ""
 
     def interval(self) -> str:
         """Return the confidence interval of `size`, and the number of seeds."""
         pair = self.pair
-        if pair.compares_speeds:
+        if pair.has_ratio:
             return self._interval(*pair.interval, format_ratio)
         higher = max(reversed(pair.names), key=pair.median)
         return self._interval(*pair.interval_for(higher), "{:.3g}".format)

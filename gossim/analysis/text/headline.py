@@ -7,18 +7,18 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from itertools import groupby
 
-from ...formatting import counted, format_score, joined
+from ...formatting import counted, format_score, joined, joined_names
 from ..comparisons.caveats import worst_rival, wrong_values
 from ..comparisons.comparison import BlockComparison, Comparison
 from ..comparisons.pair import LEADS, Pair, PairStatus
 from ..comparisons.paired_tasks import PairedTasks
 from ..comparisons.ranked_arms import ArmResult, RankedArms, rows_of
 from .equal_work import about_equal_time
-from .names import conditions_in_words, named, quoted
+from .names import conditions_in_words, named, quoted, values_in_words
 from .remarks import MAX_SENTENCES, about_seeds, of_blocks, of_pairs, unequal_samples
 from .results import MAX_LISTED, describe_result
 from .settings import about_settings
-from .trend import about_one_arm
+from .trend import about_trends
 from .verdicts import NO_PAIR, WORDINGS, wording_of
 
 SET_A_TARGET = "To compare how fast they converge, set a target, such as `target: {mean_error: 1e-6}`."
@@ -33,8 +33,8 @@ def headline(comparison: Comparison) -> Iterator[str]:
 
     if not comparison.grid:
         yield from _of_plain_run(comparison)
-    elif len(comparison.grid.scenario.arms) == 1:
-        yield from about_one_arm(comparison.blocks)
+    elif comparison.trends:
+        yield from about_trends(comparison.trends)
     else:
         yield from _across_values(comparison.followed)
         yield from of_pairs(comparison, _equal_time)
@@ -69,6 +69,8 @@ def why_untimed(tasks: PairedTasks) -> list[str]:
     """Say why the time to the target does not decide, if that needs saying."""
     target = tasks.scenario.target
     if target is None or tasks.is_timed or not tasks.has_gradients or tasks.rows.empty:
+        return []
+    if tasks.metric in tasks.finals:
         return []
     if tasks.starts_at_target:
         return [f"The target, {target.goal_words}, is met before the first step."]
@@ -140,7 +142,7 @@ def _across_values(followed: Sequence[BlockComparison]) -> Iterator[str]:
 
 
 def _about_group(group: Sequence[BlockComparison], names_target: bool) -> str:
-    where = _where([block for block, _ in group]) or "the best settings"
+    where = _where([block for block, _ in group]) or _about_settings(group[0].block)
     pair = group[0].pair
     if pair is None:
         return f"With {where}, {NO_PAIR}."
@@ -149,6 +151,17 @@ def _about_group(group: Sequence[BlockComparison], names_target: bool) -> str:
     if wording.shows_durations:
         return " ".join(wording.with_durations(where))
     return f"With {where}, {wording.clause()}."
+
+
+def _about_settings(block: RankedArms) -> str:
+    """Describe the settings at which the arms race. That of an arm which a key does not reach need not be its best."""
+    kept = [
+        f"{values_in_words(key, [value])} fixed in {quoted(*row, with_setting=False)}"
+        for row in rows_of([block])
+        for key, value in row.variant.kept.items()
+        if value is not None
+    ]
+    return joined_names(kept) or "the best settings"
 
 
 def _largest_leads(followed: Sequence[BlockComparison]) -> Iterator[str]:

@@ -9,10 +9,20 @@ from ...formatting import column_words, joined, joined_names
 from ...scenario.key_labels import short_key_words, value_label
 from ...scenario.vary import MAX_VALUE_LENGTH, abbreviated
 from ..comparisons.ranked_arms import ArmResult, ArmVariant, RankedArms
+from ..measures.mixing_weights import ALPHA_IN_FLIGHT, LARGEST_ALPHA, SMALLEST_ALPHA
 from ..measures.throughput import THROUGHPUTS
 
 ORDINARY_WORDS = ("acid", "demo", "epidemic", "extra", "hierarchical", "hop", "scaffold", "shatter", "swift")
 """The names of algorithms that would read as part of a sentence."""
+
+
+MEASURE_WORDS = {
+    **THROUGHPUTS,
+    LARGEST_ALPHA: "largest weight α",
+    SMALLEST_ALPHA: "smallest weight α",
+    ALPHA_IN_FLIGHT: "weight in flight",
+    "time_s": "duration",
+}
 
 
 def quoted(block: RankedArms, arm: str, with_setting: bool = True) -> str:
@@ -57,12 +67,10 @@ def conditions_in_words(blocks: Sequence[RankedArms]) -> str:
     keys = list(blocks[0].conditions)
     if not keys:
         return ""
+    if len(keys) == 1:
+        return values_in_words(keys[0], [block.conditions[keys[0]] for block in blocks])
 
     values = [[short_label(key, block.conditions[key]) for key in keys] for block in blocks]
-    if keys == ["workers"]:
-        return f"{joined_names([each[0] for each in values])} {'worker' if values == [['1']] else 'workers'}"
-    if len(keys) == 1:
-        return f"{short_key_words(keys[0])} {joined_names([each[0] for each in values])}"
     if len(blocks) == 1:
         return joined([f"{short_key_words(key)} {value}" for key, value in zip(keys, values[0], strict=True)])
     points = [f"({', '.join(each)})" for each in values]
@@ -70,7 +78,15 @@ def conditions_in_words(blocks: Sequence[RankedArms]) -> str:
 
 
 def measure_words(column: str) -> str:
-    return THROUGHPUTS.get(column) or column_words(column)
+    return MEASURE_WORDS.get(column) or column_words(column)
+
+
+def values_in_words(key: str, values: Iterable[Any], with_arm: bool = True) -> str:
+    """Name some values of a key, as in `latency 1 ms and 10 ms`."""
+    labels = [short_label(key, value) for value in values]
+    if key == "workers":
+        return f"{joined_names(labels)} {'worker' if labels == ['1'] else 'workers'}"
+    return f"{short_key_words(key, with_arm=with_arm)} {joined_names(labels)}"
 
 
 def goal_words(blocks: Iterable[RankedArms]) -> str:

@@ -6,24 +6,28 @@ import math
 from collections.abc import Iterable, Iterator, Sequence
 
 from ...cluster.compute.work_time import WorkTime
+from ...columns import MEAN_DISTANCE
 from ...controls.names import MEANINGS, controls_in
-from ...formatting import format_percent, format_share
+from ...formatting import format_percent, format_share, joined_names
 from ...optimizers.schedules import Scheduler
 from ...scenario.defaults import NO_CLUSTER_NOTE
 from ...scenario.overrides import get_path
 from ...scenario.scenario import Scenario
 from ...schema.violations import short
 from ...settings import Target
+from ..comparisons.caveats import uneven_weight_in_flight, weight_holders
 from ..comparisons.comparison import Comparison
 from ..comparisons.conditions import base_name
 from ..comparisons.pair import PairStatus
 from ..comparisons.ranked_arms import ArmResult, RankedArms, rows_of
 from ..measures.final_average import VISIBLE_CHARGE
+from ..measures.mixing_weights import ALPHA_COLUMNS
 from ..measures.records import ROUNDING_ERROR
+from ..measures.sampled_distance import DISTANCE
 from ..measures.summary import TIME_TO_TARGET
-from ..measures.throughput import THROUGHPUT, USEFUL_THROUGHPUT
+from ..measures.throughput import MINIBATCH_RATE, SAMPLE_RATE, THROUGHPUT, USEFUL_THROUGHPUT
 from .columns import FINAL_DISTANCE, MEAN, ONLY_DISTANCE, OWN, SHARE, Columns
-from .names import full_name, named, plain_names, quoted
+from .names import full_name, measure_words, named, plain_names, quoted
 from .remarks import about_unaffected_arms
 from .table import TableBuilder
 
@@ -35,9 +39,6 @@ STOPPED = (
 LONG_SENDING = 0.25
 """From this share of a baseline's time on, its collective affects the conclusion."""
 
-MUCH_IN_FLIGHT = 0.15
-"""If more than this share of the mixing weight is in messages on average, the mean model learns noticeably slower."""
-
 
 def notes(comparison: Comparison, table: TableBuilder, details: bool) -> Iterator[str]:
     """Yield the paragraphs below the table. Some may be empty. `details` adds the definitions."""
@@ -48,16 +49,16 @@ def notes(comparison: Comparison, table: TableBuilder, details: bool) -> Iterato
     has_losses = any(block.tasks.rows["train_loss"].count() for block in blocks)
 
     yield " ".join(filter(None, [table.note, *about_unaffected_arms(comparison)]))
-    baselines = dict.fromkeys(sentence for block in blocks for sentence in _about_baselines(block))
-    yield " ".join([*baselines, *_about_ring(rows)])
-    yield " ".join([*_about_statistics(blocks, comparison.time_words), *(_about_rates(rows) if has_losses else ())])
+    baselines = dict.fromkeys(sentence for block, _ in comparison.races for sentence in _about_baselines(block))
+    yield " ".join([*baselines, *(_about_ring(rows) if blocks[0].has_better_side else ())])
+    yield " ".join([*_about_statistics(comparison), *(_about_rates(rows) if has_losses else ())])
     yield from _about_batches(scenarios)
-    yield from _about_measure(scenarios, blocks[0].final)
+    yield from _about_measure(scenarios, blocks[0].final, comparison.metric)
     if any(block.tasks.has_stopped_tasks for block in blocks):
         yield STOPPED
 
     yield " ".join(_about_models(rows, columns, has_losses))
-    yield from _about_weights(rows)
+    yield " ".join(_about_weights(rows))
     if late := plain_names(row for row in rows if row.diagnostics.abandons_steps):
         yield f"In {late}, a late worker abandons its step at no cost. To make it finish that step, set `stop: false`."
     if helped := plain_names(row for row in rows if row.diagnostics.relies_on_detector):
@@ -70,6 +71,7 @@ def notes(comparison: Comparison, table: TableBuilder, details: bool) -> Iterato
         yield " ".join(_about_shares(block))
     if block.controls:
         yield f"Added baselines: {'; '.join(f'{name} {MEANINGS[name]}' for name in block.controls)}."
+    yield from _about_metric(comparison)
     if details and not comparison.grid:
         yield " ".join(_definitions(block, columns))
 
@@ -91,10 +93,16 @@ def _about_batches(scenarios: Iterable[Scenario]) -> Iterator[str]:
         )
 
 
-def _about_measure(scenarios: Iterable[Scenario], measure: str | None) -> Iterator[str]:
+def _about_measure(scenarios: Iterable[Scenario], measure: str, metric: str | None) -> Iterator[str]:
     """Say what the measure by which arms are compared leaves out, if that can reverse their order."""
     if measure == USEFUL_THROUGHPUT:
         yield "A step is useful unless a restart has undone it."
+    elif measure in (SAMPLE_RATE, MINIBATCH_RATE):
+        yield f"The steps hold unequal work, so the {measure_words(measure)} decide."
+    elif measure == metric == DISTANCE:
+        yield f"Final distances favor an arm that ends just after an average, unlike {MEAN_DISTANCE}."
+    elif measure == metric:
+        return
     elif measure == "goodput":
         yield (
             "An earlier version did not count the steps that restarts have undone, so the goodput decides. "
@@ -164,37 +172,67 @@ def _about_shares(block: RankedArms) -> Iterator[str]:
 
 
 def _about_weights(rows: Sequence[ArmResult]) -> Iterator[str]:
-    """Say that Σα stayed 1, and in which arm much of it was in messages. Otherwise, the diagnosis speaks."""
-    weights = {row: row.diagnostics.weights for row in rows if row.diagnostics.weights}
-    error = max((each.error for each in weights.values()), default=math.inf)
-    if error > ROUNDING_ERROR or any("lost_weight" in row.diagnostics.findings for row in rows):
+    """Say that Σα stayed 1, and where it was. Lost weight is left to the diagnosis."""
+    weights = [row.diagnostics.weights for row in rows if row.diagnostics.weights]
+    error = max((each.error for each in weights), default=math.inf)
+    if error > ROUNDING_ERROR:
         return
 
-    sentence = "The total mixing weight Σα stayed 1"
-    if error:
-        sentence += f", up to a rounding error of {error:.1g}"
-    most = max(weights, key=lambda row: weights[row].in_flight)
-    if weights[most].in_flight > MUCH_IN_FLIGHT:
-        sentence += (
-            f", but in {full_name(most)}, {format_share(weights[most].in_flight)} of it was in flight on average"
-        )
-    yield f"{sentence}."
+    subject = "the remaining Σα"
+    if not any("lost_weight" in row.diagnostics.findings for row in rows):
+        rounding = f", up to a rounding error of {error:.1g}" if error else ""
+        yield f"The total mixing weight Σα stayed 1{rounding}."
+        subject = "Σα"
+
+    shares_by_worker: dict[int, list[tuple[ArmResult, float]]] = {}
+    for row, (worker, share) in weight_holders(rows).items():
+        shares_by_worker.setdefault(worker, []).append((row, share))
+    for worker, shares in shares_by_worker.items():
+        yield f"Worker {worker} held {_listed_shares(shares, subject)}."
+    if shares := uneven_weight_in_flight(rows):
+        yield f"Messages in flight held {_listed_shares(shares, subject)}."
 
 
-def _about_statistics(blocks: Sequence[RankedArms], time_words: str) -> Iterator[str]:
-    rows = rows_of(blocks)
+def _listed_shares(shares: Sequence[tuple[ArmResult, float]], subject: str) -> str:
+    (first, share), *others = shares
+    phrases = [f"{format_share(share)} of {subject} in {full_name(first)}"]
+    phrases += [f"{format_share(share)} in {full_name(row)}" for row, share in others]
+    return ", and ".join(phrases) if len(phrases) == 2 else joined_names(phrases)
+
+
+def _about_metric(comparison: Comparison) -> Iterator[str]:
+    """Explain the user's metric or, if the arms race at varied values, suggest one."""
+    block = comparison.blocks[0]
+    if comparison.metric in ALPHA_COLUMNS and comparison.metric not in block.scenario.custom_measures:
+        yield "Each weight is a share of the surviving Σα, on average over time."
+        unrecorded = (row for row in comparison.rows if row.block.tasks.lacking(block.measure, row.name))
+        if names := plain_names(row for row in unrecorded if row.diagnostics.weights):
+            yield f"It is missing for {names}, where an earlier version ran or Σα was not conserved."
+
+    if comparison.grid and not comparison.trends:
+        has_drifted = any(0 < row.median(MEAN_DISTANCE) < math.inf for row in comparison.rows)
+        name = block.measure if block.measure not in (SAMPLE_RATE, MINIBATCH_RATE) else "idle_share"
+        if has_drifted and block.tasks.rows["train_loss"].count():
+            name = MEAN_DISTANCE
+        yield f"To follow each arm across the values, add --metric {name}."
+
+
+def _about_statistics(comparison: Comparison) -> Iterator[str]:
+    blocks = comparison.blocks
+    rows = comparison.rows
+    time_words = comparison.time_words
     repeats = blocks[0].scenario.repeats
     seeds = "one seed" if repeats == 1 else f"medians of {repeats:,} seeds"
     if any(len(block.tasks.rows) < len(block.scenario.arms) * repeats for block in blocks):
         seeds = "medians of the finished seeds"
 
-    has_ties = any(row.pair.status is PairStatus.NOT_SIGNIFICANT for row in rows if row.pair)
+    has_ties = any(row.pair.status is PairStatus.NOT_SIGNIFICANT for row in comparison.tested_rows if row.pair)
     legend = ' ("n.s.": not significant)' if has_ties else ""
     if time_words == "steps":
         yield f"The table shows {seeds}{legend}. {NO_CLUSTER_NOTE}"
     else:
         yield f"The table shows {seeds}, in {time_words}{legend}."
-    if len(blocks) > 1 and (has_ties or any(row.pair.is_significant for row in rows if row.pair)):
+    if len(comparison.races) > 1 and (has_ties or any(row.pair.is_significant for row in rows if row.pair)):
         yield "Each value is tested separately."
     if not blocks[0].is_timed:
         return

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
+from itertools import islice
 
 from ...formatting import counted, format_score, joined, joined_names, listed
 from ..comparisons.blocks import arms_by_key, path_within_arm
@@ -27,7 +28,7 @@ from ..comparisons.equal_work import first_to_end
 from ..comparisons.pair import Pair
 from ..comparisons.ranked_arms import ArmResult, RankedArms
 from ..measures.durations import are_unequal, needs_durations
-from ..measures.final_measures import RATES
+from ..measures.final_measures import RATES, TO_TARGET
 from .causes import about_factors, slow_single_worker, where_time_went
 from .communication import about_communication
 from .equal_work import about_durations, omitted_averages
@@ -44,10 +45,11 @@ def remarks(comparison: Comparison) -> Iterator[str]:
     """Yield what may undermine the headline, then what explains it, and then what the other arms add."""
     yield from of_pairs(comparison, _first_to_end)
     yield from of_blocks(comparison, _omitted_averages)
-    yield from about_seeds(comparison.rows)
+    yield from about_seeds(comparison.tested_rows)
     yield from _coarse_probes(comparison)
     yield from of_pairs(comparison, _worse_own_models)
     yield from of_pairs(comparison, _unequal_probes)
+    yield from _unequal_probes_of_values(comparison)
     yield from of_blocks(comparison, _silence)
     yield from _differences(comparison)
 
@@ -99,7 +101,8 @@ def closing_remarks(comparison: Comparison) -> Iterator[str]:
     for reason, names in by_reason.items():
         yield f"These times omit the final average, which is unknown for {listed(names)}: {reason}."
 
-    yield from of_blocks(comparison, lambda block: filter(None, [about_communication(block.tasks)]))
+    if not comparison.metric:
+        yield from of_blocks(comparison, lambda block: filter(None, [about_communication(block.tasks)]))
 
 
 def of_blocks(comparison: Comparison, describe: Callable[[RankedArms], Iterable[str]]) -> Iterator[str]:
@@ -118,7 +121,7 @@ def of_blocks(comparison: Comparison, describe: Callable[[RankedArms], Iterable[
 
 def of_pairs(comparison: Comparison, describe: Callable[[RankedArms, Pair], Iterable[str]]) -> Iterator[str]:
     """Like `of_blocks`, for a remark on the headline's pairs."""
-    pairs = {block: pair for block, pair in comparison.followed if pair and math.isfinite(pair.winner_median)}
+    pairs = {block: pair for block, pair in comparison.races if pair and math.isfinite(pair.winner_median)}
     return of_blocks(comparison, lambda block: describe(block, pairs[block]) if block in pairs else ())
 
 
@@ -144,14 +147,13 @@ def about_seeds(rows: Sequence[ArmResult]) -> Iterator[str]:
 
 
 def about_unaffected_arms(comparison: Comparison) -> Iterator[str]:
-    """Name the arms that a shared condition does not change, because they stand beside its values."""
+    """Name the arms that a shared key does not change, because they stand beside its values."""
     if not comparison.grid:
         return
     sweep = comparison.grid.sweep
     for key, affected in arms_by_key(sweep).items():
-        is_condition = key in comparison.blocks[0].conditions and not key.startswith("arms.")
         others = [arm for arm in sweep.scenario.arms if arm not in affected]
-        if is_condition and affected and others:
+        if affected and others and not key.startswith("arms."):
             yield f"The values of {key} do not apply to {listed(others)}: an arm keeps its own setting."
 
 
@@ -163,7 +165,7 @@ def _first_to_end(block: RankedArms, pair: Pair) -> Iterator[str]:
 
 
 def _omitted_averages(block: RankedArms) -> Iterator[str]:
-    if needs_durations(block.scenario, block.measure):
+    if block.has_better_side and needs_durations(block.scenario, block.measure):
         yield from omitted_averages(block.tasks, block.order, partial(quoted, block))
 
 
@@ -204,6 +206,11 @@ def _unequal_probes(block: RankedArms, pair: Pair) -> Iterator[str]:
         )
 
 
+def _unequal_probes_of_values(comparison: Comparison) -> Iterable[str]:
+    pairs = ((trend, pair) for trend in comparison.trends for pair in trend.listed_pairs())
+    return islice((sentence for trend, pair in pairs for sentence in _unequal_probes(trend, pair)), 1)
+
+
 def _silence(block: RankedArms) -> Iterator[str]:
     """Name the arms that could pass for a single worker. The notes explain the control of this kind."""
     if silent := [arm for arm in block.silent if arm not in block.controls or arm in block.order[:1]]:
@@ -216,7 +223,7 @@ def _differences(comparison: Comparison) -> Iterable[str]:
     varied = [path_within_arm(grid.sweep, key) for key in grid.sweep.keys] if grid else []
 
     by_arms: dict[frozenset[str], Iterable[str]] = {}
-    for block, pair in comparison.followed:
+    for block, pair in comparison.races:
         if pair:
             arms = frozenset(quoted(block, name) for name in pair.names)
             by_arms.setdefault(arms, about_settings(block, pair, varied))
@@ -225,7 +232,7 @@ def _differences(comparison: Comparison) -> Iterable[str]:
 
 def _factors(comparison: Comparison) -> Iterator[str]:
     """Explain the largest speedup. A measured one takes precedence over a bound."""
-    pairs = {block: pair for block, pair in comparison.followed if pair and pair.ratio > 0 and is_healthy(block, pair)}
+    pairs = {block: pair for block, pair in comparison.races if pair and pair.ratio > 0 and is_healthy(block, pair)}
     if not pairs:
         return
 
@@ -249,12 +256,12 @@ def _better_third(block: RankedArms, pair: Pair) -> Iterator[str]:
     if best and math.isfinite(block.median(best, block.measure)):
         # Without its number, one sentence serves all varied values.
         result = quoted(block, best) if block.conditions else describe_result(ArmResult(block, best))
-        yield f"Another arm has the best median: {result}."
+        yield f"Another arm has the {'best' if block.has_better_side else 'lowest'} median: {result}."
 
 
 def _lengths_of_runs(block: RankedArms, pair: Pair) -> Iterator[str]:
     """Final scores can be compared only if the reader knows that the runs differ in length."""
-    if block.is_timed or block.final in RATES or block.has_unequal_durations:
+    if block.measure in (*TO_TARGET, *RATES) or block.has_unequal_durations:
         return
 
     first = min(block.order, key=lambda arm: block.median(arm, "time_s"), default=None)

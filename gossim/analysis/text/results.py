@@ -10,6 +10,7 @@ from ...columns import MEAN_DISTANCE
 from ...formatting import format_lower_bound, format_ratio, format_score, joined
 from ..comparisons.pair import Pair
 from ..comparisons.ranked_arms import ArmResult, RankedArms, durations_differ
+from ..measures.final_measures import OF_WHOLE_RUN, TO_TARGET
 from ..measures.throughput import THROUGHPUTS
 from .names import goal_words, measure_words, quoted
 
@@ -36,6 +37,8 @@ def describe_result(row: ArmResult) -> str:
         has_one_interval = row.median("time_s") <= block.scenario.arms[arm].probe.grid.every_s
         doubt = " (from very few samples, so lower probe.every_s)" if has_one_interval else ""
         return f"{name} has a {measure} of {format_score(row.value)}{doubt}"
+    if block.measure in (*TO_TARGET, *OF_WHOLE_RUN):
+        return f"{name} has {measure} {format_value(block, row.value)}"
 
     duration = f" after {format_time(row.duration_s)}" if block.has_unequal_durations else ""
     return f"{name} ends at {measure} {format_value(block, row.value)}{duration}"
@@ -48,15 +51,28 @@ def describe_results(rows: Sequence[ArmResult], goal: str) -> str:
     if block.is_timed:
         return f"reaches {goal} in {values}"
 
+    if block.measure in THROUGHPUTS:
+        return f"takes {values} {measure_words(block.measure)}"
+
     result = f"has {measure_words(block.measure)} {values}"
     if not durations_differ(rows):
         return result
     return f"{result}, after {listed_numbers([row.duration_s for row in rows], block.scenario.format_time)}"
 
 
+def describe_lack(row: ArmResult, goal: str) -> str:
+    """Return a predicate that says why an arm has no usable median."""
+    reason = row.block.why_no_median(row.name)
+    if math.isfinite(row.value) and row.diagnostics.untrained:
+        return row.diagnostics.untrained
+    if reason in ("missed", "unconfirmed"):
+        return f"has not held {goal}" if row.block.unconfirmed_seeds(row.name) else f"misses {goal}"
+    return reason or "has no result"
+
+
 def format_value(block: RankedArms, value: float) -> str:
     """Format a value of the measure that decides. A score gets more digits if it would seem to be the target."""
-    if block.is_timed:
+    if block.is_timed or block.measure == "time_s":
         return block.scenario.format_time(value)
     target = block.scenario.target
     return f"{value:.6g}" if target and format_score(value) == format_score(target.goal) else format_score(value)

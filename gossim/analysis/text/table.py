@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import textwrap
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import partial
 
 from ...columns import MEAN_DISTANCE
@@ -14,6 +14,8 @@ from ..comparisons.comparison import BlockComparison, Comparison
 from ..comparisons.conditions import base_name
 from ..comparisons.pair import Pair, PairStatus
 from ..comparisons.ranked_arms import ArmResult, RankedArms, durations_differ, rows_of
+from ..comparisons.trends import Trend
+from ..measures.final_measures import DISTANCES
 from .columns import (
     FINAL_DISTANCE,
     IDLE,
@@ -24,6 +26,7 @@ from .columns import (
     TIME,
     Columns,
     consensus_columns,
+    default_result,
     duration_column,
     further_columns,
     heading_of,
@@ -32,6 +35,7 @@ from .columns import (
     medians,
     share_columns,
     time_cell,
+    trend_label_columns,
     versus_cell,
     versus_heading,
     weight_column,
@@ -42,6 +46,9 @@ from .rendering import ShownTable
 from .verdicts import BASELINE, UNTESTED, wording_of
 
 MAX_ROWS = 24
+
+MAX_TREND_ROWS = 48
+"""Trends get more rows, because a table by point has no room for their tests."""
 
 
 class TableBuilder:
@@ -91,12 +98,14 @@ class TableBuilder:
 def answer_table(comparison: Comparison, width: int) -> TableBuilder:
     """Return a row for each arm at each varied value or, if these are many, for each point."""
     rows = comparison.rows
+    if comparison.trends and len(comparison.tested_rows) <= MAX_TREND_ROWS:
+        return _along_key(comparison.trends, width)
     if comparison.grid and len(rows) > MAX_ROWS:
         return _by_point(comparison.grid.sweep, comparison.followed, width)
 
     table = TableBuilder(label_columns(rows), width)
     if comparison.grid:
-        _add_results_by_value(table, rows)
+        _add_results_by_value(table, rows, partial(_versus, rows))
     else:
         _add_results(table, comparison.all_arms)
 
@@ -104,6 +113,40 @@ def answer_table(comparison: Comparison, width: int) -> TableBuilder:
     if not comparison.grid and comparison.all_arms.shares:
         table.add_fitting(_informative(consensus_columns(comparison.all_arms)))
     return table
+
+
+def _along_key(trends: Sequence[Trend], width: int) -> TableBuilder:
+    """Return the rows of each arm together, with the comparisons between its values."""
+    rows = [row for trend in trends for row in trend.results.values()]
+    table = TableBuilder(trend_label_columns(trends), width)
+    versus = _versus_along_key(trends)
+    _add_results_by_value(table, rows, lambda is_brief: versus)  # the intervals are the answer
+    table.add_fitting(_informative(further_columns(rows)))
+    return table
+
+
+def _versus_along_key(trends: Sequence[Trend]) -> Columns:
+    pairs = [row.pair for row in rows_of(trends) if row.pair]
+    has_intervals = any(math.isfinite(pair.interval[0]) for pair in pairs)
+    marks_heading = _are_untested(pairs)
+    describe = partial(_any_verdict, with_interval=has_intervals, marks_heading=marks_heading)
+
+    cells = []
+    references = []
+    for trend in trends:
+        extreme = "best" if trend.has_better_side else "lowest"
+        reference = "previous" if trend.is_numeric else extreme
+        for row in rows_of([trend]):
+            cells.append(versus_cell(row, describe).replace(BASELINE, reference) if trend.baseline_of(row.name) else "")
+        if trend.can_compete:
+            references.append(reference)
+
+    heading = f"vs {' or '.join(dict.fromkeys(references))}"
+    if has_intervals:
+        heading += "\n(95% CI)" if any(pair.has_ratio for pair in pairs) else "\n(difference, 95% CI)"
+    elif marks_heading:
+        heading += f"\n{UNTESTED.strip()}"
+    return {heading: cells} if any(cells) else {}
 
 
 def _informative(columns: Columns) -> Columns:
@@ -120,6 +163,8 @@ def _add_results(table: TableBuilder, block: RankedArms) -> None:
     rows = rows_of([block])
     pairs = [row.pair for row in rows if row.pair]
     columns = {TIME: [time_cell(row) for row in rows]} if block.is_timed else {}
+    if block.measure == block.tasks.metric and not block.is_timed:
+        columns[heading_of(block.measure)] = [measure_cell(row) for row in rows]
 
     baselines = set(filter(None, map(block.baselines.of, block.arms)))
     if len(baselines) > 1 and not block.baselines.ablations:
@@ -129,13 +174,15 @@ def _add_results(table: TableBuilder, block: RankedArms) -> None:
 
     if target := block.scenario.target:
         columns[heading_of(target.measure)] = medians(rows, target.measure)
-    columns[heading_of(block.final)] = medians(rows, block.final)
+    columns.setdefault(heading_of(block.final), medians(rows, block.final))
     if block.has_unequal_durations or any(pair.at_the_end.durations for pair in pairs if pair.at_the_end):
         columns |= duration_column(rows)
 
     # If slow workers have their own data, the trade-off is between waiting for them and neglecting them.
     columns |= share_columns(block) if block.shares else consensus_columns(block)
     columns |= weight_column(rows)
+    if block.tasks.metric in DISTANCES:  # it no longer stands beside the other distance
+        columns.pop(FINAL_DISTANCE, None)
     table.add({heading: cells for heading, cells in columns.items() if set(cells) - {BASELINE, "–"}})
     table.shrink(_expendable(block))
 
@@ -143,6 +190,8 @@ def _add_results(table: TableBuilder, block: RankedArms) -> None:
 def _expendable(block: RankedArms) -> list[tuple[str, ...]]:
     """Return the main columns that a narrow table gives up, in that order."""
     distances = (ONLY_DISTANCE, MEAN, FINAL_DISTANCE)
+    if block.tasks.metric and heading_of(block.final) not in distances:
+        return [(OWN,), distances]
     if not block.has_unequal_durations or heading_of(block.final) in distances:
         return [(OWN,)]
     if any(block.diagnostics[arm].long_average_s is not None for arm in block.order):
@@ -159,8 +208,13 @@ def _tested_verdict(block: RankedArms, pair: Pair, arm: str) -> str:
     return wording_of(block, pair).cell(arm, with_interval=True)
 
 
-def _add_results_by_value(table: TableBuilder, rows: Sequence[ArmResult]) -> None:
-    """Add the main columns of a varied run or a sweep, whose labels leave less room."""
+def _add_results_by_value(
+    table: TableBuilder, rows: Sequence[ArmResult], versus_column: Callable[[bool], Columns]
+) -> None:
+    """Add the main columns of a varied run or a sweep, whose labels leave less room.
+
+    `versus_column` returns the comparisons, given whether they must be brief.
+    """
     block = rows[0].block
     pairs = [row.pair for row in rows if row.pair]
     table.add({TIME if block.is_timed else heading_of(block.measure): [measure_cell(row) for row in rows]})
@@ -178,9 +232,12 @@ def _add_results_by_value(table: TableBuilder, rows: Sequence[ArmResult]) -> Non
     if not all(math.isfinite(row.value) for row in rows):  # after a miss, it shows how close the arm came
         useful = score | useful
 
-    versus = _versus(rows, pairs, is_brief=False)
+    if block.tasks.metric and not block.is_timed:
+        useful = _informative(default_result(rows)) | useful
+
+    versus = versus_column(False)
     if not table.has_room(versus | essential | useful):
-        versus = _versus(rows, pairs, is_brief=True)
+        versus = versus_column(True)
     table.add(versus | essential)
     table.add_fitting(useful)
     table.add_fitting(_informative(score))
@@ -195,10 +252,12 @@ def _percent(share: float) -> str:
     return f"{100 * share:.0f}" if math.isfinite(share) else "–"
 
 
-def _versus(rows: Sequence[ArmResult], pairs: Sequence[Pair], is_brief: bool) -> Columns:
+def _versus(rows: Sequence[ArmResult], is_brief: bool) -> Columns:
     """Return the column of the comparisons. A brief one has no intervals, and says only once that none is tested."""
+    pairs = [row.pair for row in rows if row.pair]
     if not pairs:
         return {}
+
     has_intervals = not is_brief and any(math.isfinite(pair.interval[0]) for pair in pairs)
     heading = versus_heading({pair.names[1] for pair in pairs}, pairs, has_intervals).replace(OWN_BASELINE, BASELINE)
     marks_heading = is_brief and _are_untested(pairs)

@@ -1,95 +1,120 @@
-"""The headline of a varied run or a sweep that has only one arm."""
+"""The headline that follows each arm along a varied key."""
 
 from __future__ import annotations
 
-import math
-from collections.abc import Iterator, Sequence
-from itertools import groupby
+from collections.abc import Iterable, Iterator, Sequence
 
-from ...formatting import format_score, joined_names
-from ..comparisons.pair import PairStatus
-from ..comparisons.ranked_arms import ArmResult, RankedArms, durations_differ, rows_of
-from .names import conditions_in_words, goal_words, measure_words, quoted, settings_in_words
-from .remarks import MAX_SENTENCES
-from .results import MAX_LISTED, describe_results
+from ...formatting import joined
+from ..comparisons.pair import Pair, PairStatus
+from ..comparisons.ranked_arms import durations_differ, rows_of
+from ..comparisons.trends import Trend
+from .names import conditions_in_words, goal_words, measure_words, plain_names, quoted, short_label, values_in_words
+from .results import MAX_LISTED, describe_lack, describe_results, format_value
 from .verdicts import wording_of
 
+MAX_ARMS = 3
+MAX_TRENDS = 6
+"""The headline has a sentence for this many arms, and for this many of their values of a second key."""
 
-def _has_converged(row: ArmResult) -> bool:
-    return row.name in row.block.converged
+
+def about_trends(trends: Sequence[Trend]) -> Iterator[str]:
+    """Yield the results of each arm along its key, with the doubts about their order."""
+    competing = [trend for trend in trends if trend.can_compete] or [trend for trend in trends if trend.usable]
+    arms = list(dict.fromkeys(trend.arm for trend in competing))[:MAX_ARMS]
+    shown = [trend for trend in competing if trend.arm in arms][:MAX_TRENDS]
+
+    # A doubt that all share is stated once.
+    doubts = {trend: list(_doubts(trend)) for trend in shown}
+    is_common = len(shown) > 1 and len(set(map(tuple, doubts.values()))) == 1
+    for trend in shown:
+        own_doubts = [] if is_common else doubts[trend]
+        yield " ".join([*_results(trend), *own_doubts, *_best_setting(trend)])
+    if is_common and doubts[shown[0]]:
+        yield " ".join(doubts[shown[0]])
+
+    if omitted := [rows_of([trend])[0] for trend in competing if trend not in shown]:
+        yield f"The table has further results of {plain_names(omitted)}."
 
 
-def about_one_arm(blocks: Sequence[RankedArms]) -> Iterator[str]:
-    """List the results of a few conditions. Otherwise, name the best and the worst value."""
-    if converged := list(filter(_has_converged, rows_of(blocks))):
-        yield f"With {_values_of(converged)}, {_plain_name(converged[0])} converges, up to rounding errors."
-    rows = [row for row in rows_of(blocks) if row not in converged]
-    if not rows:
+def _results(trend: Trend) -> Iterator[str]:
+    """Yield a sentence on the values that have a result, and one for each reason why others have none."""
+    goal = goal_words(row.block for row in trend.results.values())
+    converged = [name for name in trend.usable if name in trend.converged]
+    numbers = [name for name in trend.usable if name not in converged]
+    predicates: dict[str, list[str]] = {}
+    if len(numbers) > MAX_LISTED:
+        yield _range(trend, numbers, goal)
+    elif numbers:
+        predicates[describe_results([trend.results[name] for name in numbers], goal)] = numbers
+
+    if converged:
+        predicates["converges, up to rounding errors"] = converged
+    for name, row in trend.results.items():
+        if name not in trend.usable:
+            predicates.setdefault(describe_lack(row, "the target" if numbers else goal), []).append(name)
+
+    for predicate, names in predicates.items():
+        start = f"With {_values(trend, names)}," if trend.key else "The arm"
+        yield f"{start} {_subject(trend)} {predicate}."
+
+
+def _range(trend: Trend, names: Sequence[str], goal: str) -> str:
+    ascending = sorted(names, key=lambda name: trend.results[name].value)
+    ends = {name: trend.results[name] for name in (ascending[0], ascending[-1])}
+    with_durations = durations_differ(list(ends.values()))
+
+    phrases = []
+    for name, row in ends.items():
+        duration = f" after {trend.scenario.format_time(row.duration_s)}" if with_durations else ""
+        phrases.append(f"{_values(trend, [name])} ({format_value(trend, row.value)}{duration})")
+    measure = f"time to {goal}" if trend.is_timed else measure_words(trend.measure)
+    return f"The {measure} of {_subject(trend)} is lowest with {phrases[0]}, and highest with {phrases[1]}."
+
+
+def _doubts(trend: Trend) -> Iterator[str]:
+    """Say where the order that `_results` states is untested, or not supported by the seeds."""
+    if len(trend.usable) < 2 or not trend.can_compete:
+        return
+    if not trend.is_comparable:
+        yield "These results cannot be compared, because their seeds or the meaning of the measure differ."
         return
 
-    has_settings = any(row.variant.settings for row in rows)
-    if (converged or not has_settings) and len(rows) <= MAX_LISTED and all(map(_has_result, rows)):
-        yield f"With {_values_of(rows)}, {_plain_name(rows[0])} {describe_results(rows, goal_words(blocks))}."
-    elif has_settings and len(blocks) <= MAX_SENTENCES:
-        yield from (_best_and_worst(list(group)) for _, group in groupby(rows, key=lambda row: row.block))
-    else:
-        yield _best_and_worst(rows)
+    pairs = [trend.extremes()] if len(trend.usable) > MAX_LISTED else trend.listed_pairs()
+    for status in dict.fromkeys(pair.status for pair in pairs):
+        alike = [pair for pair in pairs if pair.status is status]
+        if len(alike) == len(pairs) > 1:
+            values = "any two neighbouring values" if trend.is_numeric else "these values"
+        else:
+            values = ", or ".join(_labels(trend, pair) for pair in alike)
+        if sentence := wording_of(trend, alike[0]).reservation(values):
+            yield sentence
+
+    # Small steps can add up to a clear difference.
+    if len(pairs) > 1 and not any(pair.is_significant for pair in pairs) and trend.extremes().is_significant:
+        yield f"But {_labels(trend, trend.extremes())} differ significantly."
 
 
-def _plain_name(row: ArmResult) -> str:
-    return quoted(row.block, row.name, with_setting=False)
+def _best_setting(trend: Trend) -> Iterator[str]:
+    pair = trend.best_setting() if trend.can_compete else None
+    if pair is None or pair.status in (PairStatus.SAME, PairStatus.CONVERGED):
+        return
+
+    wording = wording_of(trend, pair)
+    best, runner_up = (_values(trend, [name]) for name in (pair.winner, pair.loser))
+    basis = " after its longer runs" if pair.durations and pair.durations.longer == pair.winner else ""
+    yield f"The best median{basis} is that of {best}, before {runner_up}{wording.doubt or wording.mark}."
 
 
-def _values_of(rows: Sequence[ArmResult], with_conditions: bool = True) -> str:
-    """Name the varied values of some rows of one arm."""
-    if not any(row.variant.settings for row in rows):
-        return conditions_in_words([row.block for row in rows])
-    values = []
-    for block, name in rows:
-        conditions = conditions_in_words([block]) if with_conditions else ""
-        values.append(" at ".join(filter(None, [settings_in_words(block.variants[name]), conditions])))
-    return joined_names(values)
+def _subject(trend: Trend) -> str:
+    name = quoted(trend, trend.arms[0], with_setting=False)
+    return f"{name} (with {conditions_in_words([trend])})" if trend.conditions else name
 
 
-def _has_result(row: ArmResult) -> bool:
-    is_untrained = row.block.is_timed and row.diagnostics.untrained
-    return math.isfinite(row.value) and not is_untrained
+def _values(trend: Trend, names: Iterable[str]) -> str:
+    assert trend.key is not None
+    return values_in_words(trend.key, [trend.values[name] for name in names], with_arm=False)
 
 
-def _best_and_worst(rows: Sequence[ArmResult]) -> str:
-    def place(row: ArmResult) -> tuple[object, ...]:
-        return not _has_result(row), bool(row.diagnostics.untrained), row.block.tasks.sort_key(row.name, measure)
-
-    measure = rows[0].block.measure
-    best, worst = min(rows, key=place), max(reversed(rows), key=place)
-    block = best.block
-    is_one_block = all(row.block is block for row in rows)
-    where = conditions_in_words([block]) if is_one_block else ""
-    start = f"With {where}, " if where else "The arm "
-    start += _plain_name(best)
-    if not _has_result(best):
-        return f"{start} has no usable result."
-    if best == worst:
-        return f"{start} {describe_results([best], goal_words([block]))}."
-
-    pair = block.pair(best.name, worst.name) if is_one_block else None
-    is_doubtful = pair and pair.status in (PairStatus.UNTESTED, PairStatus.NOT_SIGNIFICANT)
-    doubt = f", but {wording_of(block, pair).summary()}" if pair and is_doubtful else ""
-
-    subject = f"time to {goal_words([row.block for row in rows])}" if block.is_timed else measure_words(measure)
-    with_durations = durations_differ([best, worst])
-    first, last = (
-        f"{_values_of([row], not is_one_block)} ({_result_in_short(row, with_durations)})" for row in (best, worst)
-    )
-    return f"{start} has its best {subject} with {first}, and its worst with {last}{doubt}."
-
-
-def _result_in_short(row: ArmResult, with_duration: bool) -> str:
-    block, name = row
-    value = row.value
-    if not _has_result(row):
-        return row.diagnostics.untrained or block.why_no_median(name) or "none"
-    if block.is_timed:
-        return block.scenario.format_time(value)
-    duration = f" after {block.scenario.format_time(block.tasks.duration_s(name))}" if with_duration else ""
-    return format_score(value) + duration
+def _labels(trend: Trend, pair: Pair) -> str:
+    assert trend.key is not None
+    return joined([short_label(trend.key, trend.values[name]) for name in sorted(pair.names)])

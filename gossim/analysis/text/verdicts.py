@@ -14,11 +14,20 @@ from ..comparisons.comparison import BlockComparison
 from ..comparisons.equal_work import equal_work
 from ..comparisons.pair import Pair, PairStatus
 from ..comparisons.ranked_arms import ArmResult, RankedArms
+from ..measures.final_measures import has_better_side
 from ..measures.summary import TIME_TO_TARGET
 from .equal_work import about_durations, work_words
 from .evidence import Evidence
 from .names import goal_words, measure_words, named, quoted
-from .results import describe_result, describe_results, format_factor, format_speedup, format_value, listed_numbers
+from .results import (
+    describe_lack,
+    describe_result,
+    describe_results,
+    format_factor,
+    format_speedup,
+    format_value,
+    listed_numbers,
+)
 
 BASELINE = "baseline"
 UNTESTED = " (untested)"
@@ -90,6 +99,10 @@ class Wording:
         """Return a clause without numbers, by which a long headline counts its values."""
         return f"{self.winner} leads"
 
+    def reservation(self, values: str) -> str:
+        """Return a sentence if the order of some `values` of one arm is not established."""
+        return f"For {values}, {self.summary()}."
+
     def cell(self, arm: str, with_interval: bool) -> str:
         """Return the cell of one of the two arms."""
         return "–"
@@ -107,7 +120,7 @@ class Wording:
             return f"{evidence.arrivals()}: their times cannot be compared{self._remedy(', and ')}."
 
         details = "; ".join([evidence.interval(), *evidence.medians()])
-        size = f"{evidence.size}×" if evidence.size and pair.compares_speeds else evidence.size
+        size = f"{evidence.size}×" if evidence.size and pair.has_ratio else evidence.size
         if pair.is_significant and pair.is_timed:
             lead = f"{size} {self.side_of(first)}".lstrip()
             return f"{first} reaches {self.goal} {lead} than {second} ({details})."
@@ -116,7 +129,7 @@ class Wording:
             return f"The {evidence.subject} of {first} is {lead} than that of {second} ({details})."
 
         start = f"{first} vs {second}, {evidence.subject}"
-        estimate = [f"a {'ratio' if pair.compares_speeds else 'difference'} of {evidence.size}"] if size else []
+        estimate = [f"a {'ratio' if pair.has_ratio else 'difference'} of {evidence.size}"] if size else []
         if pair.seeds_needed and not self._remedy(""):
             values = [*estimate, *evidence.medians()] if pair.is_timed else evidence.medians()
             seeds = "One seed allows" if pair.seeds == 1 else f"{pair.seeds} seeds allow"
@@ -137,7 +150,8 @@ class Wording:
         """Describe an arm's result beside its rival's. The scores of unequally long runs do not show who is better."""
         if self.pair.compares_speeds:
             return "faster" if arm == self.pair.winner else "slower"
-        if self.block.has_unequal_durations or self.pair.durations:
+        is_neutral = self.block.tasks.metric or not has_better_side(self.block.scenario, self.pair.measure)
+        if self.block.has_unequal_durations or self.pair.durations or is_neutral:
             return self._height_of(arm)
         return "better" if arm == self.pair.winner else "worse"
 
@@ -180,6 +194,9 @@ class Wording:
 
 
 class Ahead(Wording):
+    def reservation(self, values: str) -> str:
+        return ""
+
     def _against(self) -> str:
         if self.pair.is_timed:
             return f"{format_factor(self.pair.ratio)} faster than {self.loser}"
@@ -194,7 +211,7 @@ class Ahead(Wording):
 
     def cell(self, arm: str, with_interval: bool) -> str:
         side = self.side_of(arm)
-        if self.pair.compares_speeds:
+        if self.pair.has_ratio:
             factor = format_speedup(self.pair, "≥")
             interval = _interval(*self.pair.interval, _ratio) if with_interval else ""
             return f"{factor}× {side}{interval}" if factor else side
@@ -213,13 +230,16 @@ class Untested(Wording):
     def summary(self) -> str:
         return "the difference is untested"
 
+    def reservation(self, values: str) -> str:
+        return "The differences are untested."
+
     def cell_among_values(self, arm: str, with_interval: bool) -> str:
         if self.pair.compares_speeds:
             ratio = self.pair.ratio
             side = self.side_of(arm)
         else:
             low, high = sorted((self.pair.winner_median, self.pair.loser_median))
-            ratio = high / low if low > 0 else math.inf
+            ratio = high / low if low > 0 and not self.winner_converges else math.inf
             side = self._height_of(arm)
         size = f"{format_factor(ratio)} " if math.isfinite(ratio) else ""
         return f"{size}{side}{self.mark}"
@@ -229,6 +249,9 @@ class Exact(Untested):
     """It has no test either, but needs none."""
 
     mark = ""
+
+    def reservation(self, values: str) -> str:
+        return "Nothing is random, so the differences need no test."
 
     def _against(self) -> str:
         if self.pair.is_timed:
@@ -247,8 +270,11 @@ class NotSignificant(Wording):
     def summary(self) -> str:
         return "the difference is not significant"
 
+    def reservation(self, values: str) -> str:
+        return f"The seeds do not support the order of {values}."
+
     def cell(self, arm: str, with_interval: bool) -> str:
-        formatter = format_ratio if self.pair.compares_speeds else _two_digits
+        formatter = format_ratio if self.pair.has_ratio else _two_digits
         return "n.s." + (_interval(*self.pair.interval_for(arm), formatter) if with_interval else "")
 
 
@@ -265,6 +291,9 @@ class Same(Wording):
 
     def summary(self) -> str:
         return "the arms tie"
+
+    def reservation(self, values: str) -> str:
+        return f"The results are the same for {values}."
 
     def cell(self, arm: str, with_interval: bool) -> str:
         return "same"
@@ -289,6 +318,9 @@ class Converged(Wording):
 
     def summary(self) -> str:
         return "both arms converge"
+
+    def reservation(self, values: str) -> str:
+        return ""
 
     def cell(self, arm: str, with_interval: bool) -> str:
         return "both converge"
@@ -318,11 +350,7 @@ class Missed(Ahead):
         return f"{BASELINE} {reason}" if arm == self.pair.winner else reason
 
     def _miss(self, target: str) -> str:
-        reason = self.block.why_no_median(self.pair.loser)
-        if reason in ("missed", "unconfirmed"):
-            verb = "has not held" if self.block.unconfirmed_seeds(self.pair.loser) else "misses"
-            return f"{self.loser} {verb} {target}"
-        return f"{self.loser} {reason or 'has no result'}"
+        return f"{self.loser} {describe_lack(ArmResult(self.block, self.pair.loser), target)}"
 
 
 class BothMissed(Wording):

@@ -9,6 +9,7 @@ import numpy as np
 import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.collections import PolyCollection
+from matplotlib.lines import Line2D
 
 from ...analysis.answer import in_step_remark
 from ...analysis.measures.diagnosis import diagnose, labels_by_arm
@@ -76,7 +77,7 @@ def by_steps(results: RunData, frame: pd.DataFrame, measure: str, count: str = "
 
 
 def lines(results: RunData, curves: pd.DataFrame, axes: Axes, x: str, y: str, by_value: bool = False) -> None:
-    """Plot `y` against `x` from curves aligned by `by_time` or `by_steps`, and add legend entries for diverged arms.
+    """Plot `y` against `x` from curves aligned by `by_time` or `by_steps`, and add the arms that diverged.
 
     With `by_value`, a line has the style and the label of its varied values. An arm with a diagnosis keeps its name.
     """
@@ -95,10 +96,25 @@ def lines(results: RunData, curves: pd.DataFrame, axes: Axes, x: str, y: str, by
             _draw_error_band(axes, grid, values, (*look["color"], min(0.2, 0.5 / len(by_arm))))
     for arm in diverged_arms(results):
         axes.plot([], [], **look_of(results, arm), linewidth=points(2.5), label=as_label(arm + remarks[arm]))
+        variants = results.scenario.variants
+        if not by_value or any(variants[arm].arm == variants[other].arm for other in by_arm):
+            _draw_until_divergence(results, arm, axes, x, y, look_of(results, arm))
     if curves[x].max() > 0:
         axes.set_xlim(0, curves[x].max())
     if x == "time_s":
         mark_time_axis(results, axes, [arm for arm in results.scenario.arms if arm in by_arm])
+
+
+def _draw_until_divergence(results: RunData, arm: str, axes: Axes, x: str, y: str, line_style: dict[str, Any]) -> None:
+    """Draw the mean of an arm's seeds until the first diverges. The line leaves the axes, instead of widening them."""
+    probes = results.probes[results.probes["arm"] == arm]
+    if not {x, y} <= set(probes):
+        return
+
+    by_time = probes[probes[y].abs() < MAX_PLOTTED_VALUE].groupby("time_s")
+    means = by_time[[x, y]].mean()[by_time.size() == probes["seed"].nunique()]
+    line = Line2D(means[x].to_numpy(), means[y].to_numpy(), **line_style | {"marker": ""}, linewidth=points(2.5))
+    axes.add_artist(line).set_in_layout(False)
 
 
 def arm_remarks(results: RunData) -> dict[str, str]:
@@ -129,7 +145,7 @@ def band(curves: pd.DataFrame) -> str:
     counts = curves.groupby("arm")["seed"].nunique()
     if not (counts > 1).any():
         return ""
-    lead = "lines: mean over the seeds; " if current_look().captioned else ""
+    lead = "lines: mean over the seeds; " if current_look().captioned else "lines: mean; "
     held = "; a stopped seed keeps its last value" if HELD in curves and curves[HELD].any() else ""
     return explanation(f"{lead}band: {band_caption(format_counts(counts))}{held}")
 
@@ -149,7 +165,7 @@ MAX_PLOTTED_VALUE = 1e300
 
 
 def diverged_arms(results: RunData) -> list[str]:
-    """Return the arms in which every seed diverged. They have no curves."""
+    """Return the arms in which every seed diverged. They have no aligned curves."""
     statuses: dict[str, set[str]] = {arm: set() for arm in results.scenario.arms}
     for entry in results.manifest["runs"]:
         statuses[entry["arm"]].add(entry["status"])

@@ -17,7 +17,7 @@ from ...analysis.measures.diagnosis import late_warnings
 from ...analysis.measures.logged import logged_name
 from ...analysis.measures.records import ArmDiagnostics
 from ...analysis.measures.run import MeasuredRun, diagnostics_at_point, measure_run
-from ...analysis.measures.summary import final_columns, spent_columns
+from ...analysis.measures.summary import APPENDED, final_columns, spent_columns
 from ...analysis.measures.throughput import THROUGHPUT, USEFUL_THROUGHPUT
 from ...columns import MEAN_DISTANCE
 from ...errors import InputError, RunError
@@ -323,6 +323,7 @@ def sweep_table(sweep: Sweep, rows: dict[str, list[dict[str, Any]]]) -> pd.DataF
         optional.append(USEFUL_THROUGHPUT)
     measures += [name for name in optional if probed and name not in measures and all(name in row for row in probed)]
     measures += sorted(column for column in columns if logged_name(column) is not None)
+    measures += [name for name in APPENDED if name in columns and name not in measures]
 
     records: list[dict[str, Any]] = []
     for swept, point in zip(values, sweep.points, strict=True):

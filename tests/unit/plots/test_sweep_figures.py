@@ -15,7 +15,7 @@ from matplotlib.figure import Figure
 
 import gossim
 from gossim.analysis.comparisons.sweeps import SPEEDUPS, median_speedups
-from gossim.plots.sweep import draw_sweep
+from gossim.plots import draw_sweep
 from gossim.plots.sweep_panels import MAX_SHOWN
 from gossim.plots.sweep_speedup import speedups
 from gossim.scenario.key_labels import key_label

@@ -1,0 +1,73 @@
+"""Check the measure that a user asks about, with `--metric` or `with_metric`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from difflib import get_close_matches
+
+import pandas as pd
+
+from ...columns import MEAN_DISTANCE
+from ...errors import InputError
+from ...formatting import joined
+from ...scenario.scenario import Scenario
+from .final_measures import TO_TARGET
+from .logged import logged_name
+from .mixing_weights import ALPHA_COLUMNS
+from .sampled_distance import DISTANCE
+from .summary import final_columns, spent_columns
+from .throughput import THROUGHPUT, USEFUL_THROUGHPUT
+
+SCORES = ("train_loss", "test_loss", "test_accuracy", "mean_error")
+
+
+def metrics_of(scenario: Scenario, with_gradients: bool = True) -> list[str]:
+    """Return the columns that the tasks of a scenario will have values in, except those of `w.log`."""
+    arms = scenario.arms.values()
+    names = []
+    if with_gradients and any(arm.problem for arm in arms):
+        names += [MEAN_DISTANCE, *spent_columns(scenario)]
+        names += [name for name in final_columns(scenario) if name not in SCORES or name in scenario.measured]
+    if any(arm.algorithm.weighted for arm in arms):
+        names += ALPHA_COLUMNS
+
+    names += ["time_s", "gradient_steps", "bytes_sent", THROUGHPUT, "idle_share"]
+    names += [name for arm in arms for name in arm.accounts]
+    if scenario.has_restarts:
+        names.append(USEFUL_THROUGHPUT)
+    return list(dict.fromkeys(names))
+
+
+def require_measured(metric: str, scenarios: Sequence[Scenario], with_gradients: bool = True) -> None:
+    """Raise InputError unless a run of some of these scenarios will measure a column. Only the run shows its logs."""
+    valid = [name for scenario in scenarios for name in metrics_of(scenario, with_gradients)]
+    if metric not in valid and logged_name(metric) is None:
+        raise _unknown(metric, valid)
+
+
+def require_recorded(metric: str, scenarios: Sequence[Scenario], tasks: pd.DataFrame) -> None:
+    """Raise InputError unless the rows of some tasks, without varied keys, have values in a column."""
+    measures = tasks.drop(columns=["arm", "seed", "status"], errors="ignore")
+    with_gradients = bool(tasks[DISTANCE].count())
+    valid = [name for name in measures if measures[name].count() or (with_gradients and name in TO_TARGET)]
+    if metric in valid:
+        return
+
+    if not tasks["time_s"].count():
+        raise InputError(f"metric = {metric!r}: no task has recorded a value")
+    is_expected = any(metric in metrics_of(scenario, with_gradients) for scenario in scenarios)
+    if is_expected:
+        other_cause = ", or because the algorithm does not conserve Σα" if metric in ALPHA_COLUMNS else ""
+        raise InputError(
+            f"metric = {metric!r}: was not recorded, because an earlier version computed these results{other_cause}; "
+            "--force repeats the run"
+        )
+    raise _unknown(metric, valid)
+
+
+def _unknown(metric: str, valid: Sequence[str]) -> InputError:
+    names = list(dict.fromkeys(valid))
+    guess = "".join(f" Did you mean {name}?" for name in get_close_matches(str(metric), names, 1))
+    return InputError(
+        f"metric = {metric!r}: is not measured in this scenario.{guess} The measures are {joined(names)}."
+    )

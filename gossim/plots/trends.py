@@ -1,0 +1,129 @@
+"""Draw the result, the consensus distance and the mixing weights against a varied key."""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+
+from ..analysis.answer import compare_by, compare_results
+from ..analysis.comparisons.sweeps import main_measure, medians_by_value
+from ..analysis.comparisons.trends import power_law_slope
+from ..analysis.measures.final_measures import sign_of
+from ..analysis.measures.mixing_weights import LARGEST_ALPHA
+from ..analysis.measures.records import SweepData
+from ..analysis.measures.summary import TIMES
+from ..columns import MEAN_DISTANCE
+from ..tables.run_data import RunData
+from .drawing.axes import log_scale
+from .drawing.layout import entries_of, finish_figure
+from .names import as_text
+from .style import SLIDE_INCHES, fixed_width, inches
+from .sweep import Layout, measure_label, shows_durations
+
+MAX_MEASURES = 3
+
+PANEL_INCHES = 5.2
+"""The width and the height of a panel, at slide size."""
+
+NARROWEST_PANEL_INCHES = 2.0
+"""If a fixed width leaves less for each, the panels are stacked."""
+
+UPRIGHT_CHARACTERS = 30
+"""The names of categories are slanted if they need more characters side by side."""
+
+
+def trends(results: RunData | SweepData) -> Figure | None:
+    """Draw the result, the consensus distance and the largest weight α against one or two varied keys."""
+    if isinstance(results, RunData) and not results.scenario.variants:
+        return None
+    sweep = compare_results(results).grid
+    assert sweep is not None
+    measures = _measures(results, sweep) if len(sweep.sweep.keys) <= 2 else []
+    if not measures:
+        return None
+
+    layout = Layout(sweep)
+    figure, columns = _panels(len(measures), len(layout.facets))
+    with_slopes = []
+    for measure, grid in zip(measures, columns, strict=True):
+        if _show_slopes(layout, grid, measure):
+            with_slopes.append(grid[0])
+        layout.draw(grid, measure)
+        for axes, name in zip(grid, layout.facets.values(), strict=True):
+            axes.set(title=as_text(name), ylabel=measure_label(sweep, measure).replace(", mean", ",\nmean"))
+
+    layout.label_x_axis(figure, (with_slopes or columns[0])[0], measures)
+    labels = layout.categories.values()
+    if len(measures) > 1 and len(labels) * max(map(len, labels), default=0) > UPRIGHT_CHARACTERS:
+        for label in (label for axes in figure.axes for label in axes.get_xticklabels()):
+            label.set(rotation=35, horizontalalignment="right", rotation_mode="anchor")
+    figure.suptitle(layout.title)
+    return finish_figure(figure, entries_of(figure.axes), layout.legend_title)
+
+
+def _measures(results: RunData | SweepData, sweep: SweepData) -> list[str]:
+    """Return the user's metric, the measure that decides without it, and those of consensus that have content."""
+    default = compare_by(results, None).grid
+    assert default is not None
+    completed = sweep.table[sweep.table["status"] == "complete"]
+    measures = list(filter(None, [main_measure(sweep), main_measure(default)]))
+    if set(measures) <= set(TIMES):  # the two differ only by the final average
+        measures = measures[:1]
+    measures += [name for name in (MEAN_DISTANCE, LARGEST_ALPHA) if name in completed and completed[name].any()]
+    measures = list(dict.fromkeys(measures))[:MAX_MEASURES]
+
+    # Final scores alone would favor the slowest arm.
+    scores = [measure for measure in measures if shows_durations(sweep, measure)]
+    if scores and "time_s" not in measures:
+        measures.insert(measures.index(scores[-1]) + 1, "time_s")
+    return measures
+
+
+def _panels(measures: int, facets: int) -> tuple[Figure, list[list[Axes]]]:
+    """Create the panels of each measure, one per facet. The measures of a facet stand together."""
+    columns = measures if measures <= MAX_MEASURES else 2
+    if (fixed_width() or math.inf) < columns * NARROWEST_PANEL_INCHES:
+        columns = 1
+    rows = measures * facets // columns
+
+    width = max(SLIDE_INCHES, columns * PANEL_INCHES)
+    figure = Figure(figsize=inches(width, rows * (PANEL_INCHES if columns > 1 else 6.0) + 1))
+    grid = list(figure.subplots(rows, columns, squeeze=False, sharex=True).flat)
+    by_measure = [grid[index::measures] for index in range(measures)]
+    for first, *others in by_measure:
+        for axes in others:
+            axes.sharey(first)
+    return figure, by_measure
+
+
+def _show_slopes(layout: Layout, grid: list[Axes], measure: str) -> bool:
+    """Give the slope of each line that follows a power law, on a logarithmic axis. Returns whether there is one."""
+    table = layout.results.table
+    if layout.categories or (table[layout.key] <= 0).any() or (table[measure] < 0).any():
+        return False
+
+    has_slopes = False
+    for axes, rows in zip(grid, layout.rows(measure), strict=True):
+        resolved = rows[~rows["is_bound"]] if "is_bound" in rows else rows
+        medians = medians_by_value(resolved, measure, layout.key, sign_of(layout.results.scenario, measure))
+        lines = medians.dropna(subset=layout.key).groupby("arm", sort=False)
+        slopes = {name: slope for name, line in lines if (slope := power_law_slope(line[layout.key], line["median"]))}
+
+        # The texts stand in the upper corner that the lines leave free.
+        side, x = ("left", 0.04) if sum(slopes.values()) > 0 else ("right", 0.96)
+        for index, (name, slope) in enumerate(slopes.items()):
+            text = f"slope {slope:.2g}".replace("-", "−")
+            placement: dict[str, Any] = {
+                "xycoords": "axes fraction",
+                "textcoords": "offset fontsize",
+                "ha": side,
+                "va": "top",
+            }
+            axes.annotate(text, (x, 0.97), (0, -1.3 * index), color=layout.styles[name]["color"], **placement)
+            has_slopes = True
+    if has_slopes:
+        log_scale(grid[0])
+    return has_slopes
