@@ -111,13 +111,13 @@ class StepTimes(NamedTuple):
         slow_factors: For each worker that is slow in every seed, its time divided by that of the fast workers.
         fast_s: The median time of the fast workers, by seed.
         error: The share by which unfinished steps may distort a ratio of these times.
-        is_noisy: Whether they are the means of few random times.
+        noise: Two relative standard errors of these times, if they are the means of few random steps.
     """
 
     slow_factors: Mapping[int, float] = {}
     fast_s: Mapping[int, float] = {}
     error: float = 0.0
-    is_noisy: bool = False
+    noise: float = 0.0
 
 
 class ArmDiagnostics(NamedTuple):

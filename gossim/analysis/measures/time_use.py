@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-import numpy as np
 import pandas as pd
 
 from ...tables.run_data import RunData
@@ -76,7 +75,8 @@ def _step_times(results: RunData, name: str, workers: pd.DataFrame, slow: Mappin
         return times
     exact = _relative_times(finished["mean"].to_frame(seed), slow)
     factors = {worker: factor for worker, factor in exact.slow_factors.items() if worker in times.slow_factors}
-    return exact._replace(slow_factors=factors, is_noisy=not np.allclose(finished["min"], finished["max"], rtol=1e-3))
+    errors = finished["sem"] / finished["mean"]
+    return exact._replace(slow_factors=factors, noise=round(2 * errors.fillna(0).max(), 4))
 
 
 def _relative_times(step_s: pd.DataFrame, slow: Mapping[int, list[int]]) -> StepTimes:
@@ -94,9 +94,7 @@ def _finished_steps(results: RunData, name: str, workers: pd.DataFrame) -> pd.Da
     intervals = results.timeline
     intervals = intervals[(intervals["arm"] == name) & (intervals["activity"] == "computing")]
     intervals = intervals[intervals["end_s"] < workers["time_s"].max()]  # the end of a run cuts the last ones off
-    times_s = (
-        (intervals["end_s"] - intervals["start_s"]).groupby(intervals["worker"]).agg(["count", "mean", "min", "max"])
-    )
+    times_s = (intervals["end_s"] - intervals["start_s"]).groupby(intervals["worker"]).agg(["count", "mean", "sem"])
 
     uncounted = times_s["count"] - workers.set_index("worker")["steps"]
     return times_s if len(uncounted) and (uncounted.abs() <= 1).all() else None

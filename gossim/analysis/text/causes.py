@@ -79,14 +79,15 @@ def _as_long(factors: Sequence[float], times: Sequence[StepTimes], what: str = "
     if error > 1 / MANY_STEPS:
         return f"longer{what} than"
 
+    noise = sum(each.noise for each in times)
     texts = []
     for factor in factors:
         shown = round_significant(factor, 1)
-        if not math.isclose(shown, factor, rel_tol=error + ROUNDING):
+        if not math.isclose(shown, factor, rel_tol=error + noise + ROUNDING):
             shown = round_significant(factor, 2)
         texts.append(f"{shown:,g}")
 
-    about = "about " if any(each.is_noisy for each in times) else ""
+    about = "about " if noise else ""
     return f"{about}{' to '.join(dict.fromkeys(texts))}× as long{what} as"
 
 

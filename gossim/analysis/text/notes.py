@@ -27,7 +27,7 @@ from ..measures.sampled_distance import DISTANCE
 from ..measures.summary import TIME_TO_TARGET
 from ..measures.throughput import MINIBATCH_RATE, SAMPLE_RATE, THROUGHPUT, USEFUL_THROUGHPUT
 from .columns import FINAL_DISTANCE, MEAN, ONLY_DISTANCE, OWN, SHARE, Columns
-from .names import full_name, measure_words, named, plain_names, quoted
+from .names import conditions_in_words, full_name, measure_words, named, plain_names, quoted
 from .remarks import about_unaffected_arms
 from .table import TableBuilder
 
@@ -195,9 +195,13 @@ def _about_weights(rows: Sequence[ArmResult]) -> Iterator[str]:
 
 def _listed_shares(shares: Sequence[tuple[ArmResult, float]], subject: str) -> str:
     (first, share), *others = shares
-    phrases = [f"{format_share(share)} of {subject} in {full_name(first)}"]
-    phrases += [f"{format_share(share)} in {full_name(row)}" for row, share in others]
-    return ", and ".join(phrases) if len(phrases) == 2 else joined_names(phrases)
+    where = conditions_in_words([first.block]) if all(row.block is first.block for row, _ in others) else ""
+    names = {row: quoted(*row) if where else full_name(row) for row, _ in shares}
+
+    phrases = [f"{format_share(share)} of {subject} in {names[first]}"]
+    phrases += [f"{format_share(share)} in {names[row]}" for row, share in others]
+    text = ", and ".join(phrases) if len(phrases) == 2 else joined_names(phrases)
+    return f"{text} (with {where})" if where else text
 
 
 def _about_metric(comparison: Comparison) -> Iterator[str]:
