@@ -199,7 +199,8 @@ class Results(RunData):
         """Rank the arms, and test each against one reference arm, with a correction for multiple tests.
 
         The measure is `time_to_model_s` if the scenario has a target, even if no arm reaches it. Otherwise, it is that
-        of the printed table, such as the final loss or the throughput. The verdict on a final score ignores how long
+        of the printed table, such as the final loss or the throughput. Plain averaging is ranked by its final error,
+        unless you call `with_metric("averaging_time_s")` first. The verdict on a final score ignores how long
         the runs last; `summary` has their `time_s`. A seed that diverged or did not reach the target counts as
         infinitely bad. Arms that cannot be compared with the reference have no row.
 

@@ -54,6 +54,6 @@ def _from_0_15(arm: str, fields: tuple[Any, ...]) -> ArmDiagnostics:
         time_shares=time_shares,
         computing_share=time_shares.get("computing", math.nan),
         weights=MixingWeights(*weights) if weights else None,
-        floors={measure: Floor(*floor) for measure, floor in floors.items()},
+        floors={measure: Floor(reach, is_reached, is_reached) for measure, (reach, is_reached, *_) in floors.items()},
         **dict(zip(FLAGS_OF_0_15, flags, strict=True)),
     )

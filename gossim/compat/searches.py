@@ -49,6 +49,7 @@ class StoredSearch:
     Attributes:
         avoids_unused_settings: See `Search`.
         tunes_all_rates: Whether a search over other keys also tunes the rates of the user's arms, if it has controls.
+        ranks_final_errors: Whether plain averaging without a target is tuned by its final error.
     """
 
     UNTUNED_RATES = (
@@ -61,6 +62,7 @@ class StoredSearch:
         version = self.out and _version_of_trials(self.out)
         self.avoids_unused_settings = is_up_to(version, (0, 6))
         self.tunes_all_rates = not is_up_to(version, (0, 9))
+        self.ranks_final_errors = is_up_to(version, (0, 15))
 
     def form(self, source: Source, build: Callable[[Source], Scenario], options: Any) -> Source:
         return form_of_search(source, self.out, build, options)

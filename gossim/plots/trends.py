@@ -9,12 +9,13 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from ..analysis.answer import compare_by, compare_results
-from ..analysis.comparisons.sweeps import main_measure, medians_by_value
+from ..analysis.comparisons.sweeps import judged_table, main_measure, medians_by_value
 from ..analysis.comparisons.trends import power_law_slope
+from ..analysis.measures.averaging import BIAS, averages
 from ..analysis.measures.final_measures import sign_of
 from ..analysis.measures.mixing_weights import LARGEST_ALPHA
 from ..analysis.measures.records import SweepData
-from ..analysis.measures.summary import TIMES
+from ..analysis.measures.summary import TIME_TO_MODEL, TIME_TO_TARGET
 from ..columns import MEAN_DISTANCE
 from ..tables.run_data import RunData
 from .drawing.axes import log_scale
@@ -68,11 +69,12 @@ def _measures(results: RunData | SweepData, sweep: SweepData) -> list[str]:
     """Return the user's metric, the measure that decides without it, and those of consensus that have content."""
     default = compare_by(results, None).grid
     assert default is not None
-    completed = sweep.table[sweep.table["status"] == "complete"]
     measures = list(filter(None, [main_measure(sweep), main_measure(default)]))
-    if set(measures) <= set(TIMES):  # the two differ only by the final average
+    if set(measures) <= {TIME_TO_MODEL, TIME_TO_TARGET}:  # the two differ only by the final average
         measures = measures[:1]
-    measures += [name for name in (MEAN_DISTANCE, LARGEST_ALPHA) if name in completed and completed[name].any()]
+    for name in (BIAS if averages(sweep.scenario) else MEAN_DISTANCE, LARGEST_ALPHA):
+        if name in sweep.table and judged_table(sweep, name).query("status == 'complete'")[name].any():
+            measures.append(name)
     measures = list(dict.fromkeys(measures))[:MAX_MEASURES]
 
     # Final scores alone would favor the slowest arm.
@@ -107,7 +109,7 @@ def _show_slopes(layout: Layout, grid: list[Axes], measure: str) -> bool:
 
     has_slopes = False
     for axes, rows in zip(grid, layout.rows(measure), strict=True):
-        resolved = rows[~rows["is_bound"]] if "is_bound" in rows else rows
+        resolved = rows[~rows["is_bound"]]
         medians = medians_by_value(resolved, measure, layout.key, sign_of(layout.results.scenario, measure))
         lines = medians.dropna(subset=layout.key).groupby("arm", sort=False)
         slopes = {name: slope for name, line in lines if (slope := power_law_slope(line[layout.key], line["median"]))}

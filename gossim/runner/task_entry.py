@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ..analysis.measures.contraction import spectral_factor
+from ..analysis.measures.solution import solution_of
 from ..analysis.measures.trivial_predictor import constant_scores
 from ..analysis.weights.shares import shares_entry
 from ..errors import Diverged
@@ -32,6 +33,9 @@ def final_results(task: Task, recording: Recording) -> TaskEntry:
         factor = spectral_factor(task.arm, task.seed)
         if factor is not None:
             results["spectral_factor"] = factor
+        solution = solution_of(task.arm, task.seed)
+        if solution:
+            results["solution"] = solution
         constant = constant_scores(task.arm)
         if constant is not None:
             results["constant_scores"] = constant

@@ -69,8 +69,9 @@ def default_probes(shared: Shared, arms: Collection[Settings]) -> dict[str, Any]
     large = [shared] if _is_large(shared) else list(filter(_is_large, arms))
     if large:
         return finest([_growing_probes(settings, shared.target) for settings in large])
+    # A rounded interval could fall just before the end of each step, and would depend on the unit of time.
     if all(_has_cheap_probes(arm, shared.target) for arm in arms):
-        return {EVERY: min(map(_one_step_s, arms)), THIN_AFTER: EVEN_PROBES_WITHOUT_DATA}
+        return {EVERY: max(round(min(map(median_step_s, arms)), 9), 1e-9), THIN_AFTER: EVEN_PROBES_WITHOUT_DATA}
     stopping = [arm for arm in arms if arm.until.target]
     if stopping:
         return {EVERY: min(map(_one_step_s, stopping)), THIN_AFTER: EVEN_PROBES_UNTIL_TARGET}
@@ -89,6 +90,8 @@ def _has_cheap_probes(arm: Settings, target: Target | None) -> bool:
 def _one_step_s(arm: Settings) -> float:
     """Return an interval of about one step. If steps take no time or an unknown time, it is far below the default."""
     step_s = median_step_s(arm) or even_interval_s(arm) / MAX_EVEN_PROBES
+    if step_s == arm.compute.time_s:  # a constant step, before whose end a rounded interval could fall
+        return max(step_s, 1e-9)
     return round_significant(max(step_s, 1e-9), 2)
 
 

@@ -65,8 +65,9 @@ def lacks_interval(written: Mapping[str, Any]) -> bool:
 
 
 def has_no_cluster(settings: Settings) -> bool:
-    """Return whether the simulated seconds of a training run count the minibatches of each worker."""
-    if not (settings.problem and settings.problem.model.learns) or settings.times_of or settings.network is None:
+    """Return whether the simulated seconds of training or plain averaging count the steps of each worker."""
+    model = settings.problem.model if settings.problem else None
+    if not (model and (model.learns or model.name == "average")) or settings.times_of or settings.network is None:
         return False
     if dict(settings.compute) != dict(ComputeSettings.model_validate(NO_CLUSTER["compute"])):
         return False

@@ -91,7 +91,8 @@ class Scenario(Compared):
 
     def format_time(self, time_s: float) -> str:
         """Format a simulated time with three significant digits and its `time_unit`."""
-        return f"{format_3_digits(time_s)} {self.time_unit}"
+        text = f"{format_3_digits(time_s)} {self.time_unit}"
+        return "1 step" if text == "1 steps" else text
 
     @property
     def warnings(self) -> list[str]:

@@ -110,6 +110,7 @@ class TaskEntry(TypedDict, total=False):
     chosen_samples: bool
     stranded_weight: float
     mean_weights: dict[str, Any]
+    solution: dict[str, float]
     graph_parts: int
     undone_steps: list[list[float]]
     shares: dict[str, Any]
@@ -152,6 +153,7 @@ class Entry(Frozen):
     shares: StoredShares | None = None
     stopped_at_target_s: Number | None = None
     constant_scores: dict[str, float] | None = None
+    solution: dict[str, float] | None = None
     final_own_models: dict[str, float] | None = None
     verified: dict[str, Number | None] | None = None
     loaded: dict[str, StringMap] | None = None  # until the run takes it into the manifest's own record

@@ -5,11 +5,16 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 
+from ...problems.models.quadratic import Quadratic
+from ...scenario.arm import Arm
 from ...scenario.scenario import Scenario
+from ...settings import AGREEMENT
 from ..measures.censored import median
 from ..measures.diagnosis import ABOUT_THE_TARGET
-from ..measures.final_measures import OF_WHOLE_RUN, RATES, TO_TARGET
+from ..measures.final_measures import DISTANCES, OF_WHOLE_RUN, RATES, TO_TARGET
+from ..measures.sampled_distance import DISTANCE
 from ..measures.slow_workers import SLOW_FACTOR
+from ..measures.summary import TIME_TO_TARGET
 from ..measures.time_use import NOTABLE_SHARE
 from .coarse_probes import CoarseProbes, coarse_probes
 from .pair import TIES, Pair, PairStatus
@@ -28,7 +33,7 @@ COARSE_RESOLUTION = 0.05
 """The time resolution is reported if the probe interval exceeds this fraction of the time to target."""
 
 
-WRONG_VALUE = 10
+BEYOND_TARGET = 10
 """A value is wrong if its squared distance from the true mean is this many times what the target allows."""
 
 
@@ -45,6 +50,10 @@ MUCH_IN_FLIGHT = 0.15
 
 UNEQUAL_IN_FLIGHT = 0.05
 """Shares of the weight in flight that differ by this much can decide between two arms that train."""
+
+
+NEAR_GOAL = 0.1
+"""Rounding errors can delay the time at which a goal is reached if their RMS is this share of the goal's."""
 
 
 def seeds_for_all_tests(rows: Sequence[ArmResult]) -> int:
@@ -75,7 +84,7 @@ def coarsest_probes(blocks: Sequence[RankedArms]) -> tuple[Scenario, CoarseProbe
     """Return the probes of the fastest block that does not resolve its time. Their remedy serves all blocks."""
     timed = [block for block in blocks if block.is_timed and block.order]
     for block in sorted(timed, key=lambda block: block.median(block.order[0], block.measure)):
-        if coarse := coarse_probes(block.scenario, block.tasks.rows, block.order):
+        if coarse := coarse_probes(block.scenario, block.tasks.rows, block.measure, block.order):
             return block.scenario, coarse
     return None
 
@@ -111,17 +120,18 @@ def unconfirmed_arms(block: RankedArms) -> dict[str, int]:
 
 def with_worse_own_models(block: RankedArms, pair: Pair) -> str | None:
     """Return the arm of a pair whose workers' own models are much worse than the mean model that is compared."""
-    if block.tasks.sign(block.final) < 0:
+    measure = block.final
+    if block.tasks.sign(measure) < 0 or measure in AGREEMENT:  # these describe the own models themselves
         return None
-    own = block.own(pair.winner, block.final)
-    rival = block.own(pair.loser, block.final)
-    if own > WORSE_OWN_MODELS * max(rival, block.median(pair.winner, block.final)) > 0:
-        return pair.winner
 
-    is_asked_for = block.scenario.arms[pair.loser].probe.own_models
-    if is_asked_for and rival > WORSE_OWN_MODELS * block.median(pair.loser, block.final) > 0:
-        return pair.loser
-    return None
+    def exceeds(arm: str, expected: float) -> bool:
+        floor = block.diagnostics[arm].floors.get(measure)
+        return 0 < max(WORSE_OWN_MODELS * expected, floor.reach if floor else 0) < block.own(arm, measure) < math.inf
+
+    if exceeds(pair.winner, max(block.own(pair.loser, measure), block.median(pair.winner, measure))):
+        return pair.winner
+    matters = block.scenario.arms[pair.loser].probe.own_models or pair.status is PairStatus.CONVERGED
+    return pair.loser if matters and exceeds(pair.loser, block.median(pair.loser, measure)) else None
 
 
 def with_more_samples(block: RankedArms, pair: Pair) -> tuple[str, float] | None:
@@ -194,23 +204,45 @@ def untrained_leader(block: RankedArms) -> str | None:
     return best if best in untrained and math.isfinite(block.median(best, block.measure)) else None
 
 
-def wrong_values(block: RankedArms) -> dict[str, float]:
-    """Return the arms that meet a target on their agreement far from the true mean, each with its distance."""
-    target = block.scenario.target
-    if target is None or target.measure not in ("consensus_variance", "consensus_distance"):
-        return {}
-    tolerance = target.goal**2 if target.measure == "consensus_distance" else target.goal
+def wrong_value(row: ArmResult) -> float | None:
+    """Return an arm's bias if it agrees on a wrong value, or meets a target on its agreement far from the true mean."""
+    averaging = row.diagnostics.averaging
+    if averaging is None or not math.isfinite(row.median("mean_error")):
+        return None
+    if averaging.is_wrong:
+        return averaging.bias
 
-    distances = {}
-    for arm in block.arms:
-        floor = block.diagnostics[arm].floors.get("mean_error")
-        if floor is None or not math.isfinite(block.median(arm, block.tasks.time)):
-            continue
-        rows = block.rows(arm)
-        squared_bias = (rows["mean_error"] - rows["consensus_variance"]).median()
-        if squared_bias > WRONG_VALUE * max(tolerance, floor.bound):
-            distances[arm] = math.sqrt(squared_bias)
-    return distances
+    target = row.block.scenario.target
+    if target is None or target.measure not in DISTANCES or not math.isfinite(row.median(TIME_TO_TARGET)):
+        return None
+    tolerance = target.goal**2 if target.measure == DISTANCE else target.goal
+    allowed = BEYOND_TARGET * max(tolerance, row.diagnostics.floors["mean_error"].reach)
+    return averaging.bias if averaging.bias > math.sqrt(allowed) else None
+
+
+def is_limited_by_float32(row: ArmResult) -> bool:
+    """Return whether an error stalls within the reach of rounding, and that touches the measure that decides."""
+    block = row.block
+    tasks = block.tasks
+    has_goal = tasks.has_goal and tasks.metric not in tasks.finals
+    measure = tasks.score_of(tasks.time if has_goal else block.measure)
+    floor = row.diagnostics.floors.get(measure)
+    if not (floor and floor.stalls and row.median(measure) and block.scenario.arms[row.name].number_bits == 32):
+        return False
+    if not has_goal:
+        return len(block.converged) > 1 or not floor.is_reached
+
+    source = row.diagnostics.averaging if tasks.is_averaging else block.scenario.target
+    share = NEAR_GOAL if measure == DISTANCE else NEAR_GOAL**2
+    return source is not None and row.median(measure) > share * source.goal
+
+
+def has_identical_workers(arm: Arm) -> bool:
+    """Return whether all workers of an arm start at one point, and compute the same gradient at any point."""
+    problem = arm.problem
+    if arm.workers == 1 or not (problem and isinstance(problem.model, Quadratic)):
+        return False
+    return not (problem.model.gradient_noise or problem.starts_differ or arm.has_local_objectives or arm.byzantine)
 
 
 def have_same_results(tasks: PairedTasks, arm: str, other: str) -> bool:
@@ -223,7 +255,7 @@ def have_same_times(tasks: PairedTasks, arm: str, other: str) -> bool:
     times_s = tasks.of(arm).get(tasks.time)
     if times_s is None or times_s.isna().any() or not times_s.equals(tasks.of(other)[tasks.time]):
         return False
-    return abs(speedup_of(tasks, arm, other).samples_ratio - 1) < SAME_SAMPLES
+    return tasks.is_averaging or abs(speedup_of(tasks, arm, other).samples_ratio - 1) < SAME_SAMPLES
 
 
 def uneven_weight_in_flight(rows: Sequence[ArmResult]) -> list[tuple[ArmResult, float]]:

@@ -11,6 +11,7 @@ import pandas as pd
 from ...formatting import round_significant
 from ...scenario.scenario import Scenario
 from ...settings import Settings
+from ..measures.averaging import AVERAGING_TIME
 from ..measures.censored import median
 from ..measures.summary import TIME_TO_TARGET
 from .significance import ROUNDING
@@ -32,15 +33,18 @@ class CoarseProbes(NamedTuple):
     better_s: float
 
 
-def coarse_probes(scenario: Scenario, tasks: pd.DataFrame, arms: Iterable[str] | None = None) -> CoarseProbes | None:
+def coarse_probes(
+    scenario: Scenario, tasks: pd.DataFrame, time: str, arms: Iterable[str] | None = None
+) -> CoarseProbes | None:
     """Return the probes of the fastest of some arms, by default of all, if it reaches the target within few probes.
 
-    `tasks` has the columns of `per_seed`.
+    `tasks` has the columns of `per_seed`, and `time` is the one that decides.
     """
-    if TIME_TO_TARGET not in tasks:
+    arrival = AVERAGING_TIME if time == AVERAGING_TIME else TIME_TO_TARGET
+    if arrival not in tasks:
         return None
     by_arm = {arm: tasks[tasks["arm"] == arm] for arm in arms or tasks["arm"].unique()}
-    times_s = {arm: median(rows[TIME_TO_TARGET].to_numpy(dtype=float)) for arm, rows in by_arm.items()}
+    times_s = {arm: median(rows[arrival].to_numpy(dtype=float)) for arm, rows in by_arm.items()}
     reached = [arm for arm, time_s in times_s.items() if 0 < time_s < math.inf]
     if not reached:
         return None

@@ -9,13 +9,13 @@ from itertools import permutations
 from statistics import mode
 from typing import NamedTuple
 
-from ...settings import Target
+from ..measures.averaging import AVERAGING_TIME
 from ..measures.records import SweepData
 from ..measures.run import MeasuredRun
 from ..measures.sharing import sharing
 from .blocks import blocks_of
 from .pair import Pair
-from .paired_tasks import PairedTasks, paired_tasks
+from .paired_tasks import PairedTasks, is_timed_by_averaging, paired_tasks
 from .ranked_arms import ArmResult, RankedArms, rows_of
 from .sweeps import for_comparison
 from .trends import Trend, trends_of
@@ -58,7 +58,8 @@ class Comparison:
     def all_arms(self) -> RankedArms:
         """All arms of a run as one block, also if they have different varied values."""
         assert self.run is not None
-        return RankedArms(paired_tasks(self.run, self.metric))
+        time = AVERAGING_TIME if is_timed_by_averaging([self.scenario], self.run.tasks) else None
+        return RankedArms(paired_tasks(self.run, self.metric, time))
 
     @cached_property
     def blocks(self) -> list[RankedArms]:
@@ -138,13 +139,6 @@ class Comparison:
                 rows = whole.rows[whole.rows["arm"].isin(list(arms))]
                 blocks.append(RankedArms(PairedTasks(scenario, rows, whole.time, whole.diagnostics, self.metric)))
         return blocks or [self.all_arms]
-
-    def until_converged(self) -> RankedArms:
-        """Rank a plain run by a target just above the floors of all arms that have converged."""
-        assert self.run is not None
-        block = self.all_arms
-        level = max(block.diagnostics[arm].floors[block.measure].level for arm in block.converged)
-        return RankedArms(paired_tasks(self.run.with_target(Target.model_validate({block.measure: level}))))
 
 
 def _pair_with(block: RankedArms, contender: str | None) -> Pair | None:

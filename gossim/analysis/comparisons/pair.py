@@ -22,7 +22,7 @@ class PairStatus(Enum):
         FAILED: A task ended with an error, which says nothing about its algorithm.
         UNTRAINED: Times are compared, but an arm learned nothing or collapsed.
         MET_AT_START: Times are compared, but the target holds before the first step.
-        CONVERGED: Both errors of plain averaging are at the level of rounding errors, which decide nothing.
+        CONVERGED: Both errors are at the level of rounding errors, which decide nothing.
         TOO_SHORT: The loser ended without the target before the winner had its model.
         BOTH_MISSED: Neither arm has a median.
         MISSED: The loser has no median, because it missed the target or diverged.
@@ -150,8 +150,8 @@ def compare_pair(tasks: PairedTasks, arm: str, reference: str, measure: str) -> 
 
     has_scores = math.isfinite(signed[loser]) and status is not PairStatus.CONVERGED
     at_the_end = None
-    if tasks.scenario.target and measure == tasks.time and _lacks_times(tasks, names, tested, status):
-        at_the_end = compare_pair(tasks, arm, reference, tasks.scenario.target.measure)
+    if tasks.has_goal and measure == tasks.time and _lacks_times(tasks, names, tested, status):
+        at_the_end = compare_pair(tasks, arm, reference, tasks.score_of(measure))
 
     return Pair(
         names=names,

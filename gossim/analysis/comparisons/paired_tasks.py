@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import cache
 
 import numpy as np
@@ -13,6 +13,7 @@ from ...algorithms.allreduce import AllReduce
 from ...controls.names import WITHOUT_COMMUNICATION, controls_in
 from ...errors import InputError, nearest
 from ...scenario.scenario import Scenario
+from ..measures.averaging import AVERAGING_TIME, averages
 from ..measures.censored import Times, median
 from ..measures.final_measures import DISTANCES, TO_TARGET, final_measures, sign_of
 from ..measures.records import ArmDiagnostics
@@ -53,6 +54,9 @@ class PairedTasks:
     Attributes:
         rows: One row per task, as in `finished_tasks`.
         time: The column by which times are compared.
+        is_averaging: Whether that is the averaging time, which is treated like a time to a target.
+        arrival: The column of that time without a final average.
+        has_goal: Whether the tasks can have such a time.
         metric: The column by which the user compares the arms. Positive values of it are compared by their ratio.
         diagnostics: What was observed of each arm.
         untrained: The arms that are known to have learned nothing or collapsed, each with those words.
@@ -72,7 +76,10 @@ class PairedTasks:
     ):
         self.scenario = scenario
         self.rows = rows
-        self.time = TIME_TO_TARGET if metric == TIME_TO_TARGET else time
+        self.time = metric if metric in (TIME_TO_TARGET, AVERAGING_TIME) else time
+        self.is_averaging = self.time == AVERAGING_TIME
+        self.arrival = AVERAGING_TIME if self.is_averaging else TIME_TO_TARGET
+        self.has_goal = self.is_averaging or scenario.target is not None
         self.metric = metric
         self.diagnostics = {arm: diagnostics.get(arm, ArmDiagnostics()) for arm in scenario.arms}
         self.untrained = {arm: each.untrained for arm, each in self.diagnostics.items() if each.untrained}
@@ -85,9 +92,9 @@ class PairedTasks:
         self.converged = cache(self._converged)
         self._lacks = cache(self._cannot_have)
 
-        self.starts_at_target = scenario.target is not None and bool((rows[TIME_TO_TARGET] == 0).any())
+        self.starts_at_target = self.has_goal and bool((rows[self.arrival] == 0).any())
         trained = [rows for arm, rows in self._by_arm.items() if arm not in self.untrained]
-        has_times = scenario.target is not None and any(median(rows[self.time]) < math.inf for rows in trained)
+        has_times = self.has_goal and any(median(rows[self.time]) < math.inf for rows in trained)
         self.is_timed = has_times and not self.starts_at_target
         self.finals = final_measures(scenario, rows, with_target=not self.is_timed) or ["train_loss"]
         if metric and metric not in TIMES:
@@ -134,11 +141,16 @@ class PairedTasks:
 
     def score_of(self, measure: str) -> str:
         """Return the column on which a measure rests. For what is spent until the target, it is the target's."""
+        if measure == AVERAGING_TIME:
+            return "mean_error"
         return self.scenario.target.measure if self.scenario.target and measure in TO_TARGET else measure
 
     def lacking(self, measure: str, *arms: str) -> list[str]:
         """Return those of some arms whose problem does not define a measure."""
-        return [arm for arm in arms if self._lacks(arm, self.score_of(measure))]
+        undefined = []
+        if measure == AVERAGING_TIME:
+            undefined = [arm for arm in arms if (each := self.diagnostics[arm].averaging) and not each.has_time]
+        return [arm for arm in arms if arm in undefined or self._lacks(arm, self.score_of(measure))]
 
     def duration_s(self, arm: str) -> float:
         """Return the median time at which an arm's completed tasks ended, or infinity if it has none."""
@@ -154,7 +166,7 @@ class PairedTasks:
 
     def resolution_s(self, *arms: str) -> float:
         """Return the longest interval between probes at which one of these arms reaches the target."""
-        return max(resolution_s(self.scenario.arms[arm].probe.grid, self._by_arm[arm][TIME_TO_TARGET]) for arm in arms)
+        return max(resolution_s(self.scenario.arms[arm].probe.grid, self._by_arm[arm][self.arrival]) for arm in arms)
 
     def verdict(self, arm: str, reference: str, measure: str, comparisons: int) -> Verdict:
         """Compare the `signed` values of two arms: times by their ratio, and other measures by their difference."""
@@ -179,20 +191,16 @@ class PairedTasks:
         return compare_finals(values, others, comparisons)
 
     def both_converge(self, first: str, second: str, measure: str) -> bool:
-        """Return whether the error of one arm is at its floor, and that of the other is below the same bound."""
-        floors = [self.diagnostics[arm].floors.get(measure) for arm in (first, second)]
-        bounds = [floor.bound for floor in floors if floor and floor.is_reached]
-        return (
-            bool(bounds)
-            and all(floors)
-            and all(median(self._by_arm[arm][measure]) <= max(bounds) for arm in (first, second))
-        )
+        """Return whether rounding would decide: the larger of two errors is at its floor."""
+        if not self.converged(measure):
+            return False
+        errors = {arm: median(self._by_arm[arm][measure]) for arm in (first, second)}
+        return any(arm in self.converged(measure) for arm in errors if errors[arm] == max(errors.values()))
 
     def _converged(self, measure: str) -> list[str]:
-        """Return the arms whose errors are at their floors, and those that tie with one of them."""
-        floors = {arm: each.floors[measure] for arm, each in self.diagnostics.items() if measure in each.floors}
-        bound = max((floor.bound for floor in floors.values() if floor.is_reached), default=-math.inf)
-        return [arm for arm in floors if median(self._by_arm[arm][measure]) <= bound]
+        """Return the arms whose errors are at their floors."""
+        at_floor = (arm for arm, each in self.diagnostics.items() if each.is_at_floor(measure))
+        return [arm for arm in at_floor if median(self._by_arm[arm][measure]) < math.inf]
 
     def has_failed(self, arm: str) -> bool:
         return bool((self._by_arm[arm]["status"] == "failed").any())
@@ -225,12 +233,13 @@ class PairedTasks:
     def _times(self, arm: str, other: str) -> Times:
         """Return the times of an arm in the seeds that it shares with `other`. A divergence is a miss forever."""
         rows = self.paired(arm, other)[0]
-        ends_s = rows.loc[rows[TIME_TO_TARGET].isna(), "time_s"].dropna()
+        ends_s = rows.loc[rows[self.arrival].isna(), "time_s"].dropna()
         first_miss_s = min(self._missed_until_s(arm, ends_s), default=math.inf)
         return Times(rows[self.time].to_numpy(dtype=float), self.resolution_s(arm), first_miss_s)
 
     def _missed_until_s(self, arm: str, ends_s: pd.Series) -> pd.Series:
-        assert self.scenario.target is not None
+        if self.is_averaging or self.scenario.target is None:
+            return ends_s
         return missed_until_s(ends_s, self.scenario.target, self.scenario.arms[arm].probe.grid)
 
     def comparable_arms(self, reference: str) -> dict[str, str]:
@@ -270,11 +279,16 @@ class PairedTasks:
     def sort_key(self, arm: str, measure: str) -> tuple[str, float, float]:
         """Return the key that orders arms: by the median of a measure, and then by the seeds without a value.
 
-        Arms that have converged come first, in the order in which they did.
+        Arms at their floors come first, in the order of any averaging times. The final error orders the arms that
+        lack such a time.
         """
+        rows = self._by_arm[arm]
         if arm in self.converged(measure):
-            return measure, -math.inf, self.diagnostics[arm].floors[measure].time_s
-        values = self.signed(self._by_arm[arm], measure)
+            return measure, -math.inf, median(rows.get(AVERAGING_TIME, ()))
+
+        values = self.signed(rows, measure)
+        if measure == AVERAGING_TIME and median(values) == math.inf:
+            return measure, math.inf, median(rows["mean_error"])
         return measure, median(values), int((~np.isfinite(values)).sum())
 
     def named_arm(self, argument: str, name: str | None) -> str:
@@ -285,7 +299,12 @@ class PairedTasks:
         return next(iter(arms)) if name is None else name
 
 
-def paired_tasks(run: MeasuredRun, metric: str | None = None) -> PairedTasks:
-    """Return the tasks of all arms of a run."""
+def is_timed_by_averaging(scenarios: Iterable[Scenario], rows: pd.DataFrame) -> bool:
+    """Return whether the averaging time takes the place of a time to a target in the answer."""
+    return AVERAGING_TIME in rows and all(averages(each) and not each.target for each in scenarios)
+
+
+def paired_tasks(run: MeasuredRun, metric: str | None = None, time: str | None = None) -> PairedTasks:
+    """Return the tasks of all arms of a run. `time` replaces the column of its time to the target."""
     arms = [(run.scenario.arms[name], run.diagnostics[name]) for name in run.tasks["arm"]]
-    return PairedTasks(run.scenario, with_work_rate(run.tasks, arms), run.time, run.diagnostics, metric)
+    return PairedTasks(run.scenario, with_work_rate(run.tasks, arms), time or run.time, run.diagnostics, metric)

@@ -14,6 +14,7 @@ import pandas as pd
 from ...controls.names import controls_in
 from ...formatting import format_score
 from ...settings import AGREEMENT
+from ..measures.averaging import AVERAGING_TIME
 from ..measures.censored import median
 from ..measures.durations import are_unequal, needs_durations
 from ..measures.final_measures import TO_TARGET, has_better_side
@@ -102,7 +103,8 @@ class RankedArms:
 
     def _mismatches(self, arm: str) -> float:
         """Count the losses of other arms that cannot be compared with those of this one. Having none is worst."""
-        if self.tasks.lacking(self.tasks.metric or "train_loss", arm):
+        needed = AVERAGING_TIME if self.tasks.is_averaging else "train_loss"
+        if self.tasks.lacking(self.tasks.metric or needed, arm):
             return math.inf
         losses = filter(self.scenario.unlike, ("train_loss", "test_loss"))
         return sum(bool(self.scenario.unlike(loss, (arm, other))) for loss in losses for other in self.arms)
@@ -207,7 +209,7 @@ class RankedArms:
         """Count the tasks that meet the target at their end, but have not yet held it for `hold_probes`."""
         target = self.scenario.target
         tasks = self.rows(arm)
-        if target is None or target.measure not in tasks:
+        if target is None or target.measure not in tasks or self.tasks.is_averaging:
             return 0
         finals = tasks.loc[tasks[TIME_TO_TARGET].isna() & (tasks["status"] == "complete"), target.measure]
         return int(is_met(finals, target.goal, is_higher_better(self.scenario, target.measure)).sum())
@@ -216,6 +218,8 @@ class RankedArms:
         """Return `unconfirmed`, `diverged`, `failed` or `missed`. It is empty if the arm lacks the measure."""
         target = self.scenario.target
         settings = self.scenario.arms[arm]
+        if self.measure == AVERAGING_TIME:
+            return self.error(arm) or ("" if self.tasks.lacking(self.measure, arm) else "missed")
         if not (self.measure in TO_TARGET and target and settings.problem):
             return self.error(arm)
         if target.measure not in (*settings.probed_measures, *AGREEMENT):
@@ -262,7 +266,9 @@ class ArmResult(NamedTuple):
     @property
     def is_upper_bound(self) -> bool:
         """Whether it has a time to the target that its probes do not resolve."""
-        return math.isfinite(self.value) and bool(coarse_probes(self.block.scenario, self.block.rows(self.name)))
+        return math.isfinite(self.value) and bool(
+            coarse_probes(self.block.scenario, self.block.rows(self.name), self.block.measure)
+        )
 
     def median(self, column: str) -> float:
         return self.block.median(self.name, column)

@@ -91,7 +91,7 @@ def _work(tasks: PairedTasks, name: str, rows: pd.DataFrame, unit: str) -> tuple
 
 def notable_speedup(tasks: PairedTasks, pair: Pair, arm: str) -> Speedup | None:
     """Return the speedup of one arm of a pair, unless it has none, or only one that is too small to explain."""
-    if not pair.is_timed:
+    if not pair.is_timed or tasks.is_averaging:
         return None
     speedup = speedup_of(tasks, arm, pair.rival(arm))
     is_small = 1 / NOTABLE_FACTOR < speedup.throughput_ratio < NOTABLE_FACTOR
@@ -103,6 +103,6 @@ def notable_speedup(tasks: PairedTasks, pair: Pair, arm: str) -> Speedup | None:
 def visible_charge_s(tasks: PairedTasks, pair: Pair, arm: str) -> float:
     """Return the median time of the final average in one arm of a timed pair, or 0 if it does not matter."""
     rows, _ = tasks.paired(arm, pair.rival(arm))
-    charges_s = (rows[pair.measure] - rows[TIME_TO_TARGET]).dropna()
+    charges_s = (rows[pair.measure] - rows[tasks.arrival]).dropna()
     charge_s = float(charges_s.median()) if len(charges_s) else 0.0
     return charge_s if charge_s == math.inf or charge_s > VISIBLE_CHARGE * pair.median(arm) else 0.0

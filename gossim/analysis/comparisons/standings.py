@@ -52,7 +52,7 @@ def _ranked(tasks: PairedTasks, reference: str) -> dict[str, str]:
     others = [arm for arm in tasks.scenario.arms if arm != reference]
     deciding = {arm: measure for arm in (*others, reference) if (measure := tasks.measure(reference, arm))}
     measures = dict(deciding)
-    if tasks.scenario.target and tasks.finals[0] not in (*RATES, tasks.metric):
+    if tasks.has_goal and tasks.finals[0] not in (*RATES, tasks.metric):
         measures |= {arm: tasks.time for arm in deciding if tasks.can_compare(reference, arm, tasks.time)}
 
     sort_keys = {arm: tasks.sort_key(arm, measure) for arm, measure in measures.items()}

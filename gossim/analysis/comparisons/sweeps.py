@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 import pandas as pd
 
 from ...scenario.scenario import Scenario
+from ..measures.averaging import AVERAGING_TIME, BIAS
 from ..measures.censored import median
 from ..measures.final_measures import final_measures
 from ..measures.records import ArmDiagnostics, SweepData
@@ -18,7 +19,7 @@ from ..measures.summary import TIME_TO_MODEL, TIME_TO_TARGET, TIMES
 from ..measures.throughput import with_work_rate
 from .coarse_probes import coarse_probes
 from .pair import Pair, PairStatus
-from .paired_tasks import PairedTasks
+from .paired_tasks import PairedTasks, is_timed_by_averaging
 from .ranked_arms import RankedArms, share_one_baseline
 
 ENDED = ("complete", "diverged")
@@ -61,7 +62,11 @@ def median_speedups(results: SweepData) -> pd.DataFrame:
             a run of this point reports a difference, and `tested` whether it has enough seeds to find one. The baseline
             itself, and an arm that cannot be compared with it, have no numbers.
     """
-    points = [(point, RankedArms(tasks)) for point, tasks in tasks_by_point(results) if point.scenario.target]
+    points = [
+        (point, RankedArms(tasks))
+        for point, tasks in tasks_by_point(results)
+        if tasks.has_goal and not tasks.is_averaging
+    ]
     share_one_baseline([order for _, order in points])
 
     rows = []
@@ -102,7 +107,8 @@ def rows_by_point(results: SweepData, table: pd.DataFrame) -> Iterator[PointRows
 @shared
 def tasks_by_point(results: SweepData) -> list[tuple[PointRows, PairedTasks]]:
     """Return each point that has rows in the table, with its tasks. Those that did not complete have no measures."""
-    time = time_column(results.table)
+    scenarios = (point.scenario for point in results.sweep.points)
+    time = AVERAGING_TIME if is_timed_by_averaging(scenarios, results.table) else time_column(results.table)
     table = results.table.copy()
     measures = table.columns.difference([*results.sweep.keys, "arm", "seed", "status"])
     table.loc[table["status"] != "complete", measures] = math.nan
@@ -132,17 +138,30 @@ def _speedup_columns(tasks: PairedTasks, pair: Pair) -> dict[str, Any]:
     return row
 
 
-def with_judged_times(results: SweepData) -> pd.DataFrame:
-    """Return the table with the column `is_bound`, which marks arms that met the target within too few probes.
+def judged_table(results: SweepData, measure: str) -> pd.DataFrame:
+    """Return the table as a figure of one measure shows it. A result at its floor counts as 0.
 
-    An arm that learned nothing or collapsed gets a status of its own, so that its time is not drawn.
+    `is_bound` marks times that the probes do not resolve, and `is_unsettled` a bias that may still change. For a time,
+    an arm that learned nothing or collapsed gets a status of its own, and one whose time is undefined has no rows.
     """
-    table = results.table.assign(is_bound=False)
-    for point in rows_by_point(results, results.table):
-        for arm, tasks in point.rows.groupby("arm"):
-            table.loc[tasks.index, "is_bound"] = coarse_probes(point.scenario, tasks) is not None
-            if arm in point.diagnostics and point.diagnostics[arm].untrained:
-                table.loc[tasks.index, "status"] = "learned nothing or collapsed"
+    table = results.table.assign(is_bound=False, is_unsettled=False)
+    for point, tasks in tasks_by_point(results):
+        for arm, rows in point.rows.groupby("arm"):
+            diagnostics = tasks.diagnostics[arm]
+            if diagnostics.is_at_floor(measure):
+                table.loc[rows.index, measure] = rows[measure].mask(
+                    rows[measure] <= diagnostics.floors[measure].reach, 0
+                )
+            if measure == BIAS and BIAS in diagnostics.floors:
+                table.loc[rows.index, "is_unsettled"] = diagnostics.has_unsettled_bias
+            if measure not in TIMES:
+                continue
+
+            table.loc[rows.index, "is_bound"] = coarse_probes(point.scenario, rows, measure) is not None
+            if diagnostics.untrained:
+                table.loc[rows.index, "status"] = "learned nothing or collapsed"
+            if measure == AVERAGING_TIME and tasks.lacking(measure, arm):
+                table = table.drop(rows.index)
     return table
 
 

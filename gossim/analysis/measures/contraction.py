@@ -10,12 +10,10 @@ from ...cluster.topology.mixing import push_sum
 from ...cluster.topology.spectral import DENSE, second_modulus
 from ...errors import RunError
 from ...scenario.arm import Arm
+from .floors import ROUNDING_STEPS
 
 TIMING_ONLY = {"name", "order", "local_steps", "timeout_s"}
 """The hyperparameters of `dpsgd` and `sgp` that leave the averaging of a round as it is."""
-
-ROUNDING_ERRORS = 1000
-"""A disagreement below this many rounding errors of the first one is not measured any more."""
 
 
 def shows_contraction(arm: Arm) -> bool:
@@ -84,7 +82,7 @@ def late_factor(factors: pd.DataFrame) -> float:
 def rounding_floor(arm: Arm, spread: np.ndarray) -> float:
     """Return the level below which the root mean square distances of a run may be mostly rounding errors."""
     first = next(iter(spread[spread > 0]), 0.0)
-    return float(ROUNDING_ERRORS * np.finfo(f"float{arm.number_bits}").eps * first)
+    return float(ROUNDING_STEPS * np.finfo(f"float{arm.number_bits}").eps * first)
 
 
 def _local_steps(arm: Arm) -> int:

@@ -7,6 +7,7 @@ import pandas as pd
 from ...columns import MEAN_DISTANCE
 from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...scenario.scenario import Scenario
+from .averaging import AVERAGING_TIME, BIAS
 from .mixing_weights import ALPHA_COLUMNS
 from .sampled_distance import DISTANCE
 from .summary import SPENT
@@ -17,8 +18,8 @@ RATES = ("goodput", *THROUGHPUTS)
 """The measures of a timing-only run. Unlike a final score, they do not depend on how long it lasts."""
 
 
-TO_TARGET = tuple(name for names in SPENT.values() for name in names)
-"""The measures that a task lacks if it misses the target."""
+TO_TARGET = (*(name for names in SPENT.values() for name in names), AVERAGING_TIME)
+"""The measures that a task lacks if it misses the target, or the accuracy of the averaging time."""
 
 OF_WHOLE_RUN = (*RATES, MEAN_DISTANCE, *ALPHA_COLUMNS, "idle_share", "time_s")
 """The measures that describe a whole run, and not its last probe."""
@@ -57,4 +58,4 @@ def has_better_side(scenario: Scenario, measure: str) -> bool:
         return True
     if measure in scenario.measured:
         return bool(scenario.measured[measure].better)
-    return measure in (*TO_TARGET, *RATES, "mean_error")
+    return measure in (*TO_TARGET, *RATES, "mean_error", BIAS)

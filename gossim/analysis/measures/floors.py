@@ -1,124 +1,100 @@
-"""Find the errors of plain averaging that have fallen to the level of rounding errors, where they decide nothing."""
+"""Find the errors that have fallen to the level of rounding errors, where they decide nothing.
+
+This is the only definition of a floor. It applies to plain averaging, and to the problems with a known optimum.
+"""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Hashable, Mapping
+from collections.abc import Mapping
+from statistics import fmean
 
 import numpy as np
 import pandas as pd
 
-from ...problems.models.average import Average
-from ...problems.points import InFile, Points
 from ...problems.scoring.metrics import SUBOPTIMALITY
-from ...rng import Purpose
+from ...scenario.arm import Arm
 from ...settings import AGREEMENT
 from ...tables.run_data import RunData
-from .censored import median
+from .averaging import BIAS, REMAINING
 from .records import Floor
-from .summary import TIME_TO_TARGET
+from .sharing import shared
+from .solution import stored_solution
 
 ROUNDING_STEPS = 1000
 """Rounding errors can add up to this many times the spacing of the numbers near the largest value."""
 
-FEW_ROUNDING_STEPS = 10
-"""An error of this many spacings is at its floor even if it happens to fall, as random exchanges make it do."""
+
+SUBTRACTED_STEPS = 10
+"""The suboptimality is a difference of two losses, which is uncertain by this many spacings of the initial loss."""
 
 FALLING = 1.5
-"""An error is still falling if it has shrunk by this factor over the last tenth of its task."""
-
-SAMPLED_WORKERS = 1024
-"""The largest value is taken among at most this many workers, evenly spaced."""
-
-
-FLOAT32_FLOOR = 1e-6
-"""The share of the initial error, about ten times the machine epsilon, below which rounding errors may dominate."""
-
-FLOAT32_LOSS_FLOOR = 1e-9
-"""The same for a squared distance, which stops falling once a step is smaller than the spacing of the numbers."""
+SLOWED = 0.25
+"""A squared error still falls if the last tenth of its task has shrunk it by that factor, or at this share of its mean
+rate."""
 
 
+@shared
 def floors_of(results: RunData) -> dict[str, dict[str, Floor]]:
-    """Return the floors of each arm that averages, by measure."""
-    scenario = results.scenario
-    arms = [name for name, arm in scenario.arms.items() if arm.measures("mean_error")]
-    if not arms:
+    """Return the floors of each arm, by measure. What holds in most of its completed tasks holds for the arm."""
+    arms = results.scenario.arms
+    completed = (entry for entry in results.manifest["runs"] if entry["status"] == "complete")
+    solutions = {(entry["arm"], entry["seed"]): stored_solution(results, entry) for entry in completed}
+    exact = [name for name in (SUBOPTIMALITY, "mean_error") if name in results.scenario.measured]
+    if not (exact or any(solutions.values())):
         return {}
-    completed = {(entry["arm"], entry["seed"]) for entry in results.manifest["runs"] if entry["status"] == "complete"}
-    probes = pd.concat(results.pieces("probes", ["arm", "seed", "time_s", *AGREEMENT]))
-    tasks = {task: rows for task, rows in probes.groupby(["arm", "seed"]) if task in completed}
 
-    floors: dict[str, dict[str, Floor]] = {}
-    for name in arms:
-        by_seed = [tasks[name, seed] for seed in scenario.seeds if (name, seed) in tasks]
-        if not by_seed:
-            continue
-        epsilon = float(np.finfo(f"float{scenario.arms[name].number_bits}").eps)
-        spacing = epsilon * _largest_value(results, name, by_seed[0])
-        floors[name] = {measure: _floor(by_seed, measure, spacing) for measure in AGREEMENT if spacing}
+    columns = dict.fromkeys(["arm", "seed", "time_s", "train_loss", *AGREEMENT, *exact])
+    by_seed: dict[str, list[dict[str, Floor]]] = {}
+    for (name, seed), probes in pd.concat(results.pieces("probes", list(columns))).groupby(["arm", "seed"]):
+        if (name, seed) in solutions:
+            by_seed.setdefault(name, []).append(_floors_of_task(arms[name], probes, solutions[name, seed]))
+
+    floors: dict[str, dict[str, Floor]] = {name: {} for name in by_seed}
+    for name, tasks in by_seed.items():
+        for measure in set(tasks[0]).intersection(*tasks) - set(results.scenario.custom_measures):
+            reaches, stalls, are_reached = zip(*(task[measure] for task in tasks), strict=True)
+            floors[name][measure] = Floor(max(reaches), fmean(stalls) > 0.5, fmean(are_reached) > 0.5)
     return floors
 
 
-def has_stopped_falling(times_s: np.ndarray, errors: np.ndarray) -> bool:
-    """Return whether an error has hardly shrunk over the last tenth of a task."""
-    earlier = errors[times_s <= 0.9 * times_s[-1]]
-    return bool(earlier.size and FALLING * errors[-1] >= earlier[-1])
+@np.errstate(all="ignore")  # the errors of a diverging task overflow
+def _floors_of_task(arm: Arm, probes: pd.DataFrame, solution: Mapping[str, float]) -> dict[str, Floor]:
+    epsilon = np.float64(np.finfo(f"float{arm.number_bits}").eps)
+    times_s = probes["time_s"].to_numpy()
+    losses = probes["train_loss"].to_numpy()
+
+    floors = {}
+    if arm.measures("mean_error"):
+        errors = probes["mean_error"].to_numpy()
+        variances = probes["consensus_variance"].to_numpy()
+        reach = ROUNDING_STEPS * epsilon * solution.get("magnitude", np.sqrt(errors[0]))
+        floors["mean_error"] = _floor(times_s, errors, reach**2)
+        floors["consensus_variance"] = _floor(times_s, variances, reach**2)
+        floors["consensus_distance"] = floors["consensus_variance"]._replace(reach=reach)
+
+        # The bias starts at 0, and has nowhere to fall. Subtracting the variance loses half of its digits.
+        reach = max(reach, np.sqrt(SUBTRACTED_STEPS * np.spacing(errors[-1])))
+        is_unbiased = bool(errors[-1] - variances[-1] <= min(reach**2, REMAINING**2 * errors[0]))
+        floors[BIAS] = Floor(reach, False, is_unbiased)
+    elif solution.get("distance"):  # the loss of a quadratic grows with the squared distance from the optimum
+        reach = losses[0] * (ROUNDING_STEPS * epsilon * solution.get("magnitude", 0) / solution["distance"]) ** 2
+        floors = dict.fromkeys(["train_loss", "test_loss", SUBOPTIMALITY], _floor(times_s, losses, reach))
+    elif arm.probe.suboptimality:
+        reach = SUBTRACTED_STEPS * epsilon * abs(losses[0])
+        floors[SUBOPTIMALITY] = _floor(times_s, probes[SUBOPTIMALITY].clip(lower=0).to_numpy(), reach)
+    return floors
 
 
-def _floor(by_seed: list[pd.DataFrame], measure: str, spacing: float) -> Floor:
-    power = 1 if measure == "consensus_distance" else 2
-    bound = (ROUNDING_STEPS * spacing) ** power
-    level = 10.0 ** math.ceil(math.log10(bound)) if bound else 0.0
-
-    stopped = 0
-    times_s = []
-    for probes in by_seed:
-        errors = probes[measure].to_numpy(dtype=float)
-        is_tiny = errors[-1] <= (FEW_ROUNDING_STEPS * spacing) ** power
-        stopped += is_tiny or (errors[-1] <= bound and has_stopped_falling(probes["time_s"].to_numpy(), errors))
-        times_s.append(probes.loc[errors <= level, "time_s"].min())
-    return Floor(bound, 2 * stopped > len(by_seed), level, median(times_s))
+def _floor(times_s: np.ndarray, errors: np.ndarray, reach: float) -> Floor:
+    """Judge the squared errors of one task."""
+    stalls = errors[-1] <= reach and _has_stopped_falling(times_s, errors, reach / ROUNDING_STEPS**2)
+    return Floor(float(reach), bool(stalls), bool(stalls and errors[-1] <= REMAINING**2 * errors[0]))
 
 
-def _largest_value(results: RunData, name: str, probes: pd.DataFrame) -> float:
-    """Return the largest norm of an arm's initial values, or their spread if they are in a file, which may be gone."""
-    scenario = results.scenario
-    arm = scenario.arms[name]
-    assert arm.problem is not None
-    model = arm.problem.model
-    assert isinstance(model, Average)
-    points = Points(model.values, model.dim, Purpose.START)
-    if isinstance(points.source, InFile):
-        return math.sqrt(probes["mean_error"].iloc[0])
-
-    workers = np.unique(np.linspace(0, arm.workers - 1, SAMPLED_WORKERS).astype(int)).tolist()
-    return max(float(np.linalg.norm(points.of(worker, arm.workers, scenario.seed))) for worker in workers)
-
-
-def near_rounding_error(results: RunData, tasks: pd.DataFrame, floors: Mapping[str, Mapping[str, Floor]]) -> list[str]:
-    """Return the arms in float32 whose distance from the exact solution has stopped falling at a tiny value."""
-    is_small: Mapping[Hashable, bool] | pd.Series
-    if any(floors.values()):
-        is_small = {arm: each["mean_error"].is_reached for arm, each in floors.items() if each}
-    elif SUBOPTIMALITY in tasks:
-        probes = pd.concat(results.pieces("probes", ["arm", "seed", "time_s", SUBOPTIMALITY]))
-        is_small = {arm: True for (arm, _), task in probes.groupby(["arm", "seed"]) if _stops_near_optimum(task)}
-    elif TIME_TO_TARGET in tasks and tasks[TIME_TO_TARGET].notna().all():
-        return []  # the final losses decide nothing
-    else:
-        probes = pd.concat(results.pieces("probes", ["arm", "seed", "train_loss"]))
-        is_small = probes.groupby(["arm", "seed"])["train_loss"].apply(_stops_near_zero).groupby("arm").any()
-    return [name for name, arm in results.scenario.arms.items() if arm.number_bits == 32 and is_small.get(name)]
-
-
-def _stops_near_optimum(probes: pd.DataFrame) -> bool:
-    errors = np.abs(probes[SUBOPTIMALITY].to_numpy(dtype=float))
-    is_tiny = errors[-1] < FLOAT32_FLOOR * errors[0]
-    has_crossed_zero = (probes[SUBOPTIMALITY] <= 0).any()
-    return bool(is_tiny and (has_crossed_zero or has_stopped_falling(probes["time_s"].to_numpy(), errors)))
-
-
-def _stops_near_zero(losses: pd.Series) -> bool:
-    """Return whether a loss has become tiny, and has not halved over the last fifth of the probes."""
-    earlier = losses.iloc[(len(losses) - 1) * 4 // 5]
-    return bool(0 < earlier / 2 < losses.iloc[-1] < FLOAT32_LOSS_FLOOR * losses.iloc[0])
+def _has_stopped_falling(times_s: np.ndarray, errors: np.ndarray, one_spacing: float) -> bool:
+    if errors[-1] <= one_spacing:
+        return True
+    lowest_before = errors[times_s <= 0.9 * times_s[-1]].min(initial=math.inf)
+    at_mean_rate = max(1, errors[0] / errors[-1]) ** 0.1
+    return bool(lowest_before <= errors[-1] * min(FALLING, at_mean_rate**SLOWED))

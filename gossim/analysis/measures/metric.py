@@ -11,6 +11,7 @@ from ...columns import MEAN_DISTANCE
 from ...errors import InputError
 from ...formatting import joined
 from ...scenario.scenario import Scenario
+from .averaging import AVERAGING_TIME, BIAS, averages
 from .final_measures import TO_TARGET
 from .logged import logged_name
 from .mixing_weights import ALPHA_COLUMNS
@@ -28,6 +29,8 @@ def metrics_of(scenario: Scenario, with_gradients: bool = True) -> list[str]:
     if with_gradients and any(arm.problem for arm in arms):
         names += [MEAN_DISTANCE, *spent_columns(scenario)]
         names += [name for name in final_columns(scenario) if name not in SCORES or name in scenario.measured]
+    if with_gradients and averages(scenario):
+        names += [AVERAGING_TIME, BIAS]
     if any(arm.algorithm.weighted for arm in arms):
         names += ALPHA_COLUMNS
 
@@ -50,6 +53,8 @@ def require_recorded(metric: str, scenarios: Sequence[Scenario], tasks: pd.DataF
     measures = tasks.drop(columns=["arm", "seed", "status"], errors="ignore")
     with_gradients = bool(tasks[DISTANCE].count())
     valid = [name for name in measures if measures[name].count() or (with_gradients and name in TO_TARGET)]
+    if metric == AVERAGING_TIME and any(metric in scenario.custom_measures for scenario in scenarios):
+        raise InputError(f"metric = {metric!r}: names a custom measure and a time of gossim; rename the measure")
     if metric in valid:
         return
 

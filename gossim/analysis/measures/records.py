@@ -41,19 +41,37 @@ class MixingWeights(NamedTuple):
 
 
 class Floor(NamedTuple):
-    """How close an error of plain averaging is to the level at which rounding keeps it from falling.
+    """How an error relates to the level at which rounding keeps it from falling.
 
     Attributes:
-        bound: The largest error that rounding may explain.
-        is_reached: Whether the error is below `bound` and has stopped falling, in most seeds.
-        level: The first power of ten above `bound`.
-        time_s: The median time at which the error fell to `level`, which may be infinite.
+        reach: The largest error that rounding may explain.
+        stalls: Whether the error has stopped falling within that reach.
+        is_reached: Whether it has also fallen to 1% of its initial RMS value. Only then is it at its floor.
     """
 
-    bound: float
+    reach: float
+    stalls: bool
     is_reached: bool
-    level: float
-    time_s: float
+
+
+class Averaging(NamedTuple):
+    """The result of plain averaging in an arm. The numbers are medians, and the last two flags hold in most seeds.
+
+    Attributes:
+        goal: The mean squared error at which the averaging time is taken.
+        bias: The final distance of x̄ from the true mean.
+        true_mean: That mean, if it is one number, and the same in all seeds.
+        has_time: Whether the averaging time is defined in all seeds. A miss counts as defined.
+        is_settled: Whether the workers are closer to x̄ than x̄ is to the true mean.
+        is_wrong: Whether they agree on a wrong value.
+    """
+
+    goal: float
+    bias: float
+    true_mean: float | None
+    has_time: bool
+    is_settled: bool
+    is_wrong: bool
 
 
 Kind = Literal[
@@ -134,7 +152,6 @@ class ArmDiagnostics(NamedTuple):
         discards_updates: Whether some updates arrived, but were not used.
         relies_on_detector: Whether only the failure detector kept it from waiting for workers that were down.
         has_output: Whether a server's model or the algorithm's output is scored, instead of the mean model.
-        is_near_rounding: Whether its error in float32 has stopped falling at a tiny value.
         unknown_average: Why the time of its final average is unknown, or an empty string.
         long_average_s: The result of `long_final_average_s`, if a limit on work may have ended its runs.
         time_shares: The share of each activity in the time of its workers.
@@ -145,7 +162,8 @@ class ArmDiagnostics(NamedTuple):
         own_scores: The median final scores of its workers' own models by column, and the number of these `workers`.
         shares: A seed, and the shares of its workers in the model of that seed, if slow workers have their own data.
         weights: Its mixing weights, if it has any.
-        floors: In plain averaging, the floor of each error.
+        floors: The floor of each error, if the solution is known.
+        averaging: The result of plain averaging.
         probes_from: The function of that name, for this arm. It needs whole curves, which a sweep does not keep.
     """
 
@@ -159,7 +177,6 @@ class ArmDiagnostics(NamedTuple):
     discards_updates: bool = False
     relies_on_detector: bool = False
     has_output: bool = False
-    is_near_rounding: bool = False
     unknown_average: str = ""
     long_average_s: float | None = None
     time_shares: Mapping[str, float] = {}
@@ -171,7 +188,15 @@ class ArmDiagnostics(NamedTuple):
     shares: tuple[int, Shares] | None = None
     weights: MixingWeights | None = None
     floors: Mapping[str, Floor] = {}
+    averaging: Averaging | None = None
     probes_from: Callable[[pd.DataFrame, str, float], pd.DataFrame | None] | None = None
+
+    def is_at_floor(self, measure: str) -> bool:
+        return measure in self.floors and self.floors[measure].is_reached
+
+    @property
+    def has_unsettled_bias(self) -> bool:
+        return bool(self.averaging and not self.averaging.is_settled and not self.is_at_floor("bias"))
 
 
 @dataclass(frozen=True, eq=False)

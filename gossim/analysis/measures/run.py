@@ -8,16 +8,16 @@ from functools import cached_property, partial
 
 import pandas as pd
 
-from ...columns import TABLES
 from ...scenario.arm import Arm
-from ...settings import AGREEMENT, Target
+from ...settings import AGREEMENT
 from ...sim.core.summary import Observed
 from ...tables.run_data import RunData
+from .averaging import averaging_by_arm
 from .diagnosis import diagnose, untrained_arms
 from .disturbances import disturbance_table
 from .durations import long_final_average_s, needs_durations, probes_from
 from .final_measures import final_measures
-from .floors import floors_of, near_rounding_error
+from .floors import floors_of
 from .records import ArmDiagnostics, StepTimes
 from .sampled_distance import arms_in_step
 from .samples import why_uncounted, work_by_arm
@@ -65,7 +65,7 @@ class MeasuredRun:
         shares = {name: (seed, each) for name, (seed, each) in stored_shares(results).items() if each.slow}
         weights = mixing_weights(results)
         floors = floors_of(results)
-        rounded = near_rounding_error(results, self.tasks, floors)
+        averaging = averaging_by_arm(results)
         long_averages_s = self._long_averages_s()
         rows = self.tasks.to_dict("records")
 
@@ -85,7 +85,6 @@ class MeasuredRun:
                 discards_updates=any("discarded" in entry for entry in entries),
                 relies_on_detector=_relies_on_detector(arm, records, activities.get(name, {})),
                 has_output=name in with_output,
-                is_near_rounding=name in rounded,
                 unknown_average=self._unknown_averages.get(name, ""),
                 long_average_s=long_averages_s.get(name),
                 time_shares=activities.get(name, {}),
@@ -97,6 +96,7 @@ class MeasuredRun:
                 shares=shares.get(name),
                 weights=weights.get(name),
                 floors=floors.get(name, {}),
+                averaging=averaging.get(name),
                 probes_from=partial(probes_from, results, name),
             )
         return diagnostics
@@ -116,12 +116,6 @@ class MeasuredRun:
     def arms_in_step(self) -> list[str]:
         """The arms whose probes keep falling on the same phases of their rounds."""
         return arms_in_step(self._results)
-
-    def with_target(self, target: Target) -> MeasuredRun:
-        """Measure the same curves against another target."""
-        tables = {name: vars(self._results)[name] for name in TABLES}
-        scenario = self.scenario.model_copy(update={"target": target})
-        return MeasuredRun(RunData(scenario, self._results.manifest, **tables))
 
 
 @shared

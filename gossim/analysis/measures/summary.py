@@ -17,6 +17,7 @@ from ...scenario.sources import reject_as_results
 from ...scenario.sweep import cells
 from ...settings import Target
 from ...tables.run_data import RunData
+from .averaging import AVERAGING_TIME, BIAS, averages, averaging_by_task
 from .censored import median
 from .final_average import UnknownCharge, stored_charge
 from .logged import last_logged
@@ -56,9 +57,9 @@ TIME_TO_TARGET = "time_to_target_s"
 TIME_TO_MODEL = "time_to_model_s"
 """The name of the column that adds the time of the final average, after which a node has the model, in seconds."""
 
-TIMES = (TIME_TO_MODEL, TIME_TO_TARGET)
+TIMES = (TIME_TO_MODEL, TIME_TO_TARGET, AVERAGING_TIME)
 
-APPENDED = (*ALPHA_COLUMNS,)
+APPENDED = (*ALPHA_COLUMNS, AVERAGING_TIME, BIAS)
 """The columns that follow all others in the public tables."""
 
 MEDIAN_TIME_TO_MODEL = "median_time_to_model_s"
@@ -160,6 +161,8 @@ def per_seed(results: RunData) -> pd.DataFrame:
         - `logged_<name>_last` for each name of `w.log`: the mean, over the nodes that logged it, of their last values.
         - `largest_alpha`, `smallest_alpha` and `mean_alpha_in_flight`, for arms with mixing weights: the extremes of
             the workers' weights, and the weight in messages. Each is a share of the surviving Σα, averaged over time.
+        - `averaging_time_s` and `bias`, in plain averaging: the time from which the RMS error stays within 1% of its
+            initial value, which is NaN after a miss, and the final distance of x̄ from the true mean.
         - Each key of `vary`, such as `compute.stragglers.0.factor`, with the values that a sweep's table would have. It
             is empty for an arm that the key does not affect.
     """
@@ -235,6 +238,9 @@ def per_seed_with_notes(results: RunData) -> tuple[pd.DataFrame, dict[str, str]]
     for column, values in alpha_columns(results, frame).items():
         if column not in frame:  # a custom measure keeps its name
             frame[column] = values
+    averaging = averaging_by_task(results).filter([name for name in (AVERAGING_TIME, BIAS) if name not in frame])
+    if not averaging.empty:
+        frame = frame.join(averaging, on=["arm", "seed"])
 
     order = {name: position for position, name in enumerate(scenario.arms)}
     ordered = frame.sort_values(["arm", "seed"], key=lambda c: c.map(order) if c.name == "arm" else c)
@@ -266,6 +272,8 @@ def summarise(results: RunData) -> pd.DataFrame:
                 row["reached"] = int(values.notna().sum())
             if name in to_target:
                 values = values if row["reached"] == row["seeds"] else values.iloc[:0]
+            if name == AVERAGING_TIME and averages(results.scenario) and values.count() < row["seeds"]:
+                values = values.iloc[:0]
             with np.errstate(invalid="ignore", over="ignore"):  # an infinite loss has no standard error
                 row[name] = values.mean()
                 row[f"{name}_se"] = (values - values.min()).sem()  # exactly 0 if all are equal

@@ -13,9 +13,11 @@ from ...settings import AGREEMENT
 from ..comparisons.pair import Pair
 from ..comparisons.ranked_arms import ArmResult, RankedArms, rows_of
 from ..comparisons.trends import Trend
+from ..measures.averaging import BIAS
 from ..measures.final_measures import RATES, final_measures
 from ..measures.logged import logged_name
 from ..measures.mixing_weights import LARGEST_ALPHA, SMALLEST_ALPHA
+from ..measures.summary import TIME_TO_MODEL, TIME_TO_TARGET
 from ..measures.throughput import MINIBATCH_RATE, SAMPLE_RATE, THROUGHPUT, USEFUL_THROUGHPUT
 from .names import measure_words, short_label
 from .verdicts import BASELINE
@@ -31,6 +33,9 @@ OWN = "own\nmodels"
 IDLE = "idle\n[%]"
 SHARE = "share\nof slow"
 WEIGHT = "Σα"
+
+NO_BIAS = "≈0"
+UNSETTLED = "*"
 
 OWN_BASELINE = "its baseline"
 LONGEST_REFERENCE = 18
@@ -50,6 +55,8 @@ def heading_of(column: str) -> str:
         USEFUL_THROUGHPUT: "useful\nsteps/s",
         SAMPLE_RATE: "samples\nper s",
         MINIBATCH_RATE: "minibatches\nper s",
+        TIME_TO_MODEL: TIME,
+        TIME_TO_TARGET: TIME,
         MEAN_DISTANCE: MEAN,
         LARGEST_ALPHA: "largest\nα",
         SMALLEST_ALPHA: "smallest\nα",
@@ -77,6 +84,18 @@ def weight_column(rows: Sequence[ArmResult]) -> Columns:
     if not any(each.is_lost for each in weights if each):
         return {}
     return {WEIGHT: [format_score(each.total) if each else "–" for each in weights]}
+
+
+def bias_column(rows: Sequence[ArmResult]) -> Columns:
+    """Return the column of the bias in plain averaging, unless a custom measure has its name."""
+    if not any(BIAS in row.diagnostics.floors for row in rows):
+        return {}
+
+    cells = []
+    for row in rows:
+        mark = UNSETTLED if row.diagnostics.has_unsettled_bias else ""
+        cells.append(NO_BIAS if row.diagnostics.is_at_floor(BIAS) else format_score(row.median(BIAS)) + mark)
+    return {BIAS: cells}
 
 
 def further_columns(rows: Sequence[ArmResult]) -> Columns:
@@ -182,6 +201,8 @@ def with_narrow_headings(columns: Columns) -> Columns:
 def measure_cell(row: ArmResult) -> str:
     block, name = row
     value = row.value
+    if block.measure == BIAS and (bias := bias_column([row])):
+        return bias[BIAS][0]
     if not block.is_timed:
         return format_score(value) if math.isfinite(value) else block.why_no_median(name) or "–"
     if row.diagnostics.untrained:

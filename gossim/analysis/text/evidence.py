@@ -11,9 +11,8 @@ from ..comparisons.pair import Pair
 from ..comparisons.paired_tasks import PairedTasks
 from ..comparisons.speedups import visible_charge_s
 from ..measures.final_measures import OF_WHOLE_RUN, TO_TARGET
-from ..measures.summary import TIME_TO_TARGET
 from ..measures.throughput import THROUGHPUTS
-from .names import measure_words
+from .names import AVERAGING_GOAL, measure_words
 from .results import format_speedup
 
 
@@ -38,8 +37,8 @@ class Evidence:
 
     @property
     def goal(self) -> str:
-        assert self.scenario.target is not None
-        return self.scenario.target.words
+        target = self.scenario.target
+        return target.words if target and not self.tasks.is_averaging else AVERAGING_GOAL
 
     @property
     def size(self) -> str:
@@ -116,7 +115,7 @@ class Evidence:
         rows = self.rows[name]
         failures = self._failures(name)
         by = f" by {self._end(name)}" if rows["time_s"].count() else ""
-        count = f"{rows[TIME_TO_TARGET].count()} of {counted(self.pair.seeds, 'seed')}"
+        count = f"{rows[self.tasks.arrival].count()} of {counted(self.pair.seeds, 'seed')}"
         return f"{name} reached {goal} in {count}{by}{f', and {failures}' if failures else ''}"
 
     def _failures(self, name: str) -> str:

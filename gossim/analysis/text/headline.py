@@ -8,20 +8,18 @@ from functools import partial
 from itertools import groupby
 
 from ...formatting import counted, format_score, joined, joined_names
-from ..comparisons.caveats import worst_rival, wrong_values
+from ..comparisons.caveats import worst_rival, wrong_value
 from ..comparisons.comparison import BlockComparison, Comparison
 from ..comparisons.pair import LEADS, Pair, PairStatus
 from ..comparisons.paired_tasks import PairedTasks
 from ..comparisons.ranked_arms import ArmResult, RankedArms, rows_of
 from .equal_work import about_equal_time
-from .names import conditions_in_words, named, quoted, values_in_words
-from .remarks import MAX_SENTENCES, about_seeds, of_blocks, of_pairs, unequal_samples
-from .results import MAX_LISTED, describe_result
+from .names import AVERAGING_GOAL, conditions_in_words, quoted, values_in_words
+from .remarks import MAX_SENTENCES, names_of, of_blocks, of_pairs, unequal_samples
+from .results import MAX_LISTED, describe_result, listed_numbers
 from .settings import about_settings
 from .trend import about_trends
 from .verdicts import NO_PAIR, WORDINGS, wording_of
-
-SET_A_TARGET = "To compare how fast they converge, set a target, such as `target: {mean_error: 1e-6}`."
 
 
 def headline(comparison: Comparison) -> Iterator[str]:
@@ -39,9 +37,7 @@ def headline(comparison: Comparison) -> Iterator[str]:
         yield from _across_values(comparison.followed)
         yield from of_pairs(comparison, _equal_time)
 
-    yield from of_blocks(comparison, _wrong_values)
-    if comparison.grid and sum(len(block.converged) for block in comparison.blocks) > 1:
-        yield SET_A_TARGET
+    yield from _wrong_values(comparison)
 
 
 def further_verdicts(block: RankedArms) -> Iterator[str]:
@@ -66,23 +62,30 @@ def _about_controls(block: RankedArms) -> Iterator[str]:
 
 
 def why_untimed(tasks: PairedTasks) -> list[str]:
-    """Say why the time to the target does not decide, if that needs saying."""
+    """Say why the time does not decide, if that needs saying."""
+    if (
+        not (tasks.has_goal and tasks.has_gradients)
+        or tasks.is_timed
+        or tasks.rows.empty
+        or tasks.metric in tasks.finals
+    ):
+        return []
+
     target = tasks.scenario.target
-    if target is None or tasks.is_timed or not tasks.has_gradients or tasks.rows.empty:
-        return []
-    if tasks.metric in tasks.finals:
-        return []
-    if tasks.starts_at_target:
+    seeds = " in most seeds" if tasks.rows[tasks.time].count() else ""
+    if target and tasks.starts_at_target:
         return [f"The target, {target.goal_words}, is met before the first step."]
-    return [f"No arm reaches {target.words}{' in most seeds' if tasks.rows[tasks.time].count() else ''}."]
+    if target and not tasks.is_averaging:
+        return [f"No arm reaches {target.words}{seeds}."]
+    if len(tasks.lacking(tasks.time, *tasks.scenario.arms)) == len(tasks.scenario.arms):
+        return ["There is no averaging time, because the values start equal or the target has stopped the runs."]
+    return [f"No arm reaches {AVERAGING_GOAL}{seeds}."]
 
 
 def _of_plain_run(comparison: Comparison) -> Iterator[str]:
     block, pair = comparison.followed[0]
     if pair is None:
         yield f"The arm {describe_result(ArmResult(block, block.order[0]))}."
-    elif pair.status is PairStatus.CONVERGED:
-        yield from _race_to_the_floor(block, comparison.until_converged())
     else:
         yield from _opening(block, pair)
 
@@ -97,15 +100,6 @@ def _opening(block: RankedArms, pair: Pair) -> list[str]:
     return [*_verdict(block, pair), f"For comparison, the arm {describe_result(ArmResult(block, last.names[0]))}."]
 
 
-def _race_to_the_floor(block: RankedArms, race: RankedArms) -> Iterator[str]:
-    """Say which of the arms that have converged was the first to reach a level above their floors."""
-    if race.is_timed and race.headline_pairs:
-        yield from _opening(race, race.headline_pairs[0])
-    converged = [arm for arm in block.order if arm in block.converged]
-    yield f"{named(block, converged)} converge up to rounding errors, so their final errors decide nothing."
-    yield from about_seeds(rows_of([race]))
-
-
 def _verdict(block: RankedArms, pair: Pair) -> list[str]:
     wording = wording_of(block, pair)
     if wording.shows_durations:
@@ -117,10 +111,15 @@ def _equal_time(block: RankedArms, pair: Pair) -> Iterator[str]:
     return about_equal_time(block.tasks, pair, partial(quoted, block))
 
 
-def _wrong_values(block: RankedArms) -> Iterator[str]:
-    for arm, bias in wrong_values(block).items():
-        distance = format_score(bias)
-        yield f"But {quoted(block, arm)} agrees on a wrong value, which is {distance} away from the true mean."
+def _wrong_values(comparison: Comparison) -> Iterator[str]:
+    by_arm: dict[str, dict[ArmResult, float]] = {}
+    for row in comparison.rows:
+        if bias := wrong_value(row):
+            by_arm.setdefault(row.variant.arm, {})[row] = bias
+
+    for biases in by_arm.values():
+        distances = listed_numbers(list(biases.values()), format_score)
+        yield f"The arm {names_of(comparison, biases)} agrees on a wrong value, {distances} away from the true mean."
 
 
 def _across_values(followed: Sequence[BlockComparison]) -> Iterator[str]:

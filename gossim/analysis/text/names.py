@@ -9,6 +9,7 @@ from ...formatting import column_words, joined, joined_names
 from ...scenario.key_labels import short_key_words, value_label
 from ...scenario.vary import MAX_VALUE_LENGTH, abbreviated
 from ..comparisons.ranked_arms import ArmResult, ArmVariant, RankedArms
+from ..measures.averaging import AVERAGING_TIME, REMAINING
 from ..measures.mixing_weights import ALPHA_IN_FLIGHT, LARGEST_ALPHA, SMALLEST_ALPHA
 from ..measures.throughput import THROUGHPUTS
 
@@ -16,11 +17,14 @@ ORDINARY_WORDS = ("acid", "demo", "epidemic", "extra", "hierarchical", "hop", "s
 """The names of algorithms that would read as part of a sentence."""
 
 
+AVERAGING_GOAL = f"{REMAINING:.0%} of the initial error"
+
 MEASURE_WORDS = {
     **THROUGHPUTS,
     LARGEST_ALPHA: "largest weight α",
     SMALLEST_ALPHA: "smallest weight α",
     ALPHA_IN_FLIGHT: "weight in flight",
+    AVERAGING_TIME: "averaging time",
     "time_s": "duration",
 }
 
@@ -89,7 +93,14 @@ def values_in_words(key: str, values: Iterable[Any], with_arm: bool = True) -> s
     return f"{short_key_words(key, with_arm=with_arm)} {joined_names(labels)}"
 
 
-def goal_words(blocks: Iterable[RankedArms]) -> str:
-    """Spell out the target of some blocks, unless it differs between them."""
+def goal_words(blocks: Sequence[RankedArms]) -> str:
+    """Spell out what the tasks of some blocks must reach, unless it differs between them."""
+    if blocks[0].tasks.is_averaging:
+        return AVERAGING_GOAL
     goals = {block.scenario.target.goal_words for block in blocks if block.scenario.target}
     return goals.pop() if len(goals) == 1 else "the target"
+
+
+def the_goal(block: RankedArms) -> str:
+    """Refer to the goal, after `goal_words` has named it."""
+    return "that accuracy" if block.tasks.is_averaging else "the target"

@@ -15,20 +15,21 @@ from ...scenario.overrides import get_path
 from ...scenario.scenario import Scenario
 from ...schema.violations import short
 from ...settings import Target
-from ..comparisons.caveats import uneven_weight_in_flight, weight_holders
+from ..comparisons.caveats import has_identical_workers, uneven_weight_in_flight, weight_holders
 from ..comparisons.comparison import Comparison
 from ..comparisons.conditions import base_name
 from ..comparisons.pair import PairStatus
 from ..comparisons.ranked_arms import ArmResult, RankedArms, rows_of
+from ..measures.averaging import BIAS
 from ..measures.final_average import VISIBLE_CHARGE
 from ..measures.mixing_weights import ALPHA_COLUMNS
 from ..measures.records import ROUNDING_ERROR
 from ..measures.sampled_distance import DISTANCE
-from ..measures.summary import TIME_TO_TARGET
+from ..measures.summary import TIME_TO_MODEL, TIME_TO_TARGET
 from ..measures.throughput import MINIBATCH_RATE, SAMPLE_RATE, THROUGHPUT, USEFUL_THROUGHPUT
-from .columns import FINAL_DISTANCE, MEAN, ONLY_DISTANCE, OWN, SHARE, Columns
-from .names import conditions_in_words, full_name, measure_words, named, plain_names, quoted
-from .remarks import about_unaffected_arms
+from .columns import FINAL_DISTANCE, MEAN, NO_BIAS, ONLY_DISTANCE, OWN, SHARE, UNSETTLED, Columns
+from .names import AVERAGING_GOAL, conditions_in_words, full_name, measure_words, named, plain_names, quoted
+from .remarks import about_unaffected_arms, names_of
 from .table import TableBuilder
 
 STOPPED = (
@@ -58,6 +59,9 @@ def notes(comparison: Comparison, table: TableBuilder, details: bool) -> Iterato
         yield STOPPED
 
     yield " ".join(_about_models(rows, columns, has_losses))
+    yield " ".join(_about_averaging(rows, columns))
+    if has_losses:
+        yield from _about_identical_workers(comparison)
     yield " ".join(_about_weights(rows))
     if late := plain_names(row for row in rows if row.diagnostics.abandons_steps):
         yield f"In {late}, a late worker abandons its step at no cost. To make it finish that step, set `stop: false`."
@@ -113,7 +117,7 @@ def _about_measure(scenarios: Iterable[Scenario], measure: str, metric: str | No
             "These steps include those that a restart has undone, which favors rare checkpoints. "
             "To count only the useful steps of an earlier version's run, repeat it with --force."
         )
-    elif measure == "consensus_distance":
+    elif measure == DISTANCE and not any(each.target and each.target.measure == measure for each in scenarios):
         yield (
             "These are final distances, which favors an arm that ends just after an average. "
             "To compare the mean distances of an earlier version's run, repeat it with --force."
@@ -241,14 +245,15 @@ def _about_statistics(comparison: Comparison) -> Iterator[str]:
     if not blocks[0].is_timed:
         return
 
+    goal = AVERAGING_GOAL if blocks[0].tasks.is_averaging else "the target"
     counts = {row: count for row in rows if (count := row.counted_seeds)}
     if reached := next((counts[row] for row in counts if math.isfinite(row.value)), None):
-        yield f"A fraction after a time, such as {reached[0]}/{reached[1]}, counts the seeds that reached the target."
+        yield f"A fraction after a time, such as {reached[0]}/{reached[1]}, counts the seeds that reached {goal}."
     without_time = (row for row in counts if not math.isfinite(row.value))
     if missed := next((counts[row] for row in without_time if row.block.why_no_median(row.name) == "missed"), None):
-        yield f'"missed {missed[0]}/{missed[1]}" means that {missed[0]} of {missed[1]} seeds did not reach the target.'
+        yield f'"missed {missed[0]}/{missed[1]}" means that {missed[0]} of {missed[1]} seeds did not reach {goal}.'
     if any(
-        (each.tasks.rows[each.measure] > (1 + VISIBLE_CHARGE) * each.tasks.rows[TIME_TO_TARGET]).any()
+        (each.tasks.rows[each.measure] > (1 + VISIBLE_CHARGE) * each.tasks.rows[each.tasks.arrival]).any()
         for each in blocks
     ):
         yield "The time to target includes a final all-reduce of the workers' models."
@@ -261,7 +266,7 @@ def _definitions(block: RankedArms, columns: Columns) -> Iterator[str]:
         yield '"Own models" is the average score of the workers\' individual models x_m.'
     if block.tasks.rows["train_loss"].count() and len(_learning_rates(rows_of([block]))) > 1:
         yield "The arms have different learning rates."
-    if scenario.target and block.is_timed and scenario.target.hold_probes > 1:
+    if scenario.target and block.measure in (TIME_TO_MODEL, TIME_TO_TARGET) and scenario.target.hold_probes > 1:
         yield f"The target counts as reached only if {scenario.target.hold_probes} evaluations in a row meet it."
         yield _held_for(block, scenario.target)
 
@@ -288,6 +293,29 @@ def _about_models(rows: Sequence[ArmResult], columns: Columns, has_losses: bool)
         yield "The distance is the average ‖x_m − x̄‖ of the workers from their mean x̄."
     if has_losses and (arms := plain_names(row for row in rows if row.diagnostics.has_output)):
         yield f"In {arms}, the server's model or the algorithm's output is scored instead."
+
+
+def _about_averaging(rows: Sequence[ArmResult], columns: Columns) -> Iterator[str]:
+    true_means = {row.diagnostics.averaging.true_mean for row in rows if row.diagnostics.averaging}
+    shown = {f"{round(mean, 12):z.8g}" if mean is not None else "" for mean in true_means}
+    if len(shown) == 1 and all(shown):
+        yield f"The true mean is {shown.pop()}."
+    if not (true_means and BIAS in columns) or BIAS in rows[0].block.scenario.custom_measures:
+        return
+
+    rounding = f' ("{NO_BIAS}": up to rounding errors)' if NO_BIAS in columns[BIAS] else ""
+    yield f"The bias is the final distance of x̄ from the true mean{rounding}."
+    if any(cell.endswith(UNSETTLED) for cell in columns[BIAS]):
+        yield f'"{UNSETTLED}" marks it as unsettled: the workers still disagree by as much.'
+
+
+def _about_identical_workers(comparison: Comparison) -> Iterator[str]:
+    clusters = [row for row in comparison.rows if row.block.scenario.arms[row.name].workers > 1]
+    identical = [row for row in clusters if has_identical_workers(row.block.scenario.arms[row.name])]
+    if identical:
+        where = "" if identical == clusters else f" of {names_of(comparison, identical)}"
+        remedy = "set the model's gradient_noise, or one optimum per worker"
+        yield f"All workers{where} compute identical gradients at equal parameters. To make them differ, {remedy}."
 
 
 def _about_sampled_models(block: RankedArms) -> Iterator[str]:

@@ -12,6 +12,7 @@ from ..comparisons.blocks import arms_by_key, path_within_arm
 from ..comparisons.caveats import (
     coarsest_probes,
     is_healthy,
+    is_limited_by_float32,
     most_idle,
     rows_by_finding,
     seeds_for_all_tests,
@@ -90,8 +91,8 @@ def about_findings(comparison: Comparison, errors_follow: bool) -> Iterator[str]
 
 def closing_remarks(comparison: Comparison) -> Iterator[str]:
     """Say where rounding may decide, why a final average is not charged, and what the controls show."""
-    if rounded := [row for row in comparison.rows if row.diagnostics.is_near_rounding]:
-        arms = names_of(comparison, rounded) if comparison.grid else listed([row.name for row in rounded])
+    if rounded := [row for row in comparison.rows if is_limited_by_float32(row)]:
+        arms = names_of(comparison, rounded)
         yield f"Rounding in float32 may limit the result of {arms}; compare with `dtype: float64`."
 
     by_reason: dict[str, list[str]] = {}

@@ -10,6 +10,7 @@ from ...columns import MEAN_DISTANCE
 from ...formatting import format_lower_bound, format_ratio, format_score, joined
 from ..comparisons.pair import Pair
 from ..comparisons.ranked_arms import ArmResult, RankedArms, durations_differ
+from ..measures.averaging import BIAS
 from ..measures.final_measures import OF_WHOLE_RUN, TO_TARGET
 from ..measures.throughput import THROUGHPUTS
 from .names import goal_words, measure_words, quoted
@@ -28,9 +29,7 @@ def describe_result(row: ArmResult) -> str:
         return f"{name} {describe_results([row], goal_words([block]))}"
 
     if arm in block.converged:
-        floor = row.diagnostics.floors[block.measure]
-        when = f" (it reaches {measure} {floor.level:g} in {format_time(floor.time_s)})"
-        return f"{name} converges up to rounding errors{when if floor.time_s < math.inf else ''}"
+        return f"{name} {at_floor(block.measure)}"
     if block.measure in THROUGHPUTS:
         return f"{name} takes {format_score(row.value)} {measure}"
     if block.measure == MEAN_DISTANCE:
@@ -58,6 +57,12 @@ def describe_results(rows: Sequence[ArmResult], goal: str) -> str:
     if not durations_differ(rows):
         return result
     return f"{result}, after {listed_numbers([row.duration_s for row in rows], block.scenario.format_time)}"
+
+
+def at_floor(measure: str, is_plural: bool = False) -> str:
+    """Return the predicate of an arm, or of several, whose result is at its floor."""
+    singular, plural = ("has no bias", "have no bias") if measure == BIAS else ("converges", "converge")
+    return f"{plural if is_plural else singular} up to rounding errors"
 
 
 def describe_lack(row: ArmResult, goal: str) -> str:

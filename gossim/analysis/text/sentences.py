@@ -17,6 +17,7 @@ from ..measures.records import Finding
 from .causes import about_factors, slow_single_worker, where_time_went
 from .equal_work import about_durations, about_equal_time, omitted_averages
 from .headline import why_untimed
+from .names import AVERAGING_GOAL
 from .remarks import closing_remarks
 from .settings import differing_settings
 from .verdicts import wording_of
@@ -117,7 +118,8 @@ def _same_as(tasks: PairedTasks, arm: str, others: Iterable[str]) -> str | None:
         if have_same_results(tasks, arm, other):
             return f"{arm} has the same results as {other}."
         if have_same_times(tasks, arm, other):
-            return f"{arm} reaches the target at the same time as {other} in every seed."
+            goal = AVERAGING_GOAL if tasks.is_averaging else "the target"
+            return f"{arm} reaches {goal} at the same time as {other} in every seed."
     return None
 
 

@@ -16,6 +16,8 @@ from ..comparisons.pair import Pair, PairStatus
 from ..comparisons.ranked_arms import ArmResult, RankedArms, durations_differ, rows_of
 from ..comparisons.trends import Trend
 from ..measures.final_measures import DISTANCES
+from ..measures.sampled_distance import DISTANCE
+from ..measures.summary import TIME_TO_MODEL, TIME_TO_TARGET
 from .columns import (
     FINAL_DISTANCE,
     IDLE,
@@ -23,8 +25,8 @@ from .columns import (
     ONLY_DISTANCE,
     OWN,
     OWN_BASELINE,
-    TIME,
     Columns,
+    bias_column,
     consensus_columns,
     default_result,
     duration_column,
@@ -162,7 +164,7 @@ def _add_results(table: TableBuilder, block: RankedArms) -> None:
     """Add the main columns of a plain run."""
     rows = rows_of([block])
     pairs = [row.pair for row in rows if row.pair]
-    columns = {TIME: [time_cell(row) for row in rows]} if block.is_timed else {}
+    columns = {heading_of(block.measure): [time_cell(row) for row in rows]} if block.is_timed else {}
     if block.measure == block.tasks.metric and not block.is_timed:
         columns[heading_of(block.measure)] = [measure_cell(row) for row in rows]
 
@@ -175,6 +177,7 @@ def _add_results(table: TableBuilder, block: RankedArms) -> None:
     if target := block.scenario.target:
         columns[heading_of(target.measure)] = medians(rows, target.measure)
     columns.setdefault(heading_of(block.final), medians(rows, block.final))
+    columns |= bias_column(rows)
     if block.has_unequal_durations or any(pair.at_the_end.durations for pair in pairs if pair.at_the_end):
         columns |= duration_column(rows)
 
@@ -217,11 +220,12 @@ def _add_results_by_value(
     """
     block = rows[0].block
     pairs = [row.pair for row in rows if row.pair]
-    table.add({TIME if block.is_timed else heading_of(block.measure): [measure_cell(row) for row in rows]})
+    table.add({heading_of(block.measure): [measure_cell(row) for row in rows]})
 
     needs_time = durations_differ(rows) or any(pair.status is PairStatus.TOO_SHORT for pair in pairs)
     essential = (duration_column(rows) if needs_time else {}) | weight_column(rows)
-    useful = {MEAN: medians(rows, MEAN_DISTANCE), IDLE: [_percent(row.median("idle_share")) for row in rows]}
+    idle = [_percent(row.median("idle_share")) for row in rows]
+    useful = {MEAN: medians(rows, MEAN_DISTANCE), IDLE: idle}
     useful = {heading: cells for heading, cells in useful.items() if set(cells) - {"0", "–"}}
 
     score = {}
@@ -232,6 +236,11 @@ def _add_results_by_value(
     if not all(math.isfinite(row.value) for row in rows):  # after a miss, it shows how close the arm came
         useful = score | useful
 
+    if bias := bias_column(rows):
+        useful = (
+            {heading_of("mean_error"): medians(rows, "mean_error")} | bias | {ONLY_DISTANCE: medians(rows, DISTANCE)}
+        )
+        score[IDLE] = idle
     if block.tasks.metric and not block.is_timed:
         useful = _informative(default_result(rows)) | useful
 
@@ -293,7 +302,8 @@ def _by_point(sweep: Sweep, followed: Sequence[BlockComparison], width: int) -> 
         table.add(_point_comparisons([_contender(rows, compared) for _, rows, compared in shown]))
 
     block = followed[0].block
-    table.note = f"The cells have the {'time to the target' if block.is_timed else measure_words(block.measure)}."
+    subject = "time to the target" if block.measure in (TIME_TO_MODEL, TIME_TO_TARGET) else measure_words(block.measure)
+    table.note = f"The cells have the {subject}."
     if len(shown) < len(points):
         table.note += f" Only the first {len(shown)} of {len(points):,} points are shown."
     return table

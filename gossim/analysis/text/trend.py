@@ -8,8 +8,17 @@ from ...formatting import joined
 from ..comparisons.pair import Pair, PairStatus
 from ..comparisons.ranked_arms import durations_differ, rows_of
 from ..comparisons.trends import Trend
-from .names import conditions_in_words, goal_words, measure_words, plain_names, quoted, short_label, values_in_words
-from .results import MAX_LISTED, describe_lack, describe_results, format_value
+from .names import (
+    conditions_in_words,
+    goal_words,
+    measure_words,
+    plain_names,
+    quoted,
+    short_label,
+    the_goal,
+    values_in_words,
+)
+from .results import MAX_LISTED, at_floor, describe_lack, describe_results, format_value
 from .verdicts import wording_of
 
 MAX_ARMS = 3
@@ -38,7 +47,7 @@ def about_trends(trends: Sequence[Trend]) -> Iterator[str]:
 
 def _results(trend: Trend) -> Iterator[str]:
     """Yield a sentence on the values that have a result, and one for each reason why others have none."""
-    goal = goal_words(row.block for row in trend.results.values())
+    goal = goal_words([row.block for row in trend.results.values()])
     converged = [name for name in trend.usable if name in trend.converged]
     numbers = [name for name in trend.usable if name not in converged]
     predicates: dict[str, list[str]] = {}
@@ -48,10 +57,10 @@ def _results(trend: Trend) -> Iterator[str]:
         predicates[describe_results([trend.results[name] for name in numbers], goal)] = numbers
 
     if converged:
-        predicates["converges, up to rounding errors"] = converged
+        predicates[at_floor(trend.measure)] = converged
     for name, row in trend.results.items():
         if name not in trend.usable:
-            predicates.setdefault(describe_lack(row, "the target" if numbers else goal), []).append(name)
+            predicates.setdefault(describe_lack(row, the_goal(trend) if numbers else goal), []).append(name)
 
     for predicate, names in predicates.items():
         start = f"With {_values(trend, names)}," if trend.key else "The arm"
@@ -68,7 +77,7 @@ def _range(trend: Trend, names: Sequence[str], goal: str) -> str:
         duration = f" after {trend.scenario.format_time(row.duration_s)}" if with_durations else ""
         phrases.append(f"{_values(trend, [name])} ({format_value(trend, row.value)}{duration})")
     measure = f"time to {goal}" if trend.is_timed else measure_words(trend.measure)
-    return f"The {measure} of {_subject(trend)} is lowest with {phrases[0]}, and highest with {phrases[1]}."
+    return f"The arm {_subject(trend)} has its lowest {measure} with {phrases[0]}, and its highest with {phrases[1]}."
 
 
 def _doubts(trend: Trend) -> Iterator[str]:

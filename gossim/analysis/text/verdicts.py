@@ -14,12 +14,13 @@ from ..comparisons.comparison import BlockComparison
 from ..comparisons.equal_work import equal_work
 from ..comparisons.pair import Pair, PairStatus
 from ..comparisons.ranked_arms import ArmResult, RankedArms
+from ..measures.averaging import BIAS
 from ..measures.final_measures import has_better_side
-from ..measures.summary import TIME_TO_TARGET
 from .equal_work import about_durations, work_words
 from .evidence import Evidence
-from .names import goal_words, measure_words, named, quoted
+from .names import goal_words, measure_words, named, quoted, the_goal
 from .results import (
+    at_floor,
     describe_lack,
     describe_result,
     describe_results,
@@ -60,12 +61,13 @@ class Wording:
         self.pair = self.pairs[0]
 
         self.quote = partial(quoted, self.block)
+        self.format = partial(format_value, self.block) if self.pair.measure == self.block.measure else format_score
         self.winner = self.quote(self.pair.winner)
         self.loser = self.quote(self.pair.loser)
         self.both = named(self.block, (name for name in self.block.arms if name in self.pair.names))
         self.measure = measure_words(self.pair.measure)
         self.side = "lower" if self.pair.winner_median < self.pair.loser_median else "higher"
-        self.goal = goal_words(self.blocks) if names_target else "the target"
+        self.goal = goal_words(self.blocks) if names_target else the_goal(self.block)
         self.to_target = f" in the time to {self.goal}" if names_target and self.pair.is_timed else ""
 
         self.winner_converges = self.pair.winner in self.block.converged
@@ -80,7 +82,8 @@ class Wording:
     def clause(self) -> str:
         """Return what follows the varied values in a sentence."""
         if self.winner_converges:
-            return f"{self.winner} converges, whereas {self.loser} ends at {self.measure} {self._other()}{self.mark}"
+            other = f"{self.loser} ends at {self.measure} {self._other()}{self.mark}"
+            return f"{self.winner} {at_floor(self.pair.measure)}, whereas {other}"
         if math.isinf(self.pair.ratio):
             return f"{self.loser} completes no step, unlike {self.winner}"
         if self.pair.compares_speeds:
@@ -165,10 +168,10 @@ class Wording:
         return f"against {self._other()} for {self.loser}{self.doubt}"
 
     def _best(self) -> str:
-        return listed_numbers([pair.winner_median for pair in self.pairs], partial(format_value, self.block))
+        return listed_numbers([pair.winner_median for pair in self.pairs], self.format)
 
     def _other(self) -> str:
-        return listed_numbers([pair.loser_median for pair in self.pairs], partial(format_value, self.block))
+        return listed_numbers([pair.loser_median for pair in self.pairs], self.format)
 
     def _moment(self, where: str) -> str:
         work = equal_work(self.block, self.pair)
@@ -308,13 +311,12 @@ class Same(Wording):
 
 class Converged(Wording):
     has_winner = False
-    predicate = "both converge, up to rounding errors"
 
     def headline(self) -> str:
         return f"{self.clause()}."
 
     def clause(self) -> str:
-        return f"{self.both} {self.predicate}"
+        return f"{self.both} both {at_floor(self.pair.measure, is_plural=True)}"
 
     def summary(self) -> str:
         return "both arms converge"
@@ -323,10 +325,10 @@ class Converged(Wording):
         return ""
 
     def cell(self, arm: str, with_interval: bool) -> str:
-        return "both converge"
+        return "same" if self.pair.measure == BIAS else "both converge"
 
     def in_full(self) -> str:
-        return f"{joined(self.pair.names)} {self.predicate}."
+        return f"{joined(self.pair.names)} both {at_floor(self.pair.measure, is_plural=True)}."
 
 
 class Missed(Ahead):
@@ -339,7 +341,7 @@ class Missed(Ahead):
         return f"{self.winner} {describe_results(rows, self.goal)}, and {self._miss('it')}"
 
     def summary(self) -> str:
-        return self._miss("the target")
+        return self._miss(the_goal(self.block))
 
     def cell(self, arm: str, with_interval: bool) -> str:
         return super().cell(arm, with_interval) if self.pair.is_significant else "–"
@@ -357,13 +359,30 @@ class BothMissed(Wording):
     has_winner = False
 
     def headline(self) -> str:
-        return f"Neither {self._neither('the target')} in most seeds."
+        return f"Neither {self._neither(the_goal(self.block))} in most seeds."
 
     def clause(self) -> str:
-        return f"neither {self._neither(self.goal)}"
+        by_error = self._by_final_error()
+        return f"neither {self._neither(self.goal)}" + (f", and {by_error.clause()}" if by_error else "")
+
+    def statement(self) -> object:
+        by_error = self._by_final_error()
+        return super().statement(), by_error and by_error.statement()
+
+    def cell_among_values(self, arm: str, with_interval: bool) -> str:
+        by_error = self._by_final_error()
+        return f"error: {by_error.cell_among_values(arm, False)}" if by_error else "–"
+
+    def _by_final_error(self) -> Wording | None:
+        """Between two arms without an averaging time, the final error decides, if their runs are equally long."""
+        final = self.pair.at_the_end
+        if not (self.block.tasks.is_averaging and final and math.isfinite(final.loser_median)) or final.durations:
+            return None
+        group = [BlockComparison(block, pair.at_the_end) for block, pair in zip(self.blocks, self.pairs, strict=True)]
+        return WORDINGS[final.status](group)
 
     def summary(self) -> str:
-        return "both arms miss the target" if self.pair.is_timed else "neither arm has a result"
+        return f"both arms miss {the_goal(self.block)}" if self.pair.is_timed else "neither arm has a result"
 
     def in_full(self) -> str:
         pair = self.pair
@@ -372,7 +391,7 @@ class BothMissed(Wording):
             reason = "; ".join(evidence.failures()) or f"no finite {column_words(pair.measure)}"
             return f"{joined(pair.names)} cannot be compared ({reason})."
 
-        if evidence.failures() or any(rows[TIME_TO_TARGET].count() for rows in evidence.rows.values()):
+        if evidence.failures() or any(rows[self.block.tasks.arrival].count() for rows in evidence.rows.values()):
             return super().in_full()
         seeds = f"in any of {pair.seeds} seeds" if pair.seeds > 1 else "(1 seed)"
         return f"Neither {' nor '.join(pair.names)} reached {evidence.goal} by {evidence.ends()} {seeds}."

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import pandas as pd
 
 from ...analysis.comparisons.significance import fewest_seeds
+from ...analysis.measures.averaging import AVERAGING_TIME
 from ...compat.searches import StoredSearch
 from ...controls.arms import rate_grids
 from ...errors import InputError
@@ -160,6 +161,8 @@ class TuneOptions(NamedTuple):
         elif not over:
             rates = rate_grids(scenario, scenario.arms, over)
         search = Search(scenario, over | rates, self.seeds, self.metric)
+        if stored.ranks_final_errors and self.metric is None and search.metric == AVERAGING_TIME:
+            search.metric = search.loss
         search.avoids_unused_settings = stored.avoids_unused_settings
         if self.limits:
             require_feasible_trials(search)

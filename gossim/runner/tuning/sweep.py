@@ -20,6 +20,7 @@ import pandas as pd
 from ...analysis.measures.cells import View, check_view
 from ...analysis.measures.diagnosis import log_diagnosis
 from ...analysis.measures.run import measure_run
+from ...analysis.measures.summary import APPENDED
 from ...columns import TABLES
 from ...errors import InputError, RunError, error_line
 from ...estimates.limits import affordable_jobs, default_sweep_jobs, likely_device
@@ -178,7 +179,10 @@ def _have_same_rows(stored: Path, written: Path) -> bool:
         stored_rows = pd.read_parquet(stored)
     except Exception:  # pyarrow raises many different exception types for damaged files
         return False
-    return stored_rows.to_csv() == pd.read_parquet(written).to_csv()
+
+    rows = pd.read_parquet(written)
+    added = [name for name in APPENDED if name in rows and name not in stored_rows]  # by a later version
+    return stored_rows.to_csv() == rows.drop(columns=added).to_csv()
 
 
 class _Tuning:

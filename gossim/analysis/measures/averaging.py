@@ -1,0 +1,91 @@
+"""Measure plain averaging: how fast the workers reach the true mean, and on what they agree.
+
+The averaging time is the ε-averaging time of Boyd, Ghosh, Prabhakar and Shah (2006), for the values of one task.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+import numpy as np
+import pandas as pd
+
+from ...scenario.scenario import Scenario
+from ...tables.manifest import TaskEntry
+from ...tables.run_data import RunData
+from .records import Averaging
+from .sharing import shared
+from .solution import stored_solution
+
+AVERAGING_TIME = "averaging_time_s"
+BIAS = "bias"
+
+REMAINING = 0.01
+"""The workers have averaged once their RMS error stays within this share of its initial value."""
+
+WRONG_VALUE = 10
+"""Workers agree on a wrong value if it is this many times further from the true mean than they are from each other."""
+
+
+def averages(scenario: Scenario) -> bool:
+    """Return whether the tasks of a scenario have an averaging time, and not a custom measure of that name."""
+    return "mean_error" in scenario.measured and AVERAGING_TIME not in scenario.custom_measures
+
+
+@shared
+def averaging_by_task(results: RunData) -> pd.DataFrame:
+    """Return the averaging time, the bias and the fields of `Averaging` of the tasks that average, by arm and seed."""
+    rows = []
+    if "mean_error" in results.scenario.measured:
+        columns = ["arm", "seed", "time_s", "mean_error", "consensus_variance", "consensus_max"]
+        probes = pd.concat(results.pieces("probes", columns)).dropna(subset="mean_error")
+        for (arm, seed), of_task in probes.groupby(["arm", "seed"]):
+            rows.append({"arm": arm, "seed": seed, **_of_task(of_task, results.stopped_s(arm, seed) is not None)})
+    return pd.DataFrame(rows).set_index(["arm", "seed"]) if rows else pd.DataFrame()
+
+
+def _of_task(probes: pd.DataFrame, was_stopped: bool) -> dict[str, Any]:
+    errors = probes["mean_error"].to_numpy()
+    variances = probes["consensus_variance"].to_numpy()
+    goal = REMAINING**2 * errors[0]
+
+    # The error may rise again, so the time is that of the first probe after the last one above the goal.
+    largest_from_here = np.maximum.accumulate(errors[::-1])[::-1]
+    times_s = probes["time_s"].to_numpy()[largest_from_here <= goal]
+    has_time = variances[0] > 0 and (times_s.size > 0 or not was_stopped)
+
+    # The mean squared error is the variance plus the squared bias.
+    bias = math.sqrt(max(float(errors[-1]) - float(variances[-1]), 0))
+    apart = probes["consensus_max"].iloc[-1]
+    return {
+        AVERAGING_TIME: times_s[0] if has_time and times_s.size else math.nan,
+        BIAS: bias,
+        "goal": goal,
+        "has_time": has_time,
+        "is_settled": bias > apart,
+        "is_wrong": bias > max(math.sqrt(goal), WRONG_VALUE * apart),
+    }
+
+
+def averaging_by_arm(results: RunData) -> dict[str, Averaging]:
+    """Summarize the completed tasks of each arm that averages."""
+    by_task = averaging_by_task(results)
+    entries: dict[str, list[TaskEntry]] = {}
+    for entry in results.manifest["runs"]:
+        if entry["status"] == "complete" and (entry["arm"], entry["seed"]) in by_task.index:
+            entries.setdefault(entry["arm"], []).append(entry)
+
+    by_arm = {}
+    for name, completed in entries.items():
+        tasks = by_task.loc[[(name, entry["seed"]) for entry in completed]]
+        true_means = {stored_solution(results, entry).get("true_mean") for entry in completed}
+        by_arm[name] = Averaging(
+            goal=float(tasks["goal"].median()),
+            bias=float(tasks[BIAS].median()),
+            has_time=bool(tasks["has_time"].all()),
+            is_settled=bool(tasks["is_settled"].mean() > 0.5),
+            is_wrong=bool(tasks["is_wrong"].mean() > 0.5),
+            true_mean=true_means.pop() if len(true_means) == 1 else None,
+        )
+    return by_arm
