@@ -15,7 +15,7 @@ from ..schema.quantities import without_unit
 from ..schema.violations import MISSING, NOT_A_LIST, NOT_A_NUMBER, UNKNOWN_KEY, Violation, short, shown_name
 from ..settings.sections import Settings
 from .arm import Arm
-from .omissions import EXAMPLES
+from .omissions import EXAMPLES, misplaced_model
 from .overrides import get_path
 from .shared import Shared
 from .yaml_file import odd_space_hint
@@ -79,6 +79,8 @@ def _unknown_key_rule(error: Violation, shared: Mapping[str, Any], arms: Mapping
         return f"unknown key; did you mean 'arms.{key}'?"
     if not section and key == "algorithm":
         return "unknown key; an algorithm belongs to an arm, as in `arms: {gossip: {algorithm: dpsgd}}`"
+    if section == ("problem",) and key in misplaced_model(shared["problem"]):
+        return f"unknown key; did you mean 'problem.model.{key}'?"
     if ":" in key and error.value is None:
         return "unknown key; YAML needs a space after the colon"
     valid = _valid_paths(error.path, shared, arms)

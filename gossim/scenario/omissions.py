@@ -106,12 +106,30 @@ def implied_omissions(shared: Mapping[str, Any]) -> Iterator[Violation]:
             yield Violation(("network", "message_bytes"), None, NEEDS_SIZE)
         return
 
-    name = get_path(shared, "problem.model.name")
-    model = MODELS.get(name) if isinstance(name, str) else None
+    name = get_path(shared, "problem.model.name") or misplaced_model(shared.get("problem")).get("name")
+    model = MODELS.get(_meant_model(name))
     if (model is None or model.learns) and "optimizer" not in shared:
         yield Violation(("optimizer",), None, NEEDS_OPTIMIZER)
-    if model and model.needs_data and "data" not in shared["problem"]:
+    if model and name in MODELS and model.needs_data and "data" not in shared["problem"]:
         yield Violation(("problem", "data"), None, f"is required by the model '{name}'")
+
+
+def _meant_model(name: Any) -> str:
+    """Return the built-in model that a name stands for, even if it is misspelt, or an empty string."""
+    if not isinstance(name, str) or ":" in name:
+        return ""
+    return closest(name, MODELS) or ""
+
+
+def misplaced_model(problem: Any) -> Sections:
+    """Return the section `model` of a problem that has the model's name and keys in its place, or an empty one."""
+    if not isinstance(problem, Mapping) or "model" in problem:
+        return {}
+    name = "average" if "values" in problem else _meant_model(problem.get("name"))
+    if not name:
+        return {}
+    keys = MODELS[name].model_fields.keys() - {"name"}
+    return {"name": name} | {key: value for key, value in problem.items() if key in keys}
 
 
 def with_examples(
@@ -129,6 +147,8 @@ def with_examples(
     completed = plain_copy(written)
     missing = [error.path for error, kind in found if kind == MISSING]
     examples = {path: _example(path, arms) for path in missing}
+    if model := misplaced_model(written.get("problem")):
+        examples["problem", "model"] = model
 
     # A misspelt key keeps the user's value. Any other unknown key has its own error, and is left out.
     for error, kind in found:

@@ -181,3 +181,23 @@ def test_an_example_takes_the_users_number_only_in_the_same_unit(misspelt, has_s
     problems = " ".join(problems_of(SHORT | {"faults": [{"name": "crash", "workers": [1], misspelt: 250}]}))
     assert misspelt in problems
     assert bool(re.search("at_s: 250[,}]", problems)) == has_same_unit
+
+
+@pytest.mark.parametrize(
+    "problem",
+    [
+        {"name": "average", "values": [0, 0, 0, 9]},
+        {"values": [0, 0, 0, 9]},
+        {"name": "quadratic", "dim": 2},
+        {"name": "mlp"},
+    ],
+)
+def test_the_example_keeps_a_model_that_is_written_in_place_of_the_problem(problem):
+    draft = {"workers": 4, "until": {"steps": 5}, "problem": problem, "arms": ["dpsgd"]}
+    assert problem.items() <= corrected(draft)["problem"]["model"].items()
+    assert problems_of(corrected(draft)) == []
+
+
+def test_a_misspelt_average_needs_no_optimizer():
+    (problem,) = problems_of({"workers": 4, "until": {"steps": 5}, "problem": {"model": "averag"}, "arms": ["dpsgd"]})
+    assert "did you mean 'average'" in problem
