@@ -5,11 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from typing import Any
 
-from pydantic import BaseModel, GetCoreSchemaHandler, GetJsonSchemaHandler
+from pydantic import BaseModel, GetCoreSchemaHandler, GetJsonSchemaHandler, ValidationError
 from pydantic_core import core_schema
 
 from ..errors import nearest
-from .violations import broken_at, rule_error
+from .violations import UNKNOWN_KEY, broken_at, readable_error, rule_error
+
+MAX_FITTING = 3
+"""If more classes than this have all the given keys, the keys do not show which one was meant."""
 
 
 class ChosenBy:
@@ -86,9 +89,32 @@ class ChosenBy:
             value = {self.key: self.unnamed, **value}
         name = value.get(self.key) if isinstance(value, dict) else getattr(value, self.key, None)
         if name is None:
-            raise rule_error(f"must be a mapping with the key `{self.key}`")
+            hint = self._fitting_hint(value) if isinstance(value, dict) else ""
+            raise rule_error(f"must be a mapping with the key `{self.key}`{hint}")
         if isinstance(name, str) and name in self.classes:
-            return self.classes[name].model_validate(value)
+            return self._validate(self.classes[name], value)
         if self.otherwise is None or not isinstance(name, str) or not self.when(name):
             raise broken_at((self.key,), name, f"unknown name{nearest(name, self.classes)}")
         return self.otherwise(value)
+
+    def _validate(self, cls: type[BaseModel], value: Any) -> BaseModel:
+        """Validate a value as `cls`. The errors about its unknown keys name the classes that would accept them."""
+        try:
+            return cls.model_validate(value)
+        except ValidationError as error:
+            problems = error.errors()
+            unknown = [each for each in problems if each["type"] == UNKNOWN_KEY and len(each["loc"]) == 1]
+            if not unknown:
+                raise
+            hint = self._fitting_hint([problem["loc"][0] for problem in unknown])
+            for problem in unknown:
+                problem["msg"] += hint
+            raise readable_error(error.title, problems, cls.model_fields) from None
+
+    def _fitting_hint(self, keys: Collection[Any]) -> str:
+        """Name the classes that have all these keys, or return an empty string."""
+        names = [name for name, cls in self.classes.items() if set(keys) <= cls.model_fields.keys()]
+        if not (keys and 0 < len(names) <= MAX_FITTING):
+            return ""
+        choices = " or ".join(f"`{self.key}: {name}`" for name in names)
+        return f" ({choices} takes {', '.join(keys)})"

@@ -201,3 +201,16 @@ def test_the_example_keeps_a_model_that_is_written_in_place_of_the_problem(probl
 def test_a_misspelt_average_needs_no_optimizer():
     (problem,) = problems_of({"workers": 4, "until": {"steps": 5}, "problem": {"model": "averag"}, "arms": ["dpsgd"]})
     assert "did you mean 'average'" in problem
+
+
+@pytest.mark.parametrize(
+    ("changes", "kind"),
+    [
+        ({"compute": {"time_s": 1, "stragglers": [{"workers": [3], "factor": 9, "from_s": 1}]}}, "temporary"),
+        ({"faults": [{"workers": [3], "at_s": 1}]}, "crash"),
+        ({"topology": {"name": "ring", "edge_probability": 0.5}}, "erdos_renyi"),
+        ({"arms": [{"name": "gosgd_push", "pull_probability": 0.1}]}, "gosgd_pull"),
+    ],
+)
+def test_an_error_names_the_kind_that_has_the_given_keys(changes, kind):
+    assert f"`name: {kind}` takes" in str(problems_of(SHORT | changes))
