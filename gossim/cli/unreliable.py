@@ -11,7 +11,8 @@ from ..controls.synchronous import parsed_algorithm
 from ..controls.timeouts import HEARTBEAT, Timeouts, harmless_timeout_s, loses_all_workers
 from ..errors import InputError, RunError
 from ..scenario.arm import Arm
-from ..scenario.overrides import Sections, get_path, plain_copy, set_path
+from ..scenario.assumed import assumed_hyperparameters
+from ..scenario.overrides import Sections, get_path, plain_copy, set_path, with_values
 from ..scenario.scenario import Scenario
 from ..schema.violations import one_line
 from ..sim.state.recipe import Recipe
@@ -49,8 +50,9 @@ def _changes(data: Mapping[str, Any], may_add_detector: bool) -> Sections:
             changes[f"arms.{name}.faults"] = []
         elif cluster.has_outages or cluster.loses_messages:
             detector = {HEARTBEAT: cluster.heartbeat_timeout_s or changes.get(HEARTBEAT)}
+            sections = with_values(names[name], assumed_hyperparameters(names[name]), "scenario")
             arm = cluster.model_copy(
-                update={"algorithm": parsed_algorithm(get_path(names[name], "algorithm")), **detector}
+                update={"algorithm": parsed_algorithm(get_path(sections, "algorithm")), **detector}
             )
             if timeout_s := _timeout_s(arm):
                 changes[f"arms.{name}.algorithm.timeout_s"] = timeout_s

@@ -1,4 +1,4 @@
-"""The defaults of the links, the batch size and the model. They affect the answer, so they are printed.
+"""The defaults of the links, the batch size, the model and GoSGD. They affect the answer, so they are printed.
 
 A key is filled in after the arms are merged, and only where the scenario would be invalid without it. A scenario that
 needs no such value thus keeps its resolved form, by which its stored runs are found.
@@ -24,7 +24,10 @@ BATCH_SIZE = "problem.batch_size"
 HIDDEN = "problem.model.hidden"
 AVERAGED = "problem.model.values"
 STEP_TIME = "compute.time_s"
+PUSH_PROBABILITY = "algorithm.push_probability"
+PULL_PROBABILITY = "algorithm.pull_probability"
 LINKS = (LATENCY, BANDWIDTH, SHARING)
+PROBABILITIES = {"gosgd_push": PUSH_PROBABILITY, "gosgd_pull": PULL_PROBABILITY}
 
 VALUES: Sections = {
     LATENCY: ASSUMED_DEFAULTS["NetworkSettings.latency_s"],
@@ -34,6 +37,8 @@ VALUES: Sections = {
     HIDDEN: ASSUMED_DEFAULTS["MLP.hidden"],
     AVERAGED: ASSUMED_DEFAULTS["Average.values"],
     STEP_TIME: get_path(NO_CLUSTER, STEP_TIME),
+    PUSH_PROBABILITY: ASSUMED_DEFAULTS["GoSGDPush.push_probability"],
+    PULL_PROBABILITY: ASSUMED_DEFAULTS["GoSGDPull.pull_probability"],
 }
 
 
@@ -60,6 +65,12 @@ def assumed_values(sections: Mapping[str, Any], of_shared: Collection[str] = ())
     if model == "average":
         needed.append(AVERAGED)
     return {key: VALUES[key] for key in needed if not is_stated(sections, key)}
+
+
+def assumed_hyperparameters(arm: Mapping[str, Any]) -> Sections:
+    """Return the values that the algorithm of an arm needs, by dotted key. The arm may be invalid."""
+    key = PROBABILITIES.get(str(get_path(arm, "algorithm.name")))
+    return {key: VALUES[key]} if key and not is_stated(arm, key) else {}
 
 
 def _is_rate_limited(sections: Mapping[str, Any]) -> bool:

@@ -10,7 +10,13 @@ from ..files.trust import current_trust
 from ..schema.violations import MISSING, Violation, classified_violations, shown_name
 from ..settings import Settings
 from .arm import Arm
-from .assumed import assumed_values, inherited_from_no_cluster, lacks_step_time, unfair_omissions
+from .assumed import (
+    assumed_hyperparameters,
+    assumed_values,
+    inherited_from_no_cluster,
+    lacks_step_time,
+    unfair_omissions,
+)
 from .defaults import FixedDefaults, with_defaults
 from .hints import with_hint
 from .loaders import with_loader_keys
@@ -52,6 +58,8 @@ def merged_sections(written: Mapping[str, Any], source: str, fixed: FixedDefault
         return merged_sections({**written, "compute": {}}, source, fixed)
 
     found = [(error, MISSING) for error in unfair_omissions(arms, of_arms)]
+    for name, arm in arms.items():  # arms are meant to differ in these, so no omission is unfair
+        of_arms[name] |= assumed_hyperparameters(arm)
     if of_shared:
         shared = with_values(shared, of_shared, source)
     arms |= {name: with_values(arms[name], values, source) for name, values in of_arms.items() if values}

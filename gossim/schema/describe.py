@@ -1,4 +1,4 @@
-"""One-line descriptions of a section's parameters: `push_probability in [0, 1] (required)`, `collective = ring`."""
+"""One-line descriptions of a section's parameters: `period >= 1 (required)`, `collective = ring`."""
 
 from __future__ import annotations
 
@@ -28,6 +28,8 @@ ASSUMED_DEFAULTS: dict[str, Any] = {
     "ProblemSettings.batch_size": 32,
     "MLP.hidden": [128],
     "Average.values": {"linspace": [0, 1]},
+    "GoSGDPush.push_probability": 0.5,
+    "GoSGDPull.pull_probability": 0.5,
 }
 """The values that `gossim.scenario.assumed` fills in. As defaults of the fields, they would change stored scenarios."""
 

@@ -18,6 +18,7 @@ from torch.utils.data import Subset, TensorDataset
 
 import gossim
 from gossim.algorithms import ALGORITHMS
+from gossim.schema.describe import described_field
 from support.commands import ROOT, gossim_command
 
 pytestmark = pytest.mark.system
@@ -237,7 +238,7 @@ def test_a_quoted_number_is_converted_only_where_a_number_belongs(tmp_path):
 
 @pytest.mark.parametrize("name", ALGORITHMS)
 def test_the_line_for_a_missing_hyperparameter_is_complete(name):
-    required = {key for key, field in ALGORITHMS[name].model_fields.items() if field.is_required()}
+    required = {key for key in ALGORITHMS[name].model_fields if described_field(ALGORITHMS[name], key).is_required()}
     try:
         gossim.load(SHORT | {"arms": [name]})
         lines = []

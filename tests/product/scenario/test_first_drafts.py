@@ -214,3 +214,13 @@ def test_a_misspelt_average_needs_no_optimizer():
 )
 def test_an_error_names_the_kind_that_has_the_given_keys(changes, kind):
     assert f"`name: {kind}` takes" in str(problems_of(SHORT | changes))
+
+
+def test_the_probability_of_gosgd_has_a_printed_default():
+    scenario = gossim.load(SHORT | {"arms": ["gosgd_push", "gosgd_pull"]})
+    assert scenario.warnings == [f"{LINE}, algorithm.push_probability = 0.5, algorithm.pull_probability = 0.5"]
+
+    stated = scenario.override({f"arms.gosgd_{way}.algorithm.{way}_probability": 0.5 for way in ("push", "pull")})
+    assert stated.warnings == [LINE]
+    assert stated.to_yaml() == scenario.to_yaml()
+    assert not problems_of(SHORT | {"arms": {"a": "gosgd_push", "b": {"name": "gosgd_push", "push_probability": 1}}})

@@ -13,7 +13,7 @@ from support.shown import listed_parameters
 @pytest.mark.parametrize(
     ("section", "line"),
     [
-        (ALGORITHMS["gosgd_push"], "push_probability in [0, 1] (required)"),
+        (ALGORITHMS["hierarchical"], "push_probability in [0, 1] (required)"),
         (ALGORITHMS["local_sgd"], "period >= 1 (required)"),
         (ALGORITHMS["moshpit"], "group_size >= 2 (required)"),
         (ALGORITHMS["moshpit"], "period = 1 (>= 1)"),
