@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from ..errors import ScenarioError
 from ..files.trust import current_trust
-from ..schema.violations import MISSING, Violation, classified_violations, shown_name
+from ..schema.violations import MISSING, RULE, Violation, classified_violations, shown_name
 from ..settings import Settings
 from .arm import Arm
 from .assumed import (
@@ -20,7 +20,7 @@ from .assumed import (
 from .defaults import FixedDefaults, with_defaults
 from .hints import with_hint
 from .loaders import with_loader_keys
-from .omissions import implied_omissions, with_examples
+from .omissions import implied_omissions, omitted_timeout, with_examples
 from .overrides import Sections, get_path, merged_arm, with_absolute_indices, with_values
 from .quoted_numbers import with_numbers
 from .shared import ARM_RULE, Shared, is_valid_arm_name
@@ -106,7 +106,10 @@ def _violations(shared: Sections, arms: Mapping[str, Sections]) -> list[tuple[Vi
     known = {(error.path, error.rule) for error, _ in found}
 
     for name, arm in arms.items():
-        for error, kind in classified_violations(Arm, arm):
+        of_arm = classified_violations(Arm, arm)
+        if of_arm and all(error.path != ("algorithm",) for error, _ in of_arm):
+            of_arm += [(error, RULE) for error in omitted_timeout(name, arm)]
+        for error, kind in of_arm:
             if (error.path, error.rule) not in known:
                 found.append((error._replace(path=("arms", name, *error.path)), kind))
     return found

@@ -14,8 +14,9 @@ from ..errors import closest
 from ..problems import MODELS
 from ..schema.places import KeyPath
 from ..schema.quantities import unit_of_key
-from ..schema.violations import MISSING, UNKNOWN_KEY, Violation, one_line
+from ..schema.violations import MISSING, UNKNOWN_KEY, Violation, classified_violations, one_line, violations
 from ..settings.sections import NEEDS_OPTIMIZER, NEEDS_SIZE
+from .arm import Arm
 from .defaults import is_timing_only
 from .overrides import Sections, get_path, plain_copy
 
@@ -97,6 +98,13 @@ KEY_EXAMPLES: dict[str, Any] = {
 """A value for each required key of an inner section. Only the user knows files, columns and lists of workers."""
 
 IN_EVERY_ARM = "is required at the top level too, because the controls and the default probes use the shared sections"
+WITHOUT_TRAINING = (
+    "; without an optimizer, `problem: average` only averages values, and `problem: none` simulates only the timing "
+    "of `compute` and `network`"
+)
+
+TIMEOUT_SECTIONS = ("algorithm", "workers", "network", "faults", "heartbeat_timeout_s", "restart")
+"""The sections that decide whether an algorithm needs a timeout."""
 
 
 def implied_omissions(shared: Mapping[str, Any]) -> Iterator[Violation]:
@@ -112,6 +120,25 @@ def implied_omissions(shared: Mapping[str, Any]) -> Iterator[Violation]:
         yield Violation(("optimizer",), None, NEEDS_OPTIMIZER)
     if model and name in MODELS and model.needs_data and "data" not in shared["problem"]:
         yield Violation(("problem", "data"), None, f"is required by the model '{name}'")
+
+
+def omitted_timeout(name: str, arm: Sections) -> list[Violation]:
+    """Return the error about `timeout_s` that an invalid arm would get once its other errors are corrected."""
+    algorithm = ALGORITHMS.get(str(get_path(arm, "algorithm.name")))
+    is_unreliable = any(get_path(arm, key) for key in ("faults", "network.loss", "network.partitions"))
+    if not (is_unreliable and algorithm and "timeout_s" in algorithm.model_fields):
+        return []
+
+    # The rules of an algorithm need valid settings, so examples stand in for the other sections and the missing keys.
+    trial = {key: EXAMPLES[key] for key in ("until", "workers", "optimizer", "compute", "probe")}
+    trial["problem"] = {"model": {"name": "quadratic", "dim": KEY_EXAMPLES["dim"]}}
+    trial |= {key: plain_copy(arm[key]) for key in TIMEOUT_SECTIONS if key in arm}
+    for error, kind in classified_violations(Arm, trial):
+        if kind == MISSING and (section := _section_of(trial, error.path)):
+            section[error.path[-1]] = _example(("arms", name, *error.path), {name: arm})
+
+    with_timeout = trial | {"algorithm": {"timeout_s": 1, **trial["algorithm"]}}
+    return [] if violations(Arm, with_timeout) else violations(Arm, trial)
 
 
 def _meant_model(name: Any) -> str:
@@ -176,6 +203,8 @@ def with_examples(
         if kind == MISSING and error.path in inserted:
             shown = _shown_section(error.path)
             rule += f", as in `{shown[-1]}: {one_line(get_path(completed, '.'.join(shown)))}`"
+        if kind == MISSING and error.path == ("problem",):
+            rule += WITHOUT_TRAINING
         explained.append((error._replace(rule=rule), kind))
     return explained
 

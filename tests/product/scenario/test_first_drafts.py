@@ -49,7 +49,7 @@ def corrected(draft):
 
     for problem in problems:
         path = re.match(r"[\w.]+", problem)[0].split(".")
-        if example := re.search("as in `(.*)`", problem):
+        if example := re.search("as in `(.*?)`", problem):
             ((key, value),) = read_yaml(example[1]).items()
             section_at(path[: path.index(key)])[key] = value
         elif suggested := re.search(r"did you mean '(\w+)'", problem):
@@ -224,3 +224,11 @@ def test_the_probability_of_gosgd_has_a_printed_default():
     assert stated.warnings == [LINE]
     assert stated.to_yaml() == scenario.to_yaml()
     assert not problems_of(SHORT | {"arms": {"a": "gosgd_push", "b": {"name": "gosgd_push", "push_probability": 1}}})
+
+
+def test_the_first_error_has_the_missing_timeout_and_the_problems_without_training():
+    draft = {"workers": 4, "faults": [{"name": "crash", "workers": [1]}], "arms": ["dpsgd", "gosgd_push"]}
+    problems = problems_of(draft)
+    assert "`problem: none`" in str(problems)
+    assert [line.split()[0] for line in problems if "must have a timeout_s" in line] == ["arms.dpsgd.algorithm"]
+    assert "timeout_s" not in str(problems_of(draft | {"heartbeat_timeout_s": 1}))

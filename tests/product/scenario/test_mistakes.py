@@ -115,7 +115,7 @@ def test_all_missing_sections_are_named_at_once_with_examples_that_complete_the_
     with pytest.raises(ScenarioError) as raised:
         gossim.load(data)
     for problem in raised.value.problems:
-        data |= yaml.safe_load(re.fullmatch(r"\w+: is required.*, as in `(.*)`", problem)[1])
+        data |= yaml.safe_load(re.match(r"\w+: is required.*, as in `(.*?)`", problem)[1])
     assert gossim.load(data).warnings == []
 
 
