@@ -19,7 +19,7 @@ from ...schema.fields import FileName
 from ...schema.violations import broken_at, rule_error, short
 from ..selection import one_based_hint
 from .base import MaybeDirected, parts
-from .given_weights import GivenWeights
+from .given_weights import HOW_TO_SPLIT, GivenWeights
 from .inline import Inline, inline_edges
 
 if TYPE_CHECKING:
@@ -158,7 +158,7 @@ class EdgeList(MaybeDirected, FromFile):
         linked = {worker for link in self._links(workers) for worker in (link.i, link.j)}
         alone = next((worker for worker in range(workers) if worker not in linked), None)
         if alone is not None:
-            hint = self._one_based_hint(workers) or self._gap_hint()
+            hint = self._one_based_hint(workers) or self._gap_hint() or f"; {HOW_TO_SPLIT}"
             return f"worker {alone} has no link to any other of the {workers} workers{hint}"
         if self.weighted:
             try:
@@ -167,7 +167,7 @@ class EdgeList(MaybeDirected, FromFile):
                 return str(error)
         count = parts(self.multi_worker_graph(workers, seed=0))
         kind = "strongly connected" if self.directed else "disconnected"
-        return f"the {workers} workers form {count} {kind} components" if count > 1 else None
+        return f"the {workers} workers form {count} {kind} components; {HOW_TO_SPLIT}" if count > 1 else None
 
     def mean_degree(self, workers: int) -> float:
         links = {(link.i, link.j) for link in self._links(workers)}

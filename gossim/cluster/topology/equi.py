@@ -19,6 +19,7 @@ from ...rng import Purpose, stream
 from ...schema.fields import Count, SomeProbability, scalar_or_per_worker
 from .base import CACHED_ROUNDS, Topology, TopologySettings
 from .by_matrices import ByMatrices, Fixed
+from .given_weights import HOW_TO_SPLIT
 from .mixing import with_diagonal
 
 Shifts = scalar_or_per_worker(Count)
@@ -43,7 +44,7 @@ class OfShifts(TopologySettings):
         if not self.shifts or max(self.shifts) >= workers:
             return f"needs at least one shift, and all must be below the number of workers, {workers}"
         count = math.gcd(workers, *self.shifts)
-        return f"the {workers} workers form {count} disconnected components" if count > 1 else None
+        return f"the {workers} workers form {count} disconnected components; {HOW_TO_SPLIT}" if count > 1 else None
 
     def shifts_of(self, workers: int, seed: int) -> np.ndarray:
         """Return the shifts of a seed. Raises RunError if they do not connect the workers."""

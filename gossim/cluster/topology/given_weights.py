@@ -26,6 +26,10 @@ PRINTED = 1e-5
 """The tolerance for sums, which admits weights that were printed with six decimals, or computed in float32."""
 
 ANYWAY = "write `must_average: false` to run it anyway"
+HOW_TO_SPLIT = (
+    "to split the network, keep the graph connected and set network.partitions, "
+    "such as `[{from_s: 0, until_s: 60, groups: [[0, 1], [2, 3]]}]`"
+)
 
 
 @dataclass
@@ -60,7 +64,8 @@ class GivenWeights:
         must_be_connected = not self.by_rule and (self.must_average or use == "push_sum")
         apart = unreached(self.matrices) if must_be_connected else None
         if apart:
-            return f"needs a connected graph, but {apart}" + ("" if use == "push_sum" else f"; {ANYWAY}")
+            remedy = HOW_TO_SPLIT if use == "push_sum" else ANYWAY
+            return f"needs a connected graph, but {apart}; {remedy}"
         return None
 
     def _failures(self, matrix: Entries, use: WeightUse, undirected: bool) -> Iterator[str | None]:

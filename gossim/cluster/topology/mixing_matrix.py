@@ -16,7 +16,7 @@ from ...schema.fields import FileName, scalar_or_per_worker
 from ...schema.violations import rule_error
 from .base import Topology, TopologySettings
 from .by_matrices import Fixed, Periodic
-from .given_weights import GivenWeights, asymmetry, unreached
+from .given_weights import HOW_TO_SPLIT, GivenWeights, asymmetry, unreached
 from .inline import Inline, inline_matrices
 from .mixing import graph_of, metropolis_hastings, uniform
 
@@ -120,7 +120,7 @@ class MixingMatrix(TopologySettings, FromFile):
                 return f"{which} has {matrix.size} rows, but there are {workers} workers"
         apart = unreached(matrices) if self.must_average and not self.weighted else None
         if apart:
-            return f"the graph is not connected: {apart}"
+            return f"the graph is not connected: {apart}; {HOW_TO_SPLIT}"
         return None
 
     def unfit_to_average(self, undirected: bool = False) -> str | None:

@@ -9,6 +9,7 @@ from ...rng import Purpose, stream
 from ...schema.bounds import Bounds
 from ...schema.fields import AS_INTEGER, Count, Probability, SomeProbability
 from .base import GraphSettings, MaybeDirected
+from .given_weights import HOW_TO_SPLIT
 
 if TYPE_CHECKING:
     import networkx as nx
@@ -33,7 +34,8 @@ class KRegular(GraphSettings):
     degree: Count
 
     def multi_worker_incompatibility(self, workers: int) -> str | None:
-        pairs = "degree 1 gives disconnected pairs of workers" if self.degree == 1 and workers > 2 else None
+        is_split = self.degree == 1 and workers > 2
+        pairs = f"degree 1 gives disconnected pairs of workers; {HOW_TO_SPLIT}" if is_split else None
         return unfit_degree(workers, self.degree) or pairs
 
     def mean_degree(self, workers: int) -> float:

@@ -232,3 +232,13 @@ def test_the_first_error_has_the_missing_timeout_and_the_problems_without_traini
     assert "`problem: none`" in str(problems)
     assert [line.split()[0] for line in problems if "must have a timeout_s" in line] == ["arms.dpsgd.algorithm"]
     assert "timeout_s" not in str(problems_of(draft | {"heartbeat_timeout_s": 1}))
+
+
+@pytest.mark.parametrize(
+    "topology", [{"name": "edge_list", "edges": [[0, 1], [2, 3]]}, {"name": "k_regular", "degree": 1}]
+)
+def test_a_disconnected_graph_gets_an_example_of_a_network_partition(topology):
+    draft = SHORT | {"arms": ["gosgd_push"]}
+    (problem,) = problems_of(draft | {"topology": topology})
+    example = re.search("network.partitions, such as `(.*)`", problem)[1]
+    assert problems_of(draft | {"network": {"partitions": read_yaml(example)}}) == []
