@@ -149,7 +149,7 @@ def _check_site(
     call = f"w.{name}({'…' if arguments or options else ''})"
     following = _next_instructions(caller.f_code, caller.f_lasti)
 
-    if keyword is not None and "wait" not in options and _is_misused(name, keyword, following[0]):
+    if keyword is not None and _is_misused(name, keyword, following[0], options):
         if keyword:
             reason = "suspends the worker" if name == "read" else "takes simulated time"
             mistake = f"`{call}` {reason}: write `{keyword} {call}`"
@@ -217,8 +217,10 @@ def _opname(instruction: dis.Instruction) -> str:
     return instruction.opname
 
 
-def _is_misused(name: str, keyword: str, following: str) -> bool:
+def _is_misused(name: str, keyword: str, following: str, options: dict[str, Any]) -> bool:
     """Return whether the instruction after a call shows that it is not preceded by `keyword`."""
+    if "wait" in options:  # it may be a variable, so the result may be kept for a later `yield from`
+        return bool(options["wait"]) and following in MISUSES[keyword]
     if name in RESULT_METHODS:
         return not following.startswith(DELEGATIONS)
     return following in MISUSES[keyword]
