@@ -143,10 +143,13 @@ def require_feasible_points(points: Iterable[Point]) -> None:
             raise InputError(f"{point}: {error}") from None
 
 
-def affordable_jobs(scenario: Scenario, gradients: bool, jobs: int) -> int:
+def affordable_jobs(scenario: Scenario, gradients: bool, jobs: int, dims: Mapping[str, int] | None = None) -> int:
     """Return how many of `jobs` processes, each running one task, fit into host memory at the same time."""
-    on_gpu = likely_device(scenario, gradients) == "cuda"
-    costs = [cost(arm, 1, gradients, stored=True, on_gpu=on_gpu) for arm in scenario.arms.values()]
+    dims = dims or {}
+    on_gpu = likely_device(scenario, gradients, dims) == "cuda"
+    costs = [
+        cost(arm, 1, gradients, stored=True, dim=dims.get(name), on_gpu=on_gpu) for name, arm in scenario.arms.items()
+    ]
     task_bytes = [sum(each.memory.values()) for each in costs]
     largest = sorted(task_bytes * min(scenario.repeats, jobs), reverse=True)[:jobs]
     available = machine_bytes()
@@ -164,15 +167,18 @@ def arms_s(scenario: Scenario, gradients: bool = True) -> dict[str, float]:
     return {name: cost(arm, 1, gradients).work_s for name, arm in scenario.arms.items()}
 
 
-def default_jobs(scenario: Scenario, gradients: bool, device: str, in_lockstep: bool = False) -> int:
+def default_jobs(
+    scenario: Scenario, gradients: bool, device: str, in_lockstep: bool = False, timed_s: float = 0.0
+) -> int:
     """Return the default number of processes for a run: one per core, or one per visible GPU if `device` is `cuda`.
 
     There are never more processes than tasks. There is only one under torchrun, which starts its processes itself, and
-    if the run is probably shorter than the time it takes to start more.
+    if the run is probably shorter than the time it takes to start more, both by its count and by `timed_s`.
     """
     on_gpu = gradients and device == "cuda"
     speedup = LOCKSTEP_SPEEDUP if in_lockstep else 1.0
-    if under_torchrun() or work_s(scenario, gradients) / speedup < (SHORT_ON_GPU_S if on_gpu else SHORT_S):
+    total_s = max(work_s(scenario, gradients), timed_s)
+    if under_torchrun() or total_s / speedup < (SHORT_ON_GPU_S if on_gpu else SHORT_S):
         return 1
     return min(processors(["cuda" if on_gpu else "cpu"]), len(scenario.arms) * scenario.repeats)
 

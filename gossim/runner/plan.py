@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from contextlib import nullcontext
+import math
+from collections.abc import Mapping, Sequence
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
@@ -30,7 +31,7 @@ from .scheduler import AnyCluster, check_backend, open_backend, run_tasks
 from .stored.manifest import stored_device, stored_state, task_errors
 from .stored.task_store import TaskStore
 from .task import CHECKPOINT_EVERY_S, Resources, Task
-from .workload import Workload, expect_work
+from .workload import Workload, custom_dims, expect_work
 
 
 class RunOptions(NamedTuple):
@@ -155,7 +156,7 @@ class RunPlan:
         scenario = self.scenario
         identity = self.identity
         expected_device = likely_device(scenario, identity.with_gradients)
-        _, expected_jobs = self._count_jobs(expected_device)
+        _, expected_jobs = self._count_jobs(expected_device, dims={})
         if expected_jobs > 1:  # early, so that their imports overlap with the checks
             require_named_classes(scenario)
             preload_packages(identity.with_gradients and identity.executor != NUMPY)
@@ -168,30 +169,37 @@ class RunPlan:
             scenario, identity, self.options.limits, self.directory is not None, is_remote, earlier_device
         )
 
-        requested, jobs = self._count_jobs(device[0])
+        dims = custom_dims(scenario) if identity.with_gradients else {}
+        requested, jobs = self._count_jobs(device[0], dims)
         if jobs < requested:
             progress.warn(f"running {jobs} at a time instead of {requested}: there is not enough memory for more")
         if jobs > 1 or self.cluster:
             require_named_classes(scenario)
         return TaskStore(scenario, identity, device, self.directory, self.resources), jobs
 
-    def _count_jobs(self, device: str) -> tuple[int, int]:
+    def _count_jobs(self, device: str, dims: Mapping[str, int]) -> tuple[int, int]:
         """Return the number of local processes wanted for this device type, and how many of them fit into memory."""
         scenario = self.scenario
         if self.cluster:
             return 1, 1
 
         wanted = self.options.jobs or self._default_jobs(device)
+        if dims and not self.options.jobs and wanted < self._default_jobs(device, timed_s=math.inf):
+            # No count tells the speed of a custom model, so it is timed if that can change the choice.
+            with suppress(Exception):  # a user's code may raise anything, which its task then reports
+                timed_s = Workload.of_runs([scenario]).seconds(device, margin=math.inf)
+                wanted = self._default_jobs(device, timed_s)
+
         wanted = min(wanted, len(scenario.arms) * scenario.repeats)
         if self.options.limits and wanted > 1:
-            return wanted, affordable_jobs(scenario, self.identity.with_gradients, wanted)
+            return wanted, affordable_jobs(scenario, self.identity.with_gradients, wanted, dims)
         return wanted, wanted
 
-    def _default_jobs(self, device: str) -> int:
+    def _default_jobs(self, device: str, timed_s: float = 0.0) -> int:
         scenario = self.scenario
         identity = self.identity._replace(device=device)
-        jobs = default_jobs(scenario, identity.with_gradients, device)
-        lockstep_jobs = default_jobs(scenario, identity.with_gradients, device, in_lockstep=True)
+        jobs = default_jobs(scenario, identity.with_gradients, device, timed_s=timed_s)
+        lockstep_jobs = default_jobs(scenario, identity.with_gradients, device, in_lockstep=True, timed_s=timed_s)
         tasks = (Task(scenario, identity, name, scenario.seed) for name in scenario.arms)
         if lockstep_jobs < jobs and all(map(exchanges_in_lockstep, tasks)):
             return lockstep_jobs

@@ -1,6 +1,7 @@
 """Announce long work before it starts, with a duration from gradients and probes that are timed on this machine.
 
-Only this message depends on the timings. Whatever can affect a result uses the counts of `gossim.estimates`.
+Only this message and the number of processes depend on the timings. Whatever can affect a result uses the counts of
+`gossim.estimates`.
 """
 
 from __future__ import annotations
@@ -214,6 +215,11 @@ def _simulated_length(arm: Arm) -> tuple[float, float]:
     steps_per_s = world.gradient_steps / world.clock.now_s
     end_s = min(arm.until.time_s or math.inf, arm.budget_s(), (limit or math.inf) / steps_per_s)
     return end_s * steps_per_s, end_s
+
+
+def custom_dims(scenario: Scenario) -> dict[str, int]:
+    """Return the number of parameters by arm, for the models that must be built before their size is known."""
+    return {name: _dim(arm) for name, arm in scenario.arms.items() if arm.problem and arm.problem.parameters() is None}
 
 
 def _dim(arm: Arm) -> int:

@@ -14,6 +14,8 @@ import gossim
 from gossim.estimates import machine as counting
 from gossim.estimates.limits import arms_s, default_jobs, likely_device, work_s
 from gossim.estimates.machine import cores, machine_bytes, visible_gpus
+from gossim.runner.plan import RunOptions, plan_run
+from gossim.runner.progress import NoProgress
 from gossim.runner.progress_bars import LiveProgress
 from support.scenarios import scenario
 
@@ -144,3 +146,14 @@ def test_arms_s_is_deprecated_and_still_accepted_by_the_progress_bars():
     assert LiveProgress(described, console, seconds).unit == "s simulated"
     assert LiveProgress(described, console, estimated_s=seconds, jobs=2).unit == "s simulated"
     assert LiveProgress(described, console, True).unit == "s"
+
+
+@pytest.mark.parametrize(("task_s", "dim", "jobs"), [(0.01, 100, 1), (60, 100, 4), (60, 10**9, 1)])
+def test_the_jobs_of_a_custom_model_follow_its_timing_and_its_size(task_s, dim, jobs, tmp_path, monkeypatch, pretend):
+    pretend.cores(4, tmp_path)
+    pretend.memory(1e10)
+    monkeypatch.setattr("gossim.runner.workload.task_s", lambda *_: task_s)
+    monkeypatch.setattr("gossim.runner.workload._dim", lambda _: dim)
+    problem = {"model": "support.networks:small_cnn", "data": "digits", "batch_size": 4}
+    plan = plan_run(scenario(problem=problem, repeats=4), None, RunOptions(jobs=None))
+    assert plan.prepare(NoProgress())[1] == jobs
