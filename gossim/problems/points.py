@@ -12,7 +12,7 @@ from pydantic import BeforeValidator, ConfigDict, model_validator
 from ..errors import InputError, nearest
 from ..files import trust
 from ..readers.from_file import FromFile, Reading
-from ..readers.matrices.vectors import read_vectors
+from ..readers.matrices.vectors import read_vectors, skipped_lines_hint
 from ..rng import Purpose, cached_draws, stream
 from ..schema.fields import AS_TUPLE, LARGEST_NUMBER, Bounds, FileName, Frozen, must
 from ..schema.violations import broken_at, rule_error
@@ -187,10 +187,18 @@ class Points(NamedTuple):
             if len(shape) == 2:
                 return f"has {shape[-1]:,} numbers per worker, but the model has {self.dim:,}"
             hint = "a flat list is one vector for all workers, and a list of lists has one for each"
-            return f"has {shape[-1]:,} numbers, but the model has {self.dim:,}; {hint}"
+            return f"has {shape[-1]:,} numbers, but the model has {self.dim:,}; {hint}{self.missing_hint(self.dim)}"
         if shape and self.differ and shape[0] != workers:
-            return f"must have one value for each of {workers:,} workers, but has {shape[0]:,}"
+            hint = self.missing_hint(workers)
+            return f"must have one value for each of {workers:,} workers, but has {shape[0]:,}{hint}"
         return None
+
+    def missing_hint(self, rows: int) -> str:
+        """Name the skipped lines of a file that has fewer than `rows` rows, or return an empty string."""
+        shape = shape_of(self.source)
+        if isinstance(self.source, InFile) and shape and shape[0] < rows:
+            return skipped_lines_hint(self.source.file, self.source.column)
+        return ""
 
     def of(self, worker: int, workers: int, seed: int) -> np.ndarray:
         """Return the vector of one worker, `(dim,)`, in float64. It must not be modified."""

@@ -42,7 +42,8 @@ class Average(Formula):
         return {"values": Points(self.values, self.dim, Purpose.START)}
 
     def unfit_workers(self, workers: int) -> tuple[str, str] | None:
-        if workers > 1 and not Points(self.values, self.dim).differ:
+        points = Points(self.values, self.dim)
+        if workers > 1 and not points.differ:
             each = "number" if self.dim == 1 else f"list of {self.dim:,} numbers"
-            return "values", f"must have one {each} for each of {workers:,} workers"
+            return "values", f"must have one {each} for each of {workers:,} workers{points.missing_hint(workers)}"
         return super().unfit_workers(workers)

@@ -33,6 +33,11 @@ from .labels import (
 
 FINITE = Rule("a finite number", math.isfinite)
 
+MEASUREMENT = re.compile(r"\W*\d[\d.,]* ?[^\d\s]*")
+"""A number with a unit or a sign of currency, such as `21 °C`. A column of these is no text to skip."""
+
+MAX_SKIPPED_SHOWN = 3
+
 
 WORKER_COLUMN = re.compile(r"((global|world) ?)?(worker|rank)( ?(id|index|idx|number|no|name))?")
 ID_COLUMN = re.compile(r"(node|agent|client|peer|machine|host|process)( ?(id|index|idx|number|no|name))?|(.+ )?id|name")
@@ -100,6 +105,21 @@ def read_vectors(file: str, column: str | None) -> Reading[Labelled[np.ndarray]]
     return Reading(Labelled(np.reshape(numbers, used.shape), used.labels), notes)
 
 
+def skipped_lines_hint(file: str, column: str | None) -> str:
+    """Name the last lines that `read_vectors` skips, because a bad cell can make a row pass for a header or comment."""
+    if Path(file).suffix.lower() in (".npy", ".npz"):
+        return ""
+    text = TableText(file)
+    separator = text.likely_separator()
+    lines = list(text.lines(separator))
+    _, rows, _ = _header_and_rows(file, lines, separator, column, [])
+
+    contents = {line.number: separator.join(line.cells) for line in lines}
+    skipped = sorted(set(range(1, lines[-1].number + 1)) - {row.number for row in rows})
+    shown = [f"line {number} ({contents.get(number, '')!r:.60})" for number in skipped[-MAX_SKIPPED_SHOWN:]]
+    return f"; no value is read from {', '.join(shown)}" if shown else ""
+
+
 def arrange_values(
     source: str,
     header: Sequence[str],
@@ -124,6 +144,13 @@ def arrange_values(
     if not places:  # the only numbers are in a column with a name such as `rank`
         places = [max(labelling)]
         labelling.remove(places[0])
+
+    # If there is only text, it stays, so that the error names a cell.
+    texts = [at for at in places if _is_text_column(columns[at])]
+    if len(texts) < len(places):
+        places = [at for at in places if at not in texts]
+        notes += [f"{source}: {_ordinal(at - index_columns)} holds text, and is skipped" for at in texts]
+
     if chosen is None:
         for at in labelling:
             if at >= index_columns:
@@ -153,6 +180,14 @@ def arrange_values(
     if len(names) == height and have_same_labels(labels, names):  # a square matrix, such as a Hessian
         places = [places[at] for at in matching_order(labels, names, source, notes)]
     return Arrangement(order, places, tuple(labels))
+
+
+def _is_text_column(cells: Sequence[str]) -> bool:
+    """Return whether a column holds names or remarks, and no number. A single cell may be a mistyped number."""
+    filled = [cell for cell in cells if cell and not is_failed_number(cell)]
+    if len(cells) == 1 or any(map(_is_value, filled)):
+        return False
+    return not all(MEASUREMENT.fullmatch(cell) or cell in ("True", "False") for cell in filled)
 
 
 def _ordinal(column: int) -> str:
@@ -200,9 +235,15 @@ def _label_columns(header: Sequence[str], columns: Sequence[Sequence[str]], inde
             kinds[at] = LabelKind.WORKER
         elif is_id:
             kinds[at] = LabelKind.ID
-        elif is_index or (at == 0 and is_leading and header and is_numbering(cells) and cells[0].isdecimal()):
+        elif is_index or (at == 0 and is_leading and header and _first_counts_rows(columns)):
             kinds[at] = LabelKind.INDEX
     return sorted(kinds, key=kinds.__getitem__)
+
+
+def _first_counts_rows(columns: Sequence[Sequence[str]]) -> bool:
+    """Return whether the first column numbers the rows. If all others hold text, it has the values instead."""
+    first, *others = columns
+    return is_numbering(first) and first[0].isdecimal() and not all(map(_is_text_column, others))
 
 
 def _may_number_workers(cells: Sequence[str]) -> bool:

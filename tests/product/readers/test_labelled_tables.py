@@ -44,6 +44,8 @@ def mixing(described):
     (",,,\n,worker,level,\n,,ms,\n,1,8,\n,0,7,\n,2,9,\n", {}, "in ascending order"),
     ("worker,level\n-,-\n2,9\n0,7\n1,8\n", {}, "in ascending order"),
     (",2,0,1\n0,9,7,8\n", {}, "the first column is read as the names"),
+    ("7,a\n8,b\n9,c\n", {}, "column 2 holds text, and is skipped"),
+    ("site,level,remark\na,7,\nb,8,2 days old\nc,9,n/a\n", {}, "column 3 holds text, and is skipped"),
     ("node,level\n1,7\n1,8\n0,9\n", {}, "its labels repeat"),
     ("site,level\n2,7\n0,8\n1,9\n", {"column": "level"}, "if it numbers the workers, name it `worker`"),
     ("level\n7 # cold\n#5\n8\n9\n", {}, "line 3: rows that begin like this are read as comments"),
@@ -52,6 +54,19 @@ def test_values_follow_the_rules_of_all_tables(folder, text, keys, said):
     described = with_file("v.csv", text, **keys)
     assert described.problem.model.values.read().content.tolist() == [7, 8, 9]
     assert said in str(described.warnings)
+
+
+@pytest.mark.parametrize(("text", "said"), [
+    ("7.o\n8\n9\n", "line 1 ('7.o')"),
+    ("a,x\nb,8\nc,9\n", "line 1 ('a,x')"),
+    ("level\n7\n\n9\n", "line 3 ('')"),
+    ("7,a\nx,b\n9,c\n", "line 2, column 1: 'x'"),
+    ("7,1 kg\n8,2 kg\n9,3 kg\n", "line 1, column 2: '1 kg'"),
+])  # fmt: skip
+def test_a_bad_cell_among_values_is_named(folder, text, said):
+    with pytest.raises(InputError) as raised:
+        with_file("v.csv", text)
+    assert said in str(raised.value)
 
 
 def test_a_labelled_hessian_keeps_its_rows_and_columns_together(folder):
