@@ -1,0 +1,172 @@
+"""Answers by any measure, arms along a varied key, and the remarks on what decides a result."""
+
+import re
+import shutil
+
+import numpy as np
+import pytest
+import yaml
+from matplotlib.text import Text
+from scipy import stats
+
+import gossim
+from gossim.analysis import per_seed
+from support.commands import gossim_command
+from support.recomputed import assert_shows
+from support.stored import modification_times, unpacked
+
+pytestmark = pytest.mark.system
+
+DISTANCE = "mean_consensus_distance"
+PROBABILITY = "arms.push.algorithm.push_probability"
+FACTOR = "compute.stragglers.0.factor"
+PUSH = {"push": {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}}}
+NETWORK = {"latency_s": 0, "bandwidth_bytes_per_s": None, "message_bytes": 8}
+SCENARIO = {
+    "workers": 4,
+    "problem": {"model": {"name": "quadratic", "dim": 8, "condition_number": 2, "gradient_noise": 1}},
+    "optimizer": {"learning_rate": 0.05},
+    "compute": {"time_s": 1, "stragglers": [{"workers": [0], "factor": 5}]},
+    "network": NETWORK,
+    "until": {"time_s": 60},
+    "probe": {"every_s": 3.5},
+    "arms": PUSH | {"allreduce": "allreduce"},
+}
+
+
+def run(vary=None, **changes):
+    return gossim.run(SCENARIO | changes, vary=vary, quiet=True, jobs=1)
+
+
+def found(pattern, screen):
+    """Return the part of a screen that matches a pattern, whatever its line breaks."""
+    match = re.search(pattern, " ".join(str(screen).split()))
+    assert match, str(screen)
+    return match[0]
+
+
+@pytest.mark.parametrize("command", ["run", f"run --vary {FACTOR}=1,5", "sweep"])
+def test_a_metric_is_checked_first_and_changes_no_table(command, tmp_path):
+    swept = {"sweep": {FACTOR: [1, 5]}} if command == "sweep" else {}
+    (tmp_path / "my.yaml").write_text(yaml.safe_dump(SCENARIO | swept))
+    arguments = [*command.split(), "my.yaml", "--out", "out", "--jobs", 1]
+    found("Did you mean largest_alpha", gossim_command(*arguments, "--metric", "largest_alfa", cwd=tmp_path).stderr)
+    assert [path.name for path in tmp_path.iterdir()] == ["my.yaml"]
+
+    gossim_command(*arguments, cwd=tmp_path).check_returncode()
+    tables = {path: path.read_bytes() for path in tmp_path.rglob("*.parquet")}
+    simulated = tmp_path / ("out/points" if swept else "out")
+    times = modification_times(simulated)
+    found('"push" has largest weight α', gossim_command(*arguments, "--metric", "largest_alpha", cwd=tmp_path).stdout)
+    assert modification_times(simulated) == times
+    assert all(path.read_bytes() == content for path, content in tables.items())
+
+
+def test_an_earlier_release_takes_a_metric_but_has_no_mean_weights(tmp_path):
+    results = gossim.Results.open(shutil.copytree(unpacked("0.15") / "varied", tmp_path / "varied"))
+    assert set(results.with_metric("bytes_sent").standings()["measure"]) == {"bytes_sent"}
+    with pytest.raises(gossim.InputError, match="earlier version"):
+        results.with_metric("largest_alpha")
+
+
+@pytest.mark.parametrize("name", ["spread", "largest_alpha"])
+def test_a_custom_measure_keeps_its_values_and_its_name(name):
+    results = run(repeats=4, probe={"every_s": 20, "measures": {name: "support.measures:spread"}}).with_metric(name)
+    finals = results.probes.groupby(["arm", "seed"])[name].last()
+    assert list(results.standings("allreduce").loc["push", ["median", "outcome"]]) == [finals.push.median(), "higher"]
+    assert "weight α" not in str(results)
+
+
+@pytest.mark.parametrize("is_sweep", [False, True])
+def test_each_value_is_compared_with_the_previous_one(is_sweep):
+    values = [0.02, 1, 0.05]
+    over = {PROBABILITY: values}
+    results = gossim.sweep(SCENARIO | {"repeats": 5}, over, jobs=1) if is_sweep else run(over, repeats=5)
+    tasks = (results.table if is_sweep else per_seed(results)).query("arm != 'allreduce'")
+    seeds = tasks.pivot(index="seed", columns=PROBABILITY, values=DISTANCE)[values]
+    medians = seeds.median()
+    screen = str(results.with_metric(DISTANCE))
+    assert_shows(screen.split("\n\n")[0], [*values, '"push"', *medians])
+
+    for value, higher, direction in [(1, 0.02, "lower"), (0.05, 0.05, "higher")]:
+        logs, ratio = np.log(seeds[higher] / seeds[1]), medians[higher] / medians[1]
+        margin = stats.t.ppf(1 - 0.04 / 2 / 2, 4) * logs.sem()  # two comparisons share 4%
+        interval = np.exp(np.sort([logs.mean(), np.log(ratio)]) + np.array([-margin, margin]))
+        assert_shows(found(rf" {value} \S+ \S+× .*?\)", screen), [value, medians[value], ratio, direction, *interval])
+
+    shares = 100 * tasks.groupby(PROBABILITY)["mean_alpha_in_flight"].median()
+    assert_shows(found(r"in flight held .*?\)", screen), [shares[1], 1])
+
+
+@pytest.mark.parametrize("vary", [{"topology": ["ring", "complete"]}, {"network.loss": [0.1, 0.15]}])
+def test_the_order_of_one_arm_comes_with_its_doubt(vary):
+    found("seeds do not support the order", run(vary, repeats=3, arms=PUSH))
+
+
+def test_trends_has_the_metric_first_and_the_slope_of_a_power_law():
+    results = run({FACTOR: [1, 2, 4, 8]}, until={"time_s": 64.5})
+    panels = results.plot("trends").axes
+    tasks = per_seed(results).dropna(subset="largest_alpha")
+    for axes, column in zip(panels, ["test_loss", DISTANCE, "largest_alpha"], strict=True):
+        assert pytest.approx(list(tasks[column])) in [list(line.get_ydata()) for line in axes.lines]
+
+    axes = results.with_metric("steps_per_s").plot("trends").axes[0]  # 4/factor for all-reduce, 3 + 1/factor for push
+    assert [axes.get_xscale(), axes.get_yscale(), *map(Text.get_text, axes.texts)] == ["log", "log", "slope −1"]
+
+
+def test_all_values_share_a_baseline_although_the_winner_changes():
+    arms = PUSH | {"dpsgd": "dpsgd"}
+    results = run({FACTOR: [1, 10]}, arms=arms, until={"time_s": 15})
+    push, dpsgd = per_seed(results).sort_values("arm", ascending=False)["test_loss"].to_numpy().reshape(2, 2)
+    assert sum(push < dpsgd) == 1
+    assert re.findall(r"(push|dpsgd) .* baseline", str(results)) in (["push"] * 2, ["dpsgd"] * 2)
+
+
+def test_an_arm_that_keeps_its_rate_and_one_that_is_silent_are_named():
+    fixed = {"algorithm": "allreduce", "optimizer": {"learning_rate": 0.07}}
+    screen = str(run({"optimizer.learning_rate": [0.02, 0.05]}, arms=PUSH | {"allreduce": fixed, "sgd": "sgd"}))
+    found("sgd.* never communicate.* allreduce 0.07 .* do not apply to allreduce", screen)
+    assert "best setting" not in screen
+
+
+def test_unequal_steps_are_compared_by_their_work():
+    results = run({"optimizer.accumulate": [1, 4]}, problem="none", arms=["allreduce"], until={"steps": 5})
+    assert_shows(found(r"\S+ minibatches per second", results), [4 / 5])
+
+    problem = {"model": "logistic", "data": "digits", "batch_size": [64, 4, 4, 4]}
+    results = run({FACTOR: [5, 9]}, problem=problem, until={"steps": 4})  # in push, the workers take 1, 5, 5 and 5
+    assert_shows(found(r"allreduce trains on \S+ as many samples", results), [4 * 76 / (64 + 15 * 4)])
+
+
+def test_the_remarks_on_weights_have_the_medians():
+    results = run(repeats=3, network=NETWORK | {"loss": 0.3})
+    left = results.probes.query("arm == 'push'").groupby("seed")["alpha_sum"].last()
+    assert left[0] != left.median()
+    assert_shows(found(r"fell from 1 to \S+\d", results), [1, left.median()])
+    shares = 100 * per_seed(results)[["largest_alpha", "mean_alpha_in_flight"]].median()
+    assert_shows(found(r"Worker 0 held .* in flight held \S+", results), [0, *shares])
+
+
+def test_the_causes_of_waiting_have_only_measured_numbers():
+    found("Worker 0 takes 5× as long", run(until={"time_s": 33}))
+    sampled = {"algorithm": {"name": "local_sgd", "period": 2, "clients_per_round": 2}}
+    found("only some of its 4 workers training", run(arms=PUSH | {"sampled": sampled}))
+
+
+def test_curves_are_labelled_as_means_and_include_a_diverged_arm():
+    wild = {"algorithm": "allreduce", "optimizer": {"learning_rate": 500}}
+    with pytest.raises(gossim.RunError) as error:
+        run(arms=PUSH | {"wild": wild}, repeats=2)
+    figure = error.value.results.plot("overview")
+    found("mean.{0,30} seeds", " ".join(map(Text.get_text, figure.findobj(Text))))
+    axes = next(axes for axes in figure.axes if "loss" in axes.get_ylabel())
+    assert len({line.get_color() for line in axes.lines if len(line.get_xdata()) > 2}) == 2
+
+
+def test_a_failed_point_is_not_at_the_good_end():
+    graph = {"name": "erdos_renyi", "edge_probability": 1}
+    with pytest.raises(gossim.RunError) as error:
+        run({"topology.edge_probability": [0.01, 1]}, topology=graph, arms=["dpsgd"])
+    axes = error.value.results.plot("trends").axes[0]
+    (mark,) = [each for each in axes.collections if each.get_offsets()[:, 0].tolist() == [0.01]]
+    assert (mark.get_offset_transform() - axes.transAxes).transform(mark.get_offsets())[0, 1] > 0.7
