@@ -13,10 +13,9 @@ from typing import TYPE_CHECKING, Any, NoReturn, Self, overload
 import numpy as np
 import pandas as pd
 
-from .analysis.measures.metric import require_recorded
 from .analysis.measures.records import SweepData
 from .analysis.measures.side_by_side import SideBySide
-from .analysis.measures.summary import per_seed_with_notes, summarise
+from .analysis.measures.summary import summarise
 from .analysis.measures.worker_values import worker_values
 from .errors import InputError, nearest
 from .scenario.defaults import NO_CLUSTER_NOTE
@@ -71,7 +70,9 @@ class Results(RunData):
         Raises:
             InputError: If the run has not measured it. The message lists the valid names.
         """
-        require_recorded(name, [self.scenario], per_seed_with_notes(self)[0])
+        from .analysis.answer import require_metric
+
+        require_metric(self, name)
         asked = copy.copy(self)
         vars(asked)["metric"] = name
         return asked
@@ -419,6 +420,11 @@ class SweepResults(SweepData):
     of each failed point to its error message. `sweep` holds the swept keys and the points.
     """
 
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        from .compat.pickles import current_sweep_state
+
+        vars(self).update(current_sweep_state(state))
+
     def __repr__(self) -> str:
         from .analysis.answer import answer_text
 
@@ -435,8 +441,9 @@ class SweepResults(SweepData):
         Raises:
             InputError: If the sweep has not measured it. The message lists the valid names.
         """
-        scenarios = [point.scenario for point in self.sweep.points]
-        require_recorded(name, scenarios, self.table.drop(columns=list(self.sweep.keys)))
+        from .analysis.answer import require_metric
+
+        require_metric(self, name)
         return replace(self, metric=name)
 
     def values(self, *_: object, **__: object) -> NoReturn:

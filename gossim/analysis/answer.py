@@ -11,17 +11,19 @@ from ..tables.run_data import RunData
 from .comparisons.cells import CellResult, compare_cell, includes_final_average
 from .comparisons.comparison import Comparison
 from .comparisons.paired_tasks import paired_tasks
+from .comparisons.sweeps import for_comparison
 from .measures.cells import View, spent_by_arm
 from .measures.fidelity import deviations
+from .measures.metric import require_recorded
 from .measures.records import SweepData
 from .measures.run import measure_run
 from .measures.sampled_distance import arms_in_step
 from .measures.sharing import shared, sharing
+from .measures.summary import per_seed_with_notes
 from .measures.throughput import (
-    MINIBATCH_RATE,
-    SAMPLE_RATE,
     THROUGHPUT,
     USEFUL_THROUGHPUT,
+    WORK_RATES,
     has_useful_steps,
     useful_steps,
 )
@@ -92,8 +94,19 @@ def work_at_probes(results: RunData, probes: pd.DataFrame) -> tuple[str, pd.Seri
         work = useful_steps(results, probes)
 
     tasks = compare_results(results).all_arms.tasks.rows.set_index(["arm", "seed"])
-    for rate in tasks.columns.intersection([SAMPLE_RATE, MINIBATCH_RATE]):
+    for rate in tasks.columns.intersection(WORK_RATES):
         per_step = tasks[rate] / tasks.get(USEFUL_THROUGHPUT, tasks[THROUGHPUT])
         unit = rate.removesuffix("_per_s")
         work = work * probes.join(per_step.rename("per_step"), on=["arm", "seed"])["per_step"]
     return unit, work
+
+
+def require_metric(results: RunData | SweepData, metric: str) -> None:
+    """Raise InputError unless some results can be compared by a metric."""
+    if isinstance(results, SweepData):
+        tasks = for_comparison(results, None).table.drop(columns=list(results.sweep.keys))
+        require_recorded(metric, [point.scenario for point in results.sweep.points], tasks)
+    elif metric in WORK_RATES:
+        require_recorded(metric, [results.scenario], paired_tasks(measure_run(results)).rows)
+    else:
+        require_recorded(metric, [results.scenario], per_seed_with_notes(results)[0], results.is_real)

@@ -143,7 +143,7 @@ def run_command(
         if metric is not None:
             from ..analysis.measures.metric import require_measured
 
-            require_measured(metric, [loaded], not no_gradients)
+            require_measured(metric, [loaded], not no_gradients, real)
         if split is None:
             reads = any(arm.algorithm.reads_values() for arm in loaded.arms.values())
             split = not (no_gradients or real or reads) and len(loaded.arms) * loaded.repeats < world_size()

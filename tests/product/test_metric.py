@@ -170,3 +170,29 @@ def test_a_failed_point_is_not_at_the_good_end():
     axes = error.value.results.plot("trends").axes[0]
     (mark,) = [each for each in axes.collections if each.get_offsets()[:, 0].tolist() == [0.01]]
     assert (mark.get_offset_transform() - axes.transAxes).transform(mark.get_offsets())[0, 1] > 0.7
+
+
+def test_a_target_that_holds_at_the_start_spoils_only_its_own_comparison():
+    scenario = SCENARIO | {"arms": PUSH, "target": {"test_loss": 1}}
+    screen = gossim.sweep(scenario, {"target.test_loss": [50, 3, 0.5]}, jobs=1, quiet=True)
+    found("For 50 and 3, the target is met before the first step.* 0.5 .*× slower", screen)
+
+
+def test_scores_that_overshoot_a_target_have_no_best_value():
+    results = run(
+        {"optimizer.learning_rate": [0.05, 0.2]}, target={"test_loss": 1}, until={"time_s": 60, "target": True}
+    )
+    screen = str(results.with_metric("test_loss"))
+    assert screen.startswith("The runs stopped at the target")
+    assert "best" not in screen
+
+
+def test_a_divergence_gives_all_reduce_no_weights():
+    with pytest.raises(gossim.RunError) as error:
+        run({"optimizer.learning_rate": [0.02, 0.05, 1e6]})
+    assert "allreduce" not in str(error.value.results.with_metric("largest_alpha")).split("\n\n")[0]
+
+
+def test_a_difference_among_ratios_is_labelled():
+    screen = run({"workers": [1, 2, 4]}, arms=PUSH, repeats=5).with_metric(DISTANCE)
+    found(r" 2 \S+ higher \(difference ", screen)

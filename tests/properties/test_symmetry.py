@@ -228,7 +228,7 @@ CLUSTER = {
     "probe": {"every_s": 0.5},
     "arms": {"push": {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}}, "sync": "allreduce"},
 }
-OUTER = {"name": "crash", "workers": [1], "at_s": 0.55, "back_after_s": 1}
+OUTER = {"name": "crash", "workers": [1], "at_s": 0.55, "back_after_s": 1, "parameters": "kept"}
 INNER = OUTER | {"at_s": 0.75, "back_after_s": 0.3}
 BY_EVENTS = {"sync": {"algorithm": {"name": "allreduce", "collective": "ring_events"}}}
 SPELLINGS = {

@@ -30,7 +30,7 @@ LIMITS = {
     "uncut_work_s": ["runner.checkpoint.QUICK_S"],
     "window_bytes": ["scenario.derived.WINDOW_BYTES"],
     "objects_searched_in_a_dataset": ["problems.data._generators.MAX_VISITED"],
-    "steps_to_choose_controls": ["analysis.controls.synchronous.SAMPLE_STEPS"],
+    "steps_to_choose_controls": ["controls.synchronous.SAMPLE_STEPS"],
     "workers_of_predicted_paths": ["plots.predicted.gosgd.TOTAL_PATH_WORKERS"],
     "rows_in_memory": ["runner.stored.task_store.IN_MEMORY_ROWS"],
     "rows_of_a_piece": [

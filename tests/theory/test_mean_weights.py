@@ -11,6 +11,8 @@ from gossim import theory
 from gossim.algorithms import Algorithm
 from gossim.analysis import per_seed
 
+pytestmark = pytest.mark.system
+
 COLUMNS = ["largest_alpha", "smallest_alpha", "mean_alpha_in_flight"]
 STEP_S = np.array([4.0, 1.0, 1.0, 1.0])
 LATENCY_S = 0.25

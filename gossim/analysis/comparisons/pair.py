@@ -179,7 +179,7 @@ def _status(tasks: PairedTasks, winner: str, loser: str, measure: str, tested: V
         return PairStatus.FAILED
     if is_timed and tasks.untrained.keys() & {winner, loser}:
         return PairStatus.UNTRAINED
-    if is_timed and tasks.starts_at_target:
+    if is_timed and tasks.meet_at_start(winner, loser):
         return PairStatus.MET_AT_START
     if tasks.both_converge(winner, loser, measure):
         return PairStatus.CONVERGED

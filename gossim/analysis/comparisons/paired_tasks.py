@@ -202,6 +202,10 @@ class PairedTasks:
         at_floor = (arm for arm, each in self.diagnostics.items() if each.is_at_floor(measure))
         return [arm for arm in at_floor if median(self._by_arm[arm][measure]) < math.inf]
 
+    def meet_at_start(self, *arms: str) -> bool:
+        """Return whether the target of some arms holds before the first step. The arms of a run share their target."""
+        return self.starts_at_target
+
     def has_failed(self, arm: str) -> bool:
         return bool((self._by_arm[arm]["status"] == "failed").any())
 

@@ -50,6 +50,9 @@ class _TasksOfValues(PairedTasks):
     def comparisons(self, arm: str, reference: str) -> int:
         return self._count
 
+    def meet_at_start(self, *arms: str) -> bool:
+        return any((self.of(arm)[self.arrival] == 0).any() for arm in arms)
+
     def _cannot_have(self, arm: str, column: str) -> bool:
         return lacks(self.of(arm), column)  # a distance of 0 at some values is a result
 
@@ -91,10 +94,10 @@ class Trend(RankedArms):
 
     @cached_property
     def can_compete(self) -> bool:
-        """Whether the arm has the measure at some value, and several values."""
-        return len(self.results) > 1 and not all(
-            block.tasks.lacking(self.measure, name) for block, name in self.results.values()
-        )
+        """Whether the arm has several values, and the measure at one of those with a completed task."""
+        completed = [row for row in self.results.values() if math.isfinite(row.duration_s)]
+        lacks_measure = completed and all(block.tasks.lacking(self.measure, name) for block, name in completed)
+        return len(self.results) > 1 and not lacks_measure
 
     @cached_property
     def usable(self) -> list[str]:
@@ -132,8 +135,12 @@ class Trend(RankedArms):
         """Compare the best value with the runner-up, if a setting of the method is judged by a score or a time."""
         if not (self.is_setting and self.has_better_side and self.is_comparable and self.best_first):
             return None
+        if self.tasks.has_stopped_tasks and self.measure not in TO_TARGET:  # the scores only overshoot the target
+            return None
+
         best, runner_up, *_ = dict.fromkeys([*self.best_first, *self.arms])
-        return self.pair(best, runner_up)
+        pair = self.pair(best, runner_up)
+        return pair if pair and pair.winner_median != pair.loser_median else None
 
 
 def trends_of(results: SweepData, rows: Sequence[ArmResult]) -> list[Trend]:

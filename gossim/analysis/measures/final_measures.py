@@ -12,7 +12,7 @@ from .mixing_weights import ALPHA_COLUMNS
 from .sampled_distance import DISTANCE
 from .summary import SPENT
 from .target import is_higher_better
-from .throughput import MINIBATCH_RATE, SAMPLE_RATE, THROUGHPUT, THROUGHPUTS, USEFUL_THROUGHPUT
+from .throughput import THROUGHPUT, THROUGHPUTS, USEFUL_THROUGHPUT, WORK_RATES
 
 RATES = ("goodput", *THROUGHPUTS)
 """The measures of a timing-only run. Unlike a final score, they do not depend on how long it lasts."""
@@ -39,7 +39,7 @@ def final_measures(scenario: Scenario, table: pd.DataFrame, with_target: bool = 
 
     # gossim 0.12 did not record the steps that restarts had undone, so only the goodput of its runs omits them.
     goodput = ["goodput"] if scenario.has_restarts else []
-    throughputs = [SAMPLE_RATE, MINIBATCH_RATE, USEFUL_THROUGHPUT, *goodput, THROUGHPUT]
+    throughputs = [*WORK_RATES, USEFUL_THROUGHPUT, *goodput, THROUGHPUT]
 
     for names in (scores, ["mean_error"], [MEAN_DISTANCE], [DISTANCE], throughputs):
         if recorded := [name for name in dict.fromkeys(names) if name in table and table[name].count()]:

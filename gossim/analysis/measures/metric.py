@@ -17,17 +17,19 @@ from .logged import logged_name
 from .mixing_weights import ALPHA_COLUMNS
 from .sampled_distance import DISTANCE
 from .summary import final_columns, spent_columns
-from .throughput import THROUGHPUT, USEFUL_THROUGHPUT
+from .throughput import MINIBATCH_RATE, SAMPLE_RATE, THROUGHPUT, USEFUL_THROUGHPUT
 
 SCORES = ("train_loss", "test_loss", "test_accuracy", "mean_error")
 
 
-def metrics_of(scenario: Scenario, with_gradients: bool = True) -> list[str]:
+def metrics_of(scenario: Scenario, with_gradients: bool = True, is_real: bool = False) -> list[str]:
     """Return the columns that the tasks of a scenario will have values in, except those of `w.log`."""
     arms = scenario.arms.values()
     names = []
     if with_gradients and any(arm.problem for arm in arms):
-        names += [MEAN_DISTANCE, *spent_columns(scenario)]
+        if not is_real and "mean_error" not in scenario.measured:  # these take no samples between their probes
+            names.append(MEAN_DISTANCE)
+        names += spent_columns(scenario)
         names += [name for name in final_columns(scenario) if name not in SCORES or name in scenario.measured]
     if with_gradients and averages(scenario):
         names += [AVERAGING_TIME, BIAS]
@@ -41,14 +43,20 @@ def metrics_of(scenario: Scenario, with_gradients: bool = True) -> list[str]:
     return list(dict.fromkeys(names))
 
 
-def require_measured(metric: str, scenarios: Sequence[Scenario], with_gradients: bool = True) -> None:
+def require_measured(
+    metric: str, scenarios: Sequence[Scenario], with_gradients: bool = True, is_real: bool = False
+) -> None:
     """Raise InputError unless a run of some of these scenarios will measure a column. Only the run shows its logs."""
-    valid = [name for scenario in scenarios for name in metrics_of(scenario, with_gradients)]
+    valid = [name for scenario in scenarios for name in metrics_of(scenario, with_gradients, is_real)]
+    arms = [arm for scenario in scenarios for arm in scenario.arms.values()]
+    works = {repr((arm.problem and arm.problem.batch_size, arm.accumulate)) for arm in arms}
+    if DISTANCE not in valid and len(works) > 1:
+        valid.append(SAMPLE_RATE if all(arm.problem and arm.problem.data for arm in arms) else MINIBATCH_RATE)
     if metric not in valid and logged_name(metric) is None:
         raise _unknown(metric, valid)
 
 
-def require_recorded(metric: str, scenarios: Sequence[Scenario], tasks: pd.DataFrame) -> None:
+def require_recorded(metric: str, scenarios: Sequence[Scenario], tasks: pd.DataFrame, is_real: bool = False) -> None:
     """Raise InputError unless the rows of some tasks, without varied keys, have values in a column."""
     measures = tasks.drop(columns=["arm", "seed", "status"], errors="ignore")
     with_gradients = bool(tasks[DISTANCE].count())
@@ -60,7 +68,7 @@ def require_recorded(metric: str, scenarios: Sequence[Scenario], tasks: pd.DataF
 
     if not tasks["time_s"].count():
         raise InputError(f"metric = {metric!r}: no task has recorded a value")
-    is_expected = any(metric in metrics_of(scenario, with_gradients) for scenario in scenarios)
+    is_expected = any(metric in metrics_of(scenario, with_gradients, is_real) for scenario in scenarios)
     if is_expected:
         other_cause = ", or because the algorithm does not conserve Σα" if metric in ALPHA_COLUMNS else ""
         raise InputError(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Literal, NamedTuple
+from typing import Literal, NamedTuple
 
 import pandas as pd
 
@@ -219,11 +219,6 @@ class SweepData:
     diagnostics: Mapping[str, Mapping[str, ArmDiagnostics]] = field(default_factory=dict)
     warnings: Sequence[str] = ()
     metric: str | None = None
-
-    def __setstate__(self, state: dict[str, Any]) -> None:
-        from ...compat.pickles import current_sweep_state
-
-        vars(self).update(current_sweep_state(state))
 
     @property
     def scenario(self) -> Scenario:

@@ -18,6 +18,9 @@ USEFUL_THROUGHPUT = "useful_steps_per_s"
 SAMPLE_RATE = "samples_per_s"
 MINIBATCH_RATE = "minibatches_per_s"
 
+WORK_RATES = (SAMPLE_RATE, MINIBATCH_RATE)
+"""The throughputs of a timing-only run whose steps hold unequal work. Only its comparison has them."""
+
 THROUGHPUTS = {
     SAMPLE_RATE: "samples per second",
     MINIBATCH_RATE: "minibatches per second",

@@ -33,7 +33,8 @@ class Evidence:
             return f"time to {self.goal}"
         if measure in THROUGHPUTS:
             return f"number of {THROUGHPUTS[measure]}"
-        return measure_words(measure) if measure in (*OF_WHOLE_RUN, *TO_TARGET) else f"final {measure_words(measure)}"
+        words = measure_words(measure, self.scenario)
+        return words if measure in (*OF_WHOLE_RUN, *TO_TARGET) else f"final {words}"
 
     @property
     def goal(self) -> str:

@@ -13,8 +13,9 @@ from ..comparisons.comparison import BlockComparison, Comparison
 from ..comparisons.pair import LEADS, Pair, PairStatus
 from ..comparisons.paired_tasks import PairedTasks
 from ..comparisons.ranked_arms import ArmResult, RankedArms, rows_of
+from ..measures.final_measures import TO_TARGET
 from .equal_work import about_equal_time
-from .names import AVERAGING_GOAL, conditions_in_words, quoted, values_in_words
+from .names import AVERAGING_GOAL, conditions_in_words, goal_words, quoted, values_in_words
 from .remarks import MAX_SENTENCES, names_of, of_blocks, of_pairs, unequal_samples
 from .results import MAX_LISTED, describe_result, listed_numbers
 from .settings import about_settings
@@ -26,7 +27,8 @@ def headline(comparison: Comparison) -> Iterator[str]:
     """Yield the premises of the verdict, and the verdict."""
     yield from _premises(comparison)
     if not comparison.has_result:
-        yield "No arm has a usable result."
+        is_missed = comparison.blocks[0].measure in TO_TARGET
+        yield f"No arm reaches {goal_words(comparison.blocks)}." if is_missed else "No arm has a usable result."
         return
 
     if not comparison.grid:
@@ -51,6 +53,10 @@ def _premises(comparison: Comparison) -> Iterator[str]:
     if finished < planned:
         yield f"Only {finished:,} of {counted(planned, 'task')} finished."
     yield from of_blocks(comparison, _about_controls)
+    if comparison.metric not in (None, *TO_TARGET) and any(
+        row.diagnostics.stopped_at_target for row in comparison.rows
+    ):
+        yield "The runs stopped at the target, so their lengths differ. For a fair comparison, remove until.target."
     if comparison.has_result and not comparison.blocks[0].is_timed:
         yield from of_blocks(comparison, lambda block: why_untimed(block.tasks))
 

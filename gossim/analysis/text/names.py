@@ -7,6 +7,7 @@ from typing import Any
 
 from ...formatting import column_words, joined, joined_names
 from ...scenario.key_labels import short_key_words, value_label
+from ...scenario.scenario import Scenario
 from ...scenario.vary import MAX_VALUE_LENGTH, abbreviated
 from ..comparisons.ranked_arms import ArmResult, ArmVariant, RankedArms
 from ..measures.averaging import AVERAGING_TIME, REMAINING
@@ -81,7 +82,10 @@ def conditions_in_words(blocks: Sequence[RankedArms]) -> str:
     return f"{joined([short_key_words(key) for key in keys])} {joined_names(points)}"
 
 
-def measure_words(column: str) -> str:
+def measure_words(column: str, scenario: Scenario | None = None) -> str:
+    """Name a measure. A custom one of the `scenario` keeps its name, even if a column of gossim has it too."""
+    if scenario and column in scenario.custom_measures:
+        return column_words(column)
     return MEASURE_WORDS.get(column) or column_words(column)
 
 

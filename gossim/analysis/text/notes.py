@@ -26,7 +26,7 @@ from ..measures.mixing_weights import ALPHA_COLUMNS
 from ..measures.records import ROUNDING_ERROR
 from ..measures.sampled_distance import DISTANCE
 from ..measures.summary import TIME_TO_MODEL, TIME_TO_TARGET
-from ..measures.throughput import MINIBATCH_RATE, SAMPLE_RATE, THROUGHPUT, USEFUL_THROUGHPUT
+from ..measures.throughput import THROUGHPUT, USEFUL_THROUGHPUT, WORK_RATES
 from .columns import FINAL_DISTANCE, MEAN, NO_BIAS, ONLY_DISTANCE, OWN, SHARE, UNSETTLED, Columns
 from .names import AVERAGING_GOAL, conditions_in_words, full_name, measure_words, named, plain_names, quoted
 from .remarks import about_unaffected_arms, names_of
@@ -101,7 +101,7 @@ def _about_measure(scenarios: Iterable[Scenario], measure: str, metric: str | No
     """Say what the measure by which arms are compared leaves out, if that can reverse their order."""
     if measure == USEFUL_THROUGHPUT:
         yield "A step is useful unless a restart has undone it."
-    elif measure in (SAMPLE_RATE, MINIBATCH_RATE):
+    elif measure in WORK_RATES:
         yield f"The steps hold unequal work, so the {measure_words(measure)} decide."
     elif measure == metric == DISTANCE:
         yield f"Final distances favor an arm that ends just after an average, unlike {MEAN_DISTANCE}."
@@ -203,7 +203,7 @@ def _listed_shares(shares: Sequence[tuple[ArmResult, float]], subject: str) -> s
     names = {row: quoted(*row) if where else full_name(row) for row, _ in shares}
 
     phrases = [f"{format_share(share)} of {subject} in {names[first]}"]
-    phrases += [f"{format_share(share)} in {names[row]}" for row, share in others]
+    phrases += [f"{format_share(share) if share else 'none'} in {names[row]}" for row, share in others]
     text = ", and ".join(phrases) if len(phrases) == 2 else joined_names(phrases)
     return f"{text} (with {where})" if where else text
 
@@ -217,9 +217,13 @@ def _about_metric(comparison: Comparison) -> Iterator[str]:
         if names := plain_names(row for row in unrecorded if row.diagnostics.weights):
             yield f"It is missing for {names}, where an earlier version ran or Σα was not conserved."
 
+    if comparison.metric in (THROUGHPUT, USEFUL_THROUGHPUT):
+        for rate in block.tasks.rows.columns.intersection(WORK_RATES):
+            yield f"The steps hold unequal work, so {rate} is the fairer measure."
+
     if comparison.grid and not comparison.trends:
         has_drifted = any(0 < row.median(MEAN_DISTANCE) < math.inf for row in comparison.rows)
-        name = block.measure if block.measure not in (SAMPLE_RATE, MINIBATCH_RATE) else "idle_share"
+        name = block.measure
         if has_drifted and block.tasks.rows["train_loss"].count():
             name = MEAN_DISTANCE
         yield f"To follow each arm across the values, add --metric {name}."

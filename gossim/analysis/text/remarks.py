@@ -161,7 +161,7 @@ def about_unaffected_arms(comparison: Comparison) -> Iterator[str]:
 def _first_to_end(block: RankedArms, pair: Pair) -> Iterator[str]:
     if first := first_to_end(block, pair):
         time = block.scenario.format_time(first.duration_s)
-        score = f"{measure_words(block.measure)} {format_value(block, first.value)}"
+        score = f"{measure_words(block.measure, block.scenario)} {format_value(block, first.value)}"
         yield f"{quoted(*first)} ends first, after {time}, at {score}."
 
 

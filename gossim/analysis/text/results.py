@@ -23,7 +23,7 @@ def describe_result(row: ArmResult) -> str:
     """Return a clause with an arm's name and its median."""
     block, arm = row
     name = quoted(block, arm)
-    measure = measure_words(block.measure)
+    measure = measure_words(block.measure, block.scenario)
     format_time = block.scenario.format_time
     if block.is_timed:
         return f"{name} {describe_results([row], goal_words([block]))}"
@@ -51,9 +51,9 @@ def describe_results(rows: Sequence[ArmResult], goal: str) -> str:
         return f"reaches {goal} in {values}"
 
     if block.measure in THROUGHPUTS:
-        return f"takes {values} {measure_words(block.measure)}"
+        return f"takes {values} {measure_words(block.measure, block.scenario)}"
 
-    result = f"has {measure_words(block.measure)} {values}"
+    result = f"has {measure_words(block.measure, block.scenario)} {values}"
     if not durations_differ(rows):
         return result
     return f"{result}, after {listed_numbers([row.duration_s for row in rows], block.scenario.format_time)}"

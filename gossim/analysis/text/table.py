@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 import textwrap
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import partial
@@ -130,6 +131,7 @@ def _along_key(trends: Sequence[Trend], width: int) -> TableBuilder:
 def _versus_along_key(trends: Sequence[Trend]) -> Columns:
     pairs = [row.pair for row in rows_of(trends) if row.pair]
     has_intervals = any(math.isfinite(pair.interval[0]) for pair in pairs)
+    has_ratios = any(pair.has_ratio for pair in pairs)
     marks_heading = _are_untested(pairs)
     describe = partial(_any_verdict, with_interval=has_intervals, marks_heading=marks_heading)
 
@@ -139,13 +141,16 @@ def _versus_along_key(trends: Sequence[Trend]) -> Columns:
         extreme = "best" if trend.has_better_side else "lowest"
         reference = "previous" if trend.is_numeric else extreme
         for row in rows_of([trend]):
-            cells.append(versus_cell(row, describe).replace(BASELINE, reference) if trend.baseline_of(row.name) else "")
+            cell = versus_cell(row, describe).replace(BASELINE, reference) if trend.baseline_of(row.name) else ""
+            if has_ratios and row.pair and not row.pair.has_ratio:  # the heading cannot name both scales
+                cell = re.sub(r"\((?=-?\d)", "(difference ", cell)
+            cells.append(cell)
         if trend.can_compete:
             references.append(reference)
 
     heading = f"vs {' or '.join(dict.fromkeys(references))}"
     if has_intervals:
-        heading += "\n(95% CI)" if any(pair.has_ratio for pair in pairs) else "\n(difference, 95% CI)"
+        heading += "\n(95% CI)" if has_ratios else "\n(difference, 95% CI)"
     elif marks_heading:
         heading += f"\n{UNTESTED.strip()}"
     return {heading: cells} if any(cells) else {}
@@ -184,6 +189,8 @@ def _add_results(table: TableBuilder, block: RankedArms) -> None:
     # If slow workers have their own data, the trade-off is between waiting for them and neglecting them.
     columns |= share_columns(block) if block.shares else consensus_columns(block)
     columns |= weight_column(rows)
+    if block.tasks.metric in block.scenario.measured:  # it would stand beside another score than its own
+        columns.pop(OWN, None)
     if block.tasks.metric in DISTANCES:  # it no longer stands beside the other distance
         columns.pop(FINAL_DISTANCE, None)
     table.add({heading: cells for heading, cells in columns.items() if set(cells) - {BASELINE, "–"}})

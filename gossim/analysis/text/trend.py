@@ -9,7 +9,6 @@ from ..comparisons.pair import Pair, PairStatus
 from ..comparisons.ranked_arms import durations_differ, rows_of
 from ..comparisons.trends import Trend
 from .names import (
-    conditions_in_words,
     goal_words,
     measure_words,
     plain_names,
@@ -76,7 +75,7 @@ def _range(trend: Trend, names: Sequence[str], goal: str) -> str:
     for name, row in ends.items():
         duration = f" after {trend.scenario.format_time(row.duration_s)}" if with_durations else ""
         phrases.append(f"{_values(trend, [name])} ({format_value(trend, row.value)}{duration})")
-    measure = f"time to {goal}" if trend.is_timed else measure_words(trend.measure)
+    measure = f"time to {goal}" if trend.is_timed else measure_words(trend.measure, trend.scenario)
     return f"The arm {_subject(trend)} has its lowest {measure} with {phrases[0]}, and its highest with {phrases[1]}."
 
 
@@ -116,7 +115,8 @@ def _best_setting(trend: Trend) -> Iterator[str]:
 
 def _subject(trend: Trend) -> str:
     name = quoted(trend, trend.arms[0], with_setting=False)
-    return f"{name} (with {conditions_in_words([trend])})" if trend.conditions else name
+    others = [values_in_words(key, [value], with_arm=False) for key, value in trend.conditions.items()]
+    return f"{name} (with {joined(others)})" if others else name
 
 
 def _values(trend: Trend, names: Iterable[str]) -> str:

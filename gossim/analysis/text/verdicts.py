@@ -65,7 +65,7 @@ class Wording:
         self.winner = self.quote(self.pair.winner)
         self.loser = self.quote(self.pair.loser)
         self.both = named(self.block, (name for name in self.block.arms if name in self.pair.names))
-        self.measure = measure_words(self.pair.measure)
+        self.measure = measure_words(self.pair.measure, self.block.scenario)
         self.side = "lower" if self.pair.winner_median < self.pair.loser_median else "higher"
         self.goal = goal_words(self.blocks) if names_target else the_goal(self.block)
         self.to_target = f" in the time to {self.goal}" if names_target and self.pair.is_timed else ""

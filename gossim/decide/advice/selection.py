@@ -95,7 +95,7 @@ class Part(NamedTuple):
 class CandidateSelector:
     """The candidates for a cluster, and for changed versions of it.
 
-    The synchronous methods come from `gossim.analysis.controls`. The one-hop collective and delayed averaging are
+    The synchronous methods come from `gossim.controls`. The one-hop collective and delayed averaging are
     left out, because PyTorch has neither.
 
     Args:
