@@ -13,6 +13,7 @@ from gossim.analysis.measures.records import ArmDiagnostics, SweepData, Work
 from gossim.analysis.text.screen import answer_sections
 from gossim.analysis.text.sentences import sentences
 from gossim.scenario.sweep import Sweep
+from gossim.scenario.vary import vary_arms
 
 TIME = "time_to_model_s"
 END_S = 1000.0
@@ -31,8 +32,10 @@ TARGETS = {TIME: {"test_loss": 0.001}}
 
 
 def _data(arms, measure, sections):
-    """Arms whose names contain `sync` run all-reduce."""
-    algorithms = {arm: {"algorithm": "allreduce" if "sync" in arm else "adpsgd"} for arm in arms}
+    """Arms whose names contain `sync` run all-reduce. The section `changes` has further settings by arm."""
+    sections = dict(sections)
+    changes = sections.pop("changes", {})
+    algorithms = {arm: {"algorithm": "allreduce" if "sync" in arm else "adpsgd"} | changes.get(arm, {}) for arm in arms}
     seeds = len(next(iter(arms.values())))
     return json.dumps(SECTIONS | {"arms": algorithms, "repeats": seeds, "target": TARGETS.get(measure)} | sections)
 
@@ -52,6 +55,7 @@ def _rows(arms, measure, columns):
             row |= dict.fromkeys(["train_loss", "test_loss", "test_accuracy", "consensus_distance"], score)
             row |= dict.fromkeys(["time_to_target_s", TIME], value if measure == TIME else math.nan)
             row |= {measure: value, "status": "complete"} | columns.get(arm, {})
+            row = {name: cell[seed] if isinstance(cell, list) else cell for name, cell in row.items()}
             if math.isnan(value) and measure != TIME:
                 row = dict.fromkeys(row, math.nan) | {"status": "diverged"}
             rows.append({"arm": arm, "seed": seed, **row})
@@ -73,9 +77,20 @@ def _diagnostics(rows, fields):
 def compared_run(arms, measure=TIME, columns=None, diagnostics=None, **sections):
     """Compare arms that have these values in their seeds. `columns` and `diagnostics` have further facts by arm."""
     scenario = _parsed(Scenario, _data(arms, measure, sections))
-    rows = _rows(arms, measure, columns or {})
+    return _compared(scenario, _rows(arms, measure, columns or {}), diagnostics or {})
+
+
+def compared_variants(arms, grid, diagnostics=None):
+    """Compare a varied run. Each variant has the times of its arm, and all have the same `diagnostics`."""
+    scenario = vary_arms(_parsed(Scenario, _data(arms, TIME, {})), grid)
+    times = {name: arms[variant.arm] for name, variant in scenario.variants.items()}
+    return _compared(scenario, _rows(times, TIME, {}), dict.fromkeys(times, diagnostics or {}))
+
+
+def _compared(scenario, rows, diagnostics):
     run = SimpleNamespace(scenario=scenario, tasks=rows, time=TIME, time_words="simulated time")
-    run.diagnostics = _diagnostics(rows, diagnostics or {})
+    run.whole_scenario = scenario
+    run.diagnostics = _diagnostics(rows, diagnostics)
     return Comparison(run)
 
 
