@@ -18,6 +18,7 @@ from ..errors import CachedDrawsError, InputError
 from ..files.trust import current_trust
 from ..formatting import round_significant
 from ..settings import Settings, Target
+from ..units import PER_SECOND, ticks
 from .derived import parameter_bytes, steps_limit
 from .shared import Shared
 
@@ -71,7 +72,7 @@ def default_probes(shared: Shared, arms: Collection[Settings]) -> dict[str, Any]
         return finest([_growing_probes(settings, shared.target) for settings in large])
     # A rounded interval could fall just before the end of each step, and would depend on the unit of time.
     if all(_has_cheap_probes(arm, shared.target) for arm in arms):
-        return {EVERY: max(round(min(map(median_step_s, arms)), 9), 1e-9), THIN_AFTER: EVEN_PROBES_WITHOUT_DATA}
+        return {EVERY: _on_the_clock(min(map(median_step_s, arms))), THIN_AFTER: EVEN_PROBES_WITHOUT_DATA}
     stopping = [arm for arm in arms if arm.until.target]
     if stopping:
         return {EVERY: min(map(_one_step_s, stopping)), THIN_AFTER: EVEN_PROBES_UNTIL_TARGET}
@@ -91,8 +92,13 @@ def _one_step_s(arm: Settings) -> float:
     """Return an interval of about one step. If steps take no time or an unknown time, it is far below the default."""
     step_s = median_step_s(arm) or even_interval_s(arm) / MAX_EVEN_PROBES
     if step_s == arm.compute.time_s:  # a constant step, before whose end a rounded interval could fall
-        return max(step_s, 1e-9)
+        return _on_the_clock(step_s)
     return round_significant(max(step_s, 1e-9), 2)
+
+
+def _on_the_clock(step_s: float) -> float:
+    """Round the time of a step as the clock does, so that multiples of it are the ends of steps."""
+    return max(ticks(step_s) / PER_SECOND, 1e-9)
 
 
 def finest(defaults: Sequence[dict[str, Any]]) -> dict[str, Any]:
