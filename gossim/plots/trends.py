@@ -32,8 +32,8 @@ PANEL_INCHES = 5.2
 NARROWEST_PANEL_INCHES = 2.0
 """If a fixed width leaves less for each, the panels are stacked."""
 
-UPRIGHT_CHARACTERS = 30
-"""The names of categories are slanted if they need more characters side by side."""
+UPRIGHT_CHARACTERS = 24
+"""The names of categories are turned if they need more characters side by side."""
 
 
 def trends(results: RunData | SweepData) -> Figure | None:
@@ -59,8 +59,8 @@ def trends(results: RunData | SweepData) -> Figure | None:
     layout.label_x_axis(figure, (with_slopes or columns[0])[0], measures)
     labels = layout.categories.values()
     if len(measures) > 1 and len(labels) * max(map(len, labels), default=0) > UPRIGHT_CHARACTERS:
-        for label in (label for axes in figure.axes for label in axes.get_xticklabels()):
-            label.set(rotation=35, horizontalalignment="right", rotation_mode="anchor")
+        for axes in figure.axes:
+            axes.tick_params("x", labelrotation=90)
     figure.suptitle(layout.title)
     return finish_figure(figure, entries_of(figure.axes), layout.legend_title)
 

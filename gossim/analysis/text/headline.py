@@ -17,7 +17,7 @@ from ..measures.final_measures import TO_TARGET
 from .equal_work import about_equal_time
 from .names import AVERAGING_GOAL, conditions_in_words, goal_words, quoted, values_in_words
 from .remarks import MAX_SENTENCES, names_of, of_blocks, of_pairs, unequal_samples
-from .results import MAX_LISTED, describe_result, listed_numbers
+from .results import MAX_LISTED, describe_result
 from .settings import about_settings
 from .trend import about_trends
 from .verdicts import NO_PAIR, WORDINGS, wording_of
@@ -124,7 +124,8 @@ def _wrong_values(comparison: Comparison) -> Iterator[str]:
             by_arm.setdefault(row.variant.arm, {})[row] = bias
 
     for biases in by_arm.values():
-        distances = listed_numbers(list(biases.values()), format_score)
+        # A list would suggest an order that nothing has tested.
+        distances = " to ".join(dict.fromkeys(format_score(extreme(biases.values())) for extreme in (min, max)))
         yield f"The arm {names_of(comparison, biases)} agrees on a wrong value, {distances} away from the true mean."
 
 

@@ -16,6 +16,7 @@ from ..comparisons.conditions import base_name
 from ..comparisons.pair import Pair, PairStatus
 from ..comparisons.ranked_arms import ArmResult, RankedArms, durations_differ, rows_of
 from ..comparisons.trends import Trend
+from ..measures.averaging import AVERAGING_TIME
 from ..measures.final_measures import DISTANCES
 from ..measures.sampled_distance import DISTANCE
 from ..measures.summary import TIME_TO_MODEL, TIME_TO_TARGET
@@ -230,7 +231,8 @@ def _add_results_by_value(
     table.add({heading_of(block.measure): [measure_cell(row) for row in rows]})
 
     needs_time = durations_differ(rows) or any(pair.status is PairStatus.TOO_SHORT for pair in pairs)
-    essential = (duration_column(rows) if needs_time else {}) | weight_column(rows)
+    durations = duration_column(rows) if needs_time else {}
+    essential = durations | weight_column(rows)
     idle = [_percent(row.median("idle_share")) for row in rows]
     useful = {MEAN: medians(rows, MEAN_DISTANCE), IDLE: idle}
     useful = {heading: cells for heading, cells in useful.items() if set(cells) - {"0", "–"}}
@@ -244,9 +246,9 @@ def _add_results_by_value(
         useful = score | useful
 
     if bias := bias_column(rows):
-        useful = (
-            {heading_of("mean_error"): medians(rows, "mean_error")} | bias | {ONLY_DISTANCE: medians(rows, DISTANCE)}
-        )
+        essential = durations | bias
+        useful = {heading_of("mean_error"): medians(rows, "mean_error")} | weight_column(rows)
+        useful[ONLY_DISTANCE] = medians(rows, DISTANCE)
         score[IDLE] = idle
     if block.tasks.metric and not block.is_timed:
         useful = _informative(default_result(rows)) | useful
@@ -284,7 +286,8 @@ def _versus(rows: Sequence[ArmResult], is_brief: bool) -> Columns:
 
 
 def _are_untested(pairs: Sequence[Pair]) -> bool:
-    statuses = {pair.status for pair in pairs}
+    by_error = [pair.at_the_end for pair in pairs if pair.at_the_end and pair.measure == AVERAGING_TIME]
+    statuses = {pair.status for pair in (*pairs, *by_error)}
     return PairStatus.UNTESTED in statuses and not statuses & {
         PairStatus.AHEAD,
         PairStatus.EXACT,
