@@ -53,6 +53,7 @@ def write_trace(results: RunData, path: Path, arm: str | None = None) -> int:
     numbered = [(number, name) for number, name in enumerate(arms, 1) if arm in (None, name)]
     if not any((results.timeline["arm"] == name).any() for _, name in numbered):
         raise InputError(f"{'arm ' + repr(arm) if arm else 'the run'}: no activities were recorded")
+
     metadata = {"title": results.scenario.shown_title, "seed": results.scenario.seed}
     arrows = 0
     with (
@@ -81,11 +82,13 @@ def trace_events(results: RunData, arm: str, process: int) -> Iterator[Event]:
     tables = {name: results.of_run(name, arm, seed) for name in ("timeline", "probes")}
     if tables["timeline"].empty:
         return
+
     workers = results.scenario.arms[arm].workers
     servers = _server_nodes(results.scenario.arms[arm], tables["timeline"]) if workers > 1 else []
     tracks = {m: f"worker {m}" for m in range(workers)}
     tracks |= {node: "server" if len(servers) == 1 else f"server {node - workers}" for node in servers}
     yield from _metadata_events(process, arm, tracks)
+
     slices = [*_activity_events(tables["timeline"], tracks)]
     track_ends = {event["tid"]: event["end"] for event in sorted(slices, key=lambda event: event["end"])}
     transfers = (

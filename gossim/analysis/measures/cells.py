@@ -84,6 +84,7 @@ def check_view(view: View, scenarios: Sequence[Scenario]) -> None:
         raise InputError(f"x = {view.x}: must be one of {', '.join(BUDGETS)}")
     if view.columns not in (1, 2):
         raise InputError(f"columns = {view.columns}: must be 1 or 2")
+
     for scenario in scenarios:
         if not any(arm.problem for arm in scenario.arms.values()):
             raise InputError("problem = none: a comparison shows a metric of the model, so it needs a problem")
@@ -94,6 +95,7 @@ def check_view(view: View, scenarios: Sequence[Scenario]) -> None:
         without_data = [name for name, arm in scenario.arms.items() if not (arm.problem and arm.problem.data)]
         if view.x == "samples" and without_data:
             raise InputError(f"x = samples: the problem of arm '{without_data[0]}' has no data; choose steps")
+
     if len({(view.metric(scenario), view.is_to_target(scenario)) for scenario in scenarios}) > 1:
         raise InputError("y: is required, because the points have different kinds of targets or losses")
 
@@ -152,6 +154,7 @@ def _spent(scenario: Scenario, probes: pd.DataFrame, finished: pd.DataFrame, x: 
     assert target is not None
     column = BUDGETS[x]
     higher = is_higher_better(scenario, target.measure)
+
     spent = []
     increments = [0.0]
     missed_until = math.inf

@@ -34,10 +34,12 @@ def spectral_factor(arm: Arm, seed: int) -> float | None:
         return None
     if arm.faults or arm.loses_messages or arm.link_noise or arm.byzantine:
         return None
+
     try:
         topology = arm.topology.build(arm.workers, seed)
     except RunError:  # the task reports it
         return None
+
     has_its_weights = arm.topology.gives_weights or isinstance(arm.topology, OnePeerExponential)
     if algorithm.uses_weights != "push_sum" or has_its_weights:
         factor = 1 - topology.spectral_gap()

@@ -281,6 +281,7 @@ def _discarded(entry: TaskEntry, arm: Arm, has_unfair_share: bool) -> Iterator[S
     counts = entry.get("discarded")
     if not counts:
         return
+
     total = counts["updates"] + counts["used"]
     share = counts["updates"] / total
     never = counts["never_counted"]
@@ -289,6 +290,7 @@ def _discarded(entry: TaskEntry, arm: Arm, has_unfair_share: bool) -> Iterator[S
         is_reported = bool(never) and not (arm.is_iid or has_unfair_share)
     else:
         is_reported = bool(never) or share >= DISCARDED_SHARE
+
     if is_reported:
         text = f"{counts['updates']:,} of {total:,} updates arrived but were discarded"
         if getattr(arm.algorithm, "timeout_s", None) is not None:

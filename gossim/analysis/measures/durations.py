@@ -73,8 +73,8 @@ def probes_from(results: RunData, name: str, finals: pd.DataFrame, measure: str,
 
     columns = list(dict.fromkeys(["time_s", "gradient_steps", measure]))
     firsts = []
-    for piece in results.pieces("probes", ["arm", "seed", *columns]):
-        later = piece[(piece["arm"] == name) & (piece["time_s"] >= time_s)]
+    for chunk in results.pieces("probes", ["arm", "seed", *columns]):
+        later = chunk[(chunk["arm"] == name) & (chunk["time_s"] >= time_s)]
         firsts.append(later.drop_duplicates("seed"))
     probes = pd.concat([*firsts, finals.reset_index()]).drop_duplicates("seed").set_index("seed")
     probes = probes.loc[finals.index, columns]

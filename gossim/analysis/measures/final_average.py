@@ -50,7 +50,7 @@ def charge_at(scenario: Scenario, entry: TaskEntry, probe: Mapping[str, Any], pi
     members = None
     if arm.faults or arm.byzantine:  # only the workers that count in x̄ have a distance
         at_probe = (
-            piece[(piece["time_s"] == probe["time_s"]) & piece["distance"].notna()] for piece in pieces("workers")
+            chunk[(chunk["time_s"] == probe["time_s"]) & chunk["distance"].notna()] for chunk in pieces("workers")
         )
         members = (worker for rows in at_probe for worker in rows["worker"].tolist())
     return average_over_links(arm, entry["seed"], probe["time_s"], members)
@@ -75,6 +75,7 @@ def stored_charge(
                 return Charge(*(float(recorded[field]) for field in Charge._fields))
         except (KeyError, TypeError, ValueError):
             raise UnknownCharge(f"{RECORDED} in manifest.json is damaged") from None
+
     arm = scenario.arms[entry["arm"]]
     if not (scenario.trust.files or _is_held_in(scenario, entry, probe, pieces, measure)) and (needed := _needs(arm)):
         if not scenario.imports:
@@ -118,7 +119,7 @@ def _is_held_in(scenario: Scenario, entry: TaskEntry, probe: Mapping[str, Any], 
     observed = Observed.of_entry(entry)
     if observed is None:
         return was_model_held(arm) or is_held(arm, measure, Observed(), time_s, [math.inf, probe["consensus_max"]])
-    distances = pd.concat(piece.loc[piece["time_s"] <= time_s, "consensus_max"] for piece in pieces("probes"))
+    distances = pd.concat(chunk.loc[chunk["time_s"] <= time_s, "consensus_max"] for chunk in pieces("probes"))
     return is_held(arm, measure, observed, time_s, distances.tolist())
 
 

@@ -74,6 +74,7 @@ def untrained_seeds(
     arm = scenario.arms[name]
     if arm.optimizer is None or not (scenario.target or np.any(arm.optimizer.learning_rate)):
         return {}  # it is not meant to learn
+
     workers = arm.algorithm.training_at_once(arm.workers)
     curves = {seed: _Curve(probes, constant or {}) for seed, probes in by_seed.items()}
     states: dict[int, State] = {}
@@ -81,6 +82,7 @@ def untrained_seeds(
         states[seed] = "learned" if _has_earned_target(scenario, curve) else curve.state(workers)
     if 2 * list(states.values()).count("slow") > len(states):  # noise can hide slow progress in the other seeds
         states = {seed: state for seed, state in states.items() if state == "collapsed"}
+
     troubles = {}
     for seed, state in states.items():
         if state == "collapsed":
@@ -95,6 +97,7 @@ def target_not_held(scenario: Scenario, by_seed: Mapping[int, pd.DataFrame]) -> 
     target = scenario.target
     if target is None or target.measure not in scenario.measured:
         return None
+
     higher = is_higher_better(scenario, target.measure)
     misses = {}
     later = 0
@@ -105,6 +108,7 @@ def target_not_held(scenario: Scenario, by_seed: Mapping[int, pd.DataFrame]) -> 
     missed = sum(misses.values())
     if missed < MIN_MISSES or missed <= MISSED_SHARE * later:
         return None
+
     text = f"does not stay at {target.goal_words}: it misses it at {missed / later:.0%} of {later:,} later probes"
     seeds = [seed for seed, count in misses.items() if count]
     improving = sum(_is_improving(by_seed[seed], target.measure, higher) for seed in seeds)
@@ -177,6 +181,7 @@ class _Curve:
         has_exploded = -decrease > EXPLOSION * scale
         if self.probes["gradient_steps"].iloc[-1] < MIN_STEPS * workers and not has_exploded:
             return "slow"
+
         if self._has_collapsed():
             return "collapsed"
         if self._hovers_near_start() or self._fell_only_to_constant():

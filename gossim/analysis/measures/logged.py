@@ -32,7 +32,7 @@ def last_logged(results: RunData) -> pd.DataFrame:
     """Return the mean of each node's last value, with a row per arm and seed, and a column `logged_<name>_last`."""
     keys = [*RUN, "name", "worker"]
     pieces = results.pieces("logs", [*keys, "value"])
-    last = pd.concat(piece.drop_duplicates(keys, keep="last") for piece in pieces).drop_duplicates(keys, keep="last")
+    last = pd.concat(chunk.drop_duplicates(keys, keep="last") for chunk in pieces).drop_duplicates(keys, keep="last")
     groups = last.assign(is_missing=last["value"].isna()).groupby([*RUN, "name"])
     means = groups["value"].mean().mask(groups["is_missing"].any())
     return means.unstack("name").rename(columns=lambda name: f"{LOGGED}{name}{LAST}")
@@ -41,7 +41,7 @@ def last_logged(results: RunData) -> pd.DataFrame:
 def logged_names(results: RunData) -> list[str]:
     """Return the sorted names under which a finite number was logged."""
     pieces = results.pieces("logs", ["name", "value"])
-    return sorted({name for piece in pieces for name in piece.loc[np.isfinite(piece["value"]), "name"].unique()})
+    return sorted({name for chunk in pieces for name in chunk.loc[np.isfinite(chunk["value"]), "name"].unique()})
 
 
 def logged_curves(results: RunData, name: str) -> pd.DataFrame:
@@ -50,7 +50,7 @@ def logged_curves(results: RunData, name: str) -> pd.DataFrame:
     Returns:
         The columns `arm`, `seed`, `time_s` and `value`. A task's rows reach from its first log to its end.
     """
-    rows = pd.concat(piece[piece["name"] == name] for piece in results.pieces("logs"))
+    rows = pd.concat(chunk[chunk["name"] == name] for chunk in results.pieces("logs"))
     ends_s = pd.concat([results.probes[[*RUN, "time_s"]], rows[[*RUN, "time_s"]]]).groupby(RUN)["time_s"].max()
     count = max(2, min(MAX_TIMES, MAX_CELLS // rows["worker"].nunique()))
     curves = []

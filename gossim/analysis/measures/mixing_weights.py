@@ -37,10 +37,10 @@ def weight_totals(results: RunData) -> pd.DataFrame:
     """
     totals = {"error": "max", "alpha_lost": "last", "alpha_sum": "last"}
     parts = []
-    for piece in results.pieces("probes", ["arm", "seed", "alpha_sum", "alpha_lost"]):
-        if not (piece["alpha_sum"].count() or piece["alpha_lost"].count()):
+    for chunk in results.pieces("probes", ["arm", "seed", "alpha_sum", "alpha_lost"]):
+        if not (chunk["alpha_sum"].count() or chunk["alpha_lost"].count()):
             continue
-        weighted = piece.dropna(subset=["alpha_sum", "alpha_lost"], how="all").fillna({"alpha_lost": 0.0})
+        weighted = chunk.dropna(subset=["alpha_sum", "alpha_lost"], how="all").fillna({"alpha_lost": 0.0})
         errors = (weighted["alpha_sum"] + weighted["alpha_lost"] - 1).abs().fillna(math.inf)
         parts.append(weighted.assign(error=errors).groupby(["arm", "seed"]).agg(totals))
     if not parts:

@@ -36,6 +36,7 @@ class SavedModel(NamedTuple):
             raise InputError(f"arm = {arm!r}: unknown arm{nearest(arm, arms)}")
         if seed not in seeds:
             raise InputError(f"seed = {seed!r}: the run has the seeds {seeds[0]} to {seeds[-1]}")
+
         if arms[arm].save_models not in (("mean", "all") if worker is None else ("all",)):
             needed = "mean" if worker is None else "all"
             raise InputError(f"arm '{arm}': the model was not saved; run with save_models: {needed}")
@@ -47,6 +48,7 @@ class SavedModel(NamedTuple):
         if status != "complete":
             why = status if status in ("diverged", "failed") else "has not finished"
             raise InputError(f"arm '{arm}', seed {seed}: {why}, so it has no model")
+
         files = run.model_files
         directory = files.directory
         if directory is not None:
@@ -58,6 +60,7 @@ class SavedModel(NamedTuple):
                     break
             else:
                 raise InputError(f"{directory}: another run has replaced this one and its models")
+
         if worker is not None:
             if worker not in range(arms[arm].workers):
                 raise InputError(f"worker = {worker!r}: arm '{arm}' has the workers 0 to {arms[arm].workers - 1}")

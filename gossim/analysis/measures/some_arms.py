@@ -94,6 +94,7 @@ def combine_runs(runs: Mapping[str, RunData]) -> RunData:
     scenario = first.scenario.model_copy(
         update={"arms": {name: runs[label].scenario.arms[arm] for (label, arm), name in names.items()}}
     )
+
     entries = [
         {**entry, "arm": names[label, entry["arm"]], "error": entry.get("error") and f"{label}: {entry['error']}"}
         for label, run in runs.items()

@@ -106,8 +106,8 @@ def _idle_share(results: RunData) -> pd.Series:
     keys = ["arm", "seed", "worker"]
     durations = ["busy_s", "waiting_s"]
     last: pd.DataFrame | None = None
-    for piece in results.pieces("workers", [*keys, *durations]):
-        latest = piece.groupby(keys)[durations].last()
+    for chunk in results.pieces("workers", [*keys, *durations]):
+        latest = chunk.groupby(keys)[durations].last()
         last = latest if last is None else pd.concat([last, latest]).groupby(level=keys).last()
     assert last is not None
     total = last.groupby(["arm", "seed"]).sum()
@@ -199,8 +199,8 @@ def per_seed_with_notes(results: RunData) -> tuple[pd.DataFrame, dict[str, str]]
     # In pieces, because the table of a long run may not fit into memory.
     last_probes: dict[Any, pd.Series] = {}
     arrivals: dict[Any, TargetDetector] = {}
-    for piece in results.pieces("probes"):
-        for key, probes in piece.groupby(["arm", "seed"], sort=False):
+    for chunk in results.pieces("probes"):
+        for key, probes in chunk.groupby(["arm", "seed"], sort=False):
             last_probes[key] = probes.iloc[-1]
             if target:
                 arrivals.setdefault(key, TargetDetector(target, higher)).add(probes)
@@ -233,7 +233,7 @@ def per_seed_with_notes(results: RunData) -> tuple[pd.DataFrame, dict[str, str]]
         frame = frame.join(distances, on=["arm", "seed"])
     if has_useful_steps(results) and USEFUL_THROUGHPUT not in scenario.custom_measures:
         frame[USEFUL_THROUGHPUT] = useful_steps(results, frame) / frame["time_s"].where(frame["time_s"] > 0)
-    if any(len(piece) for piece in results.pieces("logs", ["seed"])):
+    if any(len(chunk) for chunk in results.pieces("logs", ["seed"])):
         frame = frame.join(last_logged(results), on=["arm", "seed"])
     for column, values in alpha_columns(results, frame).items():
         if column not in frame:  # a custom measure keeps its name
@@ -260,6 +260,7 @@ def summarise(results: RunData) -> pd.DataFrame:
     tasks, _ = per_seed_with_notes(results)
     status = pd.DataFrame(results.manifest["runs"], columns=["arm", "seed", "status"])
     finished = tasks.merge(status[status["status"] == "complete"], on=["arm", "seed"])
+
     rows = []
     to_target = spent_columns(results.scenario)
     for arm in results.scenario.arms:

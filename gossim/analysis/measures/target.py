@@ -91,8 +91,8 @@ class TargetDetector:
         self.probe: dict[Any, Any] | None = None
         self._streak = Streak(target, higher)
         self._first: dict[Any, Any] | None = None  # the first probe of the current streak
-        for piece in pieces:
-            self.add(piece)
+        for chunk in pieces:
+            self.add(chunk)
 
     def add(self, probes: pd.DataFrame) -> None:
         """Continue with the next probes."""
@@ -105,7 +105,7 @@ class TargetDetector:
             counted += 1
             if streak.is_held:
                 break
-        if 0 < streak.length <= counted:  # it began in this piece
+        if 0 < streak.length <= counted:  # it began in this chunk
             self._first = probes.iloc[counted - streak.length].to_dict()
         if streak.is_held:
             self.probe = self._first
@@ -123,7 +123,7 @@ def final_average_entry(scenario: Scenario, entry: TaskEntry, pieces: Pieces) ->
     target = scenario.target
     if target is None:
         return {}
-    measured = (piece for piece in pieces("probes") if target.measure in piece)
+    measured = (chunk for chunk in pieces("probes") if target.measure in chunk)
     probe = TargetDetector(target, is_higher_better(scenario, target.measure), measured).probe
     if probe is None:
         return {}

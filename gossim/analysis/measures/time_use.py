@@ -30,7 +30,7 @@ MANY_STEPS = 50
 def time_shares(results: RunData) -> dict[str, dict[str, float]]:
     """Return the share of each activity in the time of the workers, over all seeds, for each arm that has stored it."""
     columns = [f"{activity}_s" for activity in ACTIVITIES]
-    parts = [piece.groupby("arm")[columns].sum() for piece in results.pieces("activities", ["arm", *columns])]
+    parts = [chunk.groupby("arm")[columns].sum() for chunk in results.pieces("activities", ["arm", *columns])]
     shares = {}
     for arm, seconds in pd.concat(parts).groupby("arm").sum().iterrows():
         if seconds.sum():

@@ -57,8 +57,9 @@ def _values_at(run: RunData, arm: str, seed: int, times_s: np.ndarray, coordinat
     values: np.ndarray | None = None
     is_filled = np.zeros((len(times_s), settings.workers), dtype=bool)
     sizes: set[int] = set()
-    for piece in run.pieces_of_run("parameters", arm, seed, ["time_s", "worker", "x"]):
-        rows = piece[piece["time_s"].isin(times_s)]
+
+    for chunk in run.pieces_of_run("parameters", arm, seed, ["time_s", "worker", "x"]):
+        rows = chunk[chunk["time_s"].isin(times_s)]
         if rows.empty:
             continue
         sizes.update(map(len, rows["x"]))
@@ -86,14 +87,16 @@ def first_coordinates(run: RunData, arm: str) -> FirstCoordinates | None:
     times_s = run.of_run("probes", arm, seed, ["time_s"])["time_s"].to_numpy()
     if not len(times_s):
         return None
+
     workers = run.scenario.arms[arm].workers
     count = max(2, min(MAX_SHOWN_PROBES, MAX_READ_NUMBERS // workers))
     times_s = np.union1d(times_s[:: math.ceil(len(times_s) / count)], times_s[-1:])
     stored = _values_at(run, arm, seed, times_s, slice(1))
     if stored is None:
         return None
+
     values = stored[:, :, 0].astype(float)
     pieces = run.pieces_of_run("workers", arm, seed, ["time_s", "worker", "distance"])
-    absent = pd.concat(piece[piece["distance"].isna() & piece["time_s"].isin(times_s)] for piece in pieces)
+    absent = pd.concat(chunk[chunk["distance"].isna() & chunk["time_s"].isin(times_s)] for chunk in pieces)
     values[np.searchsorted(times_s, absent["time_s"]), absent["worker"].to_numpy()] = np.nan
     return FirstCoordinates(times_s, values)

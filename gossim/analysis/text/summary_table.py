@@ -63,6 +63,7 @@ def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
     if len(logged) > MAX_SHOWN_LOGS:
         notes.append(f"{MAX_SHOWN_LOGS} of {len(logged):,} logged names")
     caption = "; ".join([caption, *notes])
+
     measures = _MEASURES if with_gradients else _TIMING_MEASURES
     counts_steps = scenario.time_unit == "steps"
     if counts_steps:
@@ -73,6 +74,7 @@ def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
     measures = measures | {name: (name, "{:.4g}", 1) for name in scenario.custom_measures}
     for column in list(logged)[:MAX_SHOWN_LOGS]:
         measures[str(column)] = (f"last\n{printable(logged[column])}", "{:.4g}", 1)
+
     currency = f"\n[{scenario.currency}]" if scenario.currency else ""
     measures = measures | {
         "cost": (f"cost{currency}", "", 1),
@@ -83,6 +85,7 @@ def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
     }
     to_model = {"cost": f"cost to\nmodel{currency}", "energy_kwh": "energy to\nmodel\n[kWh]"}
     measures |= {SPENT[column][1]: (head, "", 1) for column, head in to_model.items() if _is_charged(summary, column)}
+
     measures = {name: measures[name] for name in summary if name in measures and summary[name].notna().any()}
     measures = {
         name: (head, form or _column_format(summary[name], 3), scale) for name, (head, form, scale) in measures.items()
@@ -90,6 +93,7 @@ def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
     if "bytes_sent" in measures:
         unit, scale = byte_unit(summary["bytes_sent"].max())
         measures["bytes_sent"] = (f"sent\n[{unit}]", _column_format(summary["bytes_sent"] * scale, 2), scale)
+
     headings = [heading for heading, _, _ in measures.values()]
     times = {}
     target = scenario.target
@@ -98,6 +102,7 @@ def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
         times[TIME_TO_TARGET] = f"{unit}\nto {target.measure.replace('_', chr(10))} {target.goal:g}"
         if _is_charged(summary, "time_s"):
             times[TIME_TO_MODEL] = "with\nfinal\naverage"
+
     rows = []
     for arm, row in summary.iterrows():
         cells = [_format_cell(row, name, form, scale) for name, (_, form, scale) in measures.items()]

@@ -75,6 +75,7 @@ class AlphaHistory:
         for changes, worker in zip(self.workers, self.world.workers, strict=True):
             changes.note(now_s, float(worker.alpha * network.unit))
         self.lost.note(now_s, float(network.alpha_lost))
+
         for message in network.in_flight:
             if message not in self.unmerged:
                 flight = Flight(message.sender, message.receiver, float(message.alpha * network.unit), now_s)
@@ -108,6 +109,7 @@ def alpha_history(results: RunData, name: str, end_s: float) -> AlphaHistory:
         raise NoHistory(NEEDS_TRUST)
     if arm.algorithm.reads_values():
         raise NoHistory("its algorithm reads values, so its times cannot be replayed alone")
+
     try:
         with trusting(Trust(imports=scenario.imports, files=scenario.imports)):
             history, probes = _replay(arm, scenario.seed, end_s)

@@ -101,6 +101,7 @@ def unroll(arm: Arm, seed: int, limit: int = TAPE_SIZE.maximum, stepwise: bool =
         raise NoWeights(f"the model '{arm.problem.model.name}' has no gradients")
     if is_expected_to_read(arm.algorithm, arm):
         raise NoWeights(f"'{arm.algorithm.name}' reads values, so its steps cannot be replayed without the gradients")
+
     world = World(arm, arm.algorithm, seed, message_bytes(arm), gradient_steps=steps_limit(arm), stepwise=stepwise)
     tape = Tape({node.row for node in (*world.workers, *world.servers)}, limit, world.context.starts)
     tape.record(world.program.take(), 0.0)
@@ -111,6 +112,7 @@ def unroll(arm: Arm, seed: int, limit: int = TAPE_SIZE.maximum, stepwise: bool =
         world.clock.step()
         if world.program.ops:
             tape.record(world.program.take(), world.clock.now_s)
+
     assert tape.probe is not None
     rows = tape.probe.rows
     stats = tape.probe.stats
@@ -120,6 +122,7 @@ def unroll(arm: Arm, seed: int, limit: int = TAPE_SIZE.maximum, stepwise: bool =
         if stats.served
         else [(share, rows[m]) for share, m in zip(stats.population.shares, participants, strict=True)]
     )
+
     coefficients, initial = tape.coefficients(final)
     recorded = timing_tables(world, stats)
     steps = [number // arm.accumulate for number in tape.steps]
@@ -167,6 +170,7 @@ def replayed(results: RunData, name: str, seed: int, replay: Callable[[Arm, int]
         raise InputError(f"seed {seed}: must be from {scenario.seed} to {scenario.seeds[-1]}")
     if reason := why_unfinished(results, name, seed):
         raise NoWeights(f"arm '{name}', seed {seed}: {reason}{'' if results.is_real else ', so it has no final model'}")
+
     with trusting(Trust(imports=scenario.imports)):
         trusted = scenario.trusted(scenario.imports)
         arm = trusted.arms[name]

@@ -35,6 +35,7 @@ class Tape:
         self.parameters = frozenset(parameters)
         self.starts = frozenset(starts)
         self.limit = limit
+
         self.outs = array("i")
         self.ends = array("q")  # the end offset of each operation's terms
         self.rows = array("i")
@@ -44,6 +45,7 @@ class Tape:
         self.steps = array("q")
         self.time_s = array("d")
         self.used_s = array("d")
+
         self.length = 0  # the number of operations before the last probe
         self.probe: Probe | None = None
         self.fragments = 1
@@ -140,6 +142,7 @@ class Tape:
         adjoint = [0.0] * (2 * (1 + int(max(self.outs, default=INITIAL_ROW))))
         for coefficient, row in terms:
             adjoint[row] += coefficient
+
         result = array("d", bytes(8 * len(self.gradients)))
         gradient = len(self.gradients) - 1
         outs = self.outs
