@@ -15,8 +15,8 @@ The command `gossim run straggler` has these stages. A task is one arm with one 
 5. `ParameterBuffer.run` in `execute/batched.py` carries out the operations with PyTorch. For this small MLP,
    `Dense.descend` in `problems/gradients/dense.py` computes SGD steps from explicit formulas.
 6. `Recorder.measure` in `execute/recorder.py` measures the losses and the consensus distance ‖x_m − x̄‖ at each probe.
-7. `weight_totals` in `analysis/consensus_notes.py` checks that Σα = 1, and `answer_text` in `analysis/answer/screen.py`
-   compares the arms.
+7. `weight_totals` in `analysis/measures/mixing_weights.py` checks that Σα = 1, and `answer_text` in
+   `analysis/answer.py` compares the arms.
 
 For the general form of stage 5, read `execute/reference.py`, `problems/gradients/supervised.py`, which uses autograd,
 and `optimizers/sgd.py`.

@@ -1,6 +1,6 @@
 # For `gossim sweep`: how long does push-sum take to average some numbers, as the number of workers grows?
 # Once per second, each worker sends half of its weight to a random neighbour. Each run stops when the mean squared
-# error has reached the target. Look at figures/sweep.png: the time grows about as M² on a chain, about as M on a
+# error has reached the target. Look at figures/trends.png: the time grows about as M² on a chain, about as M on a
 # grid, and hardly at all on the complete graph. This takes half a minute.
 title: The time that push-sum needs to converge on three graphs
 repeats: 3

@@ -12,10 +12,9 @@ ROOT = Path(__file__).resolve().parents[1]
 VARIED = "--vary=compute.stragglers.0.factor=1,5,20"
 
 
-def printed_paragraphs(*options: str) -> list[str]:
-    with TemporaryDirectory() as out:
-        command = [sys.executable, "-m", "gossim", "run", "scenarios/straggler.yaml", f"--out={out}", *options]
-        printed = subprocess.check_output(command, cwd=ROOT, env=os.environ | {"COLUMNS": "80"}, encoding="utf-8")
+def printed_paragraphs(out: str, *options: str) -> list[str]:
+    command = [sys.executable, "-m", "gossim", "run", "scenarios/straggler.yaml", f"--out={out}", *options]
+    printed = subprocess.check_output(command, cwd=ROOT, env=os.environ | {"COLUMNS": "80"}, encoding="utf-8")
     return printed.split("\n\n")
 
 
@@ -27,9 +26,12 @@ def replace_outputs(name: str, *outputs: list[str]) -> None:
 
 
 def main() -> None:
-    answer, table, notes, *_ = printed_paragraphs("--jobs=1")
-    replace_outputs("README.md", [answer, table])
-    replace_outputs("docs/tutorials/first_run.md", [answer, table, notes], printed_paragraphs(VARIED)[:3])
+    with TemporaryDirectory() as out:
+        plain = printed_paragraphs(f"{out}/plain", "--jobs=1")
+        varied = printed_paragraphs(f"{out}/varied", VARIED)
+        by_weight = printed_paragraphs(f"{out}/varied", VARIED, "--metric=largest_alpha")
+    replace_outputs("README.md", plain[:2])
+    replace_outputs("docs/tutorials/first_run.md", plain[:3], varied[:3], by_weight[:1])
 
 
 if __name__ == "__main__":

@@ -29,6 +29,7 @@ from gossim.analysis.answer import compare_results
 from gossim.formatting import format_score
 from gossim.report import animation_page
 
+from .first_run import VARIED
 from .gallery_figures import MEASURES, panel_row
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -202,6 +203,7 @@ def write_front_page() -> None:
     short = {"repeats": 1, "until.time_s": 20, "probe.every_s": 0.1}
     first_run = Run("straggler_first_run", "straggler", ()).results()
     write_picture(first_run.plot()["overview"], "overview")
+    write_picture(Run("straggler_varied", "straggler", [VARIED]).results().plot("trends"), "trends")
     results = gossim.run(gossim.load("straggler").override(short))
     arms = ["gosgd_pull", "allreduce"]
     write_picture(results.plot(arms=arms, width=9, titled=False)["timeline"], "timeline")

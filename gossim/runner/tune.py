@@ -78,7 +78,8 @@ def tune(
         metric: The column of the summary to optimize. The default is the time to the target. Without a target, the
             default is `validation_loss` if there are validation data, and `train_loss` otherwise. If there are
             validation data, the trials also check the target on these data instead of the test data. Choose
-            `time_to_model_s` to include the time for combining the workers' models.
+            `time_to_model_s` to include the time for combining the workers' models. Plain averaging without a target
+            defaults to `averaging_time_s`.
         widen: Whether to extend the grid as long as the best value lies at its edge.
         prune: Whether to stop trials that can no longer reach the target first. The chosen values and the results are
             the same, but the stopped trials have the status `pruned` and no measurements. This has no effect if the

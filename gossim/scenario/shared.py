@@ -57,7 +57,7 @@ class Shared(Settings):
         seed: The seed of the first repetition.
         repeats: The number of seeds: `seed`, `seed + 1`, and so on. All arms use the same seeds.
         target: The loss or accuracy to reach, such as `{test_accuracy: 0.9}`. Arms are compared by the time that they
-            take to reach this value. Without a target, they are compared by their final loss.
+            take to reach this value. Without a target, they are compared by their final loss or averaging time.
         unused: What happens if a setting or a file refers to a worker that does not exist, or if a rule selects no
             worker. `refuse` raises an error, and `warn` prints a warning.
     """

@@ -54,7 +54,7 @@ def test_weight_in_flight(tmp_path: Path) -> None:
     results, answers = exercise("Weight in flight", tmp_path)
     rare, frequent, faster = (run.summary()["test_loss"].item() for run in results)
     assert f"from {rare:.3f} to {frequent:.3f}." in answers
-    assert f"{results[1].probes['alpha_in_flight'][1:].mean():.0%} of the weight" in answers
+    assert f"{results[1].summary()['mean_alpha_in_flight'].item():.0%} of the weight" in answers
     assert f"the loss is {faster:.3f}." in answers
 
 
@@ -148,7 +148,7 @@ def test_the_time_to_converge(tmp_path: Path) -> None:
         _, verb, *arguments = shlex.split(line)
         done = gossim_command(verb, *arguments, "--out", verb, "--jobs", "1", cwd=tmp_path)
         assert done.returncode == 0, done.stderr
-        assert (tmp_path / verb / "figures" / "sweep.png").is_file()
+        assert (tmp_path / verb / "figures" / "trends.png").is_file()
 
     rings = gossim.Results.open(tmp_path / "run").summary()
     bounds = [math.log(0.01 / errors(ring(M))[0], np.linalg.eigvalsh(ring(M))[-2] ** 2) for M in rings["workers"]]

@@ -41,7 +41,10 @@ def test_a_scenario_shows_what_the_gallery_says(name: str, tmp_path: Path) -> No
 FIRST_LINES = {
     "straggler": r"gosgd_pull reaches [^,]*, \S+ faster than allreduce\.",
     "slow_worker_data": r'"balanced" reaches [^,]*, \S+ faster than .* Diagnosis of gosgd_pull: worker 4 is slow',
-    "averaging": r'"rounds" ends [^,]*, lower than "push_sum" .* lower than "lossy" .* lower than "stuck"',
+    "averaging": (
+        r'"rounds" reaches 1% [^,]*, \S+ faster than "push_sum"\. '
+        r'The arm "lossy" agrees on a wrong value, .* The arm "stuck" agrees on a wrong value'
+    ),
     "when_synchronous_wins": r'allreduce reaches [^,]*, \S+ faster than "push_often"\.',
     "own_models": r"allreduce reaches [^,]*, \S+ faster than dpsgd\. The mean model of dpsgd ends",
     "convex": r"gradient_tracking ends [^,]*, lower than dpsgd ",

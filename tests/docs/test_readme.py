@@ -179,11 +179,12 @@ def test_the_readme_shows_what_the_first_run_prints(straggler: tuple[gossim.Resu
 
 @pytest.mark.slow
 def test_the_tutorial_shows_what_the_varied_run_prints() -> None:
-    _, shown = blocks(page("tutorials/first_run"), "text")
+    _, race, trend = blocks(page("tutorials/first_run"), "text")
     results = gossim.run("straggler", vary={"compute.stragglers.0.factor": [1, 5, 20]}, quiet=True)
-    printed = "\n\n".join(str(results).split("\n\n")[:3])
-    assert without_numbers(shown) == without_numbers(printed)
-    assert numbers_in(shown) == pytest.approx(numbers_in(printed), rel=0.1)
+    for shown, answer, paragraphs in ((race, results, 3), (trend, results.with_metric("largest_alpha"), 1)):
+        printed = "\n\n".join(str(answer).split("\n\n")[:paragraphs])
+        assert without_numbers(shown) == without_numbers(printed)
+        assert numbers_in(shown) == pytest.approx(numbers_in(printed), rel=0.1)
 
 
 def numbers_in(text: str) -> list[float]:
