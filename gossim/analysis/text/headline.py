@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from functools import partial
 from itertools import groupby
 
 from ...formatting import counted, format_score, joined, joined_names
@@ -14,9 +13,8 @@ from ..comparisons.pair import LEADS, Pair, PairStatus
 from ..comparisons.paired_tasks import PairedTasks
 from ..comparisons.ranked_arms import ArmResult, RankedArms, rows_of
 from ..measures.final_measures import TO_TARGET
-from .equal_work import about_equal_time
 from .names import AVERAGING_GOAL, conditions_in_words, goal_words, quoted, values_in_words
-from .remarks import MAX_SENTENCES, names_of, of_blocks, of_pairs, unequal_samples
+from .remarks import MAX_SENTENCES, equal_time, names_of, of_blocks, unequal_samples
 from .results import MAX_LISTED, describe_result
 from .settings import about_settings
 from .trend import about_trends
@@ -37,7 +35,6 @@ def headline(comparison: Comparison) -> Iterator[str]:
         yield from about_trends(comparison.trends)
     else:
         yield from _across_values(comparison.followed)
-        yield from of_pairs(comparison, _equal_time)
 
     yield from _wrong_values(comparison)
 
@@ -109,12 +106,8 @@ def _opening(block: RankedArms, pair: Pair) -> list[str]:
 def _verdict(block: RankedArms, pair: Pair) -> list[str]:
     wording = wording_of(block, pair)
     if wording.shows_durations:
-        return [*wording.with_durations(), *_equal_time(block, pair)]
+        return [*wording.with_durations(), *equal_time(block, pair)]
     return [wording.headline()]
-
-
-def _equal_time(block: RankedArms, pair: Pair) -> Iterator[str]:
-    return about_equal_time(block.tasks, pair, partial(quoted, block))
 
 
 def _wrong_values(comparison: Comparison) -> Iterator[str]:

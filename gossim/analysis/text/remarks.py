@@ -32,7 +32,7 @@ from ..measures.durations import are_unequal, needs_durations
 from ..measures.final_measures import RATES, TO_TARGET
 from .causes import about_factors, slow_single_worker, where_time_went
 from .communication import about_communication
-from .equal_work import about_durations, omitted_averages
+from .equal_work import about_durations, about_equal_time, omitted_averages
 from .names import conditions_in_words, full_name, measure_words, named, quoted
 from .probes import about_coarse_probes
 from .results import describe_result, format_factor, format_value
@@ -44,6 +44,9 @@ MAX_SENTENCES = 3
 
 def remarks(comparison: Comparison) -> Iterator[str]:
     """Yield what may undermine the headline, then what explains it, and then what the other arms add."""
+    if comparison.grid:  # a plain run has this in its verdict
+        yield from of_pairs(comparison, equal_time)
+    yield from of_blocks(comparison, _untrained_leader)
     yield from of_pairs(comparison, _first_to_end)
     yield from of_blocks(comparison, _omitted_averages)
     yield from about_seeds(comparison.tested_rows)
@@ -63,7 +66,6 @@ def remarks(comparison: Comparison) -> Iterator[str]:
     yield from of_pairs(comparison, _slow_single)
     yield from of_blocks(comparison, _pooled_data)
     yield from of_pairs(comparison, _no_lead_over_silence)
-    yield from of_blocks(comparison, _untrained_leader)
     yield from of_blocks(comparison, _unconfirmed)
 
 
@@ -156,6 +158,10 @@ def about_unaffected_arms(comparison: Comparison) -> Iterator[str]:
         others = [arm for arm in sweep.scenario.arms if arm not in affected]
         if affected and others and not key.startswith("arms."):
             yield f"The values of {key} do not apply to {listed(others)}: an arm keeps its own setting."
+
+
+def equal_time(block: RankedArms, pair: Pair) -> Iterator[str]:
+    return about_equal_time(block.tasks, pair, partial(quoted, block))
 
 
 def _first_to_end(block: RankedArms, pair: Pair) -> Iterator[str]:
