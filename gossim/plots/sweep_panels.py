@@ -77,6 +77,9 @@ def number_axis(axes: Axes, key: str, values: Any) -> None:
     if spans_decade(values) or (axes.get_yscale() == "log" and len(values) > 2 and values[0] > 0):
         axes.set_xscale("log")
         axes.xaxis.set_minor_formatter(NullFormatter())
+    elif len(values) > 2 and values[0] == 0 and spans_decade(values[1:]):
+        axes.set_xscale("symlog", linthresh=values[1], linscale=0.5)
+
     if 0 < len(values) <= 8:
         axes.xaxis.set_major_locator(FixedLocator(list(values)))
     has_units = any(needs_prefix(key, value) for value in values)

@@ -212,7 +212,7 @@ def _about_metric(comparison: Comparison) -> Iterator[str]:
     """Explain the user's metric or, if the arms race at varied values, suggest one."""
     block = comparison.blocks[0]
     if comparison.metric in ALPHA_COLUMNS and comparison.metric not in block.scenario.custom_measures:
-        yield "Each weight is a share of the surviving Σα, on average over time."
+        yield "Weights are means over time, as shares of all α that workers and messages hold."
         unrecorded = (row for row in comparison.rows if row.block.tasks.lacking(block.measure, row.name))
         if names := plain_names(row for row in unrecorded if row.diagnostics.weights):
             yield f"It is missing for {names}, where an earlier version ran or Σα was not conserved."
@@ -358,4 +358,5 @@ def _about_rates(rows: Sequence[ArmResult]) -> Iterator[str]:
     shared = f"the learning rate {short(rates.pop())}"
     if any(isinstance(schedule, Scheduler) for schedule in schedules):  # its first rate need not be its peak
         shared = "the same schedule" if len(set(map(repr, schedules))) == 1 else "different schedules"
-    yield f"{'All' if len(own) == len(rows) else 'Your'} arms have {shared}, which may favor some of them."
+    compared = "arms" if len({row.variant.arm for row in own}) > 1 else "values"
+    yield f"{'All' if len(own) == len(rows) else 'Your'} {compared} have {shared}, which may favor some of them."
