@@ -100,7 +100,7 @@ def drawn_after_a_run(results: RunData) -> list[str]:
     is_wanted = any(shows_contraction(arm) or arm.probe.pairwise for arm in results.scenario.arms.values())
     names = sorted(FIGURES, key=lambda name: (name != "trends", name != "overview", name != "worker_distances"))
     if not (results.scenario.variants and len(results.scenario.edits.grid) <= 2):
-        names.remove("trends")
+        names = [name for name in names if name != "trends"]
     return [name for name in names if is_wanted or name != "worker_distances"]
 
 
