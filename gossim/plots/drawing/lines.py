@@ -108,6 +108,7 @@ def lines(results: RunData, curves: pd.DataFrame, axes: Axes, x: str, y: str, by
 def _draw_until_divergence(results: RunData, arm: str, axes: Axes, x: str, y: str, line_style: dict[str, Any]) -> None:
     """Draw the mean of an arm's seeds until the first diverges. The line leaves the axes, instead of widening them."""
     probes = results.probes[results.probes["arm"] == arm]
+    probes = probes.assign(steps_per_worker=probes["gradient_steps"] / results.scenario.arms[arm].workers)
     if not {x, y} <= set(probes):
         return
 
