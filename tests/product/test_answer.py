@@ -257,7 +257,7 @@ def test_a_sweep_names_misses_divergences_and_arms_with_their_own_value(tmp_path
     grid = {"optimizer.learning_rate": [0.5, 0.01, 1e300], "target.test_loss": [1.7, 1.8]}
     text = printed_sweep(tmp_path, grid, arms=arms)
     assert re.findall(r"allreduce (\S+) (missed|diverged) ", text) == 2 * [("0.01", "missed"), ("1e+300", "diverged")]
-    assert len(re.findall(r"\bown \S+ s ", text)) == 2  # one row in each block, without a rate
+    assert len(re.findall(r"\bown 0\.5 \S+ s ", text)) == 2  # one row in each block, with its own rate
     text = printed_sweep(
         tmp_path,
         {"network.latency_s": [0, 0.1]},

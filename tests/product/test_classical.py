@@ -123,7 +123,7 @@ def test_fedavg_drifts_to_another_point_and_scaffold_does_not():
         fixed_point = np.average([0, 10], weights=1 - np.array([0.98, 0.8]) ** period)
         expected[f"every_{period}"] = 5.5 / 2 * (fixed_point - 100 / 11) ** 2
     assert printed_column(results, "loss") == pytest.approx(expected, rel=PRINTED, abs=1e-8)
-    assert "Rounding in float32 may limit the result of every_1, scaffold;" in screen(results)
+    assert 'Rounding in float32 may limit the result of "every_1" and "scaffold";' in screen(results)
 
     # Its clients drift until the control variates are learned, although every probe falls on an average.
     (drift,) = (curve for label, curve in drawn_curves(results, "consensus_distance").items() if "scaffold" in label)

@@ -64,10 +64,11 @@ def test_the_measure_of_the_target_is_shown_beside_long_names():
 
 
 def test_much_weight_in_flight_is_named():
-    slow = run({"network.latency_s": 1, "arms": {"push": PUSH}})
-    share = slow.probes.query("time_s > 0")["alpha_in_flight"].mean()
-    assert f'in "push", {share:.0%} of it was in flight on average' in screen(slow)
-    assert "in flight" not in screen(run({}))
+    slow = run({"network.latency_s": 1, "probe.every_s": 0.1, "arms": {"push": PUSH}})
+    share = slow.probes["alpha_in_flight"].iloc[:-1].mean()  # it changes only at the probes
+    assert f'Messages in flight held {share:.0%} of Σα in "push".' in screen(slow)
+    assert "in flight" not in screen(run({"arms": {"push": PUSH}}))
+    assert "in flight held 5%" in screen(run({}))  # a small share matters only beside an arm without it
 
 
 def test_the_overview_has_no_timeline_if_all_workers_only_compute_equal_steps():

@@ -81,7 +81,7 @@ def test_the_screen_the_figures_and_the_shares_name_the_same_slow_workers(count)
     assert results.shares("push").query("slow")["worker"].tolist() == slow
     labels = [band.get_label() for band in results.plot("alpha").axes[0].collections]
     assert [label for label in labels if "slow" in label] == [f"worker {worker} (slow)" for worker in slow]
-    named = re.search(r"Workers? (.*?) takes? about 5× as long", results.sentences()[0])[1]
+    named = re.search(r"Workers? (.*?) takes? 5× as long", results.sentences()[0])[1]
     assert (named[0], named[-1]) == ("0", str(count - 1))
 
 

@@ -44,11 +44,15 @@ def rounds_needed(topology, workers, is_reached):
     return rounds
 
 
-def test_the_six_lines_say_that_the_ring_is_faster_and_the_floors_tie():
+def averaging_steps(topology, workers):
+    return rounds_needed(topology, workers, lambda errors: errors.std() <= 0.01 * np.linspace(0, 1, workers).std())
+
+
+def test_the_six_lines_say_that_the_ring_is_faster():
     results = run(SIX_LINES)
-    ring, star = (rounds_needed(name, 9, lambda errors: np.mean(errors**2) <= 1e-7) for name in ("ring", "star"))
+    ring, star = (averaging_steps(name, 9) for name in ("ring", "star"))
     assert screen(results).startswith(
-        f'The arm "ring" reaches mean squared error 1e-07 in {ring} s, {star / ring:.1f}× faster than "star".'
+        f'The arm "ring" reaches 1% of the initial error in {ring} steps, {star / ring:.1f}× faster than "star".'
     )
     assert gossim.load(SIX_LINES).warnings == ["defaults for omitted keys: problem.model.values = {linspace: [0, 1]}"]
 
@@ -63,10 +67,12 @@ def test_arms_at_their_floors_tie_with_any_number_of_seeds():
 
 def test_an_arm_that_still_falls_above_the_bound_is_behind():
     results = run(SIX_LINES | {"until": {"steps": 100}, "workers": 5, "arms": {"all": "dpsgd", "chain": CHAIN}})
-    assert re.match(r'The arm "all" reaches \S+ squared error 1e-07 in 1 s', screen(results))
+    assert re.match(r'The arm "all" reaches 1% of the initial error in 1 step,', screen(results))
     results = run(SIX_LINES | {"until": {"steps": 30}, "arms": {"all": "dpsgd", "chain": CHAIN}})
-    assert re.match(r'The arm "all" converges .* in 1 s\), whereas "chain" ends at 0.00', screen(results))
-    assert "result of all;" in screen(results)
+    assert re.match(r'The arm "all" reaches .* in 1 step; "chain" misses it', screen(results))
+    by_error = screen(results.with_metric("mean_error"))
+    assert by_error.startswith('The arm "all" converges up to rounding errors, whereas "chain" ends at 0.00')
+    assert "float64" not in screen(results) + by_error
 
 
 CHAIN = {"algorithm": "dpsgd", "topology": "chain"}
@@ -74,7 +80,7 @@ CHAIN = {"algorithm": "dpsgd", "topology": "chain"}
 
 def test_the_floor_rises_with_the_values():
     large = {"problem": {"model": {"name": "average", "values": {"linspace": [1000, 1100]}}}}
-    assert "converge up to rounding errors" in screen(run(SIX_LINES | large))
+    assert "both converge up to rounding errors" in screen(run(SIX_LINES | large).with_metric("mean_error"))
 
 
 def test_an_error_that_stalls_above_the_floor_is_a_result():
@@ -84,9 +90,12 @@ def test_an_error_that_stalls_above_the_floor_is_a_result():
     assert "ounding" not in text
 
 
-def test_a_varied_run_only_says_that_both_converge():
+def test_a_varied_run_compares_the_averaging_times():
     text = screen(run(SIX_LINES, vary={"workers": [4, 9]}))
-    assert text.startswith('With 4 and 9 workers, "ring" and "star" both converge, up to rounding errors. To compare')
+    few, many = (averaging_steps("star", workers) / averaging_steps("ring", workers) for workers in (4, 9))
+    assert text.startswith(
+        f'With 4 and 9 workers, "ring" is {few:.1f}× and {many:.1f}× as fast as "star" in the time to 1% of the initial'
+    )
 
 
 @pytest.mark.parametrize(
@@ -128,7 +137,7 @@ def test_agreement_on_a_wrong_value_is_named(target):
     arms = {"mean": {"algorithm": "dpsgd", "topology": "ring"}, "median": {"name": "dpsgd", "aggregate": "median"}}
     scenario = {"workers": 5, "problem": problem, "until": {"steps": 40}, "target": target, "arms": arms}
     for results in (run(scenario), gossim.sweep(scenario, {"until.steps": [40]}, quiet=True)):
-        assert re.findall(r'"(\w+)" agrees on a wrong value, which is (\S+)', screen(results)) == [("median", "2")]
+        assert re.findall(r'"(\w+)" agrees on a wrong value, (\S+) away', screen(results)) == [("median", "2")]
 
 
 class Mine(gossim.Algorithm):

@@ -78,21 +78,21 @@ def test_the_largest_share_of_the_time_comes_first():
 def test_slow_workers_are_compared_with_the_others():
     compute = {"time_s": 0.25, "stragglers": [{"name": "per_worker", "factor": [1, 2, 2, 2, 8]}]}
     results = run({"alone": ALONE, "together": ALLREDUCE}, workers=5, compute=compute, target={"train_loss": 0.001})
-    assert "take about 2 to 8× as long per step as the fast worker." in results.sentences()[0]
+    assert "take 2 to 8× as long per step as the fast worker." in results.sentences()[0]
 
 
-@pytest.mark.parametrize(("time_s", "shown"), [(8, "about 5"), (13, "about 5"), (28, "about 5"), (93, "5")])
-def test_an_unfinished_step_does_not_change_the_factor_of_a_slow_worker(time_s, shown):
+@pytest.mark.parametrize("time_s", [8, 13, 28, 93])
+def test_an_unfinished_step_does_not_change_the_factor_of_a_slow_worker(time_s):
     """The run ends within a round, in which the fast workers have computed a gradient but not taken its step."""
     compute = {"time_s": 0.25, "stragglers": [{"workers": [3], "factor": 5}]}
     results = run({"alone": ALONE, "together": ALLREDUCE}, compute=compute, target=None, until={"time_s": time_s})
-    assert f"Worker 3 takes {shown}× as long per step" in " ".join(str(results).split())
+    assert "Worker 3 takes 5× as long per step" in " ".join(str(results).split())
 
 
 def test_a_single_worker_that_is_the_straggler_is_named():
     sections = {"compute": slow(0), "target": None, "until": {"time_s": 30}}
     (verdict,) = run({"together": ALLREDUCE, "alone": ALONE}, **sections).sentences()
-    assert "alone runs on a slow worker, whose gradients take about 5× as long" in verdict
+    assert "alone runs on a slow worker, whose gradients take 5× as long" in verdict
 
 
 def test_one_seed_gives_both_values_and_identical_arms_share_a_verdict():

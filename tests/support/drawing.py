@@ -79,7 +79,7 @@ def only(*names: str) -> Iterator[None]:
         weights = {name: make for name, make in gossim.plots.WEIGHT_FIGURES.items() if name in names}
         patch.setattr(gossim.plots, "WEIGHT_FIGURES", weights)
         for name in SWEPT.keys() - set(names):
-            patch.setattr(f"gossim.plots.sweep.{SWEPT[name]}", lambda *_: None)
+            patch.setattr(f"gossim.plots.{SWEPT[name]}", lambda *_: None)
         yield
 
 
@@ -87,7 +87,7 @@ ARRANGE = panel_layout._arrange_panels
 HIDE_TICKS = panel_layout._hide_overlapping_ticks
 DRAW_RUN, DRAW_SWEEP = figures._draw_all, SweepDirectory.draw
 
-SWEPT = {"sweep": "_draw_figure", "speedup": "draw_speedup"}
+SWEPT = {"trends": "trends", "sweep": "draw_measure", "speedup": "draw_speedup"}
 """What draws each figure of a sweep."""
 
 

@@ -8,6 +8,7 @@ import numpy as np
 import gossim
 
 TIME = "time_to_model_s"
+AVERAGING_TIME = "averaging_time_s"
 PUSH = {"name": "gosgd_push", "push_probability": 1.0}
 
 
@@ -56,7 +57,7 @@ KINDS = {
     "quadratic_missed": Kind("test_loss", BOWL | {"target": {"test_loss": 1e-6}}, SMALL_RATE),
     "met_at_start": Kind("test_loss", BOWL | {"target": {"test_loss": 100}}, SMALL_RATE),
     "noise": Kind("mean_consensus_distance", NOISE, GOSSIP),
-    "average": Kind("mean_error", AVERAGE, GOSSIP),
+    "average": Kind(AVERAGING_TIME, AVERAGE, GOSSIP),
     "timing": Kind("steps_per_s", BOWL | {"target": {"test_loss": 5}}, ("algorithm.period", 8, 1), LOCAL, False),
     "restart": Kind("useful_steps_per_s", BOWL | RESTARTS, ("restart.checkpoint_every_s", 2, 100), ALLREDUCE, False),
     # Eight gradients in each step lower the noise floor, and take eight times as long.

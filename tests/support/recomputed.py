@@ -53,7 +53,10 @@ class Stored:
         task["own_loss"] = own_models["test_loss"]
         task["own_models"] = own_models.get("workers", self.scenario["workers"])
         task["mean_consensus_distance"] = (probes["mean_consensus_distance"] * shares_of_time).sum()
-        task["mean_in_flight"] = (probes["alpha_in_flight"] * shares_of_time).sum()
+        weights = entry.get("mean_weights", {})
+        task["largest_alpha"] = weights.get("largest", math.nan)
+        task["smallest_alpha"] = weights.get("smallest", math.nan)
+        task["mean_alpha_in_flight"] = weights.get("in_flight", math.nan)
         if not self.target:
             return task
 
@@ -113,14 +116,11 @@ class Stored:
         return steps.median() / self.counted_until_s(arm).median()
 
     def slowdown(self, arm, worker):
-        """Return how much longer a worker's steps take than the median of the others, on average over the seeds."""
-        factors = []
-        for seed, time_s in zip(self.seeds, self.counted_until_s(arm), strict=True):
-            workers = self.rows("workers", arm, seed)
-            workers = workers[workers["time_s"] == time_s].set_index("worker")
-            step_s = workers["busy_s"] / workers["steps"]
-            factors.append(step_s[worker] / step_s.drop(worker).median())
-        return np.mean(factors)
+        """Return how much longer a worker's finished steps take than the median of the others, in the first seed."""
+        steps = self.rows("timeline", arm).query("activity == 'computing'")
+        steps = steps[steps["end_s"] < self.counted_until_s(arm)[0]]
+        step_s = (steps["end_s"] - steps["start_s"]).groupby(steps["worker"]).mean()
+        return step_s[worker] / step_s.drop(worker).median()
 
     def time_shares(self, arm, by=None):
         """Return the share of each activity in all seeds together, in one row or in a row for each value of `by`."""

@@ -65,7 +65,7 @@ def test_the_terminal_and_the_report_say_where_the_time_went(tmp_path):
     shares = "60% of the time waiting and 40% computing"
     page = (tmp_path / "out" / "report.html").read_text(encoding="utf-8")
     for text in (in_one_line(output), html.unescape(page)):
-        assert f'"together" spends {shares}. Worker 3 takes about 5× as long per step as the fast workers.' in text
+        assert f'"together" spends {shares}. Worker 3 takes 5× as long per step as the fast workers.' in text
         assert "To compare with synchronous SGD that does not wait" in text
     assert f"Workers spend {shares}" in page
 
@@ -91,7 +91,7 @@ def test_lost_weight_is_reported(tmp_path):
     output, results = printed(tmp_path, "--no-gradients", "--details", arms=arms, until={"time_s": 20}, repeats=2)
     text = in_one_line(output)
     last = results.probes.query("arm == 'lossy' and time_s == 20")["alpha_sum"]
-    assert f"fell from 1 to {last.iloc[0]:.3g}, because" in text
+    assert f"fell from 1 to {last.median():.3g}, because" in text
     assert "(seed 0). gossim found this problem in 2 of 2 seeds" in text
     assert "stayed 1" not in text
     assert "consensus distance" not in text

@@ -149,5 +149,5 @@ def test_an_arm_that_agrees_exactly_leaves_the_axis_logarithmic() -> None:
     )
     axes = results.plot()["consensus_distance"].axes[0]
     assert axes.get_yscale() == "log"
-    (line,) = (line for line in axes.get_lines() if line.get_label().endswith("exact: reaches 0 at 5 s"))
+    (line,) = (line for line in axes.get_lines() if line.get_label().endswith("exact: reaches 0 at 5 steps"))
     assert list(line.get_xdata()) == [0, 1, 2, 3, 4]

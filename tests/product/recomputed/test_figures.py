@@ -291,3 +291,14 @@ def test_the_weights_in_the_animation_are_those_of_the_probes(stored, report):
         assert is_shown(push["weights"]["workers"][worker.worker], worker.time_s, worker.alpha)
     for probe in stored.rows("probes", "push").itertuples():
         assert is_shown(push["weights"]["lost"], probe.time_s, probe.alpha_lost)
+
+
+def test_the_mean_weights_are_those_of_the_animation(stored, report):
+    task = stored.tasks["push"].iloc[0]
+    weights = data_of(report)["animation"]["arms"][0]["weights"]
+    times_s = np.arange(0, task["time_s"], 1e-3)
+    held = np.array([[weight_at(changes, time_s) for time_s in times_s] for changes in weights["workers"]])
+    shares = (held / [1 - weight_at(weights["lost"], time_s) for time_s in times_s]).mean(axis=1)
+
+    recorded = list(task[["largest_alpha", "smallest_alpha", "mean_alpha_in_flight"]])
+    assert_allclose(recorded, [shares.max(), shares.min(), 1 - shares.sum()], atol=1e-3)

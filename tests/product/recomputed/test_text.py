@@ -144,7 +144,7 @@ def at_the_earlier_end(run, arm, other, text):
 def lost_weight(run, arm, other, text):
     tasks = run.tasks[arm]
     lost = tasks[tasks["alpha_lost"] > 0]
-    return [1, lost["alpha_sum"].iloc[0], lost["seed"].iloc[0], len(lost), len(tasks)]
+    return [1, run.median(arm, "alpha_sum"), "(median)", len(lost), len(tasks)]
 
 
 def kept_weight(run, arm, other, text):
@@ -184,10 +184,11 @@ CLAUSES = {
     ],
     "Workers spend .*? steps per second": animation_caption,
     "@: the total mixing weight Σα fell .*? seeds": lost_weight,
-    "in @, #% of the weight lost": lambda run, arm, other, text: [100 * run.tasks[arm]["alpha_lost"][0]],
+    "in @, #% of the weight lost": lambda run, arm, other, text: [100 * run.median(arm, "alpha_lost")],
     "@: Σα, including .*? seeds": wrong_weight,
     "Σα stayed #, up to a rounding error of #": kept_weight,
-    "in @, #% of it was in flight": lambda run, arm, *_: [100 * run.tasks[arm]["mean_in_flight"].mean()],
+    "in flight held #% of .*?Σα in @": lambda run, arm, *_: [100 * run.median(arm, "mean_alpha_in_flight")],
+    "Worker # held #% of .*?Σα in @": lambda run, arm, *_: [*run.stragglers, 100 * run.median(arm, "largest_alpha")],
     r"@ vs @, final \w+: no significant difference \(.*?\)": difference_sentence,
     r"@ ends at suboptimality #(?:, against # for @)?": lambda run, arm, other, text: [
         run.median(name, run.loss) for name in (arm, other) if name
@@ -289,7 +290,7 @@ def test_the_sentences(stored, results):
     sentences = results.sentences()
     assert len(sentences) >= len(stored.arms) - 1
     for sentence in sentences:
-        assert check_prose(stored, sentence) >= 5
+        assert check_prose(stored, sentence) >= (4 if "Σα fell" in sentence else 5)  # a median names no seed
 
 
 def test_the_report(stored, report):

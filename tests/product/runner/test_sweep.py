@@ -243,7 +243,7 @@ def test_gossim_sweep_runs_every_point_and_draws_figures(file: Path) -> None:
     assert re.search("8 rows in .*, figures in .*figures", done.stdout)
     assert len(pd.read_parquet(file.parent / "runs" / "small,repeats=1" / "sweep.parquet")) == 8
     figures = file.parent / "runs" / "small,repeats=1" / "figures"
-    assert {path.name for path in figures.glob("*.png")} == {"sweep.png", "speedup.png"}
+    assert {path.name for path in figures.glob("*.png")} == {"trends.png", "sweep.png", "speedup.png"}
     for path in figures.glob("*.png"):
         colours = imread(path)[..., :3]
         assert np.ptp(colours, axis=-1).max() > 0.2, f"{path.name} has no coloured curve"

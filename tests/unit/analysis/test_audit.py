@@ -13,7 +13,7 @@ import gossim
 from gossim.analysis.answer import compare_results
 from gossim.analysis.text.screen import answer_sections
 from gossim.cli.show_results import show_answer
-from support.known_winners import KINDS, TIME, run, variations, without_samples
+from support.known_winners import AVERAGING_TIME, KINDS, TIME, run, variations, without_samples
 
 pytestmark = pytest.mark.system
 
@@ -29,6 +29,7 @@ class Names(NamedTuple):
 
 MEASURES = {
     TIME: Names("reache[sd]|time to", "time to target", "seconds to"),
+    AVERAGING_TIME: Names("initial error|averaging time", "averaging time", "mean squared"),
     "test_loss": Names("test loss", "test loss", "test loss"),
     "test_accuracy": Names("test accuracy", "test accuracy", "accur", -1),
     "mean_error": Names("error", ".*error", "mean squared"),
@@ -163,6 +164,9 @@ class Audit:
         row = frame.loc[self.poor]
         if self.results.scenario.target and self.measure.startswith("test_"):
             assert (row["measure"], row["outcome"]) == (TIME, "unresolved")
+        elif self.measure == AVERAGING_TIME:
+            assert frame.equals(self.results.with_metric("mean_error").standings(self.good))
+            self.check_values(frame["median"])
         else:
             assert (row["measure"], row["outcome"]) == (self.measure, "worse" if self.is_significant else "unresolved")
             self.check_values(frame["median"])
@@ -189,6 +193,7 @@ class Audit:
     def check_overview(self):
         part = next(part for part in self.results.plot("overview").subfigs if "Timeline" not in part.get_suptitle())
         drawn = self.results.scenario.target.measure if self.measure == TIME else self.measure
+        drawn = "mean_error" if drawn == AVERAGING_TIME else drawn
         assert re.search(MEASURES[drawn].words, part.axes[0].get_ylabel())
 
         (legend,) = part.legends

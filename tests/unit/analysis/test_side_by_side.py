@@ -96,7 +96,7 @@ def test_lines_of_two_runs_are_those_of_each_run(
 def test_the_axes_say_what_they_show(figures: dict[str, Any]) -> None:
     assert set(figures) == set(COMPARED) - {"gradient_gap", "metrics"}
     loss = figures["loss"].axes[0]
-    assert loss.get_xlabel() == "simulated time [s]; band: lowest to highest of 2 to 3 seeds"
+    assert loss.get_xlabel() == "simulated time [s]; lines: mean; band: lowest to highest of 2 to 3 seeds"
     assert loss.get_title() == "Loss against time\nfast: no title\nslow: Slower"
     assert loss.get_xlim() == (0, 2)
     assert [text.get_text() for text in present(loss.get_legend()).get_texts()] == [*ARMS, "target 1.5"]

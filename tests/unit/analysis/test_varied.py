@@ -124,8 +124,8 @@ def test_a_time_within_few_probes_is_marked_as_a_bound_and_claims_no_final_avera
     results = gossim.sweep(AVERAGING | {"topology": "ring"}, {"probe.every_s": [1, 20]}, quiet=True)
     figure = results.plot()["sweep"]
     assert "upper bound: the probes\nare too coarse" in named_in(figure)[1]
-    assert " ".join(figure.get_supylabel().split()) == "simulated seconds to mean squared error 0.01"
-    assert re.findall(r"dpsgd .*?  (≤?\d+) s  ", str(results)) == ["6", "≤20"]
+    assert " ".join(figure.get_supylabel().split()) == "steps to mean squared error 0.01"
+    assert re.findall(r"  (≤?\d+) steps  ", str(results)) == ["6", "≤20"]
 
 
 @pytest.mark.draws
@@ -155,7 +155,7 @@ def test_the_bold_entry_of_a_table_of_means_has_the_best_mean(varied, monkeypatc
     """The first arm has the better median, but the worse mean."""
     first, second, *_ = varied.scenario.arms
     found = {first: CellResult(np.array([1.0, 1, 7]), 0, True), second: CellResult(np.array([2.0, 2, 2]), 0, True)}
-    monkeypatch.setattr(paper_tables, "outcomes", lambda *_: (found, False))
+    monkeypatch.setattr(paper_tables, "cell_results", lambda *_: (found, False))
     table = paper_tables.result_table([Cell({}, varied, {})], View("test_loss")).latex()
     assert table.count("mathbf") == 1
     assert r"\mathbf{2.00}" in table

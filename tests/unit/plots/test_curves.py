@@ -78,7 +78,7 @@ def test_step_axes_are_labelled_and_the_target_is_drawn(learned: Results, drawn:
     assert per_worker.get_xlabel() == "mean gradient steps per worker"
     assert together.get_xlabel() == "gradient steps of all workers together"
     assert per_worker.get_ylabel() == drawn["loss"].axes[0].get_ylabel() == "test loss of the mean model [nats]"
-    assert figure.get_supxlabel() == "band: lowest to highest of 3 seeds"
+    assert figure.get_supxlabel() == "lines: mean; band: lowest to highest of 3 seeds"
     labels = [text.get_text() for text in together.get_legend().get_texts()]
     assert [label.removesuffix(": ends too early to stay at the target") for label in labels] == [
         *LEARNING["arms"],
@@ -119,7 +119,7 @@ def test_curves_over_steps_agree_with_hand_arithmetic() -> None:
     assert above.get_xlabel() == "gradient steps of all 4 workers together"
     axes.figure.draw_without_rendering()
     assert above.get_xlim() == (0, 8)
-    assert axes.get_xlabel() == "mean gradient steps per worker\nband: lowest to highest of 2 seeds"
+    assert axes.get_xlabel() == "mean gradient steps per worker\nlines: mean; band: lowest to highest of 2 seeds"
 
 
 def test_seeds_that_diverged_are_left_out_and_the_band_says_so() -> None:
@@ -149,6 +149,8 @@ def test_arms_that_diverged_are_named_in_figures_and_on_the_page() -> None:
     legend = present(figure_of(results, "loss").axes[0].get_legend())
     assert [text.get_text() for text in legend.get_texts()] == ["low", "high: diverged"]
     assert chart_of(results, "test_loss_by_time")[0] == "Diverged: high."
+    for name in ("loss", "loss_by_steps"):
+        assert [4, 9] in [list(line.get_ydata()) for line in figure_of(results, name).axes[0].lines]
 
 
 def test_values_too_large_for_an_axis_are_not_drawn() -> None:
@@ -162,7 +164,7 @@ def test_values_too_large_for_an_axis_are_not_drawn() -> None:
 def test_the_figure_of_a_single_worker_has_one_axis_of_steps() -> None:
     results = gossim.run(Scenario.parse({**LEARNING, "workers": 1, "arms": {"alone": LEARNING["arms"]["alone"]}}))
     axes = figure_of(results, "loss_by_steps").axes
-    assert [each.get_xlabel() for each in axes] == ["gradient steps\nband: lowest to highest of 3 seeds"]
+    assert [each.get_xlabel() for each in axes] == ["gradient steps\nlines: mean; band: lowest to highest of 3 seeds"]
     assert not axes[0].child_axes
 
 

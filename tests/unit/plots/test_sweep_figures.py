@@ -120,7 +120,7 @@ def test_a_sweep_panel_without_complete_rows_causes_no_warning(tmp_path: Path) -
         warnings.simplefilter("error")
         for results in (one, other, half):
             figures = results.plot()
-            assert set(figures) == {"sweep"}
+            assert set(figures) == {"trends", "sweep"}
             for name, figure in figures.items():
                 figure.savefig(tmp_path / f"{name}.png")
 
@@ -173,7 +173,7 @@ def test_values_of_mixed_types_get_separate_panels() -> None:
 
 def test_a_sweep_draws_its_medians_and_speedups(swept):
     results, out = swept
-    files = {f"{name}.{kind}" for name in ("sweep", "speedup") for kind in ("png", "svg")}
+    files = {f"{name}.{kind}" for name in ("trends", "sweep", "speedup") for kind in ("png", "svg")}
     assert {path.name for path in (out / "figures").iterdir()} == files
     figure: Any = figure_of(results, "sweep")
     assert [axes.get_title() for axes in figure.axes] == ["push_probability = 0.1", "push_probability = 1"]
@@ -316,7 +316,8 @@ def test_lines_of_a_sweep_are_interrupted_at_points_without_a_value() -> None:
         assert label in legend_labels(figure)
         blended = axes.get_xaxis_transform()
         crosses = [marks for marks in axes.collections if marks.get_offset_transform() == blended]
-        assert [marks.get_offsets().tolist() for marks in crosses if len(marks.get_offsets())] == [[[0.3, 0.0]]]
+        worst = 1 if name == "sweep" else 0
+        assert [marks.get_offsets().tolist() for marks in crosses if len(marks.get_offsets())] == [[[0.3, worst]]]
         if name == "sweep":  # both seeds have missed the target when their runs end
             assert [[0.1, 9.0]] in [marks.get_offsets().tolist() for marks in axes.collections]
 
