@@ -20,9 +20,9 @@ from ..comparisons.comparison import Comparison
 from ..comparisons.conditions import base_name
 from ..comparisons.pair import PairStatus
 from ..comparisons.ranked_arms import ArmResult, RankedArms, rows_of
-from ..measures.averaging import BIAS
+from ..measures.averaging import BIAS, averages
 from ..measures.final_average import VISIBLE_CHARGE
-from ..measures.mixing_weights import ALPHA_COLUMNS
+from ..measures.mixing_weights import ALPHA_COLUMNS, ALPHA_IN_FLIGHT
 from ..measures.records import ROUNDING_ERROR
 from ..measures.sampled_distance import DISTANCE
 from ..measures.summary import TIME_TO_MODEL, TIME_TO_TARGET
@@ -103,7 +103,7 @@ def _about_measure(scenarios: Iterable[Scenario], measure: str, metric: str | No
         yield "A step is useful unless a restart has undone it."
     elif measure in WORK_RATES:
         yield f"The steps hold unequal work, so the {measure_words(measure)} decide."
-    elif measure == metric == DISTANCE:
+    elif measure == metric == DISTANCE and not any(map(averages, scenarios)):
         yield f"Final distances favor an arm that ends just after an average, unlike {MEAN_DISTANCE}."
     elif measure == metric:
         return
@@ -213,6 +213,8 @@ def _about_metric(comparison: Comparison) -> Iterator[str]:
     block = comparison.blocks[0]
     if comparison.metric in ALPHA_COLUMNS and comparison.metric not in block.scenario.custom_measures:
         yield "Weights are means over time, as shares of all α that workers and messages hold."
+        if comparison.metric == ALPHA_IN_FLIGHT:
+            yield "A message is in flight until its receiver merges it, also while it waits there."
         unrecorded = (row for row in comparison.rows if row.block.tasks.lacking(block.measure, row.name))
         if names := plain_names(row for row in unrecorded if row.diagnostics.weights):
             yield f"It is missing for {names}, where an earlier version ran or Σα was not conserved."

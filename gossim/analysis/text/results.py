@@ -12,6 +12,7 @@ from ..comparisons.pair import Pair
 from ..comparisons.ranked_arms import ArmResult, RankedArms, durations_differ
 from ..measures.averaging import BIAS
 from ..measures.final_measures import OF_WHOLE_RUN, TO_TARGET
+from ..measures.sampled_distance import DISTANCE
 from ..measures.throughput import THROUGHPUTS
 from .names import goal_words, measure_words, quoted
 
@@ -53,7 +54,8 @@ def describe_results(rows: Sequence[ArmResult], goal: str) -> str:
     if block.measure in THROUGHPUTS:
         return f"takes {values} {measure_words(block.measure, block.scenario)}"
 
-    result = f"has {measure_words(block.measure, block.scenario)} {values}"
+    final = "final " if block.measure == DISTANCE else ""  # the table may also have its mean
+    result = f"has {final}{measure_words(block.measure, block.scenario)} {values}"
     if not durations_differ(rows):
         return result
     return f"{result}, after {listed_numbers([row.duration_s for row in rows], block.scenario.format_time)}"
