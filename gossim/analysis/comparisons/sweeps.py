@@ -177,7 +177,7 @@ def medians_by_value(rows: pd.DataFrame, measure: str, key: str, sign: int) -> p
         if tasks["status"].isin(ENDED).all() and math.isfinite(middle := sign * median(sign * values)):
             extended = values.fillna(tasks["time_s"].where(is_complete)) if measure in TIMES else values
             medians.append((position, arm, middle, values.min(), extended.max()))
-    return pd.DataFrame(medians, columns=[key, "arm", "median", "lowest", "highest"])
+    return pd.DataFrame(medians, columns=[key, "arm", "median", "lowest", "highest"]).astype({key: rows[key].dtype})
 
 
 def for_comparison(results: SweepData, metric: str | None) -> SweepData:
