@@ -59,8 +59,8 @@ def test_gradient_descent_is_stable_below_two_over_the_curvature():
 )
 def test_a_small_loss_is_not_always_due_to_rounding(keys):
     scenario = training(["sgd"], quadratic(spectrum=[1, 10]), 0.1, 250, workers=1)
-    assert "Rounding" in screen(run(scenario))
-    assert "Rounding" not in screen(run(scenario, **keys))
+    assert "converges up to rounding errors" in screen(run(scenario))
+    assert "rounding" not in screen(run(scenario, **keys)).lower()
 
 
 def test_the_noise_floor_falls_with_the_workers_even_if_they_average_only_once():

@@ -92,7 +92,7 @@ def test_lost_weight_is_reported(tmp_path):
     text = in_one_line(output)
     last = results.probes.query("arm == 'lossy' and time_s == 20")["alpha_sum"]
     assert f"fell from 1 to {last.median():.3g}, because" in text
-    assert "(seed 0). gossim found this problem in 2 of 2 seeds" in text
+    assert "(median). gossim found this problem in 2 of 2 seeds" in text
     assert "stayed 1" not in text
     assert "consensus distance" not in text
 
@@ -166,7 +166,7 @@ MANY = {f"arm {n} with a long name": PUSH for n in range(20)}
     [
         ({}, ["Timeline (2 of 3 arms)", "Test loss and consensus distance", "Mixing weights α"]),
         (TIMING_ONLY, ["Timeline (2 of 3 arms)", "Gradient steps", "Mixing weights α"]),
-        ({"arms": {"a": ALLREDUCE}, "workers": 1, "compute": {"time_s": 0.1}}, ["Timeline", "Test loss"]),
+        ({"arms": {"a": ALLREDUCE}, "workers": 1, "compute": {"time_s": 0.1}}, ["Test loss"]),
         (
             {"arms": MANY},
             [

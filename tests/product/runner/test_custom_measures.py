@@ -109,7 +109,8 @@ def test_no_column_of_a_table_can_name_a_measure() -> None:
     accounts = {"prices": {"worker_per_hour": 1}, "watts": 100, "target": {"train_loss": 5}}
     tuned = tune(scenario(**accounts), {"optimizer.learning_rate": [0.01, 0.05]}, prune=False)
     columns = {*tuned.results.probes, *tuned.results.summary(), *tuned.trials}
-    for name in columns - {"mean_consensus_distance"}:  # released versions allowed this name
+    newer = {"mean_consensus_distance", "largest_alpha", "smallest_alpha", "mean_alpha_in_flight"}
+    for name in columns - newer:  # released versions allowed these names
         with pytest.raises(ScenarioError, match=r"probe\.measures"):
             measuring({name: SPREAD})
 

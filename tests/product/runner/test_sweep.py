@@ -114,7 +114,7 @@ def test_a_point_that_cannot_begin_fails_alone() -> None:
     assert list(results.table["problem.model"])[::2] == ['{"name": "gosgd_cnn"}', '{"name": "logistic"}']
     assert [*results.errors.values()] == [next(iter(results.errors.values()))]
     assert "needs images of 28" in next(iter(results.errors.values()))
-    assert list(results.plot()) == ["sweep"]
+    assert list(results.plot()) == ["trends", "sweep"]
 
 
 BAD: list[tuple[Any, list[str]]] = [

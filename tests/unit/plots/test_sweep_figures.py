@@ -275,6 +275,7 @@ def test_speedups_are_ratios_of_median_times_to_the_model_with_misses_as_infinit
 def test_the_figures_have_median_times_and_say_whether_the_final_average_is_known(charge_s: float, word: str) -> None:
     known = {latency: {**arms, "together": [2.0] * 5} for latency, arms in CASES.items()}
     figures: dict[str, Any] = five_seeds(known, charge_s).plot()
+    assert " ".join(figures.pop("trends").axes[0].get_ylabel().split()).endswith(f"{word} the final average")
     assert all(figure._supylabel.get_text().endswith(f"\n{word} the final average") for figure in figures.values())
     push = next(line for line in figures["sweep"].axes[0].lines if len(line.get_xdata()))
     expected = np.array([3, 3, 3, MISS, 3, MISS, MISS]) + (word == "with")
