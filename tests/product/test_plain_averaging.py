@@ -52,7 +52,7 @@ def test_the_six_lines_say_that_the_ring_is_faster():
     results = run(SIX_LINES)
     ring, star = (averaging_steps(name, 9) for name in ("ring", "star"))
     assert screen(results).startswith(
-        f'The arm "ring" reaches 1% of the initial error in {ring} steps, {star / ring:.1f}× faster than "star".'
+        f'The arm "ring" reaches 1% of the initial RMS error in {ring} steps, {star / ring:.1f}× faster than "star".'
     )
     assert gossim.load(SIX_LINES).warnings == ["defaults for omitted keys: problem.model.values = {linspace: [0, 1]}"]
 
@@ -67,7 +67,7 @@ def test_arms_at_their_floors_tie_with_any_number_of_seeds():
 
 def test_an_arm_that_still_falls_above_the_bound_is_behind():
     results = run(SIX_LINES | {"until": {"steps": 100}, "workers": 5, "arms": {"all": "dpsgd", "chain": CHAIN}})
-    assert re.match(r'The arm "all" reaches 1% of the initial error in 1 step,', screen(results))
+    assert re.match(r'The arm "all" reaches 1% of the initial RMS error in 1 step,', screen(results))
     results = run(SIX_LINES | {"until": {"steps": 30}, "arms": {"all": "dpsgd", "chain": CHAIN}})
     assert re.match(r'The arm "all" reaches .* in 1 step; "chain" misses it', screen(results))
     by_error = screen(results.with_metric("mean_error"))

@@ -54,7 +54,7 @@ def test_the_time_of_a_ring_follows_matrix_powers_and_has_the_slope_two():
 
     expected = [rounds_on_ring(np.linspace(0, 1, size)) for size in sizes]
     assert list(sweep.table[TIME]) == pytest.approx(expected, abs=1, rel=0.02)
-    assert f"reaches 1% of the initial error in {expected[0]} steps, {expected[1]} steps" in on_one_line(sweep)
+    assert f"reaches 1% of the initial RMS error in {expected[0]} steps, {expected[1]} steps" in on_one_line(sweep)
     assert [text.get_text() for text in sweep.plot()["trends"].axes[0].texts] == ["slope 2"]
 
 

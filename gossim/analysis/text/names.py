@@ -18,7 +18,7 @@ ORDINARY_WORDS = ("acid", "demo", "epidemic", "extra", "hierarchical", "hop", "s
 """The names of algorithms that would read as part of a sentence."""
 
 
-AVERAGING_GOAL = f"{REMAINING:.0%} of the initial error"
+AVERAGING_GOAL = f"{REMAINING:.0%} of the initial RMS error"
 
 MEASURE_WORDS = {
     **THROUGHPUTS,

@@ -14,6 +14,7 @@ from ...errors import printable
 from ...formatting import byte_unit
 from ...problems.scoring.metrics import of_mean_model, on_part, part_of
 from ...scenario.scenario import Scenario
+from ..measures.averaging import AVERAGING_TIME, BIAS, averages
 from ..measures.final_average import VISIBLE_CHARGE
 from ..measures.logged import MAX_SHOWN_LOGS, logged_name
 from ..measures.summary import SPENT, TIME_TO_MODEL, TIME_TO_TARGET, format_counts
@@ -68,6 +69,9 @@ def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
     counts_steps = scenario.time_unit == "steps"
     if counts_steps:
         measures = measures | {"time_s": ("time\n[steps]", "{:,.0f}", 1)}
+    if averages(scenario) and not scenario.target:
+        heading = f"averaging\ntime\n[{scenario.time_unit}]"
+        measures = measures | {AVERAGING_TIME: (heading, "{:.4g}", 1), BIAS: (BIAS, "{:.3g}", 1)}
     for name in scenario.metric_columns:
         if of_mean_model(name) == name or name.startswith(("own_test_", "averaged_test_")) or name == "worst_test_loss":
             measures = {**measures, name: _optional_measure(name, summary[name])}

@@ -319,7 +319,7 @@ class Converged(Wording):
         return f"{self.both} both {at_floor(self.pair.measure, is_plural=True)}"
 
     def summary(self) -> str:
-        return "both arms converge"
+        return f"both arms {at_floor(self.pair.measure, is_plural=True)}"
 
     def reservation(self, values: str) -> str:
         return ""

@@ -29,7 +29,7 @@ class Names(NamedTuple):
 
 MEASURES = {
     TIME: Names("reache[sd]|time to", "time to target", "seconds to"),
-    AVERAGING_TIME: Names("initial error|averaging time", "averaging time", "mean squared"),
+    AVERAGING_TIME: Names("initial RMS error|averaging time", "averaging time", "mean squared"),
     "test_loss": Names("test loss", "test loss", "test loss"),
     "test_accuracy": Names("test accuracy", "test accuracy", "accur", -1),
     "mean_error": Names("error", ".*error", "mean squared"),
