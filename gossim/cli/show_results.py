@@ -163,7 +163,9 @@ def write_files(
 
     where = ""
     if on_first:
-        if asked.metric and asked.scenario.variants and not results.is_empty:
+        # The figure of an interrupted run would stay outdated if the run continued without the metric.
+        is_final = results.manifest["status"] != "interrupted" and not results.is_empty
+        if asked.metric and asked.scenario.variants and is_final:
             with store.reserved():
                 draw_metric(asked, store.figures)
         draw_run(results, store, jobs or (1 if under_torchrun() else cores()), on_first)
