@@ -246,8 +246,8 @@ def _add_results_by_value(
         useful = score | useful
 
     if bias := bias_column(rows):
-        essential = durations | bias
-        useful = {heading_of("mean_error"): medians(rows, "mean_error")} | weight_column(rows)
+        essential |= bias
+        useful = {heading_of("mean_error"): medians(rows, "mean_error")}
         useful[ONLY_DISTANCE] = medians(rows, DISTANCE)
         score[IDLE] = idle
     if block.tasks.metric and not block.is_timed:
