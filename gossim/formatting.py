@@ -134,7 +134,7 @@ def counted(count: int, noun: str) -> str:
     return f"1 {noun}" if count == 1 else f"{count:,} {noun}s"
 
 
-def listed(names: Sequence[str], separator: str = ", ") -> str:
+def join_truncated(names: Sequence[str], separator: str = ", ") -> str:
     """Join the distinct names, or the first MAX_NAMES of them."""
     names = list(dict.fromkeys(names))
     text = separator.join(names[:MAX_NAMES])
@@ -189,7 +189,7 @@ def joined(parts: Sequence[str]) -> str:
 def joined_names(names: Sequence[str]) -> str:
     """Join the distinct names for a sentence, as in `a, b and c`, or the first MAX_NAMES of them."""
     distinct = list(dict.fromkeys(names))
-    return joined(distinct) if len(distinct) <= MAX_NAMES else listed(distinct)
+    return joined(distinct) if len(distinct) <= MAX_NAMES else join_truncated(distinct)
 
 
 def shell_line(words: list[str]) -> str:

@@ -13,7 +13,7 @@ from ..cluster.collectives.base import Collective, MessageCollective
 from ..cluster.collectives.standard import RingCollective
 from ..cluster.topology import WeightUse
 from ..limits import REPLAYED_MESSAGES
-from ..schema.violations import short
+from ..schema.violations import truncated_yaml
 from ..settings import Settings
 from ..sim.collectives.by_messages import has_too_many_messages, suited_to
 from ..sim.collectives.registry import NO_NOISE_IN_COLLECTIVES
@@ -346,7 +346,7 @@ def _unfit_kind(group: GroupOptions, settings: Settings) -> str | None:
     if group.trigger is None:
         return None
     if group.trigger not in ("solo", "majority"):
-        return f"trigger = {short(group.trigger)}: must be solo or majority"
+        return f"trigger = {truncated_yaml(group.trigger)}: must be solo or majority"
     if group.members or group.size or group.backup or group.buckets or group.is_robust or group.weighted:
         return "a group with a trigger takes no members, size, backup, buckets, aggregate or weights"
     if may_fail(settings):
@@ -388,10 +388,10 @@ def unfit_group(group: GroupOptions, settings: Settings, gathers: bool | None = 
     collective = group.collective
     if group.buckets is not None and group.compresses:
         rule = "cannot be combined with compression, which needs the whole vector at once"
-        return f"buckets = {short(group.buckets)}: {rule}"
+        return f"buckets = {truncated_yaml(group.buckets)}: {rule}"
     if group.buckets is not None and group.backup:
         rule = "starts before the participants are known, so it cannot be combined with backup"
-        return f"buckets = {short(group.buckets)}: {rule}"
+        return f"buckets = {truncated_yaml(group.buckets)}: {rule}"
 
     if (group.gathers if gathers is None else gathers) and gathering(collective) is collective:
         return (

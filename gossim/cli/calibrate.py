@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from ..errors import InputError, nearest, printable
+from ..errors import InputError, did_you_mean, printable
 from ..process.console import new_console, show_warnings
 from .options import quantity_parser
 
@@ -61,7 +61,7 @@ def calibrate_command(
         name for name, kind in COLLECTIVES.items() if all(not f.is_required() for f in kind.model_fields.values())
     ]
     if collective not in valid_names:
-        raise InputError(f"--collective {collective}: unknown collective{nearest(collective, valid_names)}")
+        raise InputError(f"--collective {collective}: unknown collective{did_you_mean(collective, valid_names)}")
     chosen = COLLECTIVES[collective](name=collective)
     measured = measured_network([*map(str, files)], chosen, workers, OPTIONS)
     section = network_section(measured.fitted, bandwidth)

@@ -14,7 +14,7 @@ from rich import box
 from rich.markup import escape
 from rich.table import Table
 
-from ..errors import InputError, RunError, nearest
+from ..errors import InputError, RunError, did_you_mean
 from ..files import yaml12
 from ..files.shipped import named_scenarios, scenario_groups
 from ..scenario.hints import variant_hint
@@ -100,7 +100,7 @@ def explain_name(name: str, topics: list[str]) -> str:
     if name in scenario_sections():
         sections.append(f"{name} (keys)\n\n{indent(_section_description(scenario_sections()[name]), '  ')}")
     if not sections:
-        hint = variant_hint(name) or nearest(name, set(topics).union(scenario_sections(), *registries.values()))
+        hint = variant_hint(name) or did_you_mean(name, set(topics).union(scenario_sections(), *registries.values()))
         raise InputError(f"{name}: unknown topic or name{hint}")
     return "\n\n".join(sections)
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from ..errors import InputError, nearest, printable
+from ..errors import InputError, did_you_mean, printable
 from ..files.shipped import named_scenarios
 from ..formatting import counted
 from ..process.console import new_console, show_table, show_warnings
@@ -87,7 +87,7 @@ def _choose(names: list[str]) -> list[str]:
     chosen = []
     for name in names:
         if name != "all" and name not in RESULTS:
-            hint = nearest(name, [*RESULTS, "all"]) or "; `gossim reproduce` lists them"
+            hint = did_you_mean(name, [*RESULTS, "all"]) or "; `gossim reproduce` lists them"
             raise InputError(f"{name}: unknown published result{hint}")
         chosen += [key for key, result in RESULTS.items() if not result.slow] if name == "all" else [name]
     return list(dict.fromkeys(chosen))

@@ -12,7 +12,7 @@ from ..controls.timeouts import HEARTBEAT, Timeouts, harmless_timeout_s, loses_a
 from ..errors import InputError, RunError
 from ..scenario.arm import Arm
 from ..scenario.assumed import assumed_hyperparameters
-from ..scenario.overrides import Sections, get_path, plain_copy, set_path, with_values
+from ..scenario.overrides import ScenarioDict, get_path, plain_copy, set_path, with_values
 from ..scenario.scenario import Scenario
 from ..schema.violations import one_line
 from ..sim.state.recipe import Recipe
@@ -30,7 +30,7 @@ def remedy(data: Mapping[str, Any], arguments: Sequence[str]) -> str | None:
     return f"To run every arm on this cluster, add these options to your command:\n  {options}" if changes else None
 
 
-def _changes(data: Mapping[str, Any], may_add_detector: bool) -> Sections:
+def _changes(data: Mapping[str, Any], may_add_detector: bool) -> ScenarioDict:
     """Return the values to set, by dotted key. Raises InputError if the scenario has another problem."""
     names = data.get("arms")
     if not isinstance(names, Mapping):
@@ -59,14 +59,14 @@ def _changes(data: Mapping[str, Any], may_add_detector: bool) -> Sections:
     return changes
 
 
-def _parsed(data: Mapping[str, Any], changes: Sections) -> Scenario:
+def _parsed(data: Mapping[str, Any], changes: ScenarioDict) -> Scenario:
     changed = plain_copy(data)
     for key, value in changes.items():
         set_path(changed, key, value, "scenario")
     return Scenario.parse(changed, alone=False)
 
 
-def _links_by_worker(data: Mapping[str, Any]) -> Sections:
+def _links_by_worker(data: Mapping[str, Any]) -> ScenarioDict:
     """Apply a list with one bandwidth per worker to both directions."""
     path = "network.bandwidth_bytes_per_s"
     rates = get_path(data, path)
@@ -75,7 +75,7 @@ def _links_by_worker(data: Mapping[str, Any]) -> Sections:
     return {}
 
 
-def _recovery_modes(data: Mapping[str, Any], path: str) -> Sections:
+def _recovery_modes(data: Mapping[str, Any], path: str) -> ScenarioDict:
     """Give a peer's parameters to the workers that recover without a stated mode."""
     faults = get_path(data, path)
     changes = {}

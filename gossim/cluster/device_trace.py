@@ -7,7 +7,7 @@ from typing import Annotated, NamedTuple
 from ..errors import InputError
 from ..readers.from_file import FromFile, Reading, cache_by_file
 from ..readers.text.column_units import SAMPLES, unit_validator
-from ..readers.text.header import Wanted
+from ..readers.text.header import ColumnSpec
 from ..readers.text.numerals import POSITIVE
 from ..readers.text.table import Table
 from ..schema.fields import Count, FileName, Frozen
@@ -94,7 +94,7 @@ WORKER_COLUMNS = ("worker", "rank")
 
 @cache_by_file
 def _read(file: str, columns: tuple[str, ...], units: TraceUnits) -> Reading[tuple[Device, ...]]:
-    table = Table(file, *(Wanted(column, STEMS.get(column, ())) for column in columns))
+    table = Table(file, *(ColumnSpec(column, STEMS.get(column, ())) for column in columns))
     values = []
     for column, (key, usual) in zip(columns, COLUMNS.items(), strict=True):
         factor = table.factor(column, usual, getattr(units, key), f"units: {{{{{key}: {{}}}}}}", SAMPLES)

@@ -10,7 +10,7 @@ from typing import Annotated, Literal
 import numpy as np
 from pydantic import AfterValidator, ConfigDict, PrivateAttr, model_validator
 
-from ..errors import RunError, nearest
+from ..errors import RunError, did_you_mean
 from ..formatting import counted
 from ..readers.from_file import Reading, cache_by_file, try_reading
 from ..readers.step_logs.checks import mixed_batch_sizes, step_log_warnings
@@ -74,7 +74,7 @@ class ScipyDistribution(Distribution):
         known = continuous_distributions()
         if self.distribution not in known:
             raise rule_error(
-                f"unknown distribution '{self.distribution}'{nearest(self.distribution, [*DISTRIBUTIONS, *known])}"
+                f"unknown distribution '{self.distribution}'{did_you_mean(self.distribution, [*DISTRIBUTIONS, *known])}"
             )
 
         family = known[self.distribution]
@@ -82,7 +82,7 @@ class ScipyDistribution(Distribution):
         shapes = [shape.strip() for shape in (family.shapes or "").split(",") if shape.strip()]
         for parameter in given:
             if parameter not in (*shapes, "loc", "scale"):
-                hint = nearest(parameter, [*shapes, "loc", "scale"])
+                hint = did_you_mean(parameter, [*shapes, "loc", "scale"])
                 raise rule_error(f"{self.distribution} has no parameter '{parameter}'{hint}")
         missing = [shape for shape in shapes if shape not in given]
         if missing:

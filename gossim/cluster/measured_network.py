@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from ..errors import InputError
-from ..formatting import listed
+from ..formatting import join_truncated
 from ..readers.formats import Content, contents_of
 from ..readers.hints import HintStyle
 from ..readers.network.link_tests import read_links
@@ -41,7 +41,7 @@ def measured_network(
         InputError: If a file is invalid, or the files do not determine both the latency and the bandwidth.
     """
     contents = {file: contents_of(file) for file in files}
-    names = listed(files)
+    names = join_truncated(files)
     if not any(found & LINK_TESTS for found in contents.values()):
         times, reports = read_measurements(files, workers, format_hint)
         fitted = fit(times, collective, names)

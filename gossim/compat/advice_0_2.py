@@ -12,14 +12,14 @@ import pandas as pd
 from ..analysis.measures.summary import spent_to_target
 from ..decide.advice.advisor import Cases
 from ..decide.advice.candidates import ALLREDUCE, ALONE, Candidate, Candidates, Change, arms_of, steps_per_s
-from ..decide.advice.outcome import Outcome
+from ..decide.advice.outcome import AdviceResults
 from ..decide.advice.selection import CandidateSelector, Named, algorithm_candidate
 from ..decide.advice.short_runs import ShortRuns
 from ..decide.advice.timing import Timing, cover_log, min_rounds, stated_rounds
 from ..decide.advice.training import SearchRules
 from ..decide.advice.workspace import PILOT
 from ..formatting import format_3_digits
-from ..scenario.overrides import Sections
+from ..scenario.overrides import ScenarioDict
 from .advice_0_3 import Selector03
 from .advice_0_8 import Training08
 from .advice_0_12 import Advisor012
@@ -30,7 +30,7 @@ RATE_FACTORS = (1 / 16, 1 / 8, 1 / 4, 1 / 2, 1, 2, 4)
 class Selector02(Selector03):
     """Has no overlap, no remedies for slow machines and no DiLoCo."""
 
-    def candidates(self, sections: Sections, folder: Path, trains: bool) -> Candidates:
+    def candidates(self, sections: ScenarioDict, folder: Path, trains: bool) -> Candidates:
         if not (trains and self.is_iid):
             return dict(self.algorithms)
         alone = Candidate({"algorithm": {"name": "sgd"}, "workers": 1}, "worker 0 alone")
@@ -52,14 +52,14 @@ class Timing02(Timing):
     def _needed_seeds(self, at_most: int) -> int:
         return at_most
 
-    def _full_scenario(self, name: str, notes: list[str]) -> Sections:
+    def _full_scenario(self, name: str, notes: list[str]) -> ScenarioDict:
         sections, candidates = self.cases[name]
         arms = arms_of(candidates)
         at_least = max(min_rounds(arms.values()), stated_rounds(sections))
         rounds, covering = cover_log(sections, arms, at_least, self.seeds, notes)
         return self._scenario(sections, covering, rounds, steps_per_s(sections, arms, at_least))
 
-    def _probe_count(self, arm: Sections) -> int:
+    def _probe_count(self, arm: ScenarioDict) -> int:
         return 50
 
 
@@ -72,7 +72,9 @@ class Training02(Training08):
     def rules(self) -> SearchRules:
         return SearchRules(RATE_FACTORS, widens=False, min_steps_factor=0)
 
-    def outcome(self, name: str, sections: Sections, candidates: Candidates, tuned: Outcome | None = None) -> Outcome:
+    def outcome(
+        self, name: str, sections: ScenarioDict, candidates: Candidates, tuned: AdviceResults | None = None
+    ) -> AdviceResults:
         """Also relate the times to those that gossim 0.2.0 printed for the same runs."""
         outcome = super().outcome(name, sections, candidates, tuned)
         times = spent_to_target(outcome.results, "time_s")
@@ -83,7 +85,7 @@ class Training02(Training08):
         )
         return outcome
 
-    def _speeds(self, sections: Sections, arms: dict[str, Sections]) -> pd.Series:
+    def _speeds(self, sections: ScenarioDict, arms: dict[str, ScenarioDict]) -> pd.Series:
         return steps_per_s(sections, arms, min_rounds(arms.values()))
 
 
@@ -101,6 +103,6 @@ class Advisor02(Advisor012):
         return (self.out / PILOT).exists()
 
     def _with_16_bits(
-        self, selector: CandidateSelector, sections: Sections, candidates: Candidates, assumed: list[str]
+        self, selector: CandidateSelector, sections: ScenarioDict, candidates: Candidates, assumed: list[str]
     ) -> Cases:
         return {}

@@ -8,10 +8,10 @@ import numpy as np
 
 from ..controls.subcluster import relative_step_times, subcluster
 from ..decide.advice.candidates import BASELINE, MIN_GAIN, Candidates, Change
-from ..decide.advice.selection import BACKUP, Named, Part, algorithm_candidate
+from ..decide.advice.selection import BACKUP, Named, Subcluster, algorithm_candidate
 from ..formatting import format_workers
 from ..scenario.arm import Arm
-from ..scenario.overrides import Sections
+from ..scenario.overrides import ScenarioDict
 from .advice_0_5 import Selector05
 from .advice_0_8 import Advisor08
 
@@ -26,10 +26,10 @@ class Selector03(Selector05):
         yield from super()._algorithms(usual)
         yield from self._one_backup(self._best(self.cluster, overlap=False)["collective"])
 
-    def _best(self, cluster: Arm, overlap: bool = True, **fixed: Any) -> Sections:
+    def _best(self, cluster: Arm, overlap: bool = True, **fixed: Any) -> ScenarioDict:
         return super()._best(cluster, overlap and not cluster.faults, **fixed)
 
-    def _baseline_note(self, baseline: Sections) -> str:
+    def _baseline_note(self, baseline: ScenarioDict) -> str:
         if self.cluster.faults:
             return f"The baseline, {BASELINE}, has no overlap, because gossim 0.3.0 did not simulate it with failures."
         return super()._baseline_note(baseline)
@@ -39,16 +39,16 @@ class Selector03(Selector05):
             label = "all-reduce without the slowest gradient"
             yield BACKUP, algorithm_candidate(label, Change.NONE, "allreduce", collective=collective, backup=1)
 
-    def _for_slow_links(self, diloco: Sections) -> Named:
+    def _for_slow_links(self, diloco: ScenarioDict) -> Named:
         return iter(())
 
-    def _with_momentum(self, sections: Sections, candidates: Candidates) -> Named:
+    def _with_momentum(self, sections: ScenarioDict, candidates: Candidates) -> Named:
         return iter(())
 
     def _backup(self, cluster: Arm) -> Named:
         return iter(())
 
-    def _fast_workers(self, cluster: Arm) -> Part | None:
+    def _fast_workers(self, cluster: Arm) -> Subcluster | None:
         times = relative_step_times(cluster)
         order = np.argsort(times, kind="stable")
         throughputs = np.arange(1, len(times) + 1) / times[order]
@@ -56,11 +56,11 @@ class Selector03(Selector05):
         if count == 1 or throughputs.max() < MIN_GAIN * throughputs[-1]:
             return None
         slow = sorted(order[count:].tolist())
-        return Part(sorted(order[:count].tolist()), f"DDP without {format_workers(slow, 'slowest')}", subcluster)
+        return Subcluster(sorted(order[:count].tolist()), f"DDP without {format_workers(slow, 'slowest')}", subcluster)
 
-    def _one_worker(self, cluster: Arm) -> Part:
+    def _one_worker(self, cluster: Arm) -> Subcluster:
         fastest = int(relative_step_times(cluster).argmin())
-        return Part([fastest], f"worker {fastest} alone", subcluster)
+        return Subcluster([fastest], f"worker {fastest} alone", subcluster)
 
 
 class Advisor03(Advisor08):

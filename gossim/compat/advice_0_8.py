@@ -8,7 +8,7 @@ from typing import Any
 from ..decide.advice.answer import Answer
 from ..decide.advice.training import Training
 from ..formatting import round_significant
-from ..scenario.overrides import Sections
+from ..scenario.overrides import ScenarioDict
 from .advice_0_9 import Advisor09
 from .sampling_0_8 import with_earlier_sampling
 
@@ -22,7 +22,7 @@ class Training08(Training):
         "later at the target than others. For equal probes, pass --force or another --out.",
     )
 
-    def _probe(self, sections: Sections, end_s: float) -> Sections:
+    def _probe(self, sections: ScenarioDict, end_s: float) -> ScenarioDict:
         return {"every_s": round_significant(end_s / self.PROBES, 2)}
 
 

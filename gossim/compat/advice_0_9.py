@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import ClassVar
 
 from ..decide.advice.selection import CandidateSelector
-from ..scenario.overrides import Sections
+from ..scenario.overrides import ScenarioDict
 from .advice_0_11 import Selector011
 from .advice_0_12 import Advisor012
 
@@ -13,9 +13,9 @@ from .advice_0_12 import Advisor012
 class Selector09(Selector011):
     """Lets late workers abandon their steps, and keeps a schedule's steps when it accumulates gradients."""
 
-    LATE_WORKERS: ClassVar[Sections] = {}
+    LATE_WORKERS: ClassVar[ScenarioDict] = {}
 
-    def _with_shorter_schedule(self, arm: Sections, accumulated: int) -> Sections:
+    def _with_shorter_schedule(self, arm: ScenarioDict, accumulated: int) -> ScenarioDict:
         return arm
 
 

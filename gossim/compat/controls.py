@@ -17,7 +17,7 @@ from ..controls.synchronous import (
     round_timeout_s,
 )
 from ..scenario.arm import Arm
-from ..scenario.overrides import Sections
+from ..scenario.overrides import ScenarioDict
 from ..scenario.scenario import Scenario
 from ..settings import Settings
 
@@ -101,10 +101,10 @@ class ControlRules09(ControlRules010):
         "an earlier gossim began this comparison, so its baselines are older: late workers leave a step at no cost, "
         "and accumulation stretches limits and schedules in steps; for fair controls, pass --force or another --out"
     )
-    LATE_WORKERS: ClassVar[Sections] = {}
+    LATE_WORKERS: ClassVar[ScenarioDict] = {}
 
     @staticmethod
-    def accumulating(cluster: Arm, count: int, timeout_s: float | None) -> Sections:
+    def accumulating(cluster: Arm, count: int, timeout_s: float | None) -> ScenarioDict:
         values = accumulating(cluster, count, timeout_s)
         return {key: value for key, value in values.items() if not key.endswith("steps")}
 
@@ -136,7 +136,7 @@ class ControlRules05(ControlRules06):
     def fast_members(self) -> list[int]:
         return fast_workers(self.cluster) or list(range(self.cluster.workers))
 
-    def with_absent_workers(self, members: list[int]) -> Sections:
+    def with_absent_workers(self, members: list[int]) -> ScenarioDict:
         self.on_workers(members)  # raises InputError if files number the workers
         return super().with_absent_workers(members)
 
@@ -156,14 +156,14 @@ class ControlRules03(ControlRules05):
         "or another --out"
     )
 
-    def allreduce(self, cluster: Arm, **fixed: Any) -> Sections:
+    def allreduce(self, cluster: Arm, **fixed: Any) -> ScenarioDict:
         best = best_allreduce(cluster, not cluster.faults, **fixed, **self.fixed)
         if "timeout_s" in best:
             speed = allreduce_steps_per_s(cluster, best, ROUNDS * cluster.workers)
             best["timeout_s"] = round_timeout_s((cluster.workers - fixed.get("backup", 0)) / speed)
         return best
 
-    def with_absent_workers(self, members: list[int]) -> Sections:
+    def with_absent_workers(self, members: list[int]) -> ScenarioDict:
         return self.on_workers(members)
 
     def with_nesterov(self) -> None:

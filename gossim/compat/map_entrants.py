@@ -10,8 +10,8 @@ from ..decide.map.contest import SEARCH
 from ..decide.map.entrants import (
     GOSSIP,
     Builder,
-    Entrant,
     Entrants,
+    TunableArm,
     entrants_of,
     latency_of_average_s,
     probability_axis,
@@ -19,7 +19,7 @@ from ..decide.map.entrants import (
 from ..decide.study.axes import Axis, Grid
 from ..decide.study.store import ASKED, ENVIRONMENT, Store
 from ..estimates.average_cost import average_over_links
-from ..scenario.overrides import Sections, get_path
+from ..scenario.overrides import ScenarioDict, get_path
 from ..scenario.scenario import Scenario
 from ..tables.run_directory import TRIALS
 from .controls import ControlRules010, ControlRules011, ControlRules012, ControlRules05, ControlRules06
@@ -71,15 +71,15 @@ class _Builder011(Builder):
         self.timeouts.exchange_s = self.average_s
         self.latency_s = latency_of_average_s(self.cluster)
 
-    def detector(self, synchronous: Sections) -> Sections:
+    def detector(self, synchronous: ScenarioDict) -> ScenarioDict:
         return {}
 
     def rounds_need_timeout(self) -> bool:
         return bool(self.cluster.faults) or self.cluster.loses_messages
 
-    def asking(self, synchronous: Sections, interval: int) -> list[tuple[Sections, Axis]]:
+    def asking(self, synchronous: ScenarioDict, interval: int) -> list[tuple[ScenarioDict, Axis]]:
         can_fail = self.rounds_need_timeout() or bool(synchronous.get("faults"))
-        pull: Sections = {"name": "gosgd_pull"}
+        pull: ScenarioDict = {"name": "gosgd_pull"}
         if can_fail:
             pull["timeout_s"] = self.timeouts.idle_reply_s
         return [
@@ -91,13 +91,13 @@ class _Builder011(Builder):
 class _Builder09(_Builder011):
     """Has no `gosgd_pull`, tunes no momentum, and passes over the axes once."""
 
-    def asynchronous(self, synchronous: Sections) -> dict[str, Entrant]:
+    def asynchronous(self, synchronous: ScenarioDict) -> dict[str, TunableArm]:
         return {name: each for name, each in super().asynchronous(synchronous).items() if name != "gosgd_pull"}
 
-    def _with_own_momentum(self, arm: Sections, grid: Grid) -> Entrant:
-        return Entrant(GOSSIP, arm, grid)
+    def _with_own_momentum(self, arm: ScenarioDict, grid: Grid) -> TunableArm:
+        return TunableArm(GOSSIP, arm, grid)
 
-    def _entrant(self, family: str, arm: Sections, axes: list[Axis]) -> Entrant:
+    def _entrant(self, family: str, arm: ScenarioDict, axes: list[Axis]) -> TunableArm:
         entrant = super()._entrant(family, arm, axes)
         return entrant._replace(grid=Grid(entrant.grid.rate, axes, []))
 

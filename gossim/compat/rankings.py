@@ -21,7 +21,7 @@ from ..decide.study.store import Store
 from ..errors import InputError
 from ..files.json_files import damaged, read_mapping
 from ..scenario.inputs.input_hashes import changed_inputs, inputs
-from ..scenario.overrides import Sections, plain_copy
+from ..scenario.overrides import ScenarioDict, plain_copy
 from ..scenario.scenario import Scenario
 from ..scenario.yaml_file import read_scenario
 from .controls import ControlRules010, ControlRules011, ControlRules012, ControlRules06
@@ -129,7 +129,7 @@ def stored_ranking(out: Path, size: str, changes: Mapping[str, Any]) -> Rules | 
     return EarlierRanking(out, stored)
 
 
-def _benchmarks_of_0_2(size: str, changes: Mapping[str, Any]) -> dict[str, Sections]:
+def _benchmarks_of_0_2(size: str, changes: Mapping[str, Any]) -> dict[str, ScenarioDict]:
     config = read_scenario(Path(__file__).with_name("benchmarks_0_2.yaml"))
     shared = config["sizes"][size]["set"]
     return {
@@ -203,7 +203,7 @@ class EarlierRanking:
         is_screened = screenings.keys() >= self.rules.families.keys() - set(self.rules.not_entered(benchmark))
         return is_screened and not self.unscored and scores.keys() >= set(self.rules.finalists_among(screenings))
 
-    def _is_same(self, benchmark: str, name: str, arm: Sections) -> bool:
+    def _is_same(self, benchmark: str, name: str, arm: ScenarioDict) -> bool:
         asked = self._files[benchmark, name].get("asked", {})
         if asked.get("arm") != plain_copy(arm):
             return False

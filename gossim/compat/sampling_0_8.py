@@ -8,12 +8,12 @@ from __future__ import annotations
 from ..files.yaml12 import Implied
 from ..process.call_cache import warn_once
 from ..scenario.loaders import SAMPLING, with_loader_keys
-from ..scenario.overrides import Sections, get_path, with_named_sections
+from ..scenario.overrides import ScenarioDict, get_path, with_named_sections
 
 LAST_WITH_REPLACEMENT = (0, 8)
 
 
-def with_earlier_sampling(sections: Sections) -> Sections:
+def with_earlier_sampling(sections: ScenarioDict) -> ScenarioDict:
     """Return the sections of a scenario with the earlier sampling, if a loader would imply another."""
     if not isinstance(get_path(with_loader_keys(with_named_sections(sections), {}), SAMPLING), Implied):
         return sections

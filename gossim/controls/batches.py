@@ -10,7 +10,7 @@ import numpy as np
 from ..cluster.compute.work_time import WorkTime
 from ..optimizers.schedules import Custom, Milestones, Schedule, Scheduler, TimedSchedule, Warmup
 from ..scenario.arm import Arm
-from ..scenario.overrides import Sections
+from ..scenario.overrides import ScenarioDict
 from .subcluster import relative_step_times
 
 ACCUMULATE = "optimizer.accumulate"
@@ -33,12 +33,12 @@ def accumulation_for(averaging_s: float, step_s: float) -> int:
     return max(1, math.ceil(min(averaging_s / step_s, MAX_ACCUMULATION)))
 
 
-def accumulating(cluster: Arm, count: int, timeout_s: float | None) -> Sections:
+def accumulating(cluster: Arm, count: int, timeout_s: float | None) -> ScenarioDict:
     """Return the values, by dotted key, with which an all-reduce has `count` times as many gradients per round.
 
     Limits and schedules in steps are divided by `count`, so that they span the same samples as before.
     """
-    values: Sections = {ACCUMULATE: cluster.accumulate * count}
+    values: ScenarioDict = {ACCUMULATE: cluster.accumulate * count}
     if timeout_s is not None:
         values["algorithm.timeout_s"] = timeout_s * count
     for limit in ("steps", "gradient_steps"):
@@ -47,9 +47,9 @@ def accumulating(cluster: Arm, count: int, timeout_s: float | None) -> Sections:
     return values | shortened_schedule(cluster, count)
 
 
-def shortened_schedule(cluster: Arm, count: int) -> Sections:
+def shortened_schedule(cluster: Arm, count: int) -> ScenarioDict:
     """Return the schedule's numbers of steps, by dotted key, for steps with `count` times as many samples."""
-    values: Sections = {}
+    values: ScenarioDict = {}
     for key, schedule in _schedules(cluster).items():
         if isinstance(schedule, TimedSchedule) and schedule.over_steps:
             values[f"{key}.over_steps"] = _fewer_steps(schedule.over_steps, count)
@@ -100,7 +100,9 @@ def proportional_times(cluster: Arm) -> np.ndarray:
     return np.divide(per_batch, available, out=np.ones(len(times)), where=available > 0)
 
 
-def balanced_batches(cluster: Arm, times: np.ndarray, rules: Sequence[Sections], grows: bool) -> Sections | None:
+def balanced_batches(
+    cluster: Arm, times: np.ndarray, rules: Sequence[ScenarioDict], grows: bool
+) -> ScenarioDict | None:
     """Return the sections that give each worker a batch in proportion to its speed, or None if that gains too little.
 
     Args:
@@ -115,7 +117,7 @@ def balanced_batches(cluster: Arm, times: np.ndarray, rules: Sequence[Sections],
     sizes = np.round(times.max() / per_sample, 6).astype(int) if grows else _divided(before.sum(), per_sample)
     if times.max() * (sizes.sum() / before.sum()) < MIN_GAIN * (sizes * per_sample).max():
         return None
-    balanced: Sections = {}
+    balanced: ScenarioDict = {}
     if has_batches:
         balanced["problem"] = {"batch_size": sizes.tolist()}
         if _times_follow_batches(cluster):

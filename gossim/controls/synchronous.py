@@ -29,7 +29,7 @@ from ..formatting import round_significant
 from ..process.call_cache import call_cache
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, window_size
-from ..scenario.overrides import Sections
+from ..scenario.overrides import ScenarioDict
 from ..settings import ProbeSettings, Settings, Until
 from ..sim.core.clock import Clock
 from ..sim.core.timeline import Timeline
@@ -39,7 +39,7 @@ from ..sim.world import World
 from .replayed import moments_s
 from .subcluster import drawn_stragglers, relative_step_times
 
-FINISH_STEP: Sections = {"stop": False}
+FINISH_STEP: ScenarioDict = {"stop": False}
 """The rule for late workers in every arm that gossim proposes. A machine cannot leave a stall when a round closes."""
 
 BUCKET_COUNTS = (4, 16, 32)
@@ -390,13 +390,13 @@ def _written(collective: Collective) -> Any:
     return {"name": collective.name, **parameters} if parameters else collective.name
 
 
-def with_timeout(algorithm: Sections, timeout_s: float) -> Sections:
+def with_timeout(algorithm: ScenarioDict, timeout_s: float) -> ScenarioDict:
     """Return the algorithm's section with a default `timeout_s`, if the algorithm has that parameter."""
     kind = _class_of(algorithm)
     return {"timeout_s": timeout_s, **algorithm} if kind and "timeout_s" in kind.model_fields else algorithm
 
 
-def stops_by_default(algorithm: Sections) -> bool:
+def stops_by_default(algorithm: ScenarioDict) -> bool:
     """Return whether the late workers of an algorithm abandon their gradients unless it has `stop: false`.
 
     In a custom class, `stop` may mean anything. It counts only if it is inherited, if it is seen to reach `w.group`,
@@ -416,7 +416,7 @@ def stops_by_default(algorithm: Sections) -> bool:
         return False
 
 
-def can_drop_gradients(algorithm: Sections) -> bool:
+def can_drop_gradients(algorithm: ScenarioDict) -> bool:
     """Return whether the rounds of such an algorithm can close while a worker computes."""
     return stops_by_default(algorithm) and bool(algorithm.get("backup") or algorithm.get("timeout_s"))
 
@@ -430,6 +430,6 @@ def parsed_algorithm(section: Any) -> Algorithm:
     return algorithm
 
 
-def _class_of(algorithm: Sections) -> type[Algorithm] | None:
+def _class_of(algorithm: ScenarioDict) -> type[Algorithm] | None:
     name = str(algorithm.get("name"))
     return algorithm_class(name) if is_path(name) else ALGORITHMS.get(name)

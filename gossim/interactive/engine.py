@@ -8,7 +8,7 @@ from importlib.util import find_spec
 from typing import Any
 
 from ..algorithms import Algorithm
-from ..errors import InputError, NeedsTorch, RunError, error_summary, located_error, nearest
+from ..errors import InputError, NeedsTorch, RunError, did_you_mean, error_summary, located_error
 from ..files import yaml12
 from ..files.trust import trusting
 from ..scenario.scenario import Scenario
@@ -75,10 +75,10 @@ def _require_known_names(lesson: Lesson, request: Request) -> None:
     """Raise InputError for an unknown arm or control. A control of another arm keeps its value, without effect."""
     arms = lesson.scenario.arms
     if request.arm is not None and request.arm not in arms:
-        raise InputError(f"arm = {request.arm:.60}: there is no such arm{nearest(request.arm, arms)}")
+        raise InputError(f"arm = {request.arm:.60}: there is no such arm{did_you_mean(request.arm, arms)}")
     known = {control.key for name in arms for control in lesson.controls(name)}
     for key in request.values.keys() - known:
-        raise InputError(f"{key:.60}: there is no such control{nearest(key, known)}")
+        raise InputError(f"{key:.60}: there is no such control{did_you_mean(key, known)}")
 
 
 def _run(experiment: Experiment, is_due: Callable[[], bool], result: Record) -> None:

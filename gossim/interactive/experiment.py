@@ -8,12 +8,12 @@ from typing import Any, NamedTuple
 
 from ..algorithms import Algorithm
 from ..cluster.collectives.standard import Collective
-from ..errors import InputError, ScenarioError, nearest
+from ..errors import InputError, ScenarioError, did_you_mean
 from ..files.trust import trusting
 from ..formatting import round_significant
 from ..limits import LAB_WORKERS
 from ..scenario.arm import Arm
-from ..scenario.overrides import WORKER_RULES, Sections, get_path, merged_arm, set_path, with_absolute_indices
+from ..scenario.overrides import WORKER_RULES, ScenarioDict, get_path, merged_arm, set_path, with_absolute_indices
 from ..scenario.scenario import Scenario
 from .controls import Control
 from .request import Click, Request
@@ -89,7 +89,7 @@ def can_change(base: Scenario, name: str, control: Control) -> bool:
     return False
 
 
-def _alone(base: Scenario, name: str) -> Sections:
+def _alone(base: Scenario, name: str) -> ScenarioDict:
     """Return the sections of one arm as those of a scenario with one seed. Its algorithm is the section `algorithm`."""
     arm = base.arms[name]
     shared = with_absolute_indices(base.written())
@@ -110,16 +110,16 @@ def _alone(base: Scenario, name: str) -> Sections:
     return data
 
 
-def _apply_control(data: Sections, control: Control, value: str) -> None:
+def _apply_control(data: ScenarioDict, control: Control, value: str) -> None:
     options = {option.value: option for option in control.options}
     if value not in options:
-        raise InputError(f"{control.key} = {value:.60}: is not an option{nearest(value, options)}")
+        raise InputError(f"{control.key} = {value:.60}: is not an option{did_you_mean(value, options)}")
     if value != control.default:
         for path, changed in options[value].changes.items():
             set_path(data, path, changed, SOURCE)
 
 
-def _apply_click(data: Sections, click: Click) -> None:
+def _apply_click(data: ScenarioDict, click: Click) -> None:
     count = 2 if click.kind == "cut" else 1
     if len(set(click.workers)) != count or max(click.workers) >= data["workers"]:
         wanted = f"{'two workers' if count == 2 else 'one worker'} from 0 to {data['workers'] - 1}"
@@ -142,17 +142,17 @@ def _apply_click(data: Sections, click: Click) -> None:
     set_path(data, path, [*(get_path(data, path) or ()), rule], SOURCE)
 
 
-def _may_lose_messages(data: Sections) -> bool:
+def _may_lose_messages(data: ScenarioDict) -> bool:
     return bool(get_path(data, "network.loss") or get_path(data, "network.partitions"))
 
 
-def _may_lack_timeout(data: Sections, arm: Arm) -> bool:
+def _may_lack_timeout(data: ScenarioDict, arm: Arm) -> bool:
     """Return whether messages can be missing, and the algorithm has a `timeout_s` that is not set."""
     has_outages = bool(data.get("faults")) or _may_lose_messages(data)
     return has_outages and getattr(arm.algorithm, "timeout_s", 0) is None
 
 
-def _expose_collective(data: Sections, arm: Arm) -> list[str]:
+def _expose_collective(data: ScenarioDict, arm: Arm) -> list[str]:
     """Simulate an all-reduce message by message if the network can lose these, and return a note on that."""
     collective = getattr(arm.algorithm, "collective", None)
     if not isinstance(collective, Collective) or not _may_lose_messages(data):
@@ -164,7 +164,7 @@ def _expose_collective(data: Sections, arm: Arm) -> list[str]:
     return ["The all-reduce is simulated message by message, and resends lost ones."]
 
 
-def _renumber_listed_workers(data: Sections, before: int) -> None:
+def _renumber_listed_workers(data: ScenarioDict, before: int) -> None:
     """Adapt the workers that rules list to the new `workers` in `data`, which was `before`."""
     rules = [rule for key in WORKER_RULES for rule in get_path(data, key) or ()]
     listing = [rule for rule in rules if isinstance(rule, dict) and rule.get("workers")]

@@ -6,7 +6,7 @@ import threading
 import time
 from typing import Any
 
-from ..errors import InputError, nearest
+from ..errors import InputError, did_you_mean
 from ..estimates.limits import require_feasible
 from ..scenario.scenario import Scenario
 from ..scenario.sources import scenario_of
@@ -57,7 +57,7 @@ class LocalEngine:
         """
         request = Request.parse(data)
         if request.lesson not in self.lessons:
-            raise InputError(f"lesson: there is no such lesson{nearest(request.lesson, self.lessons)}")
+            raise InputError(f"lesson: there is no such lesson{did_you_mean(request.lesson, self.lessons)}")
         self._latest = request
         deadline_s = None
 

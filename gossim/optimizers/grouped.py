@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from ..errors import InputError
-from ..formatting import listed
+from ..formatting import join_truncated
 from ..program import Apply, Combine, NoProgram, Program
 from ..program.piecewise import UNCHANGED, Piece, Piecewise, WeightedSum
 from .base import Optimizer, OptimizerSettings, SimulatedClock
@@ -57,7 +57,10 @@ def layout_of(settings: OptimizerSettings, shapes: Shapes, path: str = "optimize
 
 def _not_matrices(settings: OptimizerSettings, number: int, members: Shapes, path: str) -> InputError:
     others = {name: shape for name, shape in members.items() if len(shape) != 2}
-    rule = f"{settings.by_group()[number].name}: supports only matrices, as in PyTorch, but gets {listed(list(others))}"
+    rule = (
+        f"{settings.by_group()[number].name}: supports only matrices, as in PyTorch, but gets "
+        f"{join_truncated(list(others))}"
+    )
     if number < len(settings.groups):
         return InputError(f"{path}.groups.{number} = {rule}; add `ndim: 2` to the group")
     group = f"{{ndim: {sorted({*map(len, others.values())})}, optimizer: {{name: adamw, learning_rate: 0.001}}}}"

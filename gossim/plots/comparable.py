@@ -8,7 +8,7 @@ from ..files.trust import Trust, trusting
 from ..problems.models import ModelSpec
 from ..scenario.compared import unlike_terms
 from ..scenario.scenario import Scenario
-from ..schema.violations import short
+from ..schema.violations import truncated_yaml
 from .losses import shown_loss
 from .metrics import requested_metrics
 
@@ -63,7 +63,7 @@ def _describe_mismatch(what: str, first: Scenario, second: Scenario, measure: st
 def _definitions(scenario: Scenario, measure: str) -> dict[str, str]:
     """Return the arms' definitions of a measure: the full one, which serves as a key, and a one-line description."""
     definitions = [arm.problem.measure_definition(measure) for arm in scenario.arms.values() if arm.problem]
-    return {str(definition): short(definition) for definition in definitions}
+    return {str(definition): truncated_yaml(definition) for definition in definitions}
 
 
 def _describe_models(scenario: Scenario) -> dict[str, str]:
@@ -75,7 +75,7 @@ def _describe_models(scenario: Scenario) -> dict[str, str]:
 def _model_key_and_description(model: ModelSpec, suffix: str) -> tuple[str, str]:
     """Return the full model configuration, which serves as a key, and a one-line description."""
     data = model.model_dump(mode="json")
-    return f"{data}{suffix}", f"{short(data)}{suffix}"
+    return f"{data}{suffix}", f"{truncated_yaml(data)}{suffix}"
 
 
 def _join_descriptions(named: dict[str, str]) -> str:

@@ -17,7 +17,7 @@ from ..analysis.measures.records import SweepData
 from ..analysis.measures.summary import TIME_TO_MODEL, TIME_TO_TARGET
 from ..scenario.key_labels import key_label, key_words, needs_prefix, value_label
 from ..scenario.vary import abbreviated
-from ..schema.violations import short
+from ..schema.violations import truncated_yaml
 from .names import as_text
 from .style import points
 
@@ -96,7 +96,11 @@ def spans_decade(values: Any) -> bool:
 def _value_label(key: str, value: Any) -> str:
     if needs_prefix(key, value):
         return value_label(key, value)
-    return f"{value:g}" if isinstance(value, int | float) and not isinstance(value, bool) else short(abbreviated(value))
+    return (
+        f"{value:g}"
+        if isinstance(value, int | float) and not isinstance(value, bool)
+        else truncated_yaml(abbreviated(value))
+    )
 
 
 def line_with_bars(axes: Axes, values: pd.DataFrame, column: str, positions: Iterable[float], **look: Any) -> None:

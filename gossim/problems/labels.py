@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from ..errors import InputError
 from ..process.call_cache import call_cache
-from ..schema.violations import short
+from ..schema.violations import truncated_yaml
 from .data import Dataset
 from .data._targets import IGNORED
 from .models import ModelSpec
@@ -43,7 +43,7 @@ def labelled_for(model: ModelSpec, build: Callable[[], nn.Module], data: Dataset
 
 def renumbering(data: Dataset) -> str:
     """Describe how the classes of a data set were renumbered."""
-    return f"the labels {short(list(data.class_names))} are renumbered 0 to {data.classes - 1} in this order"
+    return f"the labels {truncated_yaml(list(data.class_names))} are renumbered 0 to {data.classes - 1} in this order"
 
 
 def label_cautions(data: Dataset, outputs: int, functions: Sequence[str]) -> list[str]:

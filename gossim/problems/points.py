@@ -9,7 +9,7 @@ from typing import Annotated, Any, Literal, NamedTuple
 import numpy as np
 from pydantic import BeforeValidator, ConfigDict, model_validator
 
-from ..errors import InputError, nearest
+from ..errors import InputError, did_you_mean
 from ..files import trust
 from ..readers.from_file import FromFile, Reading
 from ..readers.matrices.vectors import read_vectors, skipped_lines_hint
@@ -69,7 +69,9 @@ class Drawn(Frozen):
         name = self.distribution
         given = self.__pydantic_extra__
         if name not in known:
-            raise broken_at(("distribution",), name, f"is no continuous distribution of scipy{nearest(name, known)}")
+            raise broken_at(
+                ("distribution",), name, f"is no continuous distribution of scipy{did_you_mean(name, known)}"
+            )
         shapes = (known[name].shapes or "").replace(",", " ").split()
         if unknown := next((key for key in given if key not in (*shapes, "loc", "scale")), None):
             raise rule_error(f"{name} has no parameter '{unknown}'; it has {', '.join([*shapes, 'loc', 'scale'])}")
@@ -228,7 +230,7 @@ def _parse_start(value: Any) -> Any:
     if not isinstance(value, str):
         return parse_source(value)
     if value not in START_WORDS:
-        raise rule_error(f"must be shared, independent, or the points of the workers{nearest(value, START_WORDS)}")
+        raise rule_error(f"must be shared, independent, or the points of the workers{did_you_mean(value, START_WORDS)}")
     return value
 
 

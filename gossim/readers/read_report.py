@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
-from ..formatting import counted, listed, readable_time
+from ..formatting import counted, join_truncated, readable_time
 
 REPEAT_FACTOR = 1.5
 """Repeated measurements are reported if they differ by more than this factor."""
@@ -58,9 +58,9 @@ class ReadReport:
         """Return what was used, ignored and dropped, as lines."""
         lines = []
         if self.used:
-            lines.append(f"used: {listed(self.used, '; ')}")
+            lines.append(f"used: {join_truncated(self.used, '; ')}")
         if self.ignored:
-            lines.append(f"ignored: {listed(self.ignored)}")
+            lines.append(f"ignored: {join_truncated(self.ignored)}")
         return lines + self.drops()
 
     def drops(self) -> list[str]:

@@ -13,13 +13,13 @@ from ..algorithms._preview import preview
 from ..analysis.measures.diagnosis import log_diagnosis
 from ..errors import InputError, NeedsTorch, RunError, ScenarioError
 from ..execute.planes import NUMPY
-from ..readers.matrices.entries import Entries
+from ..readers.matrices.entries import SparseMatrix
 from ..readers.matrices.frames import is_frame, is_series, lists_links
 from ..results import Results
 from ..scenario.scenario import Scenario
 from ..scenario.user_objects import with_names
 from ..scenario.warnings import log_warnings
-from ..schema.violations import short
+from ..schema.violations import truncated_yaml
 from ..sim.core.summary import Observed
 from ..sim.inspection.code import methods_used
 from ..sim.nodes.traits import Trait
@@ -85,7 +85,7 @@ def average(
         [4.0, 3.0, 6.0, 5.0]
     """
     if isinstance(rounds, bool) or not isinstance(rounds, int | np.integer) or rounds < 1:
-        raise InputError(f"rounds = {short(rounds)}: must be an integer >= 1")
+        raise InputError(f"rounds = {truncated_yaml(rounds)}: must be an integer >= 1")
     for key in sections:
         if key in OWN_ARGUMENT:
             raise InputError(f"{key}: is set by the argument `{OWN_ARGUMENT[key]}`; for more control, use gossim.run")
@@ -158,7 +158,9 @@ def _values(x0: Any) -> Any:
     if not (is_frame(x0) or is_series(x0)):
         values = _as_lists(x0)
         if not isinstance(values, list) or not values:
-            raise InputError(f"x0 = {short(x0)}: must be a list or an array with a number or a vector for each worker")
+            raise InputError(
+                f"x0 = {truncated_yaml(x0)}: must be a list or an array with a number or a vector for each worker"
+            )
     return values
 
 
@@ -261,7 +263,7 @@ def _sequence_section(matrices: Sequence[Any], workers: int) -> dict[str, Any]:
     return {"name": "mixing_matrix", "matrix": list(matrices)}
 
 
-def _numeric_matrix(graph: Any) -> Entries | None:
+def _numeric_matrix(graph: Any) -> SparseMatrix | None:
     """Return the entries of a square matrix of numbers, without its zeros, or None for anything else."""
     if isinstance(graph, str | Mapping) or hasattr(graph, "number_of_nodes"):
         return None
@@ -273,4 +275,4 @@ def _numeric_matrix(graph: Any) -> Entries | None:
     except (TypeError, ValueError, RuntimeError):  # the scenario describes what is wrong with it
         return None
     is_square = array.ndim == 2 and array.shape[0] == array.shape[1] and array.dtype.kind in "biuf"
-    return Entries.of(array).without_zeros() if is_square else None
+    return SparseMatrix.of(array).without_zeros() if is_square else None

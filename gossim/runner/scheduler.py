@@ -22,7 +22,7 @@ from .lockstep import LOCKSTEP, exchanges_in_lockstep
 from .progress import Progress, announce
 from .simulate import Job
 from .stored.task_store import TaskStore
-from .task import Outcome, OutOfMemory, Resources, Task
+from .task import OutOfMemory, Resources, Task, TaskResult
 from .workload import announce_work
 
 POLL_S = 0.05
@@ -247,7 +247,9 @@ class _Loop:
             if store in self.open_stores and (outcome.raised or not store.remaining):
                 self._end_store(store, outcome.raised)
 
-    def _store_outcomes(self, group: list[TaskWithStore], future: Future[Any]) -> list[tuple[TaskStore, Task, Outcome]]:
+    def _store_outcomes(
+        self, group: list[TaskWithStore], future: Future[Any]
+    ) -> list[tuple[TaskStore, Task, TaskResult]]:
         """Pass outcomes to their stores, except to stores that stopped because another task raised an exception."""
         results = future.result()
         if len(group) == 1:
@@ -262,7 +264,7 @@ class _Loop:
                 store.resources.stopwatch.paths.setdefault(how, set()).add(task.name)
         return outcomes
 
-    def _report(self, task: Task, outcome: Outcome, is_announced: bool) -> None:
+    def _report(self, task: Task, outcome: TaskResult, is_announced: bool) -> None:
         if not is_announced:
             announce(self.progress, task.name, task.seed, task.arm)
             for last in outcome.recorded.frames["probes"].tail(1).itertuples():

@@ -91,7 +91,7 @@ class Resources(NamedTuple):
     exchange: RowExchange | None = None
 
 
-class Outcome(NamedTuple):
+class TaskResult(NamedTuple):
     """What a task has recorded, and its `entry` in the manifest.
 
     `raised` is the exception that stopped it early, such as Ctrl-C, `OutOfMemory` or an error in user code. If it is

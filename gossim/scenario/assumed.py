@@ -13,9 +13,9 @@ from ..algorithms import ALGORITHMS
 from ..problems import MODELS
 from ..process.console import DEFAULTS
 from ..schema.describe import ASSUMED_DEFAULTS
-from ..schema.violations import Violation, short
+from ..schema.violations import Violation, truncated_yaml
 from .defaults import NO_CLUSTER, is_stated, is_timing_only, omits_cluster
-from .overrides import Sections, get_path
+from .overrides import ScenarioDict, get_path
 
 LATENCY = "network.latency_s"
 BANDWIDTH = "network.bandwidth_bytes_per_s"
@@ -29,7 +29,7 @@ PULL_PROBABILITY = "algorithm.pull_probability"
 LINKS = (LATENCY, BANDWIDTH, SHARING)
 PROBABILITIES = {"gosgd_push": PUSH_PROBABILITY, "gosgd_pull": PULL_PROBABILITY}
 
-VALUES: Sections = {
+VALUES: ScenarioDict = {
     LATENCY: ASSUMED_DEFAULTS["NetworkSettings.latency_s"],
     BANDWIDTH: ASSUMED_DEFAULTS["NetworkSettings.bandwidth_bytes_per_s"],
     SHARING: ASSUMED_DEFAULTS["NetworkSettings.sharing"],
@@ -42,7 +42,7 @@ VALUES: Sections = {
 }
 
 
-def assumed_values(sections: Mapping[str, Any], of_shared: Collection[str] = ()) -> Sections:
+def assumed_values(sections: Mapping[str, Any], of_shared: Collection[str] = ()) -> ScenarioDict:
     """Return the values that the shared sections or a merged arm need, by dotted key. The sections may be invalid.
 
     An arm also gets the links `of_shared` that it could do without, so that it remains on the shared cluster.
@@ -67,7 +67,7 @@ def assumed_values(sections: Mapping[str, Any], of_shared: Collection[str] = ())
     return {key: VALUES[key] for key in needed if not is_stated(sections, key)}
 
 
-def assumed_hyperparameters(arm: Mapping[str, Any]) -> Sections:
+def assumed_hyperparameters(arm: Mapping[str, Any]) -> ScenarioDict:
     """Return the values that the algorithm of an arm needs, by dotted key. The arm may be invalid."""
     key = PROBABILITIES.get(str(get_path(arm, "algorithm.name")))
     return {key: VALUES[key]} if key and not is_stated(arm, key) else {}
@@ -79,7 +79,7 @@ def _is_rate_limited(sections: Mapping[str, Any]) -> bool:
     return has_bandwidth or get_path(sections, "network.tcp_window_bytes") is not None
 
 
-def unfair_omissions(arms: Mapping[str, Sections], assumed: Mapping[str, Sections]) -> Iterator[Violation]:
+def unfair_omissions(arms: Mapping[str, ScenarioDict], assumed: Mapping[str, ScenarioDict]) -> Iterator[Violation]:
     """Yield the omitted keys whose default could decide the comparison.
 
     Args:
@@ -107,13 +107,13 @@ def unfair_omissions(arms: Mapping[str, Sections], assumed: Mapping[str, Section
                     needed[name].add(SHARING)
 
 
-def _keys_that_matter(arm: Sections, assumed: Collection[str]) -> set[str]:
+def _keys_that_matter(arm: ScenarioDict, assumed: Collection[str]) -> set[str]:
     if arm.get("workers") == 1 or arm.get("times_of"):
         return set(assumed).difference(LINKS)
     return set(assumed) if _is_rate_limited(arm) else set(assumed) - {SHARING}
 
 
-def _sets(arm: Sections, key: str) -> bool:
+def _sets(arm: ScenarioDict, key: str) -> bool:
     if key in (LATENCY, BANDWIDTH):
         return _has_places(arm) or (isinstance(arm.get("network"), Mapping) and is_stated(arm, key))
     return get_path(arm, key) is not None
@@ -123,7 +123,7 @@ def _has_places(arm: Any) -> bool:
     return get_path(arm, "network.places") is not None
 
 
-def _sets_message_size(arm: Sections) -> bool:
+def _sets_message_size(arm: ScenarioDict) -> bool:
     kind = ALGORITHMS.get(str(get_path(arm, "algorithm.name")))
     field = kind.model_fields.get("compression") if kind else None
     if field and field.is_required():
@@ -132,7 +132,7 @@ def _sets_message_size(arm: Sections) -> bool:
     return compresses or is_timing_only(arm) or get_path(arm, "network.message_bytes") is not None
 
 
-def lacks_step_time(written: Mapping[str, Any], assumed: Mapping[str, Sections]) -> bool:
+def lacks_step_time(written: Mapping[str, Any], assumed: Mapping[str, ScenarioDict]) -> bool:
     """Return whether only the default `sharing` would admit limited links in a scenario that describes no cluster."""
     return omits_cluster(written) and any(SHARING in values for values in assumed.values())
 
@@ -148,6 +148,6 @@ def inherited_from_no_cluster(given: Mapping[str, Any], arm: Mapping[str, Any]) 
 def about_assumed(keys: Collection[str], others: Iterable[str] = ()) -> Iterator[Violation]:
     """Yield one line with the values of these keys, and with `others` that are already described, if there are any."""
     remarks = {BANDWIDTH: " (unlimited)", STEP_TIME: " (one second per step)"}
-    values = [f"{key} = {short(value)}{remarks.get(key, '')}" for key, value in VALUES.items() if key in keys]
+    values = [f"{key} = {truncated_yaml(value)}{remarks.get(key, '')}" for key, value in VALUES.items() if key in keys]
     if values := [*values, *others]:
         yield Violation((DEFAULTS,), None, ", ".join(values))

@@ -10,7 +10,7 @@ from pydantic import PrivateAttr
 
 from ..files.trust import OWN, Trust, trusting
 from ..problems.scoring.metrics import SUBOPTIMALITY, of_mean_model, part_of
-from ..schema.violations import short
+from ..schema.violations import truncated_yaml
 from ..settings import Settings
 from .arm import Arm
 from .overrides import plain_copy
@@ -71,7 +71,7 @@ def unlike_definitions(measure: str, labelled: Labelled) -> str:
     ]
     for (first, one), (second, other) in itertools.pairwise(definitions):
         if one != other:
-            return f"{first}: {short(one)}; {second}: {short(other)}"
+            return f"{first}: {truncated_yaml(one)}; {second}: {truncated_yaml(other)}"
     return ""
 
 

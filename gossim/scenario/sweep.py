@@ -12,14 +12,14 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from ..errors import ScenarioError, nearest
+from ..errors import ScenarioError, did_you_mean
 from ..files.trust import trusting
 from ..limits import SWEEP_POINTS
 from ..problems.data import DataFactory
 from ..problems.data._targets import Tasks, inferred_tasks
 from ..process.call_cache import one_call
 from ..schema.quantities import convert_grid_values
-from ..schema.violations import Violation, short
+from ..schema.violations import Violation, truncated_yaml
 from ..settings import Settings
 from .compared import SPLIT_LOSSES, unlike
 from .defaults import derived_values
@@ -229,7 +229,7 @@ def override_sweep(data: Any, changes: Mapping[str, Any], source: str) -> Any:
     for path, value in changes.items():
         if isinstance(grid, Mapping) and (overlapping := overlapping_keys(path, grid)):
             what = "this key itself" if overlapping == [path] else f"{overlapping[0]}, one of which contains the other"
-            raise ScenarioError(source, [f"{path} = {short(value)}: the sweep sets {what}"])
+            raise ScenarioError(source, [f"{path} = {truncated_yaml(value)}: the sweep sets {what}"])
         set_path(data, path, value, source)
     reject_misspelled_arms(data, changes, source)
     return data
@@ -252,7 +252,7 @@ def _grid_violations(grid: Any, base: Mapping[str, Any]) -> list[Violation]:
         for other in overlapping_keys(key, list(grid)[:index]):
             errors.append(Violation(path, None, f"cannot be swept together with {other}: one contains the other"))
         if section == "arms" and rest and isinstance(arms, Mapping) and rest[0] not in arms:
-            errors.append(Violation(path, None, f"unknown arm '{rest[0]}'{nearest(rest[0], map(str, arms))}"))
+            errors.append(Violation(path, None, f"unknown arm '{rest[0]}'{did_you_mean(rest[0], map(str, arms))}"))
         if not isinstance(values, list) or not values:
             errors.append(Violation(path, values, "must be a list of values"))
     if not errors and (size := math.prod(len(values) for values in grid.values())) > SWEEP_POINTS.maximum:
@@ -309,7 +309,7 @@ def _already_shows_value(problem: object, key: str, value: Any) -> bool:
     """Return whether the problem already shows this key with this value."""
     if not isinstance(problem, Violation) or problem.value is None:
         return False
-    return ".".join(problem.path) == key and short(problem.value) == short(value)
+    return ".".join(problem.path) == key and truncated_yaml(problem.value) == truncated_yaml(value)
 
 
 def _are_same(one: Any, other: Any) -> bool:
@@ -318,4 +318,4 @@ def _are_same(one: Any, other: Any) -> bool:
 
 
 def _describe(values: Mapping[str, Any]) -> str:
-    return ", ".join(f"{key} = {short(value)}" for key, value in values.items())
+    return ", ".join(f"{key} = {truncated_yaml(value)}" for key, value in values.items())

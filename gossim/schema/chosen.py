@@ -8,7 +8,7 @@ from typing import Any
 from pydantic import BaseModel, GetCoreSchemaHandler, GetJsonSchemaHandler, ValidationError
 from pydantic_core import core_schema
 
-from ..errors import nearest
+from ..errors import did_you_mean
 from .violations import UNKNOWN_KEY, broken_at, readable_error, rule_error
 
 MAX_FITTING = 3
@@ -94,7 +94,7 @@ class ChosenBy:
         if isinstance(name, str) and name in self.classes:
             return self._validate(self.classes[name], value)
         if self.otherwise is None or not isinstance(name, str) or not self.when(name):
-            raise broken_at((self.key,), name, f"unknown name{nearest(name, self.classes)}")
+            raise broken_at((self.key,), name, f"unknown name{did_you_mean(name, self.classes)}")
         return self.otherwise(value)
 
     def _validate(self, cls: type[BaseModel], value: Any) -> BaseModel:

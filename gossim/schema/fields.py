@@ -22,7 +22,7 @@ from pydantic import (
 )
 from pydantic_core import core_schema
 
-from ..errors import InputError, nearest
+from ..errors import InputError, did_you_mean
 from .bounds import Bounds
 from .plain_data import with_declared_types
 from .quantities import in_unit_of, unit_of_key
@@ -130,7 +130,7 @@ class OneOf:
 
     def check(self, value: str) -> str:
         if value not in self.names:
-            raise rule_error(f"unknown {self.kind}{nearest(value, self.names)}")
+            raise rule_error(f"unknown {self.kind}{did_you_mean(value, self.names)}")
         return value
 
 

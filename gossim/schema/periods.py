@@ -12,7 +12,7 @@ from pydantic import BaseModel, GetCoreSchemaHandler, GetJsonSchemaHandler
 from pydantic_core import core_schema
 
 from .fields import Count
-from .violations import broken_at, rule_error, short
+from .violations import broken_at, rule_error, truncated_yaml
 
 EPOCHS = r"^\s*(\d{1,18}(?:\.\d{0,18})?|\.\d{1,18})\s*epochs?\s*$"
 
@@ -59,7 +59,7 @@ def reject_keys_for_epochs(section: type[BaseModel], data: Mapping[Any, Any]) ->
         if str(key).endswith("epochs") and key not in section.model_fields and (periods := _period_fields(section)):
             names = [name for name, _ in periods]
             meant = next((name for name in names if name.split("_")[0] in key), names[0])
-            raise broken_at((key,), data[key], f"unknown key; write `{meant}: {short(data[key])} epochs`")
+            raise broken_at((key,), data[key], f"unknown key; write `{meant}: {truncated_yaml(data[key])} epochs`")
 
 
 def periods_in_epochs(section: BaseModel) -> Iterator[tuple[str, Fraction, str | None]]:

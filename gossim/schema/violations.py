@@ -121,7 +121,7 @@ class Violation(NamedTuple):
     rule: str
 
     def __str__(self) -> str:
-        shown = "" if self.value is None else f" = {short(self.value)}"
+        shown = "" if self.value is None else f" = {truncated_yaml(self.value)}"
         return f"{'.'.join(self.path)}{shown}: {self.rule}" if self.path else self.rule
 
 
@@ -155,7 +155,7 @@ def _to_violation(details: Any, data: Any) -> Violation:
 
 def shown_name(name: object) -> str:
     """Format a name for one line of a message: escape unprintable characters, and truncate it if it is long."""
-    text = name if isinstance(name, str) else short(name)
+    text = name if isinstance(name, str) else truncated_yaml(name)
     text = text if text.isprintable() else repr(text)[1:-1]
     return text if len(text) <= MAX_CHARS_SHOWN else text[: MAX_CHARS_SHOWN - 3] + "..."
 
@@ -167,7 +167,7 @@ MAX_DECIMAL_BITS = 8192
 """Integers with more bits are shown in hexadecimal, because Python limits the length of decimal conversions."""
 
 
-def short(value: Any) -> str:
+def truncated_yaml(value: Any) -> str:
     """Format `value` as one line of YAML, truncated if it is long."""
     text = one_line(value)
     return text if len(text) <= MAX_CHARS_SHOWN else text[: MAX_CHARS_SHOWN - 3] + "..."

@@ -72,7 +72,7 @@ class RecordedTables(NamedTuple):
             yield self.frames[name]
 
 
-class Part(NamedTuple):
+class StoredTask(NamedTuple):
     """A finished task: its `entry` in the manifest, and its tables."""
 
     entry: TaskEntry
@@ -105,7 +105,7 @@ class Parts:
         """Return the path of the checkpoint of a running task."""
         return self.folder / f"{place}-{seed}-under-way{SUFFIX}"
 
-    def save(self, place: int, part: Part) -> None:
+    def save(self, place: int, part: StoredTask) -> None:
         """Store a finished task, its models first, and delete its checkpoint. Raises OSError."""
         models = ModelFiles(self.folder.parent, self.lasting)
         models.write(place, part.entry["arm"], part.entry["seed"], part.recorded.models or {})
@@ -115,7 +115,7 @@ class Parts:
             put_frames(archive, part.recorded.frames)
         delete(self.checkpoint(place, part.entry["seed"]))
 
-    def load(self, place: int, arm: str, seed: int) -> Part | None:
+    def load(self, place: int, arm: str, seed: int) -> StoredTask | None:
         """Return a finished task, or None if it has no usable file."""
         archive = self.read(self.path(place, seed))
         if archive is None:
@@ -130,7 +130,7 @@ class Parts:
         entry = about["entry"]
         if pieces is None or (entry["arm"], entry["seed"]) != (arm, seed) or not _belong_to(frames, arm, seed):
             return None
-        return Part(entry, RecordedTables(pieces, frames))
+        return StoredTask(entry, RecordedTables(pieces, frames))
 
     def ended(self, place: int, seed: int) -> TablePiece:
         """Return a handle to the tables in the file of a finished task, which exclude the rows in its pieces."""

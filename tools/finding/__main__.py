@@ -14,7 +14,7 @@ from gossim.decide.study.score import SCORE
 from gossim.files.atomic import write_text
 from gossim.plots.figure_files import write_figures
 from gossim.scenario.key_labels import PARTITION
-from gossim.scenario.overrides import Sections
+from gossim.scenario.overrides import ScenarioDict
 
 from .figure import draw_finding
 from .measured import MEASURED, MOBILE, measured_cluster
@@ -31,7 +31,7 @@ CHURN = "churn"
 TWO_CLASSES = {PARTITION: {"name": "shards", "per_worker": 2}}
 
 
-def clusters(workers: int) -> dict[str, Sections]:
+def clusters(workers: int) -> dict[str, ScenarioDict]:
     """Return how each invented cluster differs from equal workers on fast links, by dotted key."""
     speeds = [{"workers": list(range(factor - 1, workers, 8)), "factor": factor} for factor in range(2, 9)]
     return {
@@ -57,7 +57,7 @@ class Study(NamedTuple):
     """
 
     name: str
-    changes: Sections
+    changes: ScenarioDict
     rows: tuple[str, ...]
     baselines: tuple[str, ...] = (SYNC,)
     methods: tuple[str, ...] = (GOSSIP,)

@@ -7,7 +7,7 @@ from pathlib import Path
 import pandas as pd
 
 from gossim.files.atomic import write_text
-from gossim.scenario.overrides import Sections
+from gossim.scenario.overrides import ScenarioDict
 
 TRACES = Path(__file__).with_name("traces")
 
@@ -20,7 +20,7 @@ WORKERS = 8
 MEDIAN_STEP_S = 0.1
 
 
-def measured_cluster(name: str, folder: Path) -> Sections:
+def measured_cluster(name: str, folder: Path) -> ScenarioDict:
     """Return how a cluster differs from equal workers on fast links. A derived table is written into `folder`."""
     if name in ROUND_TRIPS:
         series = {"replay": str(TRACES / ROUND_TRIPS[name]), "column": "delay_ms"}

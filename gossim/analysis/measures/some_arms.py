@@ -9,7 +9,7 @@ from typing import Self
 import pandas as pd
 
 from ...columns import TABLES
-from ...errors import InputError, nearest
+from ...errors import InputError, did_you_mean
 from ...scenario.scenario import Scenario
 from ...tables.run_data import Origin, RunData
 
@@ -70,7 +70,7 @@ def chosen_arms(asked: Iterable[str], arms: Iterable[str]) -> list[str]:
         names = _match_names(text.split(","), known)
         if names is None:
             unknown = next((part.strip() for part in text.split(",") if part.strip() not in known), text)
-            raise InputError(f"--arms {text}: there is no arm '{unknown}'{nearest(unknown, known)}")
+            raise InputError(f"--arms {text}: there is no arm '{unknown}'{did_you_mean(unknown, known)}")
         chosen += names
     return list(dict.fromkeys(chosen))
 

@@ -8,7 +8,7 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
-from ...errors import InputError, nearest
+from ...errors import InputError, did_you_mean
 from ...tables.run_data import RunData
 
 MAX_SHOWN_PROBES = 1000
@@ -37,7 +37,7 @@ def _chosen_task(run: RunData, arm: str | None, seed: int | None) -> tuple[str, 
     if arm is None and len(arms) > 1:
         raise InputError(f"arm: is required, because the run has the arms {', '.join(arms)}")
     if arm is not None and arm not in arms:
-        raise InputError(f"arm = {arm!r}: unknown arm{nearest(arm, arms)}")
+        raise InputError(f"arm = {arm!r}: unknown arm{did_you_mean(arm, arms)}")
     known = f"the seeds {seeds[0]} to {seeds[-1]}" if len(seeds) > 1 else f"only the seed {seeds[0]}"
     if seed is None and len(seeds) > 1:
         raise InputError(f"seed: is required, because the run has {known}")

@@ -6,7 +6,7 @@ import math
 
 import pandas as pd
 
-from ...formatting import listed
+from ...formatting import join_truncated
 from ..measures.run import MeasuredRun
 
 
@@ -19,7 +19,7 @@ def weight_note(run: MeasuredRun) -> str | None:
         return None
     return (
         f"Σα, the sum of the mixing weights including those in flight, stayed 1 at every probe of "
-        f"{listed(list(errors))} (largest error {max(errors.values()):.2g})."
+        f"{join_truncated(list(errors))} (largest error {max(errors.values()):.2g})."
     )
 
 
@@ -33,7 +33,7 @@ def distance_note(run: MeasuredRun, summary: pd.DataFrame) -> str | None:
 
     mean = "their mean"
     if by_samples := [name for name, arm in arms.items() if arm.problem and arm.problem.weighting != "equal"]:
-        where = "" if len(by_samples) == len(arms) else f" in {listed(by_samples)}"
+        where = "" if len(by_samples) == len(arms) else f" in {join_truncated(by_samples)}"
         mean = f"their mean, weighted by samples{where}"
 
     exclusions = {

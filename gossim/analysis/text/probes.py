@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
-from ...formatting import joined, joined_names, listed
+from ...formatting import join_truncated, joined, joined_names
 from ...scenario.default_probes import EVERY, PROBE_KEYS, THIN_AFTER
 from ...scenario.defaults import derived_values
 from ...scenario.scenario import Scenario
@@ -30,7 +30,7 @@ def about_arms_in_step(scenario: Scenario, arms: Sequence[str]) -> str:
     """Return the remark for a figure whose probes are in step with these arms. Without arms, it is empty."""
     if not arms:
         return ""
-    names = listed(short_names(scenario, arms))
+    names = join_truncated(short_names(scenario, arms))
     interval_s = out_of_step_s(scenario, arms)
     return f"the probes are in step with the rounds of {names}; probe.every_s={interval_s:.10g} is not"
 

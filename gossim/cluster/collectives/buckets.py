@@ -12,7 +12,7 @@ from pydantic import Discriminator, Tag, WithJsonSchema
 from ...errors import InputError
 from ...limits import BUCKETS
 from ...schema.fields import must
-from ...schema.violations import short
+from ...schema.violations import truncated_yaml
 
 DDP_FIRST_BYTES = 2**20
 DDP_BYTES = 25 * 2**20
@@ -79,8 +79,8 @@ class Overlap(NamedTuple):
             ]
         if count > min(BUCKETS.maximum, size_bytes):
             raise InputError(
-                f"algorithm.buckets = {short(self.buckets)}: would split {size_bytes:,} bytes into {count:,} buckets; "
-                f"the limit is {min(BUCKETS.maximum, size_bytes):,}"
+                f"algorithm.buckets = {truncated_yaml(self.buckets)}: would split {size_bytes:,} bytes into {count:,} "
+                f"buckets; the limit is {min(BUCKETS.maximum, size_bytes):,}"
             )
         begins = [0, *ends[:-1]]
         forward = 1 - self.backward_share

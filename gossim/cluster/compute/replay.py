@@ -7,7 +7,7 @@ from typing import Annotated, Any, NamedTuple
 import numpy as np
 from pydantic import AfterValidator
 
-from ...formatting import listed
+from ...formatting import join_truncated
 from ...readers.from_file import FromFile, Reading, cache_by_file
 from ...readers.matrices.labels import Hosts
 from ...readers.step_logs.options import LogChoices
@@ -143,12 +143,12 @@ def _read(file: str, choices: LogChoices) -> Reading[dict[int, _Rows]]:
         rows[name] = _Rows(lines[name], times, "" if host.isdecimal() else host)
     notes = [*report.warnings, *(f"{file}: {line}" for line in report.drops())]
     if not choices.literal:
-        notes.insert(0, f"{file}: is read as a {report.format}, using {listed(report.used, '; ')}")
+        notes.insert(0, f"{file}: is read as a {report.format}, using {join_truncated(report.used, '; ')}")
     if len(rows) == 1 and not (choices.literal and "".join(rows).isdecimal()):
         if choices.worker != "none":
             notes.append(f"{file}: has the steps of one worker, which all workers replay")
         return Reading(_ForAll(enumerate(rows.values())), notes)
     if all(name.isdecimal() for name in rows):
         return Reading({int(name): rows[name] for name in sorted(rows, key=lines.__getitem__)}, notes)
-    notes.append(f"{file}: the workers are numbered in this order: {listed([*rows])}")
+    notes.append(f"{file}: the workers are numbered in this order: {join_truncated([*rows])}")
     return Reading(dict(enumerate(rows.values())), notes)

@@ -12,7 +12,7 @@ from ...errors import InputError
 from ...files import trust
 from ...readers.from_file import FromFile, Reading, cache_by_file
 from ...readers.text.column_units import SAMPLES, unit_validator
-from ...readers.text.header import Wanted
+from ...readers.text.header import ColumnSpec
 from ...readers.text.numerals import POSITIVE, RANK, SECONDS, Rule
 from ...readers.text.table import Table
 from ...rng import Purpose, stream
@@ -196,7 +196,7 @@ class _Series(NamedTuple):
 def _read(file: str, section: OverTime) -> Reading[_Series]:
     column = section.column
     worker = section.worker
-    table = Table(file, Wanted("time_s", ("time", "t")), column, *([worker] if worker else []))
+    table = Table(file, ColumnSpec("time_s", ("time", "t")), column, *([worker] if worker else []))
     factor = table.factor(column, section.wanted, section.unit, per=SAMPLES)
     to_s = table.factor("time_s", "s", section.time_unit, "time_unit: {}")
     times = table.numbers("time_s", SECONDS)

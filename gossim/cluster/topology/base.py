@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Self
 from pydantic import BeforeValidator, Discriminator, Tag, model_validator
 
 from ...errors import RunError
-from ...readers.matrices.entries import Entries
+from ...readers.matrices.entries import SparseMatrix
 from ...readers.matrices.mixing import fraction_or_nan
 from ...schema.fields import Frozen, SomeProbability, named
 from ...schema.violations import broken_at
@@ -152,7 +152,7 @@ class GraphSettings(TopologySettings):
         return not isinstance(self.mixing, str) or self.mixing in CHOSEN_MIXING
 
     def given_weights(self, workers: int) -> GivenWeights:
-        def matrices() -> list[Entries]:
+        def matrices() -> list[SparseMatrix]:
             return [self.weights_on(self.multi_worker_graph(workers, seed=0))]
 
         return GivenWeights(matrices, workers, "mixing: metropolis_hastings", by_rule=True, must_average=False)
@@ -169,7 +169,7 @@ class GraphSettings(TopologySettings):
             return f"best_constant needs all eigenvalues, and at most {DENSE:,} workers; give `mixing` as a number"
         return super().unfit(workers)
 
-    def weights_on(self, graph: nx.Graph) -> Entries:
+    def weights_on(self, graph: nx.Graph) -> SparseMatrix:
         """Return the mixing matrix for the result of `graph`."""
         return MIXING[self.mixing](graph) if isinstance(self.mixing, str) else constant(graph, self.mixing)
 
@@ -260,7 +260,7 @@ class Topology(ABC):
         """Return the graph of a round. It is a DiGraph if the topology is directed."""
 
     @abstractmethod
-    def entries(self, round: int = 0) -> Entries:
+    def entries(self, round: int = 0) -> SparseMatrix:
         """Return the entries of `mixing`, without importing SciPy."""
 
     def mixing(self, round: int = 0) -> csr_array:
@@ -342,14 +342,14 @@ class Static(Topology):
     def graph(self, round: int = 0) -> nx.Graph:
         return self.settings.graph(self.workers, self.seed)
 
-    def entries(self, round: int = 0) -> Entries:
+    def entries(self, round: int = 0) -> SparseMatrix:
         return self._mixing
 
     def phase(self, round: int) -> int:
         return 0
 
     @cached_property
-    def _mixing(self) -> Entries:
+    def _mixing(self) -> SparseMatrix:
         return self.settings.weights_on(self.graph())
 
     def spectral_gap(self) -> float:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 import numpy as np
 
-from ...readers.matrices.entries import Entries
+from ...readers.matrices.entries import SparseMatrix
 from ...schema.fields import Count
 from .base import Topology, TopologySettings
 from .mixing import with_diagonal
@@ -83,7 +83,7 @@ class PeriodicBaseGraph(Topology):
         graph.add_edges_from((i, j) for i, j, _ in self.period[round % len(self.period)])
         return graph
 
-    def entries(self, round: int = 0) -> Entries:
+    def entries(self, round: int = 0) -> SparseMatrix:
         return self._matrices[round % len(self.period)]
 
     def phase(self, round: int) -> int:
@@ -106,7 +106,7 @@ def _neighbours(links: WeightedEdges, workers: int) -> list[tuple[int, ...]]:
     return [tuple(sorted(peers)) for peers in adjacency]
 
 
-def _matrix(links: WeightedEdges, workers: int) -> Entries:
+def _matrix(links: WeightedEdges, workers: int) -> SparseMatrix:
     i, j, weights = (np.array(column) for column in zip(*links, strict=True)) if links else (np.zeros(0, int),) * 3
     return with_diagonal(workers, np.concatenate([i, j]), np.concatenate([j, i]), np.concatenate([weights, weights]))
 

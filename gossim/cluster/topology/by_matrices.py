@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar
 
-from ...readers.matrices.entries import Entries
+from ...readers.matrices.entries import SparseMatrix
 from .base import Topology, TopologySettings
 from .given_weights import product
 from .mixing import graph_of
@@ -30,7 +30,7 @@ class Periodic(ByMatrices):
 
     spectrum_of: ClassVar[str] = "a whole period, W(τ−1)···W(0)"
 
-    def __init__(self, settings: TopologySettings, seed: int, matrices: Sequence[Entries]):
+    def __init__(self, settings: TopologySettings, seed: int, matrices: Sequence[SparseMatrix]):
         super().__init__(settings, matrices[0].size, seed)
         self.matrices = matrices
 
@@ -41,7 +41,7 @@ class Periodic(ByMatrices):
     def phase(self, round: int) -> int:
         return round % len(self.matrices)
 
-    def entries(self, round: int = 0) -> Entries:
+    def entries(self, round: int = 0) -> SparseMatrix:
         return self.matrices[self.phase(round)]
 
     def spectral_gap(self) -> float:

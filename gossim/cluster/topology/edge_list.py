@@ -13,10 +13,10 @@ from ...errors import InputError
 from ...files import trust
 from ...readers.from_file import FromFile, Reading, cache_by_file
 from ...readers.matrices.edges import Edge, read_edges
-from ...readers.matrices.entries import Entries
+from ...readers.matrices.entries import SparseMatrix
 from ...readers.matrices.graph_files import is_graph_file, read_graph
 from ...schema.fields import FileName
-from ...schema.violations import broken_at, rule_error, short
+from ...schema.violations import broken_at, rule_error, truncated_yaml
 from ..selection import one_based_hint
 from .base import MaybeDirected, parts
 from .given_weights import HOW_TO_SPLIT, GivenWeights
@@ -103,13 +103,13 @@ class EdgeList(MaybeDirected, FromFile):
             return super().given_weights(workers)
         return GivenWeights(lambda: [self._matrix(workers)], workers, "weighted: false", must_average=self.must_average)
 
-    def weights_on(self, graph: nx.Graph) -> Entries:
+    def weights_on(self, graph: nx.Graph) -> SparseMatrix:
         return self._matrix(len(graph)) if self.weighted and len(graph) > 1 else super().weights_on(graph)
 
     def unfit_to_average(self, undirected: bool = False) -> str | None:
         return None if self.weighted else super().unfit_to_average(undirected)  # `unfit_weights` names the row
 
-    def _matrix(self, workers: int) -> Entries:
+    def _matrix(self, workers: int) -> SparseMatrix:
         """Return the matrix of the listed weights. Raises InputError if a link has two different ones."""
 
         listed: dict[tuple[int, int], Edge] = {}
@@ -131,13 +131,13 @@ class EdgeList(MaybeDirected, FromFile):
         diagonal = 1 - np.bincount(rows, weights, minlength=workers)[rest]
         rows = np.concatenate([rows, rest])
         columns = np.concatenate([columns, rest])
-        return Entries.summed(workers, rows, columns, np.concatenate([weights, diagonal])).without_zeros()
+        return SparseMatrix.summed(workers, rows, columns, np.concatenate([weights, diagonal])).without_zeros()
 
     def describe_out_of_range(self, workers: int) -> str | None:
         link = next((link for link in self.read().content if not _fits(link, workers)), None)
         if link and (labels := self.labelled_inputs().get(self.file or "")):
             degrees = Counter(labels[node] for edge in self.read().content for node in (edge.i, edge.j))
-            rarest = short(sorted(degrees, key=degrees.__getitem__))
+            rarest = truncated_yaml(sorted(degrees, key=degrees.__getitem__))
             return f"has {len(labels)} nodes (rarest first: {rarest}), so {labels[workers]!r} is worker {workers}"
         return None if link is None else f"{link.place}: links {link.i} and {link.j}{self._one_based_hint(workers)}"
 

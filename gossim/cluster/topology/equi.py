@@ -14,7 +14,7 @@ import numpy as np
 
 from ...errors import RunError
 from ...limits import DRAWN_SHIFTS
-from ...readers.matrices.entries import Entries
+from ...readers.matrices.entries import SparseMatrix
 from ...rng import Purpose, stream
 from ...schema.fields import Count, SomeProbability, scalar_or_per_worker
 from .base import CACHED_ROUNDS, Topology, TopologySettings
@@ -139,10 +139,10 @@ class RandomShift(ByMatrices):
         self.weight = settings.weight * (1 - 1 / workers)
         self._mixing = lru_cache(maxsize=CACHED_ROUNDS)(self._draw)
 
-    def entries(self, round: int = 0) -> Entries:
+    def entries(self, round: int = 0) -> SparseMatrix:
         return self._mixing(round)
 
-    def _draw(self, round: int) -> Entries:
+    def _draw(self, round: int) -> SparseMatrix:
         receivers = senders = np.arange(0)
         if self.workers > 1:
             random = stream(self.seed, Purpose.TOPOLOGY, round)

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from functools import lru_cache
 from typing import TYPE_CHECKING, Annotated, ClassVar, Literal
 
-from ...readers.matrices.entries import Entries
+from ...readers.matrices.entries import SparseMatrix
 from ...schema.fields import named
 from .base import GraphSettings, Topology
 from .mixing import DIRECTED_MIXING, MIXING
@@ -96,7 +96,7 @@ class CyclicHops(Topology):
     def graph(self, round: int = 0) -> nx.DiGraph:
         return circulant_graph(self.workers, self._hops(round))
 
-    def entries(self, round: int = 0) -> Entries:
+    def entries(self, round: int = 0) -> SparseMatrix:
         return self._mixing(self._hops(round))
 
     @property
@@ -107,7 +107,7 @@ class CyclicHops(Topology):
         """Return 1 − ‖W(τ−1)···W(0) − J‖₂ for a whole period of τ = ⌈log₂ M⌉ rounds. Dense, O(M³)."""
         return 1 - worst_deviation([self.entries(round) for round in range(self.rounds_per_gap)])
 
-    def _mixing_of(self, hops: tuple[int, ...]) -> Entries:
+    def _mixing_of(self, hops: tuple[int, ...]) -> SparseMatrix:
         return MIXING[self.settings.mixing](circulant_graph(self.workers, hops))
 
     def _hops(self, round: int) -> tuple[int, ...]:

@@ -9,7 +9,7 @@ from typing import Literal
 
 import numpy as np
 
-from ...readers.matrices.entries import Entries
+from ...readers.matrices.entries import SparseMatrix
 from .mixing import ROUNDING
 from .spectral import DENSE, second_modulus
 
@@ -44,14 +44,14 @@ class GivenWeights:
         must_average: Whether x ← Wx must preserve the mean, and link all workers.
     """
 
-    build: Callable[[], Sequence[Entries]]
+    build: Callable[[], Sequence[SparseMatrix]]
     workers: int
     without: str
     by_rule: bool = False
     must_average: bool = True
 
     @functools.cached_property
-    def matrices(self) -> Sequence[Entries]:
+    def matrices(self) -> Sequence[SparseMatrix]:
         return self.build()
 
     def unfit(self, use: WeightUse, undirected: bool) -> str | None:
@@ -68,7 +68,7 @@ class GivenWeights:
             return f"needs a connected graph, but {apart}; {remedy}"
         return None
 
-    def _failures(self, matrix: Entries, use: WeightUse, undirected: bool) -> Iterator[str | None]:
+    def _failures(self, matrix: SparseMatrix, use: WeightUse, undirected: bool) -> Iterator[str | None]:
         if use == "none":
             entry = _first(matrix, lambda i, j, weight: i != j)
             yield (
@@ -118,14 +118,14 @@ class GivenWeights:
         return warnings
 
 
-def product(matrices: Sequence[Entries]) -> Entries:
+def product(matrices: Sequence[SparseMatrix]) -> SparseMatrix:
     """Return W(τ−1)···W(0), the effect of all matrices in turn."""
     if len(matrices) == 1:
         return matrices[0]
-    return Entries.of(functools.reduce(lambda before, matrix: matrix @ before, map(Entries.sparse, matrices)))
+    return SparseMatrix.of(functools.reduce(lambda before, matrix: matrix @ before, map(SparseMatrix.sparse, matrices)))
 
 
-def asymmetry(matrix: Entries) -> str | None:
+def asymmetry(matrix: SparseMatrix) -> str | None:
     """Describe the first weight that differs from its mirror image, or return None if the matrix is symmetric."""
     differences = matrix.minus_transposed()
     is_one_way = matrix.with_values(matrix.values != 0).minus_transposed().values != 0
@@ -136,12 +136,12 @@ def asymmetry(matrix: Entries) -> str | None:
     return None
 
 
-def unreached(matrices: Sequence[Entries]) -> str | None:
+def unreached(matrices: Sequence[SparseMatrix]) -> str | None:
     """Describe a worker that never hears of another, even indirectly, or return None."""
     rows = np.concatenate([matrix.rows for matrix in matrices])
     columns = np.concatenate([matrix.columns for matrix in matrices])
     values = np.concatenate([np.abs(matrix.values) for matrix in matrices])
-    links = Entries.summed(matrices[0].size, rows, columns, values).without_zeros()
+    links = SparseMatrix.summed(matrices[0].size, rows, columns, values).without_zeros()
     for graph, from_first in ((links.transposed(), True), (links, False)):
         for other in _not_reached_from_first(graph)[:1]:
             row, source = (other, 0) if from_first else (0, other)
@@ -149,7 +149,7 @@ def unreached(matrices: Sequence[Entries]) -> str | None:
     return None
 
 
-def _not_reached_from_first(graph: Entries) -> list[int]:
+def _not_reached_from_first(graph: SparseMatrix) -> list[int]:
     """Return the nodes to which no path leads from node 0, where each entry is an edge from its row to its column."""
     starts = graph.row_starts()
     missing = set(range(1, graph.size))
@@ -162,7 +162,7 @@ def _not_reached_from_first(graph: Entries) -> list[int]:
     return sorted(missing)
 
 
-def _wrong_sum(matrix: Entries, noun: str, tolerance: float = PRINTED) -> str | None:
+def _wrong_sum(matrix: SparseMatrix, noun: str, tolerance: float = PRINTED) -> str | None:
     """Describe the first row that does not sum to 1, calling it a `noun`, or return None."""
     sums = matrix.row_sums()
     for at in np.flatnonzero(np.abs(sums - 1) > tolerance)[:1]:
@@ -173,7 +173,7 @@ def _wrong_sum(matrix: Entries, noun: str, tolerance: float = PRINTED) -> str | 
     return None
 
 
-def _first(matrix: Entries, holds: Callable[[np.ndarray, np.ndarray, np.ndarray], np.ndarray]) -> str:
+def _first(matrix: SparseMatrix, holds: Callable[[np.ndarray, np.ndarray, np.ndarray], np.ndarray]) -> str:
     """Describe the first stored entry for which `holds(row, column, weight)` is true, or return an empty string."""
     for at in np.flatnonzero(holds(matrix.rows, matrix.columns, matrix.values))[:1]:
         return f"row {matrix.rows[at]}, column {matrix.columns[at]} is {matrix.values[at]:.6g}"

@@ -12,7 +12,7 @@ from ...errors import InputError
 from ...limits import MIXING_SEQUENCE
 from ...readers.from_file import Reading
 from ...readers.matrices.edges import Edge, edges_of, reject_adjacency_matrix
-from ...readers.matrices.entries import Entries
+from ...readers.matrices.entries import SparseMatrix
 from ...readers.matrices.mixing import square_matrix, weight_of
 from ...readers.matrices.packed import DAMAGED, PACKED, pack_bytes, unpack_bytes
 from ...readers.text.numerals import RANK
@@ -42,7 +42,7 @@ def _unpack(text: str) -> np.ndarray:
 
 
 @lru_cache(maxsize=16)
-def inline_matrices(value: Any) -> tuple[Entries, ...]:
+def inline_matrices(value: Any) -> tuple[SparseMatrix, ...]:
     """Return the matrices of a list of rows, of a packed matrix, or of a list of either. Raises InputError."""
     first = value[0] if isinstance(value, tuple) and value else None
     is_sequence = str(first).startswith(PACKED) or (isinstance(first, tuple) and first and isinstance(first[0], tuple))
@@ -52,7 +52,7 @@ def inline_matrices(value: Any) -> tuple[Entries, ...]:
     return (_matrix(value, ""),)
 
 
-def _matrix(value: Any, place: str) -> Entries:
+def _matrix(value: Any, place: str) -> SparseMatrix:
     if isinstance(value, str):
         from scipy.sparse import coo_array
 

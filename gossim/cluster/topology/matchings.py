@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal
 import numpy as np
 from pydantic import model_validator
 
-from ...readers.matrices.entries import Entries
+from ...readers.matrices.entries import SparseMatrix
 from ...rng import Purpose, stream
 from ...schema.chosen import ChosenBy
 from ...schema.fields import SomeProbability
@@ -157,17 +157,17 @@ class ActiveMatchings(Topology):
         graph.add_edges_from(link for link, matching in self.matching.items() if active[matching])
         return graph
 
-    def entries(self, round: int = 0) -> Entries:
+    def entries(self, round: int = 0) -> SparseMatrix:
         receivers, senders, weights, matchings = self._weighted_links
         used = np.array(self.active(round), dtype=bool)[matchings]
         return with_diagonal(self.workers, receivers[used], senders[used], weights[used])
 
-    def expected_mixing(self) -> Entries:
+    def expected_mixing(self) -> SparseMatrix:
         """Return E[W] = (1 − q) I + q W_base."""
         receivers, senders, weights, _ = self._weighted_links
         return with_diagonal(self.workers, receivers, senders, self.settings.activation_probability * weights)
 
-    def expected_square(self) -> Entries:
+    def expected_square(self) -> SparseMatrix:
         """Return E[WᵀW] = E[W]² + q(1 − q) Σ_j L_j², which holds because the matchings are activated independently.
 
         The links of a matching share no worker. For a link (u, v) of weight w, L_j² therefore has 2w² at (u, u) and (v,
@@ -181,7 +181,7 @@ class ActiveMatchings(Topology):
         mean = self.expected_mixing().sparse()
         receivers, senders, weights, _ = self._weighted_links
         kept = with_diagonal(self.workers, receivers, senders, 2 * q * (1 - q) * weights**2)
-        return Entries.of(mean @ mean + eye_array(self.workers) - kept.sparse())
+        return SparseMatrix.of(mean @ mean + eye_array(self.workers) - kept.sparse())
 
     def spectral_gap(self) -> float:
         """Return 1 − √ρ with ρ = ‖E[WᵀW] − J‖₂: a round multiplies Σ ‖x_i − x̄‖² by at most ρ in expectation.

@@ -9,7 +9,7 @@ from pydantic import field_validator, model_validator
 from ...errors import InputError
 from ...files import trust
 from ...readers.from_file import FromFile, Reading
-from ...readers.matrices.entries import Entries
+from ...readers.matrices.entries import SparseMatrix
 from ...readers.matrices.labels import Labelled
 from ...readers.matrices.mixing import in_one_order, read_weights
 from ...schema.fields import FileName, scalar_or_per_worker
@@ -64,10 +64,10 @@ class MixingMatrix(TopologySettings, FromFile):
     def _files(self) -> tuple[str, ...]:
         return (self.file,) if isinstance(self.file, str) else self.file or ()
 
-    def read(self) -> Reading[tuple[Entries, ...]]:
+    def read(self) -> Reading[tuple[SparseMatrix, ...]]:
         if self.matrix is not None:
             return Reading(inline_matrices(self.matrix), [])
-        matrices: list[Labelled[Entries]] = []
+        matrices: list[Labelled[SparseMatrix]] = []
         notes: list[str] = []
         for file in self._files():
             reading = read_weights(file)
@@ -84,11 +84,11 @@ class MixingMatrix(TopologySettings, FromFile):
                     return {file: labels}
         return {}
 
-    def _stated(self) -> tuple[Entries, ...]:
+    def _stated(self) -> tuple[SparseMatrix, ...]:
         """Return the matrices as they are given; none if they are in files that may not be opened."""
         return self.read().content if trust.current_trust().files or not self.file else ()
 
-    def _matrices(self) -> list[Entries]:
+    def _matrices(self) -> list[SparseMatrix]:
         stated = self.read().content
         if self.weighted:
             return list(stated)
@@ -140,7 +140,7 @@ class MixingMatrix(TopologySettings, FromFile):
         return (Fixed if len(matrices) == 1 else Periodic)(self, seed, matrices)
 
 
-def _direction(file: str, matrices: list[Entries]) -> str | None:
+def _direction(file: str, matrices: list[SparseMatrix]) -> str | None:
     """Return a note on the direction in which a file is read, with an example from it, unless it is symmetric."""
     for matrix in matrices:
         if asymmetry(matrix):

@@ -7,7 +7,7 @@ import random
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
-from ...readers.matrices.entries import Entries
+from ...readers.matrices.entries import SparseMatrix
 from ...rng import Purpose, cached_draws, key
 from ...schema.fields import Count
 from .base import CACHED_ROUNDS, Topology, TopologySettings
@@ -66,7 +66,7 @@ class Redrawn(Topology):
 
         return nx.from_dict_of_lists({worker: self.neighbours(worker, round) for worker in range(self.workers)})
 
-    def entries(self, round: int = 0) -> Entries:
+    def entries(self, round: int = 0) -> SparseMatrix:
         return MIXING["uniform"](self.graph(round))
 
     def spectral_gap(self) -> float:

@@ -11,7 +11,7 @@ import numpy as np
 
 from ...errors import RunError
 from ...limits import SPECTRUM_WORKERS
-from ...readers.matrices.entries import AnyMatrix, Entries
+from ...readers.matrices.entries import AnyMatrix, SparseMatrix
 from .mixing import symmetric
 
 DENSE = SPECTRUM_WORKERS.maximum
@@ -38,7 +38,7 @@ def second_modulus(matrix: AnyMatrix) -> float:
     Raises:
         RunError: If ARPACK does not converge, as on large graphs with a very small gap, such as rings.
     """
-    matrix = Entries.of(matrix)
+    matrix = SparseMatrix.of(matrix)
     workers = matrix.size
     is_symmetric = symmetric(matrix)
     if workers == 1:
@@ -62,7 +62,7 @@ def second_modulus(matrix: AnyMatrix) -> float:
     return float(np.abs(np.delete(eigenvalues, np.abs(eigenvalues - 1).argmin())).max())
 
 
-def smallest_eigenvalue(matrix: Entries) -> float:
+def smallest_eigenvalue(matrix: SparseMatrix) -> float:
     """Return λ_min of a symmetric mixing matrix."""
     workers = matrix.size
     if workers <= DENSE:
@@ -110,10 +110,10 @@ def spectrum(matrix: AnyMatrix) -> np.ndarray:
     """Return the M eigenvalues of a symmetric mixing matrix in ascending order; the last is 1. Dense, O(M³)."""
     if not symmetric(matrix):
         raise ValueError("the mixing matrix is not symmetric")
-    return np.linalg.eigvalsh(Entries.of(matrix).toarray())
+    return np.linalg.eigvalsh(SparseMatrix.of(matrix).toarray())
 
 
-def worst_deviation(matrices: Sequence[Entries]) -> float:
+def worst_deviation(matrices: Sequence[SparseMatrix]) -> float:
     """Return ‖W(τ−1)···W(0) − (1/M) 11ᵀ‖₂, the worst-case factor by which these rounds shrink the consensus distance.
 
     Dense, O(M³).

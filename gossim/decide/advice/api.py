@@ -10,7 +10,7 @@ from dataclasses import fields
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from ...errors import InputError, nearest
+from ...errors import InputError, did_you_mean
 from .inputs.options import Options
 from .inputs.parse import ask
 
@@ -63,7 +63,7 @@ def advise(
     valid = [option.name for option in fields(Options) if option.name not in ("files", "format_hint")]
     for key in options:
         if key not in valid:
-            raise InputError(f"{key}: unknown argument{nearest(key, valid)}")
+            raise InputError(f"{key}: unknown argument{did_you_mean(key, valid)}")
     if seeds is not None and not (isinstance(seeds, int) and seeds >= 3):
         raise InputError(f"seeds = {seeds}: must be an integer >= 3")
     temporary = tempfile.TemporaryDirectory(prefix="gossim-advice-") if out is None and not dry_run else None

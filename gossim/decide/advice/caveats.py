@@ -9,7 +9,7 @@ from ...estimates.average_cost import average_over_links
 from ...formatting import duration, readable_bytes
 from ...scenario.derived import message_bytes
 from .candidates import ALLREDUCE, Change, Note
-from .outcome import Outcome
+from .outcome import AdviceResults
 
 
 def applies(assumption: str, named: Iterable[str]) -> bool:
@@ -17,7 +17,7 @@ def applies(assumption: str, named: Iterable[str]) -> bool:
     return not isinstance(assumption, Note) or any(arm in assumption.arms for arm in named)
 
 
-def too_few_failures(outcome: Outcome) -> str | None:
+def too_few_failures(outcome: AdviceResults) -> str | None:
     """Return a caveat if runs finished before any failure."""
     results = outcome.results
     if not results.scenario.faults:
@@ -32,7 +32,7 @@ def too_few_failures(outcome: Outcome) -> str | None:
     )
 
 
-def left_out(now: Outcome, has_16_bits: bool) -> list[str]:
+def left_out(now: AdviceResults, has_16_bits: bool) -> list[str]:
     """Return the costs of the named candidates that the numbers do not include."""
     scenario = now.results.scenario
     cluster = scenario.arms[ALLREDUCE]
@@ -59,7 +59,7 @@ def left_out(now: Outcome, has_16_bits: bool) -> list[str]:
     return costs
 
 
-def _traffic_fees(now: Outcome) -> str:
+def _traffic_fees(now: AdviceResults) -> str:
     """State the traffic of the baseline and of the choice, and how to put a price on it."""
     scenario = now.results.scenario
     cluster = scenario.arms[ALLREDUCE]

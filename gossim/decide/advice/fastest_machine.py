@@ -12,7 +12,7 @@ from ...controls.subcluster import (
     renumbered_stragglers,
 )
 from ...scenario.arm import Arm
-from ...scenario.overrides import Sections
+from ...scenario.overrides import ScenarioDict
 
 
 def fastest_drawn_factor(cluster: Arm) -> float | None:
@@ -31,7 +31,7 @@ def fastest_drawn_factor(cluster: Arm) -> float | None:
     return distribution.quantile(1 - 0.5 ** (1 / max(1, count)))
 
 
-def fastest_drawn_machine(cluster: Arm, members: list[int], folder: Path) -> Sections:
+def fastest_drawn_machine(cluster: Arm, members: list[int], folder: Path) -> ScenarioDict:
     """Return the sections of an arm whose one member has the `fastest_drawn_factor` in every seed."""
     sections = fast_subcluster(cluster, members, folder)
     drawn = [*drawn_speeds(cluster), *drawn_stragglers(cluster)]

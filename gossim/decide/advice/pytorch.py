@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ...scenario.derived import message_bytes
 from ...scenario.overrides import get_path
-from .outcome import Outcome
+from .outcome import AdviceResults
 
 HALVING = "`model.register_comm_hook(None, default_hooks.fp16_compress_hook)`"
 BROADCAST = (
@@ -17,7 +17,7 @@ MODULES = (
 )
 
 
-def pytorch_call(now: Outcome, arm: str) -> str | None:
+def pytorch_call(now: AdviceResults, arm: str) -> str | None:
     """Return what to add to a script that uses DDP to run this candidate, or None."""
     if arm == now.baseline:
         return None
@@ -43,13 +43,13 @@ def pytorch_call(now: Outcome, arm: str) -> str | None:
     return ", and ".join(calls) or None
 
 
-def own_buckets(now: Outcome, arm: str) -> int | None:
+def own_buckets(now: AdviceResults, arm: str) -> int | None:
     """Return the number of buckets that a candidate needs for its step time, unless it has those of DDP or none."""
     buckets = None if arm == now.baseline else now.candidates[arm].arm["algorithm"].get("buckets")
     return buckets if isinstance(buckets, int) else None
 
 
-def _replaces_ddp(now: Outcome, arm: str) -> bool:
+def _replaces_ddp(now: AdviceResults, arm: str) -> bool:
     """Return whether the workers of a candidate communicate without DDP."""
     if arm == now.baseline:
         return False
@@ -57,7 +57,7 @@ def _replaces_ddp(now: Outcome, arm: str) -> bool:
     return algorithm["name"] not in ("allreduce", "sgd") or bool(algorithm.get("backup"))
 
 
-def pytorch_calls(now: Outcome, has_16_bits: bool) -> list[str]:
+def pytorch_calls(now: AdviceResults, has_16_bits: bool) -> list[str]:
     """Return the calls for the methods that the answer names, and for 16-bit messages if these help."""
     calls = {}
     for arm in now.named:

@@ -11,7 +11,7 @@ from ...analysis.comparisons.significance import compare_times, fewest_seeds
 from ...analysis.measures.censored import median
 from ...formatting import counted, duration, format_3_digits
 from .candidates import MIN_GAIN, Change
-from .outcome import Outcome
+from .outcome import AdviceResults
 from .tables import percent
 
 LEAD = 3
@@ -20,7 +20,7 @@ LEAD = 3
 MARGIN = f"{MIN_GAIN - 1:.0%}"
 
 
-def by_step_times(now: Outcome, with_16_bits: Outcome | None, stand_in: Outcome | None) -> list[str]:
+def by_step_times(now: AdviceResults, with_16_bits: AdviceResults | None, stand_in: AdviceResults | None) -> list[str]:
     """Say what to run now, what a change to the training could gain, and which experiment would decide."""
     challenger = now.challenger
     sentences = [_best_synchronous(now), _possible_gain(now), _experiment(now, with_16_bits, stand_in is not None)]
@@ -32,7 +32,7 @@ def by_step_times(now: Outcome, with_16_bits: Outcome | None, stand_in: Outcome 
     return sentences
 
 
-def _best_synchronous(now: Outcome) -> str:
+def _best_synchronous(now: AdviceResults) -> str:
     reference = now.reference
     baseline = now.baseline
     step = duration(now.time_s(reference))
@@ -48,7 +48,7 @@ def _best_synchronous(now: Outcome) -> str:
     )
 
 
-def _possible_gain(now: Outcome) -> str:
+def _possible_gain(now: AdviceResults) -> str:
     arm = now.challenger
     if arm is None:
         return (
@@ -61,7 +61,7 @@ def _possible_gain(now: Outcome) -> str:
     )
 
 
-def _larger_change(now: Outcome) -> str | None:
+def _larger_change(now: AdviceResults) -> str | None:
     """Name the candidate with the shortest steps apart from gossip, if it is clearly faster than the one to try."""
     if now.challenger is None:
         return None
@@ -71,7 +71,7 @@ def _larger_change(now: Outcome) -> str | None:
     return f"If the experiment succeeds, try {now.label(arm)} next: it takes {duration(now.time_s(arm))} per step."
 
 
-def _steps_with_16_bits(outcome: Outcome, challenger: str | None) -> str:
+def _steps_with_16_bits(outcome: AdviceResults, challenger: str | None) -> str:
     """Describe the step times with 16-bit messages. `challenger` is the candidate to try without them."""
     if not (challenger and outcome.is_faster(challenger, outcome.reference)):
         challenger = outcome.challenger
@@ -83,7 +83,7 @@ def _steps_with_16_bits(outcome: Outcome, challenger: str | None) -> str:
     return f"With 16-bit messages for all, a step takes {steps}, and {rest}."
 
 
-def _cheapest(now: Outcome) -> str | None:
+def _cheapest(now: AdviceResults) -> str | None:
     """Name the cheapest synchronous method, if it is clearly cheaper than the fastest."""
     if "cost" not in now.spent or now.time_s(now.reference) == math.inf:
         return None
@@ -97,7 +97,7 @@ def _cheapest(now: Outcome) -> str | None:
     )
 
 
-def _in_cost(now: Outcome, arm: str) -> str:
+def _in_cost(now: AdviceResults, arm: str) -> str:
     """Say when an arm saves money, if fewer machines or fees for traffic make that differ from saving time."""
     if "cost" not in now.spent:
         return ""
@@ -112,7 +112,7 @@ def _in_cost(now: Outcome, arm: str) -> str:
     return f", and money if it needs fewer than {format_3_digits(factor)} times as many"
 
 
-def _against_controls(trained: Outcome) -> str:
+def _against_controls(trained: AdviceResults) -> str:
     """Say that no candidate clearly beats the controls, and whether the problem or the number of seeds is the cause."""
     noun = "controls" if len(trained.controls) > 1 else "control"
     labels = " and ".join(trained.label(arm) for arm in trained.controls if not trained.candidates[arm].is_copy)
@@ -126,7 +126,7 @@ def _against_controls(trained: Outcome) -> str:
     return f"no method is clearly faster than {controls}, so these runs cannot tell the algorithms apart"
 
 
-def _experiment(now: Outcome, with_16_bits: Outcome | None, has_stand_in: bool) -> str:
+def _experiment(now: AdviceResults, with_16_bits: AdviceResults | None, has_stand_in: bool) -> str:
     """Describe the one experiment that step times cannot replace, or say what is assumed instead."""
     same_loss = "train your model to the same validation loss"
     if with_16_bits and with_16_bits.challenger is None:
@@ -148,7 +148,7 @@ def _experiment(now: Outcome, with_16_bits: Outcome | None, has_stand_in: bool) 
     )
 
 
-def _staleness(now: Outcome) -> str | None:
+def _staleness(now: AdviceResults) -> str | None:
     """Describe the gossip algorithm with the shortest steps, if it is faster than the reference."""
     gossip = (arm for arm in now.others if now.candidates[arm].change == Change.GOSSIP)
     arm = next((arm for arm in gossip if now.is_faster(arm, now.reference)), None)
@@ -163,7 +163,7 @@ def _staleness(now: Outcome) -> str | None:
     return f"{start}, but merges parameters that are {format_3_digits(age_s)} s old{weight}."
 
 
-def after_training(now: Outcome, with_16_bits: Outcome | None) -> list[str]:
+def after_training(now: AdviceResults, with_16_bits: AdviceResults | None) -> list[str]:
     """Say what to use for the user's own model, which candidate comes closest, and what the comparison rests on."""
     rivals = _unresolved_leads(now) or [_runner_up(now)]
     sentences = [f"{_capital(_recommendation(now))}.", rivals[0], _basis(now), *rivals[1:]]
@@ -181,7 +181,7 @@ def after_training(now: Outcome, with_16_bits: Outcome | None) -> list[str]:
     return sentences
 
 
-def _unresolved_leads(now: Outcome) -> list[str]:
+def _unresolved_leads(now: AdviceResults) -> list[str]:
     """Name the candidates that have a lower median than the choice, but no resolved lead."""
     if now.choice is None:
         return []
@@ -197,7 +197,7 @@ def _unresolved_leads(now: Outcome) -> list[str]:
     return sentences
 
 
-def _runner_up(now: Outcome) -> str:
+def _runner_up(now: AdviceResults) -> str:
     arm = next(arm for arm in now.order if arm != now.choice)
     if now.time_s(arm) == math.inf:
         return "No other method reaches the target in most seeds."
@@ -207,7 +207,7 @@ def _runner_up(now: Outcome) -> str:
     return f"{sentence}."
 
 
-def _basis(now: Outcome) -> str:
+def _basis(now: AdviceResults) -> str:
     scenario = now.results.scenario
     assert scenario.target is not None
     start = f"These are medians over {counted(scenario.repeats, 'seed')} for a target of {scenario.target.words}"
@@ -216,7 +216,7 @@ def _basis(now: Outcome) -> str:
     return f"{start}; another target may change the order."
 
 
-def _recommendation(outcome: Outcome) -> str:
+def _recommendation(outcome: AdviceResults) -> str:
     choice = outcome.choice
     baseline = outcome.baseline
     reference = outcome.reference
@@ -237,7 +237,7 @@ def _recommendation(outcome: Outcome) -> str:
     return f"use {outcome.label(choice)}: it {result}, {', and '.join(leads)}"
 
 
-def _lead(outcome: Outcome, arm: str, other: str) -> str:
+def _lead(outcome: AdviceResults, arm: str, other: str) -> str:
     found = outcome.versus(other, arm)
     if not found.estimate < math.inf:
         return "unlike" if found.outcome == "higher" else "with no significant advantage over"
@@ -245,7 +245,7 @@ def _lead(outcome: Outcome, arm: str, other: str) -> str:
     return f"{format_3_digits(found.estimate)}{interval} times as fast as"
 
 
-def change(now: Outcome, what_if: Outcome) -> str:
+def change(now: AdviceResults, what_if: AdviceResults) -> str:
     """Describe the effect of `--what-if` on the baseline and on the choice."""
     baseline = now.baseline
     effect = ""
@@ -262,11 +262,11 @@ def change(now: Outcome, what_if: Outcome) -> str:
     return f"With the change, a step takes {_step(what_if, what_if.reference)}, and {rest}.{effect}"
 
 
-def _step(outcome: Outcome, arm: str) -> str:
+def _step(outcome: AdviceResults, arm: str) -> str:
     return f"{duration(outcome.time_s(arm))} under {outcome.label(arm)}"
 
 
-def _pays_off(outcome: Outcome, arm: str) -> str:
+def _pays_off(outcome: AdviceResults, arm: str) -> str:
     factor = format_3_digits(outcome.break_even(arm))
     reference = outcome.label(outcome.reference)
     return f"saves time if it needs fewer than {factor} times as many samples as {reference}"

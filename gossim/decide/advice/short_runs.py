@@ -18,7 +18,7 @@ import pandas as pd
 from ...cluster.compute.replay import Replay
 from ...cluster.durations import Distribution
 from ...cluster.network.over_time import OverTime
-from ...scenario.overrides import Sections
+from ...scenario.overrides import ScenarioDict
 from ...settings import Settings
 from .run_length import STANDARD_ERROR, StepLog
 
@@ -94,7 +94,7 @@ def is_repeatable(cluster: Settings) -> bool:
     return is_fixed and not starts_at_random and not any(isinstance(value, Distribution) for value in values)
 
 
-def is_periodic(cluster: Settings, arm: Sections) -> bool:
+def is_periodic(cluster: Settings, arm: ScenarioDict) -> bool:
     """Return whether every update of an arm takes the same time on a steady cluster."""
     source = cluster.compute.time_s
     algorithm = arm["algorithm"]
@@ -129,7 +129,7 @@ class ShortRuns:
         """Return the number of seeds that the budget allows."""
         return min(at_most, max(self.min_seeds, int(self.exchanges / PREFERRED_EXCHANGES)))
 
-    def length(self, arm: Sections, seeds: int, fraction: float = 1.0) -> RunLength:
+    def length(self, arm: ScenarioDict, seeds: int, fraction: float = 1.0) -> RunLength:
         """Return the length of an arm's runs, or of runs with a `fraction` of its exchanges."""
         algorithm = arm["algorithm"]
         period = period_of(arm)
@@ -145,12 +145,12 @@ class ShortRuns:
         return _representative(self.log, arm, max(1, periods))
 
 
-def accumulation_of(arm: Sections) -> int:
+def accumulation_of(arm: ScenarioDict) -> int:
     """Return the number of the cluster's steps that make one gradient step of an arm."""
     return int(arm.get("optimizer", {}).get("accumulate", 1))
 
 
-def period_of(arm: Sections) -> int:
+def period_of(arm: ScenarioDict) -> int:
     """Return the mean number of steps between two exchanges of a worker."""
     algorithm = arm["algorithm"]
     probability = algorithm.get("push_probability")
@@ -159,7 +159,7 @@ def period_of(arm: Sections) -> int:
     return int(algorithm.get("period") or algorithm.get("local_steps") or accumulation_of(arm))
 
 
-def steps_of(arm: Sections, rounds: int, workers: int) -> int:
+def steps_of(arm: ScenarioDict, rounds: int, workers: int) -> int:
     """Return the gradient steps that an arm takes in `rounds`. The dropped gradients of backup workers are none."""
     accumulated = accumulation_of(arm)
     if accumulated > 1:
@@ -183,7 +183,7 @@ def _barrier_variation(cluster: Settings) -> float:
     return float(slowest.std() / slowest.mean())
 
 
-def _representative(log: StepLog, arm: Sections, periods: int) -> RunLength:
+def _representative(log: StepLog, arm: ScenarioDict, periods: int) -> RunLength:
     """Return a short run of at least `periods` periods that represents the log, or else the most accurate one."""
     algorithm = arm["algorithm"]
     period = period_of(arm)
@@ -206,7 +206,9 @@ def _representative(log: StepLog, arm: Sections, periods: int) -> RunLength:
     return min(lengths, key=lambda length: length.log_error)
 
 
-def with_lengths(arms: Mapping[str, Sections], lengths: Mapping[str, RunLength], workers: int) -> dict[str, Sections]:
+def with_lengths(
+    arms: Mapping[str, ScenarioDict], lengths: Mapping[str, RunLength], workers: int
+) -> dict[str, ScenarioDict]:
     """Return the arms, each set to stop after its length."""
     return {
         name: arm | {"until": {"gradient_steps": steps_of(arm, lengths[name].rounds, workers)}}

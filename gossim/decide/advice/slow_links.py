@@ -10,7 +10,7 @@ from ...errors import InputError
 from ...formatting import readable_bytes
 from ...scenario.arm import Arm
 from ...scenario.derived import message_bytes, parameter_bytes
-from ...scenario.overrides import Sections
+from ...scenario.overrides import ScenarioDict
 from ...sim.state.recipe import Recipe
 
 RANKS = (32, 16, 8, 4, 2, 1)
@@ -62,7 +62,7 @@ def powersgd_rank(cluster: Arm, averaging_s: float, step_s: float) -> int:
     return max(fast_enough, default=min(shares))
 
 
-def overlap_steps(cluster: Arm, allreduce: Sections, step_s: float, period: int) -> int:
+def overlap_steps(cluster: Arm, allreduce: ScenarioDict, step_s: float, period: int) -> int:
     """Return the steps that hide the average of one fragment, or as many as the `period` of DiLoCo allows."""
     assert cluster.network is not None
     fragment_bytes = math.ceil(message_bytes(cluster) / FRAGMENTS)

@@ -12,7 +12,7 @@ from ...analysis.measures.censored import median
 from ...analysis.text.rendering import ShownTable
 from ...formatting import format_3_digits
 from .candidates import Change
-from .outcome import Outcome
+from .outcome import AdviceResults
 
 Columns = dict[str, Callable[[str], str]]
 """For each heading, the function that gives the cell of an arm."""
@@ -20,7 +20,9 @@ Columns = dict[str, Callable[[str], str]]
 EMPTY = "–"
 
 
-def step_table(now: Outcome, what_if: Outcome | None = None, with_16_bits: Outcome | None = None) -> ShownTable:
+def step_table(
+    now: AdviceResults, what_if: AdviceResults | None = None, with_16_bits: AdviceResults | None = None
+) -> ShownTable:
     """Return the step times. Only synchronous methods have a rank, because the others may need more steps."""
 
     def rank(arm: str) -> str:
@@ -51,7 +53,10 @@ def step_table(now: Outcome, what_if: Outcome | None = None, with_16_bits: Outco
 
 
 def training_table(
-    now: Outcome, what_if: Outcome | None = None, with_16_bits: Outcome | None = None, is_stand_in: bool = False
+    now: AdviceResults,
+    what_if: AdviceResults | None = None,
+    with_16_bits: AdviceResults | None = None,
+    is_stand_in: bool = False,
 ) -> ShownTable:
     """Return the times to a model at the target, in the order of their medians. A stand-in gives no ranks."""
 
@@ -88,36 +93,36 @@ def percent(factor: float) -> str:
     return f"{100 * (factor - 1):+z.0f}%"
 
 
-def _table(outcome: Outcome, arms: Sequence[str], columns: Columns, caption: str) -> ShownTable:
+def _table(outcome: AdviceResults, arms: Sequence[str], columns: Columns, caption: str) -> ShownTable:
     rows = [(f"{arm}\n{outcome.label(arm)}", [cell(arm) for cell in columns.values()]) for arm in arms]
     return ShownTable(caption, list(columns), rows)
 
 
-def _over_seeds(outcome: Outcome) -> str:
+def _over_seeds(outcome: AdviceResults) -> str:
     seeds = outcome.results.scenario.repeats
     return f"medians and ranges over {seeds} seeds" if seeds > 1 else "one seed"
 
 
-def _headings(outcome: Outcome) -> dict[str, str]:
+def _headings(outcome: AdviceResults) -> dict[str, str]:
     cost = f"cost [{outcome.results.scenario.currency}]".removesuffix(" []")
     headings = {"time_s": "time [s]", "cost": cost, "energy_kwh": "energy [kWh]"}
     return {key: headings[key] for key in outcome.spent}
 
 
-def _spent(outcome: Outcome) -> Columns:
+def _spent(outcome: AdviceResults) -> Columns:
     def column(key: str) -> Callable[[str], str]:
         return lambda arm: _cell(outcome.spent[key][arm])
 
     return {heading: column(key) for key, heading in _headings(outcome).items()}
 
 
-def _16_bit_column(with_16_bits: Outcome | None) -> Columns:
+def _16_bit_column(with_16_bits: AdviceResults | None) -> Columns:
     if with_16_bits is None:
         return {}
     return {"time with\n16 bits [s]": lambda arm: _cell(with_16_bits.times[arm])}
 
 
-def _changes(now: Outcome, what_if: Outcome | None) -> Columns:
+def _changes(now: AdviceResults, what_if: AdviceResults | None) -> Columns:
     if what_if is None:
         return {}
 

@@ -11,7 +11,7 @@ from ...errors import InputError
 from ...estimates.cost import mean_gradient_s
 from ...estimates.limits import require_feasible
 from ...formatting import round_significant
-from ...scenario.overrides import Sections, overlapping_keys, plain_copy, set_path
+from ...scenario.overrides import ScenarioDict, overlapping_keys, plain_copy, set_path
 from ...scenario.scenario import Scenario
 from ...scenario.yaml_file import read_scenario
 
@@ -28,8 +28,8 @@ def benchmarks_file() -> Any:
 
 
 def benchmark_scenarios(
-    config: Sections, size: str, changes: Mapping[str, Any]
-) -> tuple[dict[str, Sections], dict[str, str]]:
+    config: ScenarioDict, size: str, changes: Mapping[str, Any]
+) -> tuple[dict[str, ScenarioDict], dict[str, str]]:
     """Return the scenario of each benchmark, and the reason for each one that is left out. Raises InputError."""
     of_size = config["sizes"][size]
     common = of_size["set"]
@@ -55,9 +55,9 @@ def benchmark_scenarios(
     return scenarios, left_out
 
 
-def benchmark_scenario(name: str, shared: Sections, *overrides: Mapping[str, Any]) -> Sections:
+def benchmark_scenario(name: str, shared: ScenarioDict, *overrides: Mapping[str, Any]) -> ScenarioDict:
     """Return the scenario of a benchmark, without arms. Raises InputError if the overrides of `--set` break it."""
-    data: Sections = plain_copy(shared)
+    data: ScenarioDict = plain_copy(shared)
     for values in overrides:
         for key, value in values.items():
             set_path(data, key, plain_copy(value), "--set")
@@ -67,7 +67,7 @@ def benchmark_scenario(name: str, shared: Sections, *overrides: Mapping[str, Any
     return data
 
 
-def alone(data: Sections, source: str = "scenario") -> Scenario:
+def alone(data: ScenarioDict, source: str = "scenario") -> Scenario:
     """Return a benchmark's scenario with one arm that does not communicate. Its probes need not be spaced yet."""
     probe = data.get("probe", {})
     if isinstance(probe, dict):
@@ -75,14 +75,14 @@ def alone(data: Sections, source: str = "scenario") -> Scenario:
     return Scenario.parse(data | {"probe": probe, "arms": ALONE}, source)
 
 
-def step_time_s(data: Sections) -> float:
+def step_time_s(data: ScenarioDict) -> float:
     """Return the mean time of a step on a benchmark, without its stragglers."""
     arm = alone(data).arms["alone"]
     equal = arm.compute.model_copy(update={"stragglers": ()})
     return mean_gradient_s(arm.model_copy(update={"compute": equal}), math.inf)
 
 
-def _limit_by_time(data: Sections, changes: Mapping[str, Any], steps_factor: float) -> None:
+def _limit_by_time(data: ScenarioDict, changes: Mapping[str, Any], steps_factor: float) -> None:
     """Replace the limit on steps by the time in which workers that never wait take them, and set the probes.
 
     With a limit on steps, an entrant that waits a lot would get more time than one that does not.

@@ -9,10 +9,10 @@ from functools import cache
 from pathlib import Path
 
 from ...algorithms import ALGORITHMS, Algorithm
-from ...errors import InputError, error_line, nearest
+from ...errors import InputError, did_you_mean, error_line
 from ...process.global_rng import import_seeded
 from ...scenario.hints import variant_hint
-from ...scenario.overrides import Sections, get_path, set_path
+from ...scenario.overrides import ScenarioDict, get_path, set_path
 from ...scenario.yaml_file import read_scenario
 
 ENTRANT_KEYS = ("algorithm", "topology", "optimizer")
@@ -27,9 +27,9 @@ LATER_NAMES = ("hub",)
 """The algorithms whose names were free in earlier releases. A user's entrant or folder may still have such a name."""
 
 
-def read_entrants(arguments: Sequence[str]) -> dict[str, Sections]:
+def read_entrants(arguments: Sequence[str]) -> dict[str, ScenarioDict]:
     """Return the arm of each entrant by name. Raises InputError."""
-    entrants: dict[str, Sections] = {}
+    entrants: dict[str, ScenarioDict] = {}
     for argument in arguments:
         arms = list(_entrants(argument))
         if not arms:
@@ -43,9 +43,9 @@ def read_entrants(arguments: Sequence[str]) -> dict[str, Sections]:
 
 
 @cache
-def built_in() -> dict[str, Sections]:
+def built_in() -> dict[str, ScenarioDict]:
     """Return the arm of each built-in entrant."""
-    arms = {name: Sections() for name in ALGORITHMS}
+    arms = {name: ScenarioDict() for name in ALGORITHMS}
     arms |= read_scenario(Path(__file__).with_suffix(".yaml"))
     for name, arm in arms.items():
         algorithm = {"name": name, **arm.get("algorithm", {})}
@@ -53,7 +53,7 @@ def built_in() -> dict[str, Sections]:
     return arms
 
 
-def _entrants(argument: str) -> Iterator[tuple[str, Sections]]:
+def _entrants(argument: str) -> Iterator[tuple[str, ScenarioDict]]:
     """Yield the name and arm of each entrant that one command-line argument specifies."""
     path = Path(argument)
     arm = built_in().get(argument)
@@ -70,7 +70,7 @@ def _entrants(argument: str) -> Iterator[tuple[str, Sections]]:
     elif ":" in argument:
         yield argument.partition(":")[2], {"algorithm": {"name": argument}}
     else:
-        hint = variant_hint(argument) or nearest(argument, ALGORITHMS)
+        hint = variant_hint(argument) or did_you_mean(argument, ALGORITHMS)
         raise InputError(f"{argument}: is not a file, a folder, an algorithm or module:Class{hint}")
 
 
@@ -78,10 +78,10 @@ def _holds_entrants(path: Path) -> bool:
     return path.is_dir() and any(file.suffix in SUFFIXES for file in path.iterdir())
 
 
-def _in_folder(folder: Path) -> Iterator[tuple[str, Sections]]:
+def _in_folder(folder: Path) -> Iterator[tuple[str, ScenarioDict]]:
     """Yield the YAML entrants of a folder, and then its classes that none of these configures."""
     files = sorted(file for file in folder.iterdir() if file.suffix in SUFFIXES and file.name[0] not in "._")
-    configured: list[tuple[str, Sections]] = []
+    configured: list[tuple[str, ScenarioDict]] = []
     for file in files:
         if file.suffix != ".py":
             configured += _entrants(str(file))
@@ -94,7 +94,7 @@ def _in_folder(folder: Path) -> Iterator[tuple[str, Sections]]:
                     yield name, arm
 
 
-def _classes(file: Path) -> Iterator[tuple[str, Sections]]:
+def _classes(file: Path) -> Iterator[tuple[str, ScenarioDict]]:
     """Yield the public subclasses of Algorithm that a Python file defines, excluding those that it imports."""
     try:
         module = import_seeded(file.stem)
@@ -112,13 +112,13 @@ def _classes(file: Path) -> Iterator[tuple[str, Sections]]:
             yield name, {"algorithm": {"name": f"{file.stem}:{name}"}}
 
 
-def _arm(file: Path) -> Sections:
+def _arm(file: Path) -> ScenarioDict:
     """Read the arm of a YAML entrant."""
     data = read_scenario(file)
     if not isinstance(data, dict):
         data = {}
     tuned = data.pop(TUNE, None)
-    arm: Sections = {}
+    arm: ScenarioDict = {}
     for key, value in data.items():
         set_path(arm, str(key), value, str(file))
     if "algorithm" not in arm or set(arm) - set(ENTRANT_KEYS):
@@ -134,7 +134,7 @@ def _arm(file: Path) -> Sections:
     return arm
 
 
-def _main_parameter(file: Path, tuned: object) -> Sections:
+def _main_parameter(file: Path, tuned: object) -> ScenarioDict:
     """Return the section `tune` of an entrant. Raises InputError unless it has three values of one parameter."""
     if isinstance(tuned, dict) and len(tuned) == 1:
         ((key, values),) = tuned.items()

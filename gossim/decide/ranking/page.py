@@ -17,7 +17,7 @@ from ...files.atomic import atomic_path, write_text
 from ...formatting import format_3_digits
 from ...plots.figure_files import save
 from ...report.page import asset
-from ...scenario.overrides import LEARNING_RATE, Sections, get_path
+from ...scenario.overrides import LEARNING_RATE, ScenarioDict, get_path
 from ...scenario.vary import format_values
 from ...settings import Target
 from ..study.score import SCORE, SCREENING, Score, Scores, order, search_order
@@ -88,7 +88,7 @@ def _targets(rules: Rules, benchmarks: list[str]) -> str:
     return "".join(_paragraph([text]) for text in (usual, *others))
 
 
-def _setting(data: Sections) -> str:
+def _setting(data: ScenarioDict) -> str:
     model = get_path(data, "problem.model.name") or data["problem"].get("model")
     name = get_path(data, "problem.data.name") or data["problem"].get("data")
     on_data = f" on {name}" if name else ""

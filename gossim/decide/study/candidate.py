@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from ...errors import InputError, RunError, located_error
 from ...process.signals import raise_if_interrupted
-from ...scenario.overrides import Sections
+from ...scenario.overrides import ScenarioDict
 from .axes import Grid
 from .score import SCORE, SCREENING, TUNING, Score
 from .search import screen, tune
@@ -26,7 +26,7 @@ class Candidate(NamedTuple):
         notes: What its evaluation adds to its notes, or why it cannot run.
     """
 
-    data: Sections
+    data: ScenarioDict
     grid: Grid | None
     first_trial_seed: int = 0
     trial_seeds: int = 1
@@ -62,7 +62,7 @@ class Candidate(NamedTuple):
         if key == SCORE:
             results[SCORE] = self._evaluation(results[TUNING], results.get(SCORE), limits)
 
-    def _screened(self) -> Sections:
+    def _screened(self) -> ScenarioDict:
         if self.screening_share == 1:
             return self.data
         until = self.data["until"]

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from ...formatting import round_significant
 from ...runner.tuning.widening import MAX_ROUNDS
-from ...scenario.overrides import LEARNING_RATE, Sections
+from ...scenario.overrides import LEARNING_RATE, ScenarioDict
 from .axes import MOMENTUM, Axis, Grid
 from .score import Score
 from .trials import Trials, rejection
@@ -32,7 +32,7 @@ def expected_runs(chance: float, trial_seeds: int, seeds: int) -> float:
 
 def screen(trials: Trials, grid: Grid) -> Score:
     """Tune an arm coarsely, and return the result of its best trial."""
-    point: Sections = {}
+    point: ScenarioDict = {}
     for axis in (*grid.screened, *grid.others):
         candidates = [axis.points[axis.start], *axis.points]
         point |= next((each for each in candidates if not rejection(trials.data, point | each)), {})
@@ -42,17 +42,17 @@ def screen(trials: Trials, grid: Grid) -> Score:
     return result
 
 
-def tune(trials: Trials, grid: Grid, start: Sections) -> Score:
+def tune(trials: Trials, grid: Grid, start: ScenarioDict) -> Score:
     """Tune an arm in full, from the values `start` that its screening chose. Returns the result of its best trial."""
     return _search_from(trials, start, RATE_STEP).run([*grid.screened, *grid.others] * grid.passes)
 
 
-def _search_from(trials: Trials, start: Sections, step: float) -> _Search:
+def _search_from(trials: Trials, start: ScenarioDict, step: float) -> _Search:
     point = {key: value for key, value in start.items() if key != LEARNING_RATE}
     return _Search(trials, point, start[LEARNING_RATE] / _shrink(point), step)
 
 
-def _shrink(point: Sections) -> float:
+def _shrink(point: ScenarioDict) -> float:
     """Return the factor on the learning rate that makes up for the longer steps with momentum."""
     return float(1 - point.get(MOMENTUM, 0))
 
@@ -66,7 +66,7 @@ class _Search:
         notes: Doubts about the choice.
     """
 
-    def __init__(self, trials: Trials, point: Sections, rate: float, step: float):
+    def __init__(self, trials: Trials, point: ScenarioDict, rate: float, step: float):
         self.trials = trials
         self.point = point
         self.rate = rate
@@ -98,7 +98,7 @@ class _Search:
         if self._untried(axis):
             self.notes = [f"The search ended after {MAX_ROUNDS} moves, while its result was still improving."]
 
-    def _untried(self, axis: Axis) -> list[tuple[Sections, int]]:
+    def _untried(self, axis: Axis) -> list[tuple[ScenarioDict, int]]:
         """Return the next trials. The best values so far come first, because the first wins a tie."""
         powers = [self.power, self.power - 1, self.power + 1]
         places = [(self.point, power) for power in powers]
@@ -111,7 +111,7 @@ class _Search:
                 places += [(point, power) for power in powers]
         return places
 
-    def _neighbours(self, axis: Axis) -> list[Sections]:
+    def _neighbours(self, axis: Axis) -> list[ScenarioDict]:
         """Return the nearest valid points on both sides of the best one."""
         index = next((index for index, each in enumerate(axis.points) if each.items() <= self.point.items()), None)
         if index is None:
@@ -124,5 +124,5 @@ class _Search:
                 neighbours.append(nearest)
         return neighbours
 
-    def _values(self, point: Sections, power: int) -> Sections:
+    def _values(self, point: ScenarioDict, power: int) -> ScenarioDict:
         return point | {LEARNING_RATE: round_significant(self.rate * self.step**power * _shrink(point), 3)}

@@ -16,7 +16,7 @@ from ...runner.tuning.early_stopping import UNBOUNDED, TrialBatch, run_batch_loc
 from ...runner.tuning.search import SortKey, trial_criteria
 from ...runner.tuning.trial import TrialProgress
 from ...scenario.arm import Arm
-from ...scenario.overrides import Sections, merged_arm, plain_copy, set_path
+from ...scenario.overrides import ScenarioDict, merged_arm, plain_copy, set_path
 from ...scenario.scenario import Scenario
 from ...scenario.warnings import scenario_warnings
 from ...schema.violations import violations
@@ -27,15 +27,15 @@ CLUSTER_SECTIONS = ("compute", "network", "faults")
 """A cell describes its cluster for all arms, so warnings that one does not use a part of it are omitted."""
 
 
-def with_values(arm: Sections, values: Mapping[str, Any]) -> Sections:
+def with_values(arm: ScenarioDict, values: Mapping[str, Any]) -> ScenarioDict:
     """Return a copy of an arm with these values, by dotted key."""
-    changed: Sections = plain_copy(arm)
+    changed: ScenarioDict = plain_copy(arm)
     for key, value in values.items():
         set_path(changed, key, value, "tune")
     return changed
 
 
-def rejection(data: Sections, values: Mapping[str, Any]) -> InputError | None:
+def rejection(data: ScenarioDict, values: Mapping[str, Any]) -> InputError | None:
     """Return why the only arm of a scenario is invalid with these values, or None if it is valid."""
     try:
         arms = {name: with_values(arm, values) for name, arm in data["arms"].items()}
@@ -45,7 +45,7 @@ def rejection(data: Sections, values: Mapping[str, Any]) -> InputError | None:
     return None
 
 
-def incompatibility(data: Sections) -> str | None:
+def incompatibility(data: ScenarioDict) -> str | None:
     """Return the reason why the algorithm of a scenario's only arm rejects the scenario, or None if it does not."""
     shared = {key: value for key, value in data.items() if key in Settings.model_fields}
     broken = violations(Arm, merged_arm(shared, next(iter(data["arms"].values()))))
@@ -62,15 +62,15 @@ class Trials:
         error: The first error of a trial, other than divergence.
     """
 
-    def __init__(self, data: Sections, seeds: range, limits: bool = True):
+    def __init__(self, data: ScenarioDict, seeds: range, limits: bool = True):
         self.limits = limits
-        self.tried: list[Sections] = []
+        self.tried: list[ScenarioDict] = []
         self.best: SortKey | None = None
         self.error = ""
         self.loss, target = trial_criteria(Scenario.parse(data))
         self.data = data | {"seed": seeds[0], "repeats": len(seeds), "target": target}
 
-    def race(self, candidates: Sequence[Sections]) -> int | None:
+    def race(self, candidates: Sequence[ScenarioDict]) -> int | None:
         """Run the candidates that are new, and return the index of the best if it beats all earlier ones."""
         todo = {str(number): values for number, values in enumerate(candidates) if values not in self.tried}
         if not todo:
@@ -107,7 +107,7 @@ class Trials:
         return {"time_s": [math.nan if misses else time_s], FINAL_LOSS: [loss if misses else math.nan]}
 
 
-def evaluate(data: Sections, limits: bool = True) -> Score:
+def evaluate(data: ScenarioDict, limits: bool = True) -> Score:
     """Run the only arm of a scenario on its seeds, each until the target."""
     scenario = Scenario.parse(data)
     ((name, arm),) = scenario.arms.items()

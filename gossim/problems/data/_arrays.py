@@ -14,7 +14,7 @@ import numpy as np
 from ...errors import InputError
 from ...files import trust
 from ...limits import SPLIT_SAMPLES
-from ...schema.violations import short
+from ...schema.violations import truncated_yaml
 from ..task import Task
 from ._base import TEST_SHARE
 from ._columns import column_ranks, respellings
@@ -173,7 +173,10 @@ def _with_classes(place: str, train: Pair, test: Pair) -> Dataset:
     train_y, test_y = (converted(y, partial(encode_labels, place, values)) for y in (train_y, test_y))
     names = tuple(map(str, values))
     renamed = names != tuple(map(str, range(len(names))))
-    note = f"{place}: the targets are read as {len(names)} classes, {short(list(names))}, numbered from 0 in this order"
+    note = (
+        f"{place}: the targets are read as {len(names)} classes, {truncated_yaml(list(names))}, numbered from 0 in "
+        "this order"
+    )
     if values.dtype.kind == "i" and all(value >= 0 or value == IGNORED for value in values):
         note += ", unless a custom model has an output for each of these numbers"
     ambiguous = renamed and len(names) > 2 and any(name.isdecimal() for name in names)  # ratings, or −1 for "unknown"

@@ -16,7 +16,7 @@ from ...process.call_cache import call_cache
 from ...process.global_rng import GLOBAL_RNG_LOCK
 from ...schema.fields import Frozen
 from ...schema.violations import broken_at
-from ..partition import IID, AnyPartition, Share
+from ..partition import IID, AnyPartition, WorkerSamples
 from ..task import Task
 from ._conversion import is_mapped
 from ._dataset import Dataset, torch_type
@@ -238,7 +238,7 @@ def _read(spec: DataSpec) -> Dataset:
     return data
 
 
-def worker_indices(spec: DataSpec, workers: int, seed: int) -> Sequence[Share]:
+def worker_indices(spec: DataSpec, workers: int, seed: int) -> Sequence[WorkerSamples]:
     """Return the indices of each worker's training samples. Raises InputError if the partition is impossible."""
     data = load_data(spec)
     labels = _partitioned_labels(spec, data)
@@ -263,7 +263,7 @@ def _partitioned_labels(spec: DataSpec, data: Dataset) -> np.ndarray:
     return class_labels(data) if spec.partition.by_label else data.train_y
 
 
-def _without_held_out(shares: Sequence[Share], data: Dataset) -> list[np.ndarray]:
+def _without_held_out(shares: Sequence[WorkerSamples], data: Dataset) -> list[np.ndarray]:
     """Convert shares of the samples as given to shares of the training split."""
     places = np.full(data.given_samples, -1)
     places[data.rows] = np.arange(len(data.train_y))

@@ -18,7 +18,7 @@ from torch.overrides import TorchFunctionMode
 from torch.utils.data import default_collate
 
 from ...errors import InputError, error_line
-from ...formatting import listed
+from ...formatting import join_truncated
 from ...process.activity import report_activity
 from ...process.pickles import ByContent
 from ..indices import derived_keys
@@ -166,7 +166,7 @@ class Batches:
                     self._generators.seed(int(derived_keys(keys[:1], 0)[0]))
                     return self._opened(self._functions[split](samples), len(rows))
             except Exception as error:  # user code may raise anything
-                subject = f"the batch that collate_fn makes of the samples {listed(list(map(str, indices)))}"
+                subject = f"the batch that collate_fn makes of the samples {join_truncated(list(map(str, indices)))}"
                 raise InputError(f"{self.readers[split].place}: {subject}: {error_line(error)}") from None
 
     def _opened(self, batch: Any, count: int) -> Collated:

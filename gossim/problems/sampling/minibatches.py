@@ -12,7 +12,7 @@ import numpy as np
 from ...errors import InputError
 from ...rng import Purpose, key, stream
 from ..indices import SampleIndices, derived_keys, in_order, shuffled
-from ..partition import RedrawnShare, Share
+from ..partition import RedrawnShare, WorkerSamples
 from ..problem import Numbers
 
 BLOCK = 64
@@ -44,7 +44,7 @@ class Minibatches(ABC):
 
     uniform = True
 
-    def __init__(self, assigned: Sequence[Share], views: int | None, batch_size: int, seed: int):
+    def __init__(self, assigned: Sequence[WorkerSamples], views: int | None, batch_size: int, seed: int):
         self.assigned = assigned
         self.batch_size = batch_size
         self.seed = seed
@@ -59,7 +59,7 @@ class Minibatches(ABC):
         joined.streams = [name for sampler in samplers for name in sampler.streams]
         return joined
 
-    def _like(self, assigned: Sequence[Share]) -> Minibatches:
+    def _like(self, assigned: Sequence[WorkerSamples]) -> Minibatches:
         return type(self)(assigned, None if self.keyed else self.views, self.batch_size, self.seed)
 
     def sizes(self, workers: Numbers, steps: Numbers) -> np.ndarray:
@@ -90,7 +90,7 @@ class Minibatches(ABC):
 class WithReplacement(Minibatches):
     """Draws samples uniformly, with replacement."""
 
-    def __init__(self, assigned: Sequence[Share], views: int | None, batch_size: int, seed: int):
+    def __init__(self, assigned: Sequence[WorkerSamples], views: int | None, batch_size: int, seed: int):
         super().__init__(assigned, views, batch_size, seed)
         self._blocks = np.full(len(assigned), -1)  # the current block of each worker
         self._drawn = np.empty((len(assigned), BLOCK, batch_size), dtype=np.int64)
@@ -132,7 +132,7 @@ class Shuffled(Minibatches):
 
     def __init__(
         self,
-        assigned: Sequence[Share],
+        assigned: Sequence[WorkerSamples],
         views: int | None,
         batch_size: int,
         seed: int,
@@ -146,7 +146,7 @@ class Shuffled(Minibatches):
         self.uniform = every is None or bool(every * batch_size <= self._counts.min())
         self._epoch = lru_cache(maxsize=2 * len(assigned))(self._drawn)
 
-    def _like(self, assigned: Sequence[Share]) -> Minibatches:
+    def _like(self, assigned: Sequence[WorkerSamples]) -> Minibatches:
         views = None if self.keyed else self.views
         return type(self)(assigned, views, self.batch_size, self.seed, self.every, self.in_files)
 
@@ -209,7 +209,12 @@ class MinibatchesBySize:
 
 
 def sampler_of(
-    sampling: Sampling, assigned: Sequence[Share], views: int | None, sizes: Sequence[int], seed: int, in_files: bool
+    sampling: Sampling,
+    assigned: Sequence[WorkerSamples],
+    views: int | None,
+    sizes: Sequence[int],
+    seed: int,
+    in_files: bool,
 ) -> Minibatches | MinibatchesBySize:
     """Return the sampler for workers with these samples and batch sizes.
 
@@ -229,7 +234,7 @@ def sampler_of(
     return samplers[sizes[0]] if len(samplers) == 1 else MinibatchesBySize(samplers, np.array(sizes))
 
 
-def _require_minibatches(every: int, assigned: Sequence[Share], sizes: Sequence[int]) -> None:
+def _require_minibatches(every: int, assigned: Sequence[WorkerSamples], sizes: Sequence[int]) -> None:
     """Raise InputError unless each worker has samples for `every` minibatches.
 
     The last may be short, unless batch sizes differ or it would have a single sample, which BatchNorm cannot normalize.

@@ -11,11 +11,11 @@ if TYPE_CHECKING:
     from scipy.sparse import csr_array
 
 AnyMatrix = Any
-"""A square matrix: `Entries`, an array of NumPy, or a sparse array of SciPy."""
+"""A square matrix: `SparseMatrix`, an array of NumPy, or a sparse array of SciPy."""
 
 
 @dataclass(frozen=True, eq=False)
-class Entries:
+class SparseMatrix:
     """The stored entries of a matrix, ordered by row and then by column. Use `sparse` for linear algebra.
 
     Attributes:
@@ -31,16 +31,16 @@ class Entries:
     values: np.ndarray
 
     @classmethod
-    def summed(cls, size: int, rows: np.ndarray, columns: np.ndarray, values: np.ndarray) -> Entries:
+    def summed(cls, size: int, rows: np.ndarray, columns: np.ndarray, values: np.ndarray) -> SparseMatrix:
         """Return the matrix of entries in any order. Those at the same position are added."""
         positions, inverse = np.unique(rows.astype(np.int64) * size + columns, return_inverse=True)
         sums = np.bincount(inverse, values, minlength=len(positions)).astype(np.float64, copy=False)
         return cls(size, positions // size, positions % size, sums)
 
     @classmethod
-    def of(cls, matrix: AnyMatrix) -> Entries:
+    def of(cls, matrix: AnyMatrix) -> SparseMatrix:
         """Return the entries of a matrix in any form."""
-        if isinstance(matrix, Entries):
+        if isinstance(matrix, SparseMatrix):
             return matrix
         if hasattr(matrix, "tocoo"):
             listed = matrix.tocoo()
@@ -71,25 +71,25 @@ class Entries:
         """Return the index of the first entry of each row, followed by the number of entries."""
         return np.searchsorted(self.rows, np.arange(self.size + 1)).tolist()
 
-    def only(self, kept: np.ndarray) -> Entries:
+    def only(self, kept: np.ndarray) -> SparseMatrix:
         """Return the matrix of the entries that a mask selects."""
-        return Entries(self.size, self.rows[kept], self.columns[kept], self.values[kept])
+        return SparseMatrix(self.size, self.rows[kept], self.columns[kept], self.values[kept])
 
-    def without_zeros(self) -> Entries:
+    def without_zeros(self) -> SparseMatrix:
         return self.only(self.values != 0)
 
-    def with_values(self, values: np.ndarray) -> Entries:
-        return Entries(self.size, self.rows, self.columns, values.astype(np.float64, copy=False))
+    def with_values(self, values: np.ndarray) -> SparseMatrix:
+        return SparseMatrix(self.size, self.rows, self.columns, values.astype(np.float64, copy=False))
 
-    def transposed(self) -> Entries:
+    def transposed(self) -> SparseMatrix:
         order = np.argsort(self.columns, kind="stable")
-        return Entries(self.size, self.columns[order], self.rows[order], self.values[order])
+        return SparseMatrix(self.size, self.columns[order], self.rows[order], self.values[order])
 
-    def minus_transposed(self) -> Entries:
+    def minus_transposed(self) -> SparseMatrix:
         """Return W − Wᵀ."""
         rows = np.concatenate([self.rows, self.columns])
         columns = np.concatenate([self.columns, self.rows])
-        return Entries.summed(self.size, rows, columns, np.concatenate([self.values, -self.values]))
+        return SparseMatrix.summed(self.size, rows, columns, np.concatenate([self.values, -self.values]))
 
     def times(self, dense: np.ndarray) -> np.ndarray:
         """Return the product with a dense matrix. Unlike that of a BLAS, its rounding is the same on every machine."""

@@ -10,7 +10,7 @@ import numpy as np
 from ...errors import InputError
 from ..text.header import fold_name
 from .edges import endpoint_columns, reject_adjacency_matrix, weight_column
-from .entries import Entries
+from .entries import SparseMatrix
 from .graph_files import worker_numbers
 from .labels import Labelled, as_integers, have_same_labels, named_ends
 from .mixing import is_weight, labelled_matrix
@@ -36,7 +36,7 @@ def lists_links(frame: pd.DataFrame) -> bool:
     return named_ends(columns) is not None and set(columns) != set(_strings(frame.index))
 
 
-def frame_matrix(frame: pd.DataFrame, source: str, notes: list[str]) -> Labelled[Entries]:
+def frame_matrix(frame: pd.DataFrame, source: str, notes: list[str]) -> Labelled[SparseMatrix]:
     """Return the mixing matrix in a frame. Raises InputError."""
     if frame.shape[1] == len(frame) + 1 and have_same_labels(_strings(frame.iloc[:, 0]), _strings(frame.columns[1:])):
         frame = frame.iloc[:, 1:].set_axis(frame.iloc[:, 0])  # as pandas.read_csv returns it without `index_col`

@@ -12,7 +12,7 @@ from itertools import combinations
 from typing import Generic, NamedTuple, Protocol, TypeVar, runtime_checkable
 
 from ...errors import InputError
-from ...formatting import listed
+from ...formatting import join_truncated
 from ..text.header import fold_name
 from ..text.numerals import number_or_nan
 
@@ -135,7 +135,8 @@ def matching_order(wanted: Sequence[str], given: Sequence[str], subject: str, no
         return [positions[key] for key in wanted_keys]
     if misplaced_label(wanted, given):
         raise InputError(
-            f"{subject} must have the same labels, each once, but have {listed(wanted)} and {listed(given)}"
+            f"{subject} must have the same labels, each once, but have {join_truncated(wanted)} and "
+            f"{join_truncated(given)}"
         )
     if wanted_keys != given_keys:
         notes.append(f"{subject} have different labels, and are assumed to be in the same order")
@@ -162,8 +163,8 @@ def label_conflicts(inputs: Mapping[str, Sequence[str]]) -> Iterator[str]:
         are_numbered_names = len(stems) == 1 and not as_integers(labels) and not isinstance(labels, Hosts)
         if are_numbered_names and numbers != sorted(numbers):
             yield (
-                f"{source}: workers with names are numbered as they are listed ({listed(labels)}), not by the numbers "
-                "in their names; sort them, or use the numbers alone as labels"
+                f"{source}: workers with names are numbered as they are listed ({join_truncated(labels)}), not by the "
+                "numbers in their names; sort them, or use the numbers alone as labels"
             )
 
     for one, other in combinations(named, 2):

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import NamedTuple, TypeVar
 
 from ...errors import InputError
-from ...formatting import listed
+from ...formatting import join_truncated
 from ...limits import LINK_MATRIX_CELLS, YAML_CHARACTERS
 from ...schema.unit_names import UNITS, normalise_unit, unit_key
 from ..formats import Content, contents_of
@@ -249,7 +249,7 @@ def _of_tests(file: str, contents: set[Content], usual: str, choices: MatrixChoi
     links, (report,) = read_links([file], are_latencies)
     if machines := natural_order(links.complete()):
         values = tuple(tuple(0.0 if a == b else links.between(a, b) for b in machines) for a in machines)
-        note = f"{file}: the workers are numbered in this order: {listed(machines)}"
+        note = f"{file}: the workers are numbered in this order: {join_truncated(machines)}"
         return Reading(Matrix(values, [1] * len(machines), tuple(machines), usual), [note, *report.warnings])
     which = f"the slowest of {len(links.values)} links" if len(links.values) > 1 else "the link"
     note = f"{file}: {which} that {wanted} tested stands for all, with {links.readable(links.slowest)} one way"

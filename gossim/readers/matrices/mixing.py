@@ -16,7 +16,7 @@ from ..from_file import Reading, cache_by_file
 from ..text.cells import Line, TableText, require_table_size, without_trailing_comment
 from ..text.numerals import Rule, is_failed_number, number_or_nan, numbers_in, readings, require
 from .arrays import array_errors, array_names, load_arrays, require_array_size
-from .entries import Entries
+from .entries import SparseMatrix
 from .labels import (
     Labelled,
     are_distinct,
@@ -53,7 +53,7 @@ def weight_of(value: Any, place: str) -> float:
 
 
 @cache_by_file
-def read_weights(file: str) -> Reading[tuple[Labelled[Entries], ...]]:
+def read_weights(file: str) -> Reading[tuple[Labelled[SparseMatrix], ...]]:
     """Read the square matrices in a file, in order. A sparse file never becomes a dense array.
 
     Raises:
@@ -69,7 +69,7 @@ def read_weights(file: str) -> Reading[tuple[Labelled[Entries], ...]]:
 
 def labelled_matrix(
     source: str, array: np.ndarray, rows: Sequence[str], columns: Sequence[str], notes: list[str]
-) -> Labelled[Entries]:
+) -> Labelled[SparseMatrix]:
     """Return a square array with its rows and columns in the order of the workers. Raises InputError.
 
     Args:
@@ -94,7 +94,7 @@ def labelled_matrix(
     return Labelled(_permuted(matrix, order, [matched[at] for at in order]), labels)
 
 
-def in_one_order(source: str, matrices: Sequence[Labelled[Entries]], notes: list[str]) -> list[Entries]:
+def in_one_order(source: str, matrices: Sequence[Labelled[SparseMatrix]], notes: list[str]) -> list[SparseMatrix]:
     """Return a sequence of matrices in the order of the first one that has labels. Raises InputError."""
     wanted = next((labels for _, labels in matrices if labels), ())
     ordered = []
@@ -107,14 +107,14 @@ def in_one_order(source: str, matrices: Sequence[Labelled[Entries]], notes: list
     return ordered
 
 
-def _permuted(matrix: Entries, rows: list[int], columns: list[int]) -> Entries:
+def _permuted(matrix: SparseMatrix, rows: list[int], columns: list[int]) -> SparseMatrix:
     """Return the matrix with these rows and columns of `matrix`, in this order."""
-    return Entries.summed(
+    return SparseMatrix.summed(
         matrix.size, np.argsort(rows)[matrix.rows], np.argsort(columns)[matrix.columns], matrix.values
     )
 
 
-def square_matrix(array: Any, place: str = "") -> Entries:
+def square_matrix(array: Any, place: str = "") -> SparseMatrix:
     """Return a dense or sparse array as a float64 matrix without stored zeros. Raises InputError."""
 
     if array.ndim != 2 or array.shape[0] != array.shape[1] or not array.shape[0]:
@@ -125,7 +125,7 @@ def square_matrix(array: Any, place: str = "") -> Entries:
     MIXING_ROWS.require(array.shape[0], source)
     is_sparse = hasattr(array, "nnz")
     MIXING_WEIGHTS.require(array.nnz if is_sparse else int(np.count_nonzero(array)), source)
-    matrix = Entries.of(array).without_zeros()
+    matrix = SparseMatrix.of(array).without_zeros()
     for at in np.flatnonzero(~(np.abs(matrix.values) <= LARGEST_NUMBER))[:1]:
         where = f"row {matrix.rows[at]}, column {matrix.columns[at]}"
         raise InputError(f"{place}{where} is {matrix.values[at]}, but must be {WEIGHT.words}")
@@ -160,7 +160,7 @@ def _read_arrays(file: str) -> list[Any]:
     return matrices
 
 
-def _read_table(file: str, notes: list[str]) -> list[Labelled[Entries]]:
+def _read_table(file: str, notes: list[str]) -> list[Labelled[SparseMatrix]]:
     """Return the matrix in a table, or the matrices if several are written below each other."""
     require_table_size(file, MIXING_TABLE_CELLS)
     text = TableText(file)

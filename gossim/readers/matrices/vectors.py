@@ -12,11 +12,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...errors import InputError, nearest
+from ...errors import InputError, did_you_mean
 from ...limits import VALUE_CELLS
 from ..from_file import Reading, cache_by_file
 from ..text.cells import Line, TableText, require_table_size, without_trailing_comment
-from ..text.header import HEADER_SEARCH_LINES, Wanted, fold_name
+from ..text.header import HEADER_SEARCH_LINES, ColumnSpec, fold_name
 from ..text.numerals import Rule, is_failed_number, numbers_in, readings, require
 from ..text.table import is_row_of_units, without_summary_rows
 from .arrays import array_errors, array_names, load_arrays
@@ -88,9 +88,9 @@ def read_vectors(file: str, column: str | None) -> Reading[Labelled[np.ndarray]]
     header, rows, margin = _header_and_rows(file, list(text.lines(separator)), separator, column, notes)
     chosen = None
     if column is not None:
-        places = Wanted(column).places(header)
+        places = ColumnSpec(column).places(header)
         if len(places) != 1:
-            raise InputError(f"{file}: must have exactly one column '{column}'{nearest(column, header)}")
+            raise InputError(f"{file}: must have exactly one column '{column}'{did_you_mean(column, header)}")
         chosen = places[0]
     columns = list(zip(*(row.cells for row in rows), strict=True))
     used = arrange_values(file, header, columns, chosen, notes)
@@ -301,7 +301,7 @@ def _first_row(lines: list[Line], column: str | None) -> int:
         start += 1
     if column is not None:  # the header may consist of numbers
         for at, line in enumerate(leading[: start + 1]):
-            if at == start and Wanted(column).places(line.cells) and (not start or readings(column)):
+            if at == start and ColumnSpec(column).places(line.cells) and (not start or readings(column)):
                 return start + 1
     return start
 
@@ -353,7 +353,7 @@ def _has_units(line: Line) -> bool:
 
 def _has_known_name(line: Line, column: str | None) -> bool:
     """Return whether a line names the column of the workers, or the one that the scenario selects."""
-    if column is not None and Wanted(column).places(line.cells):
+    if column is not None and ColumnSpec(column).places(line.cells):
         return True
     return any(WORKER_COLUMN.fullmatch(fold_name(cell)) for cell in line.cells)
 

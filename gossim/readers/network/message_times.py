@@ -7,14 +7,14 @@ from collections.abc import Sequence
 from statistics import median
 from typing import NamedTuple
 
-from ...errors import InputError, nearest
-from ...formatting import counted, listed
+from ...errors import InputError, did_you_mean
+from ...formatting import counted, join_truncated
 from ..formats import Content, contents_of
 from ..from_file import Reading, cache_by_file
 from ..hints import KEYS, HintStyle
 from ..read_report import ReadReport
 from ..text.cells import decode_file
-from ..text.header import Wanted
+from ..text.header import ColumnSpec
 from ..text.numerals import POSITIVE, Rule
 from ..text.table import Table
 from .nccl_tests import Series, comparable, read_nccl_tests
@@ -55,7 +55,9 @@ def read_times(
         medians, (report,) = read_measurements([file], None, KEYS)
         return Reading(medians, [*report.warnings, *(f"{file}: {line}" for line in report.drops())])
     required = ["operation", "workers"] if complete else []
-    table = Table(file, *required, Wanted("size_bytes", ("size", "bytes")), Wanted("seconds", ("time", "duration", "")))
+    table = Table(
+        file, *required, ColumnSpec("size_bytes", ("size", "bytes")), ColumnSpec("seconds", ("time", "duration", ""))
+    )
     operations = _row_operations(table, complete)
     to_bytes = table.factor("size_bytes", "B", size_unit, "size_unit: {}")
     to_s = table.factor("seconds", "s", unit)
@@ -123,8 +125,8 @@ def _note_mixed_rows(table: Table, cases: list[MeasuredCase]) -> None:
         mixed = max(words.values(), key=len, default=set())
         if len(mixed) > 1:
             table.notes.append(
-                f"{table.file}: rows that differ in '{name}' ({listed(sorted(mixed))}) count as the same measurement, "
-                "and their median is used; to use one kind, remove the other rows"
+                f"{table.file}: rows that differ in '{name}' ({join_truncated(sorted(mixed))}) count as the same "
+                "measurement, and their median is used; to use one kind, remove the other rows"
             )
 
 
@@ -139,7 +141,7 @@ def _row_operations(table: Table, complete: bool) -> list[str]:
     for text in dict.fromkeys(name for name in operations if name not in OPERATIONS):
         unknown = f"{table.where(column, operations.index(text))}{text!r}: unknown operation"
         if complete:
-            raise InputError(unknown + nearest(text, OPERATIONS))
+            raise InputError(unknown + did_you_mean(text, OPERATIONS))
         table.notes.append(f"{unknown}, whose rows are left out")
     if complete:
         return operations

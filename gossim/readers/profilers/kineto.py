@@ -16,7 +16,7 @@ import numpy as np
 from ...errors import InputError
 from ...files.guards import require_regular_file
 from ...limits import TRACE_BYTES, TRACE_NESTING
-from ...schema.violations import short
+from ...schema.violations import truncated_yaml
 from ..from_file import within_memory
 from ..text.numerals import Rule, number_or_nan, require
 from .steps import DURATION, INSTANT, Profile, ProfiledStep, in_order, on_device
@@ -179,7 +179,7 @@ def _rank_and_world_size(data: dict[str, Any], file: str) -> tuple[int | None, i
     rank = stated.get("rank")
     size = stated.get("world_size")
     if type(rank) is not int or type(size) is not int or not 0 <= rank < size:
-        raise InputError(f"{file}: distributedInfo = {short(info)}: must have a rank below its world_size")
+        raise InputError(f"{file}: distributedInfo = {truncated_yaml(info)}: must have a rank below its world_size")
     return rank, size
 
 

@@ -5,17 +5,17 @@ from __future__ import annotations
 import re
 
 from ...errors import InputError
-from ...schema.violations import short
+from ...schema.violations import truncated_yaml
 from ..formats import require_log_size
 from ..from_file import within_memory
-from ..text.header import Wanted
+from ..text.header import ColumnSpec
 from ..text.table import Table
 from .steps import DURATION, INSTANT, Profile, ProfiledStep, in_order, on_device
 
-ON_CPU = Wanted("Start (ns)", ("start", "orig start")), Wanted("Duration (ns)", ("duration", "orig duration"))
+ON_CPU = ColumnSpec("Start (ns)", ("start", "orig start")), ColumnSpec("Duration (ns)", ("duration", "orig duration"))
 ON_DEVICE = (
-    Wanted("Projected Start (ns)", ("projected start",)),
-    Wanted("Projected Duration (ns)", ("projected duration",)),
+    ColumnSpec("Projected Start (ns)", ("projected start",)),
+    ColumnSpec("Projected Duration (ns)", ("projected duration",)),
 )
 
 
@@ -35,7 +35,7 @@ def read_nsys(file: str, name: str) -> Profile:
     table.rows = [row for row, match in zip(table.rows, matches, strict=True) if match]
     if not table.rows:
         seen = ", ".join(dict.fromkeys(range_name.removeprefix(":") for range_name in names[:1000]))
-        raise InputError(f"{file}: has no range '{name}'; it has {short(seen)}")
+        raise InputError(f"{file}: has no range '{name}'; it has {truncated_yaml(seen)}")
     threads = len({*zip(table.strings("PID"), table.strings("TID"), strict=True)})
     if threads > 1:
         raise InputError(f"{file}: has ranges '{name}' of {threads} threads: each rank needs a separate file")
@@ -55,7 +55,7 @@ def read_nsys(file: str, name: str) -> Profile:
     return Profile(file, None, None, exact or steps, tuple(table.notes))
 
 
-def _ranges_s(table: Table, start: Wanted, duration: Wanted) -> list[tuple[float, float]]:
+def _ranges_s(table: Table, start: ColumnSpec, duration: ColumnSpec) -> list[tuple[float, float]]:
     """Return the start and the duration of each row, in seconds."""
     columns = []
     for column, rule in ((start, INSTANT), (duration, DURATION)):

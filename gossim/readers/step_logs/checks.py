@@ -9,7 +9,7 @@ from itertools import pairwise
 
 import numpy as np
 
-from ...formatting import listed
+from ...formatting import join_truncated
 from ..hints import HintStyle
 from ..text.header import fold_name
 from ..text.numerals import readings
@@ -80,8 +80,8 @@ def mixed_batch_sizes(table: Table, used: Collection[str] = (), format_hint: Hin
             continue
         remedy = f"add {format_hint('where', f'{name}={sizes[0]}')}" if format_hint else "remove the other rows"
         yield (
-            f"{table.file}: {name} has the values {listed(sizes)}, but all times are read as steps with the same "
-            f"batch size; to keep only one, {remedy}"
+            f"{table.file}: {name} has the values {join_truncated(sizes)}, but all times are read as steps with the "
+            f"same batch size; to keep only one, {remedy}"
         )
 
 

@@ -7,7 +7,7 @@ from itertools import compress
 
 import numpy as np
 
-from ...errors import InputError, nearest
+from ...errors import InputError, did_you_mean
 from ...formatting import readable_time
 from ...schema.quantities import WITH_UNIT, step_seconds
 from .by_worker import Source, StepRows, Steps, clock_in
@@ -321,7 +321,7 @@ def _without_communication(log: StepRows, source: Source, steps: dict[Worker, St
     elif re.match(WITH_UNIT, stated):
         place = None
     else:
-        hint = nearest(stated, filter(None, table.names))
+        hint = did_you_mean(stated, filter(None, table.names))
         raise InputError(f"{setting}: must be a time such as 30ms, or a column of {table.file}{hint}")
     if place is None:
         constant_s = step_seconds(str(stated), setting)

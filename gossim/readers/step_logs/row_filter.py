@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from ...errors import InputError, nearest
-from ...formatting import listed, readable_time
+from ...errors import InputError, did_you_mean
+from ...formatting import join_truncated, readable_time
 from ..read_report import ReadReport
 from ..text.cells import Line
 from ..text.numerals import readings
@@ -34,7 +34,7 @@ def select_rows(table: Table, choices: LogChoices, report: ReadReport) -> list[s
     used = []
     for column, wanted in _conditions(choices):
         if not table.has(column):
-            raise InputError(f"{table.file}: has no column '{column}'{nearest(column, filter(None, table.names))}")
+            raise InputError(f"{table.file}: has no column '{column}'{did_you_mean(column, filter(None, table.names))}")
         _keep(table, table.place(column), wanted, report)
         used.append(table.names[table.place(column)])
     for place, name in enumerate(table.names):
@@ -47,10 +47,10 @@ def select_rows(table: Table, choices: LogChoices, report: ReadReport) -> list[s
             continue
         if choices.literal:
             only = choices.format_hint("where", f"{name}={','.join(training)}")
-            report.warn(f"rows with {name} = {listed(others)} are read as training steps; {only} drops them")
+            report.warn(f"rows with {name} = {join_truncated(others)} are read as training steps; {only} drops them")
         else:
             every = choices.format_hint("where", f"{name}={','.join(values)}")
-            report.warn(f"only rows with {name} = {listed(training)} are read as steps; {every} keeps all")
+            report.warn(f"only rows with {name} = {join_truncated(training)} are read as steps; {every} keeps all")
             _keep(table, place, training, report)
         used.append(name)
     return used
@@ -106,8 +106,8 @@ def _keep(table: Table, place: int, values: Sequence[str], report: ReadReport) -
     name = table.names[place]
     others = [cell or "(empty)" for cell in table.strings(place) if cell.casefold() not in wanted]
     if len(others) == len(table.rows):
-        raise InputError(f"{table.file}: has no row with {name} = {' or '.join(values)}, only {listed(others)}")
-    report.dropped[f"with {name} = {listed(others)}"] += len(others)
+        raise InputError(f"{table.file}: has no row with {name} = {' or '.join(values)}, only {join_truncated(others)}")
+    report.dropped[f"with {name} = {join_truncated(others)}"] += len(others)
     table.rows = [row for row in table.rows if row.cells[place].casefold() in wanted]
 
 

@@ -7,12 +7,12 @@ from collections.abc import Sequence
 from itertools import islice
 
 from ...errors import InputError
-from ...formatting import listed
+from ...formatting import join_truncated
 from ...limits import LOG_CELLS, LOG_COLUMNS
 from ..formats import require_log_size
 from ..read_report import ReadReport
 from ..text.cells import SEPARATORS, TableText, decode_file, text_lines
-from ..text.header import HEADER_SEARCH_LINES, ColumnError, Wanted, likely_header
+from ..text.header import HEADER_SEARCH_LINES, ColumnError, ColumnSpec, likely_header
 from ..text.table import Table
 from .column_names import RUN, TIMED, named, owner_and_metric, time_columns
 from .options import LogChoices
@@ -56,7 +56,7 @@ def open_text(file: str, lines: list[str], pattern: str, choices: LogChoices) ->
     matched = MatchedTable(file, lines, pattern, choices)
     chosen = choices.column or choices.clock
     if chosen and not named(matched.names, chosen):
-        raise InputError(f"{file}: the pattern has no group '{chosen}', only {listed(matched.names)}")
+        raise InputError(f"{file}: the pattern has no group '{chosen}', only {join_truncated(matched.names)}")
     if not (chosen or matched.time or time_columns(matched.names)):
         raise InputError(f"{file}: the pattern has no group for the time; name one (?P<time>…)")
     preset = PRESETS.get(pattern.lower())
@@ -103,14 +103,14 @@ def _open_table(file: str, text: str, choices: LogChoices) -> Table:
     chosen = choices.column or choices.clock
 
     def with_chosen(names: Sequence[str]) -> list[int]:
-        parts = [Wanted(part.strip()).places(names) for part in str(chosen).split(",")]
+        parts = [ColumnSpec(part.strip()).places(names) for part in str(chosen).split(",")]
         first_of_list = parts[0] if all(parts) else []
         return named(names, str(chosen))[:1] or first_of_list
 
     if chosen:
-        wanted = Wanted(chosen, finds=with_chosen)
+        wanted = ColumnSpec(chosen, finds=with_chosen)
     else:
-        wanted = Wanted("step times", finds=lambda names: time_columns(names)[:1])
+        wanted = ColumnSpec("step times", finds=lambda names: time_columns(names)[:1])
     workers = [choices.worker] if choices.worker and re.fullmatch(r"(?!file$|none$)[^,]+", choices.worker) else []
     table = Table(TableText(file, text), *workers, wanted)
     if table.separator == " " and not choices.literal and any(name[0].isdecimal() for name in table.names if name):
@@ -154,4 +154,4 @@ def _explained(error: InputError, file: str, text: str, choices: LogChoices, tri
         )
     if len(timed) > 1 and not any(map(RUN.fullmatch, timed)):
         hints += f"; if each worker has its own column, list them, as with {format_hint('column', ','.join(timed))}"
-    return InputError(f"{file}: has no column that is known to hold step times, only {listed(names)}; {hints}")
+    return InputError(f"{file}: has no column that is known to hold step times, only {join_truncated(names)}; {hints}")

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from decimal import Decimal
 from typing import NamedTuple
 
-from ...errors import InputError, nearest
-from ...formatting import listed
+from ...errors import InputError, did_you_mean
+from ...formatting import join_truncated
 from ..read_report import ReadReport
 from ..text.header import fold_name
 from ..text.numerals import RANK
@@ -60,8 +60,9 @@ def split_by_owner(table: Table, choices: LogChoices, report: ReadReport) -> dic
     if common and len(timed) > 1 and not is_chart:
         own = ",".join(table.names[min({*places} & {*times})] for places in timed.values())
         raise InputError(
-            f"{table.file}: the step times may be in {table.names[common[0]]}, or in {listed(own.split(','))}; choose "
-            f"with {choices.format_hint('column', table.names[common[0]])} or {choices.format_hint('column', own)}"
+            f"{table.file}: the step times may be in {table.names[common[0]]}, or in "
+            f"{join_truncated(own.split(','))}; choose with {choices.format_hint('column', table.names[common[0]])} "
+            f"or {choices.format_hint('column', own)}"
         )
     owners = owned if is_chart and not timed else timed
     if len(owners) > 1 and is_chart and choices.worker is None and not all(map(_is_numbered, owners)):
@@ -70,7 +71,7 @@ def split_by_owner(table: Table, choices: LogChoices, report: ReadReport) -> dic
         advice = "export one run for one job"
         if one:
             advice = f"if they are different jobs, choose one, as with {choices.format_hint('column', one[0])}"
-        report.warn(f"each run is read as one worker ({listed([*owners])}); {advice}")
+        report.warn(f"each run is read as one worker ({join_truncated([*owners])}); {advice}")
     return {owner: table.part(places, shared) for owner, places in owners.items()} or {"": table}
 
 
@@ -127,7 +128,7 @@ def _chosen_workers(table: Table, owner: str, choices: LogChoices) -> tuple[list
             columns.append([table.file] * count)
         elif part != "none":
             valid = [*filter(None, table.names), "file", "none"]
-            raise InputError(f"{table.file}: has no column '{part}'{nearest(part, valid)}")
+            raise InputError(f"{table.file}: has no column '{part}'{did_you_mean(part, valid)}")
     names = [*map("/".join, zip(*columns, strict=True))] or [""] * count
     return _pairs([""] * count, names), [part for part in map(str.strip, parts) if table.has(part)]
 

@@ -15,7 +15,7 @@ from ...errors import InputError
 from ...schema.unit_names import SIZE, UNITS, size_unit_key, unit_key
 from .cells import Line, TableText
 from .column_units import GRADIENTS, is_unitless_name, stated_units, unit_mismatch
-from .header import ColumnError, Wanted, find_header
+from .header import ColumnError, ColumnSpec, find_header
 from .numerals import Rule, numbers_in, readings, require, without_unit
 
 SUMMARY = re.compile(
@@ -45,8 +45,8 @@ class Table:
         InputError: If a column is missing or duplicated, or a row does not match the header.
     """
 
-    def __init__(self, source: str | TableText, *columns: str | Wanted):
-        wanted = [Wanted(column) if isinstance(column, str) else column for column in columns]
+    def __init__(self, source: str | TableText, *columns: str | ColumnSpec):
+        wanted = [ColumnSpec(column) if isinstance(column, str) else column for column in columns]
         text = TableText(source) if isinstance(source, str) else source
         file = text.file
         self.file = file
@@ -87,13 +87,13 @@ class Table:
         return part
 
     def has(self, column: str) -> bool:
-        return bool(Wanted(column).places(self.names))
+        return bool(ColumnSpec(column).places(self.names))
 
     def place(self, column: str | int) -> int:
         """Return the zero-based index of a column, given its name or its index."""
         if isinstance(column, int):
             return column
-        places = self._wanted.get(column, Wanted(column)).places(self.names)
+        places = self._wanted.get(column, ColumnSpec(column)).places(self.names)
         if len(places) > 1:
             raise ColumnError(f"{self.file}: has {len(places)} columns '{column}'; which one do you mean?")
         return places[0]

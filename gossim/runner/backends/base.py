@@ -23,7 +23,7 @@ from ..group import simulate_group
 from ..identity import Identity, list_changes
 from ..progress import NoProgress, Progress, announce
 from ..simulate import Job, simulate
-from ..task import Outcome, OutOfMemory, Resources, Task
+from ..task import OutOfMemory, Resources, Task, TaskResult
 
 
 class Backend(Executor):
@@ -35,20 +35,20 @@ class Backend(Executor):
     splits = False
     """Whether it divides each task among several processes."""
 
-    def start(self, task: Task, resources: Resources, progress: Progress) -> Future[Outcome]:
+    def start(self, task: Task, resources: Resources, progress: Progress) -> Future[TaskResult]:
         """Start a task. An exception in the future means that no further task can run."""
         return self.submit(simulate_remotely, SerializedTask.of(task))
 
     def start_group(
         self, jobs: Sequence[tuple[Task, Resources]], lanes: int, progress: Progress
-    ) -> Future[list[Outcome | None]]:
+    ) -> Future[list[TaskResult | None]]:
         """Start tasks that are computed together; see `simulate_group`."""
         raise NotImplementedError
 
     def start_work(
         self, work: Callable[[Job], Any], task: Task, resources: Resources, progress: Progress
     ) -> Future[Any]:
-        """Start `work` instead of the simulation of a task. Like an `Outcome`, its result has the field `raised`."""
+        """Start `work` instead of the simulation of a task. Like an `TaskResult`, its result has the field `raised`."""
         raise NotImplementedError
 
     def poll(self) -> None:
@@ -68,13 +68,13 @@ class ThisProcess(Backend):
         future.set_result(work(*arguments, **keywords))
         return future
 
-    def start(self, task: Task, resources: Resources, progress: Progress) -> Future[Outcome]:
+    def start(self, task: Task, resources: Resources, progress: Progress) -> Future[TaskResult]:
         announce(progress, task.name, task.seed, task.arm)
         return self.submit(simulate, task, resources, progress)
 
     def start_group(
         self, jobs: Sequence[tuple[Task, Resources]], lanes: int, progress: Progress
-    ) -> Future[list[Outcome | None]]:
+    ) -> Future[list[TaskResult | None]]:
         return self.submit(
             simulate_group, [Job(task, resources, _TaskProgress(task, progress)) for task, resources in jobs], lanes
         )
@@ -119,10 +119,10 @@ class CustomCluster(Backend):
     def __init__(self, cluster: Cluster):
         self.cluster = cluster
         self.orders: list[SerializedTask] = []
-        self.futures: dict[int, Future[Outcome]] = {}
-        self.batches: Generator[dict[int, Outcome], None, None] | None = None
+        self.futures: dict[int, Future[TaskResult]] = {}
+        self.batches: Generator[dict[int, TaskResult], None, None] | None = None
 
-    def start(self, task: Task, resources: Resources, progress: Progress) -> Future[Outcome]:
+    def start(self, task: Task, resources: Resources, progress: Progress) -> Future[TaskResult]:
         self.orders.append(SerializedTask.of(task))
         return self.futures.setdefault(len(self.futures), Future())
 
@@ -202,13 +202,13 @@ class SerializedTask(NamedTuple):
 
 
 @one_call()
-def simulate_remotely(order: SerializedTask) -> Outcome:
+def simulate_remotely(order: SerializedTask) -> TaskResult:
     """Run a task on a machine without the run directory. Exceptions are returned as gossim's error types."""
     try:
         outcome = simulate(order.same_task(), Resources(threads=1), NoProgress())
     except Exception as error:  # a user's module may raise anything
         entry: TaskEntry = {"arm": order.name, "seed": order.seed, "status": "failed"}
-        outcome = Outcome(entry, Recording(order.name, order.seed).recorded(), error)
+        outcome = TaskResult(entry, Recording(order.name, order.seed).recorded(), error)
     raised = outcome.raised
     task = f"arm '{order.name}', seed {order.seed}"
     if isinstance(raised, KeyboardInterrupt):

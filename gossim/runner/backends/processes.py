@@ -33,7 +33,7 @@ from ..group import simulate_group
 from ..identity import list_changes
 from ..progress import NoProgress, Progress, announce
 from ..simulate import Job, simulate
-from ..task import Outcome, Resources, Task
+from ..task import Resources, Task, TaskResult
 from .base import Backend, SerializedTask
 
 FIELDS = 4
@@ -104,12 +104,12 @@ class Processes(Pool, Backend):
         self.code: tuple[object, bytes] = (None, b"")
         super().__init__(jobs, process_context(), shared)
 
-    def start(self, task: Task, resources: Resources, progress: Progress) -> Future[Outcome]:
+    def start(self, task: Task, resources: Resources, progress: Progress) -> Future[TaskResult]:
         return self._start(_simulate, [(task, resources)], progress)
 
     def start_group(
         self, jobs: Sequence[tuple[Task, Resources]], lanes: int, progress: Progress
-    ) -> Future[list[Outcome | None]]:
+    ) -> Future[list[TaskResult | None]]:
         return self._start(partial(_simulate_group, lanes), jobs, progress)
 
     def start_work(
@@ -201,11 +201,11 @@ def _profiled(work: Callable[..., Any], *sent: tuple[Any, ...]) -> Any:
         profile[1:] += [seconds.get(name, 0.0) for name in SHARES]
 
 
-def _simulate(sent: tuple[Any, ...]) -> Outcome:
+def _simulate(sent: tuple[Any, ...]) -> TaskResult:
     return _portable(simulate(*_job(*sent)))
 
 
-def _simulate_group(lanes: int, *sent: tuple[Any, ...]) -> list[Outcome | None]:
+def _simulate_group(lanes: int, *sent: tuple[Any, ...]) -> list[TaskResult | None]:
     return [
         outcome and _portable(outcome) for outcome in simulate_group([_job(*arguments) for arguments in sent], lanes)
     ]
@@ -227,7 +227,7 @@ def _job(order: SerializedTask, code: bytes, resources: Resources, slot: int) ->
     return Job(task._replace(name=order.name, seed=order.seed), resources, _SharedProgress(slot))
 
 
-def _portable(outcome: Outcome) -> Outcome:
+def _portable(outcome: TaskResult) -> TaskResult:
     """Return an outcome whose exception can be sent to another process."""
     raised = outcome.raised
     if raised is None:

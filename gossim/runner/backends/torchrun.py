@@ -17,7 +17,7 @@ import torch.distributed as dist
 from ...errors import InputError, ProcessLost, error_line
 from ..progress import NoProgress, Progress
 from ..simulate import simulate
-from ..task import Outcome, Resources, Task
+from ..task import Resources, Task, TaskResult
 from .base import Backend, SerializedTask, ThisProcess
 from .processes import Pool, process_context
 
@@ -118,7 +118,7 @@ class Split(ThisProcess):
     def __init__(self, ranks: Ranks):
         self.ranks = ranks
 
-    def start(self, task: Task, resources: Resources, progress: Progress) -> Future[Outcome]:
+    def start(self, task: Task, resources: Resources, progress: Progress) -> Future[TaskResult]:
         if task.with_gradients and task.arm.workers > 1:
             for rank in range(1, self.ranks.slots):
                 self.ranks.send(f"to/{rank}", SerializedTask.of(task))

@@ -16,7 +16,7 @@ from ...scenario.scenario import Scenario
 from ...tables.frames import table
 from ...tables.manifest import TaskEntry
 from ...tables.model_files import relative_path
-from ...tables.parts import Part, Parts, RecordedTables
+from ...tables.parts import Parts, RecordedTables, StoredTask
 from ...tables.run_directory import RunDirectory, digest
 from ..task import Task
 
@@ -80,7 +80,7 @@ def restore_parts(directory: RunDirectory, parts: Parts, tasks: Iterable[Task]) 
         parts.save(without_part[key].place, part)
 
 
-def stored_parts(directory: RunDirectory, tasks: Collection[tuple[str, int]]) -> dict[tuple[str, int], Part]:
+def stored_parts(directory: RunDirectory, tasks: Collection[tuple[str, int]]) -> dict[tuple[str, int], StoredTask]:
     """Return those of these arms and seeds that are in the tables of a run.
 
     Tables that are damaged, or have been edited, are not used. Their tasks are computed again.
@@ -104,5 +104,5 @@ def stored_parts(directory: RunDirectory, tasks: Collection[tuple[str, int]]) ->
         if (arm, seed) in tasks:
             frames = {name: stored.of_run(name, arm, seed) for name in TABLES}
             frames["class_counts"] = table("class_counts", [])  # the task store derives these from the scenario
-            found[arm, seed] = Part(entry, RecordedTables((), frames))
+            found[arm, seed] = StoredTask(entry, RecordedTables((), frames))
     return found

@@ -16,7 +16,7 @@ from ...units import PER_SECOND, ticks
 from ..core.clock import Clock
 from .flows import Checked, Flow, Star, batched, split_due
 from .link_sharing import NEVER, Transfer, Unshared
-from .max_min import RestOfRoute, Share, new_rates, passages, settle
+from .max_min import LinkEnd, RestOfRoute, new_rates, passages, settle
 from .traffic import PAIRS
 
 FOREVER = float(NEVER)
@@ -32,11 +32,11 @@ STAR_FACTOR = 2
 
 
 class _Route(NamedTuple):
-    """The ends that a connection passes through, their `Share` objects, and each share paired with the others."""
+    """The ends that a connection passes through, their `LinkEnd` objects, and each share paired with the others."""
 
     ends: tuple[End, ...]
-    shares: tuple[Share[Flow], ...]
-    passages: list[tuple[Share[Flow], Share[Flow] | RestOfRoute[Flow]]]
+    shares: tuple[LinkEnd[Flow], ...]
+    passages: list[tuple[LinkEnd[Flow], LinkEnd[Flow] | RestOfRoute[Flow]]]
 
 
 class Fair(Unshared):
@@ -53,14 +53,14 @@ class Fair(Unshared):
 
     def __init__(self, clock: Clock, links: LinkRates, jitters: bool = False, seed: int = 0):
         super().__init__(clock, links, jitters, seed)
-        self._at: dict[End, Share[Flow]] = {}
+        self._at: dict[End, LinkEnd[Flow]] = {}
         # The queue of each connection: the transfer that is being sent, followed by those that are waiting.
         self._connections: dict[tuple[int, int], deque[tuple[Transfer, Callable[[], None]]]] = {}
-        self._begun: Sequence[Share[Flow]] = ()  # the shares used by the transfer that has just started
+        self._begun: Sequence[LinkEnd[Flow]] = ()  # the shares used by the transfer that has just started
         self._arrived: dict[tuple[int, int], int] = {}
         self._changing: set[End] = set()  # ends whose next capacity change is scheduled
-        self._crowded: dict[Share[Flow], None] = {}  # ends whose bulk update is pending
-        self._stars: dict[Share[Flow], Star] = {}  # by hub
+        self._crowded: dict[LinkEnd[Flow], None] = {}  # ends whose bulk update is pending
+        self._stars: dict[LinkEnd[Flow], Star] = {}  # by hub
         self._route = lru_cache(PAIRS)(self._find_route)
 
     def start(self, transfer: Transfer, begin: Callable[[], None]) -> None:
@@ -101,7 +101,9 @@ class Fair(Unshared):
     def _find_route(self, sender: int, receiver: int, gone: bool) -> _Route | None:
         """Return the route of a transfer, or None if nothing limits it."""
         ends = self._ends(sender, receiver, gone)
-        shares = tuple([self._at.get(end) or self._at.setdefault(end, Share(self.links.capacity(end))) for end in ends])
+        shares = tuple(
+            [self._at.get(end) or self._at.setdefault(end, LinkEnd(self.links.capacity(end))) for end in ends]
+        )
         return _Route(ends, shares, passages(shares)) if min([share.capacity for share in shares]) < math.inf else None
 
     def _ends(self, sender: int, receiver: int, gone: bool) -> tuple[End, ...]:
@@ -112,7 +114,7 @@ class Fair(Unshared):
         ends: tuple[End, ...] = ("up", sender), ("pair", (sender, receiver)), *links.uplinks(sender, receiver)
         return tuple(end for end in ends if end[0] != "in") if gone else (*ends, ("down", receiver))
 
-    def _begin_first(self, link: tuple[int, int]) -> Sequence[Share[Flow]]:
+    def _begin_first(self, link: tuple[int, int]) -> Sequence[LinkEnd[Flow]]:
         """Start queued transfers of a connection until one needs bandwidth. Return its shares, if any."""
         queue = self._connections[link]
         while queue:
@@ -143,7 +145,7 @@ class Fair(Unshared):
             share.capacity = self.links.capacity(end)
         self._schedule_capacity_change(end, share)
 
-    def _schedule_capacity_change(self, end: End, share: Share[Flow]) -> None:
+    def _schedule_capacity_change(self, end: End, share: LinkEnd[Flow]) -> None:
         """Schedule a recomputation of rates for the next change in the capacity of `end`."""
         tick = self.links.over_time(*end).until(self.clock.now)
         if tick is None or end in self._changing:
@@ -186,7 +188,7 @@ class Fair(Unshared):
         clock.at(arrives, flow.arrive)
         self._start_next_transfer(flow)
 
-    def _recompute_rates(self, shares: Sequence[Share[Flow]]) -> None:
+    def _recompute_rates(self, shares: Sequence[LinkEnd[Flow]]) -> None:
         """Recompute rates after a change at these ends, and schedule the checks of the affected flows."""
         for share in shares:
             if len(share.flows) > CROWD or self._crowded:
@@ -223,7 +225,7 @@ class Fair(Unshared):
         for flow in ending:
             self._check(flow, due)
 
-    def _set_rates(self, shares: Iterable[Share[Flow]]) -> list[Flow]:
+    def _set_rates(self, shares: Iterable[LinkEnd[Flow]]) -> list[Flow]:
         """Update the rates of the flows of these settled ends. Return the flows that need an earlier check."""
         now = self.clock.now
         sooner = []

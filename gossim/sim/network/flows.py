@@ -17,7 +17,7 @@ import numpy as np
 
 from ...units import PER_SECOND
 from .link_sharing import NEVER, Transfer
-from .max_min import Share
+from .max_min import LinkEnd
 
 STORED_NEVER = 2**63 - 1
 MAX_TICK = 2**62
@@ -41,7 +41,7 @@ class Flow:
     latency_s: float
     arrive: Callable[[], Any]
     left: float
-    shares: Sequence[Share[Flow]] = ()
+    shares: Sequence[LinkEnd[Flow]] = ()
     rate: float = 0.0
     since: int = 0
     ends_at: int = NEVER
@@ -78,7 +78,7 @@ class Star:
     the slots run out, the star is dissolved, and a new one can be formed.
     """
 
-    def __init__(self, hub: Share[Flow]):
+    def __init__(self, hub: LinkEnd[Flow]):
         self.hub = hub
         self.size = 2 * len(hub.flows)
         self.flows: list[Flow] = []
@@ -89,7 +89,7 @@ class Star:
         self._sorted_limits: list[float] = []
 
     @classmethod
-    def form(cls, hub: Share[Flow], now: int) -> Star | None:
+    def form(cls, hub: LinkEnd[Flow], now: int) -> Star | None:
         """Return a star of the flows of `hub`, or None if they do not form one."""
         if not all(flow.star is None and _fits(flow, hub, 2 * len(hub.flows), now) for flow in hub.flows):
             return None
@@ -156,7 +156,7 @@ class Star:
         return [Batch(self, sooner if changed is used else changed[sooner])]
 
 
-def _fits(flow: Flow, hub: Share[Flow], max_flows: int, now: int) -> bool:
+def _fits(flow: Flow, hub: LinkEnd[Flow], max_flows: int, now: int) -> bool:
     """Return whether `flow` is alone at its other ends, and its ticks fit int64 even if `max_flows` share the hub."""
     for share in flow.shares:
         if share is not hub and (len(share.flows) > 1 or share.level != share.capacity):

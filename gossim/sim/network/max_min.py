@@ -19,7 +19,7 @@ LEVEL_TOLERANCE = 1e-13
 """The relative change below which a level counts as unchanged, because sums of rates are rounded."""
 
 
-class Share(Generic[Flow]):
+class LinkEnd(Generic[Flow]):
     """One end of a link, such as an uplink, whose `capacity` is shared by the flows that pass through it.
 
     `level` is the fair share: the rate of each flow whose bottleneck is this end. `flows` maps each flow to the other
@@ -31,7 +31,7 @@ class Share(Generic[Flow]):
 
     def __init__(self, capacity: float):
         self.capacity = self.level = capacity
-        self.flows: dict[Flow, Share[Flow] | RestOfRoute[Flow]] = {}
+        self.flows: dict[Flow, LinkEnd[Flow] | RestOfRoute[Flow]] = {}
         self.limits: list[float] | None = None
 
     def fair_level(self) -> float:
@@ -60,7 +60,7 @@ class RestOfRoute(Generic[Flow]):
 
     __slots__ = ("shares",)
 
-    def __init__(self, shares: Sequence[Share[Flow]]):
+    def __init__(self, shares: Sequence[LinkEnd[Flow]]):
         self.shares = shares
 
     @property
@@ -69,14 +69,14 @@ class RestOfRoute(Generic[Flow]):
         return min([share.level for share in self.shares], default=math.inf)
 
 
-def passages(shares: Sequence[Share[Flow]]) -> list[tuple[Share[Flow], Share[Flow] | RestOfRoute[Flow]]]:
+def passages(shares: Sequence[LinkEnd[Flow]]) -> list[tuple[LinkEnd[Flow], LinkEnd[Flow] | RestOfRoute[Flow]]]:
     """Pair each end on the route of a flow with the other ends on that route."""
     if len(shares) == 2:
         return [(shares[0], shares[1]), (shares[1], shares[0])]
     return [(share, RestOfRoute([other for other in shares if other is not share])) for share in shares]
 
 
-def settle(shares: Iterable[Share[Flow]]) -> Iterable[Share[Flow]]:
+def settle(shares: Iterable[LinkEnd[Flow]]) -> Iterable[LinkEnd[Flow]]:
     """Recompute the levels after flows have started or finished, or capacities have changed, at these ends.
 
     When the level of an end changes, the ends that it limits, or used to limit, are checked again. The lowest level is
@@ -88,7 +88,7 @@ def settle(shares: Iterable[Share[Flow]]) -> Iterable[Share[Flow]]:
     Returns:
         These ends, followed by the others whose level has changed. Only their flows can have `new_rates`.
     """
-    changed: dict[Share[Flow], None] = {}
+    changed: dict[LinkEnd[Flow], None] = {}
     pending = changed.copy()
     for share in shares:
         changed[share] = None
@@ -117,7 +117,7 @@ def settle(shares: Iterable[Share[Flow]]) -> Iterable[Share[Flow]]:
     return changed
 
 
-def new_rates(shares: Iterable[Share[Flow]]) -> Iterator[tuple[Flow, float]]:
+def new_rates(shares: Iterable[LinkEnd[Flow]]) -> Iterator[tuple[Flow, float]]:
     """Yield each flow of these settled ends whose rate changes, with its new rate.
 
     The caller must set the rate before taking the next item.

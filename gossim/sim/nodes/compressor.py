@@ -6,7 +6,7 @@ from typing import Any
 from weakref import WeakSet
 
 from ...errors import AlgorithmError, RunError
-from ..state.protocols import Compression, Part
+from ..state.protocols import Compression, CoordinateSelection
 from ..vectors.values import Vector, as_vector
 from .node import Node
 
@@ -16,7 +16,7 @@ LOST_FEEDBACK = (
 )
 
 
-def compressed(node: Node, vector: Vector, compression: Compression | None, part: Part | None) -> Vector:
+def compressed(node: Node, vector: Vector, compression: Compression | None, part: CoordinateSelection | None) -> Vector:
     """Return Q(v) with its size on the network. See `Worker.compress`."""
     part = unless_whole(part)
     if part is None and compression is None:
@@ -33,12 +33,12 @@ def compressed(node: Node, vector: Vector, compression: Compression | None, part
     return _sized_vector(node, row, _sent_bytes(node, compression, part))
 
 
-def unless_whole(part: Part | None) -> Part | None:
+def unless_whole(part: CoordinateSelection | None) -> CoordinateSelection | None:
     """Return a part, or None if it is the only fragment of a vector."""
     return None if getattr(part, "parts", None) == 1 else part
 
 
-def _sent_bytes(node: Node, compression: Compression | None, part: Part | None) -> int | None:
+def _sent_bytes(node: Node, compression: Compression | None, part: CoordinateSelection | None) -> int | None:
     if compression is not None:
         return compression.sent_bytes(node, part)
     return None if part is None else part.sent_bytes(node)
@@ -84,7 +84,7 @@ class RowCompressor:
         node: Node,
         compression: Compression | None,
         feedback: float = 0.0,
-        part: Part | None = None,
+        part: CoordinateSelection | None = None,
         droppable: bool = False,
         sums_factors: bool = False,
     ):
@@ -147,7 +147,12 @@ class VectorCompressor:
     """The function that `Worker.compressor` returns."""
 
     def __init__(
-        self, node: Node, compression: Compression, error_feedback: float, part: Part | None, can_take_back: bool
+        self,
+        node: Node,
+        compression: Compression,
+        error_feedback: float,
+        part: CoordinateSelection | None,
+        can_take_back: bool,
     ):
         self._node = node
         self._rows = RowCompressor(node, compression, error_feedback, unless_whole(part), can_take_back)

@@ -11,7 +11,7 @@ import simpy
 from ...errors import AlgorithmError, user_place
 from ..inspection.call_sites import Call
 from ..network.message import Message
-from ..state.protocols import Aggregate, Compression, Part
+from ..state.protocols import Aggregate, Compression, CoordinateSelection
 from ..vectors.values import Scalar, Vector, as_value
 from .gradients import WithGradients
 from .mailbox import checked_size
@@ -42,7 +42,7 @@ class GossipOptions(NamedTuple):
     weights: dict[int, float] | None
     peers: Sequence[int] | None
     wait: bool
-    part: Part | None = None
+    part: CoordinateSelection | None = None
     keeps_rest: bool = False
 
 
@@ -69,7 +69,7 @@ class Gossiping(WithGradients):
         aggregate: Aggregate | None = None,
         weights: dict[int, float] | None = None,
         peers: Sequence[int] | None = None,
-        part: Part | None = None,
+        part: CoordinateSelection | None = None,
         keeps_rest: bool = False,
         wait: bool = True,
     ) -> Any:

@@ -12,7 +12,7 @@ from ...cluster.collectives.buckets import Overlap
 from ...cluster.collectives.standard import Collective, RingCollective, RingGather
 from ...errors import AlgorithmError
 from ...settings import Settings
-from ..state.protocols import Aggregate, Compression, Part
+from ..state.protocols import Aggregate, Compression, CoordinateSelection
 from ..vectors.values import Vector, as_vector
 from .compressor import RowCompressor, unless_whole
 from .round_work import RoundWork
@@ -233,7 +233,9 @@ class Group:
             return computed
         return computed | self._round.closed
 
-    def mean(self, vector: Vector, part: Part | None, keeps_rest: bool, wait: bool) -> Generator[Any, Any, Vector]:
+    def mean(
+        self, vector: Vector, part: CoordinateSelection | None, keeps_rest: bool, wait: bool
+    ) -> Generator[Any, Any, Vector]:
         """Implement `Worker.all_mean`. Without `wait`, it yields None once the vector has been contributed."""
         worker = self._worker
         pending = worker.state(_PendingAverages)
@@ -351,7 +353,9 @@ class Group:
         elif not self.options.stop:
             self._worker.dropped_step = step.computed
 
-    def _contribution(self, vector: Vector, part: Part | None, compressor: RowCompressor | None = None) -> int:
+    def _contribution(
+        self, vector: Vector, part: CoordinateSelection | None, compressor: RowCompressor | None = None
+    ) -> int:
         """Return a row with what the worker sends. The all-reduce releases it."""
         worker = self._worker
         compressor = compressor or self._compressor(part)
@@ -372,7 +376,7 @@ class Group:
         compressor(row)
         return row
 
-    def _compressor(self, part: Part | None) -> RowCompressor:
+    def _compressor(self, part: CoordinateSelection | None) -> RowCompressor:
         """Return the compressor of a part. Each fragment has its own error feedback, and a random part has none."""
         if part in self._compressors:
             return self._compressors[part]

@@ -18,7 +18,7 @@ from typing import Any, cast
 
 import simpy
 
-from ...errors import RunError, nearest
+from ...errors import RunError, did_you_mean
 from ..core.detector import Heartbeats
 from ..inspection.code import handler_names
 from ..network.message import Message
@@ -38,7 +38,7 @@ Answer = Callable[[Any, Message | None, Reply], object]
 def handler_for(algorithm: DistributedAlgorithm, question: str) -> Answer:
     """Return the algorithm's method `question`. Raises RunError, with the nearest name, if there is no such handler."""
     if question not in handler_names(type(algorithm)):
-        near = nearest(question, handler_names(type(algorithm)))
+        near = did_you_mean(question, handler_names(type(algorithm)))
         raise RunError(
             f"the algorithm '{algorithm.name}' has no method {question}(self, node, message, reply) for w.ask{near}"
         )

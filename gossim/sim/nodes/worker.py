@@ -25,7 +25,7 @@ from ..collectives.partial import PartialMean
 from ..collectives.registry import AllReduces
 from ..collectives.values import MeanCall
 from ..state.context import Context
-from ..state.protocols import Aggregate, Compression, Part, Peers
+from ..state.protocols import Aggregate, Compression, CoordinateSelection, Peers
 from ..vectors.values import Scalar, Vector, as_value, as_vector
 from .clients import Clients, Invited
 from .gossip import Gossiping
@@ -137,7 +137,7 @@ class Worker(Gossiping):
         timeout_s: float | None = None,
         collective: Collective | None = None,
         group: Group | None = None,
-        part: Part | None = None,
+        part: CoordinateSelection | None = None,
         keeps_rest: bool = False,
         wait: bool = True,
     ) -> Any:

@@ -11,7 +11,7 @@ import pytest
 from gossim.decide.advice import sentences
 from gossim.decide.advice.answer import Answer
 from gossim.decide.advice.candidates import Candidate, Change
-from gossim.decide.advice.outcome import Outcome
+from gossim.decide.advice.outcome import AdviceResults
 from gossim.settings import ProbeSettings
 
 CHANGES = {
@@ -39,7 +39,7 @@ def outcome(times, *, trained=True, ends=None, diverged=(), step_s=None, cost=No
     candidates = {arm: Candidate({}, arm, CHANGES.get(arm, Change.NONE)) for arm in times}
     spent = {"time_s": times} | ({"cost": cost} if cost else {})
     rates = dict.fromkeys(times, 0.1) if trained else {}
-    return Outcome(results, candidates, spent, rates, dict.fromkeys(rates, 0.0), step_s or {})
+    return AdviceResults(results, candidates, spent, rates, dict.fromkeys(rates, 0.0), step_s or {})
 
 
 TIMES = [100.0, 101.0, 102.0, 103.0, 104.0, 105.0]

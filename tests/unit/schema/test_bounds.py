@@ -10,7 +10,7 @@ from pydantic import Field, Tag
 
 from gossim.schema.bounds import Bounds
 from gossim.schema.fields import AS_INTEGER, AS_TUPLE, Count, Counts, Frozen, Probability, Quantity, Timeout, tagged
-from gossim.schema.violations import short, violations
+from gossim.schema.violations import truncated_yaml, violations
 from support.speed import UNIT_S
 
 
@@ -70,5 +70,5 @@ def test_large_values_are_truncated_in_messages() -> None:
     itself.append(itself)
     for value in (10**5000, "x" * 10**7, [1] * 10**6, {"a": [itself]}, {n: n for n in range(10**5)}):
         begun_s = time.process_time()
-        assert len(short(value)) <= 80
+        assert len(truncated_yaml(value)) <= 80
         assert time.process_time() - begun_s < 0.5 * UNIT_S

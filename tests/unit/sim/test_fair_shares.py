@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from gossim.sim.network.max_min import Share, new_rates, passages, settle
+from gossim.sim.network.max_min import LinkEnd, new_rates, passages, settle
 from support.max_min import max_min_rates
 
 
@@ -15,7 +15,7 @@ class Flow:
     def __init__(self, number: int):
         self.number = number
         self.rate = 0.0
-        self.shares: list[Share[Flow]] = []
+        self.shares: list[LinkEnd[Flow]] = []
 
 
 def add_flow(flow, shares):
@@ -38,7 +38,7 @@ def test_rates_match_progressive_filling_after_any_arrivals_and_departures(equal
     random = np.random.default_rng(4)
     for _ in range(12):
         links = int(random.integers(1, 12))
-        shares = [Share[Flow](1.0 if equal else float(random.uniform(0.1, 9))) for _ in range(links)]
+        shares = [LinkEnd[Flow](1.0 if equal else float(random.uniform(0.1, 9))) for _ in range(links)]
         present: dict[int, Flow] = {}
         for number in range(60):
             if random.random() < 0.4 and present:
@@ -63,7 +63,7 @@ def test_rates_match_progressive_filling_after_any_arrivals_and_departures(equal
 
 def test_an_update_yields_only_flows_whose_rates_change() -> None:
     """100 pairs of flows, each pair at an end of its own; and one flow that a slower end limits."""
-    shares, slow = [Share[Flow](10.0) for _ in range(100)], Share[Flow](1.0)
+    shares, slow = [LinkEnd[Flow](10.0) for _ in range(100)], LinkEnd[Flow](1.0)
     flows = [Flow(number) for number in range(201)]
     for flow in flows[:200]:
         flow.shares = [shares[flow.number // 2]]

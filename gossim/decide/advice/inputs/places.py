@@ -9,10 +9,10 @@ from typing import Any
 
 from ....cluster.network.pair_rates import PlaceBandwidth
 from ....cluster.network.places import PlaceLatency, Places
-from ....errors import InputError, nearest
+from ....errors import InputError, did_you_mean
 from ....formatting import readable_time, with_prefix
 from ....readers.hints import HintStyle
-from ....scenario.overrides import Sections, get_path
+from ....scenario.overrides import ScenarioDict, get_path
 from ....schema.violations import violations
 from .options import parsed
 from .request import AdviceRequest
@@ -33,7 +33,7 @@ def is_by_place(value: Any) -> bool:
     return isinstance(value, str) and bool(re.match(r"\s*\w+\s*=", value))
 
 
-def links_by_place(option: str, text: str, format_hint: HintStyle) -> Sections:
+def links_by_place(option: str, text: str, format_hint: HintStyle) -> ScenarioDict:
     """Parse `within=…,between=…` as the section of a latency or a bandwidth, still without its regions."""
     keys = KEYS[option]
     where = f"{format_hint.name(option)} {text}"
@@ -42,7 +42,7 @@ def links_by_place(option: str, text: str, format_hint: HintStyle) -> Sections:
     for entry in text.split(","):
         name, _, given = (part.strip() for part in entry.partition("="))
         if name not in keys:
-            raise InputError(f"{where}: {name!r} must be one of {', '.join(keys)}{nearest(name, keys)}")
+            raise InputError(f"{where}: {name!r} must be one of {', '.join(keys)}{did_you_mean(name, keys)}")
         if keys[name] in section:
             raise InputError(f"{where}: {name} is given twice")
         value = parsed(given)
@@ -77,7 +77,7 @@ def complete_places(request: AdviceRequest, format_hint: HintStyle) -> None:
             _note_pairs(request, option, section, places)
 
 
-def follow_places(before: Sections, changed: Sections) -> None:
+def follow_places(before: ScenarioDict, changed: ScenarioDict) -> None:
     """Update the regions of the links in `changed` that were the places of `before`."""
     old = _places_of(before)
     new = _places_of(changed)
@@ -89,7 +89,7 @@ def follow_places(before: Sections, changed: Sections) -> None:
             section["regions"] = _regions(new)
 
 
-def _places_of(sections: Sections) -> Places | None:
+def _places_of(sections: ScenarioDict) -> Places | None:
     """Return the places, or None if there are none or validation will reject them."""
     given = get_path(sections, "network.places")
     if not isinstance(given, Mapping) or violations(Places, given):
@@ -122,8 +122,8 @@ def _published(option: str, places: Places) -> dict[str, list[float]]:
 
 
 def _with_regions(
-    option: str, section: Sections, missing: dict[str, list[float]], places: Places, format_hint: HintStyle
-) -> Sections:
+    option: str, section: ScenarioDict, missing: dict[str, list[float]], places: Places, format_hint: HintStyle
+) -> ScenarioDict:
     keys = KEYS[option]
     if len(missing.get("between", ())) > 1:
         raise InputError(
@@ -155,7 +155,7 @@ def _note_published(
     request.premise = f"links of {assumed}" if option == "bandwidth" else f"a latency of {assumed}"
 
 
-def _note_pairs(request: AdviceRequest, option: str, section: Sections, places: Places) -> None:
+def _note_pairs(request: AdviceRequest, option: str, section: ScenarioDict, places: Places) -> None:
     sizes = sorted(map(len, _regions(places)))
     if option == "bandwidth" and "between" in section and "uplink" not in section and len(sizes) > 1 and sizes[-1] > 1:
         request.assumed.append(

@@ -8,7 +8,7 @@ import numpy as np
 
 from ....cluster.network.places import Places
 from ....errors import InputError
-from ....formatting import counted, listed, readable_time
+from ....formatting import counted, join_truncated, readable_time
 from ....readers.formats import Content
 from ....readers.profilers.kineto import WITH_COMMUNICATION, read_kineto
 from ....readers.profilers.steps import by_rank
@@ -78,7 +78,7 @@ def _read(
     if unused:
         raise InputError(f"{choices.format_hint.name(unused[0])}: does not apply to traces of PyTorch's profiler")
     profiles = by_rank([read_kineto(file) for file in files])
-    report = ReadReport(listed([*files]), "traces of PyTorch's profiler")
+    report = ReadReport(join_truncated([*files]), "traces of PyTorch's profiler")
     report.used = [f"{counted(len(profile.steps), 'step')} of rank {profile.rank}" for profile in profiles]
     report.warnings = [warning for profile in profiles for warning in profile.warnings]
     ranks = max(profile.world_size or 0 for profile in profiles)

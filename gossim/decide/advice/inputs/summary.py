@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from html import escape
 
 from ....errors import printable
-from ....formatting import listed
+from ....formatting import join_truncated
 from ....readers.read_report import ReadReport
 
 TITLE = "What was understood"
@@ -34,7 +34,7 @@ class InputSummary:
             for warning in report.warnings:
                 files_of.setdefault(warning.replace(f"{report.file}: ", "\0: ", 1), []).append(report.file)
         return [
-            *(text.replace("\0", listed(files)) for text, files in files_of.items()),
+            *(text.replace("\0", join_truncated(files)) for text, files in files_of.items()),
             *dict.fromkeys(self.general_warnings),
         ]
 

@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from ....errors import InputError
-from ....scenario.overrides import Sections, get_path, plain_copy, set_path
+from ....scenario.overrides import ScenarioDict, get_path, plain_copy, set_path
 from ....scenario.scenario import Scenario
-from ....schema.violations import short
+from ....schema.violations import truncated_yaml
 from .places import follow_places
 from .request import AdviceRequest, matrix_machines
 
@@ -26,7 +26,7 @@ LINK_VALUES = ("within_s", "between_s", "within", "between", "uplink", "up", "do
 """The keys in a section of latencies or bandwidths that are proportional to them."""
 
 
-def changed_sections(sections: Sections, cluster: Scenario, changes: Mapping[str, Any]) -> Sections:
+def changed_sections(sections: ScenarioDict, cluster: Scenario, changes: Mapping[str, Any]) -> ScenarioDict:
     """Return a copy of `sections` with the changes. If a key ends in `*`, its value multiplies the current one.
 
     Args:
@@ -73,7 +73,7 @@ def describe_change(request: AdviceRequest, key: str, value: Any) -> str:
     """State one change, and the machine that it concerns."""
     key = _full_key(key)
     machines = request.machines
-    note = f"{key}={short(value)}"
+    note = f"{key}={truncated_yaml(value)}"
     rule = re.match(r"compute\.stragglers\.\d+", key)
     if rule:
         workers = get_path(request.sections, f"{rule[0]}.workers") or []
@@ -106,12 +106,12 @@ def _product(path: str, old: Any, factor: float) -> Any:
     if type(old) not in (int, float):
         raise InputError(
             f"--what-if {path}*={factor}: only numbers, matrices, regions and places can be multiplied; "
-            f"the value is {short(old)}"
+            f"the value is {truncated_yaml(old)}"
         )
     return int(old * factor) if type(old) is int and float(old * factor).is_integer() else old * factor
 
 
-def _match_places(sections: Sections, changed: Sections, changes: Mapping[str, Any]) -> None:
+def _match_places(sections: ScenarioDict, changed: ScenarioDict, changes: Mapping[str, Any]) -> None:
     """Keep the number of workers equal to the number in all places, if only one of them is changed."""
     places = get_path(changed, "network.places")
     if not isinstance(places, dict) or not all(type(count) is int for count in places.values()):
@@ -135,7 +135,7 @@ def _require_matching_step_time(time_s: Any, changes: Mapping[str, Any]) -> None
             )
 
 
-def _reject_renumbering(sections: Sections, changed: Sections) -> None:
+def _reject_renumbering(sections: ScenarioDict, changed: ScenarioDict) -> None:
     """Raise InputError if changing the matrices would assign one machine's step times to another."""
     before = matrix_machines(sections)
     after = matrix_machines(changed)
