@@ -1,4 +1,7 @@
-"""One arm in one cell, and the steps from its screening to its evaluation on fresh seeds."""
+"""The three stages of an arm in a study: a coarse search, a full search, and an evaluation on fresh seeds.
+
+A *cell* is one cluster of a map, or one benchmark of a ranking.
+"""
 
 from __future__ import annotations
 
@@ -33,50 +36,81 @@ class Candidate(NamedTuple):
     screening_share: float = 1.0
     notes: Sequence[str] = ()
 
-    def results(self, key: str, stored: Mapping[str, Score], limits: bool) -> dict[str, Score]:
-        """Return the `stored` results with the result `key`, and those that it builds on.
+    def run_up_to(self, stage: str, stored: Mapping[str, Score], limits: bool) -> dict[str, Score]:
+        """Run a stage, and the earlier stages whose results are not stored.
 
-        A failure of the user's code becomes a result with an explanatory note.
+        Args:
+            stage: `SCREENING`, `TUNING` or `SCORE`.
+            stored: The results that exist already, by stage.
+            limits: Whether a run that exceeds the limits on time and memory is rejected.
+
+        Returns:
+            The stored and the new results, by stage. If the user's code fails, the result of `stage` has the error as
+            its note.
         """
         results = dict(stored)
+        if self.grid is None:
+            results[stage] = _without_runs(self.data, self.notes)
+            return results
+
         try:
-            self._add(key, results, limits)
+            if SCREENING not in results:
+                results[SCREENING] = self._screen(self.grid, limits)
+            if stage != SCREENING and TUNING not in results:
+                results[TUNING] = self._tune(self.grid, results[SCREENING], limits)
+            if stage == SCORE:
+                results[SCORE] = self._evaluate(results[TUNING], results.get(SCORE), limits)
         except (InputError, RunError, OSError, MemoryError):  # problems with the machine or the request, not the arm
             raise
         except Exception as error:  # a user's code may raise anything
             raise_if_interrupted(error)
-            results[key] = Score(self.data, {}, [], [located_error(error)])
+            results[stage] = _without_runs(self.data, [located_error(error)])
         return results
 
-    def _add(self, key: str, results: dict[str, Score], limits: bool) -> None:
-        if self.grid is None:
-            results[key] = Score(self.data, {}, [], list(self.notes))
-            return
-        first = self.first_trial_seed
-        if SCREENING not in results:
-            results[SCREENING] = screen(Trials(self._screened(), range(first, first + 1), limits), self.grid)
-        if key != SCREENING and TUNING not in results:
-            screening = results[SCREENING]
-            trials = Trials(self.data, range(first + 1, first + 1 + self.trial_seeds), limits)
-            results[TUNING] = screening if screening.chosen is None else tune(trials, self.grid, screening.chosen)
-        if key == SCORE:
-            results[SCORE] = self._evaluation(results[TUNING], results.get(SCORE), limits)
+    def _screen(self, grid: Grid, limits: bool) -> Score:
+        """Search the grid coarsely, on one seed."""
+        data = self.data
+        if self.screening_share != 1:
+            time_limit_s = self.screening_share * data["until"]["time_s"]
+            data = data | {"until": data["until"] | {"time_s": time_limit_s}}
 
-    def _screened(self) -> ScenarioDict:
-        if self.screening_share == 1:
-            return self.data
-        until = self.data["until"]
-        return self.data | {"until": until | {"time_s": self.screening_share * until["time_s"]}}
+        seeds = range(self.first_trial_seed, self.first_trial_seed + 1)
+        return screen(Trials(data, seeds, limits), grid)
 
-    def _evaluation(self, tuning: Score, earlier: Score | None, limits: bool) -> Score:
+    def _tune(self, grid: Grid, screening: Score, limits: bool) -> Score:
+        """Search the grid in full, starting from the values that the screening chose."""
+        first_seed = self.first_trial_seed + 1
+        trials = Trials(self.data, range(first_seed, first_seed + self.trial_seeds), limits)
+        if screening.chosen is None:
+            return screening
+        return tune(trials, grid, screening.chosen)
+
+    def _evaluate(self, tuning: Score, earlier: Score | None, limits: bool) -> Score:
         """Run the chosen values on those seeds of the scenario that an `earlier` evaluation lacks."""
         if tuning.chosen is None:
             return tuning._replace(scenario=self.data)
+
         ((name, arm),) = self.data["arms"].items()
-        data = self.data | {"arms": {name: with_values(arm, tuning.chosen)}}
-        before = earlier or Score(data, {}, [], [])
-        done = len(before.curves)
-        added = evaluate(data | {"seed": data.get("seed", 0) + done, "repeats": data["repeats"] - done}, limits)
-        spent = {column: [*before.spent.get(column, ()), *values] for column, values in added.spent.items()}
-        notes = dict.fromkeys([*tuning.notes, *before.notes, *added.notes, *self.notes])
-        return Score(data, spent, [*before.curves, *added.curves], list(notes), tuning.trials, tuning.chosen)
+        tuned = self.data | {"arms": {name: with_values(arm, tuning.chosen)}}
+        if earlier is None:
+            earlier = _without_runs(tuned)
+
+        finished_seeds = len(earlier.curves)
+        missing_seeds = {"seed": tuned.get("seed", 0) + finished_seeds, "repeats": tuned["repeats"] - finished_seeds}
+        added = evaluate(tuned | missing_seeds, limits)
+
+        spent = {column: [*earlier.spent.get(column, ()), *values] for column, values in added.spent.items()}
+        distinct_notes = dict.fromkeys([*tuning.notes, *earlier.notes, *added.notes, *self.notes])
+        return Score(
+            scenario=tuned,
+            spent=spent,
+            curves=[*earlier.curves, *added.curves],
+            notes=list(distinct_notes),
+            trials=tuning.trials,
+            chosen=tuning.chosen,
+        )
+
+
+def _without_runs(scenario: ScenarioDict, notes: Sequence[str] = ()) -> Score:
+    """Return the result of an arm of which no seed has run."""
+    return Score(scenario, spent={}, curves=[], notes=list(notes))

@@ -4,6 +4,7 @@ import pytest
 from pydantic import BaseModel, model_serializer
 
 from gossim.decide.ranking.chart import group_of
+from gossim.decide.study.axes import Grid
 from gossim.decide.study.candidate import Candidate
 from gossim.decide.study.score import SCORE, Score
 
@@ -15,9 +16,9 @@ class Interrupted(BaseModel):
 
 
 def test_ctrl_c_inside_a_serializer_is_no_result(monkeypatch):
-    monkeypatch.setattr(Candidate, "_add", lambda *_: Interrupted().model_dump())
+    monkeypatch.setattr(Candidate, "_screen", lambda *_: Interrupted().model_dump())
     with pytest.raises(KeyboardInterrupt):
-        Candidate({}, None).results(SCORE, {}, limits=True)
+        Candidate({}, Grid(0.1, [], [])).run_up_to(SCORE, {}, limits=True)
 
 
 @pytest.mark.parametrize(("algorithm", "is_server"), [("hub", True), ("mine:hub", False)])

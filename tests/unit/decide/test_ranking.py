@@ -41,7 +41,7 @@ def test_no_trial_sees_test_data_or_an_evaluation_seed(monkeypatch):
 
     monkeypatch.setattr(trials, "run_batch_locally", race)
     monkeypatch.setattr("gossim.decide.study.candidate.evaluate", lambda data, limits: Score(data, {}, [], []))
-    score = rules.candidate("even", "sync_best", rules.controls["even"]["sync_best"]).results(SCORE, {}, True)[SCORE]
+    score = rules.candidate("even", "sync_best", rules.controls["even"]["sync_best"]).run_up_to(SCORE, {}, True)[SCORE]
     final = gossim.load(score.scenario)
     assert final.target.words == "test accuracy 0.9 for 3 probes"
     assert {words for words, _ in seen} == {"validation accuracy 0.9 for 3 probes"}

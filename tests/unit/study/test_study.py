@@ -66,7 +66,7 @@ def searched(monkeypatch, time_of):
         return BatchResult({name: time_s and (0, time_s, 0) for name, time_s in times.items()}, {})
 
     monkeypatch.setattr(trials, "run_batch_locally", race)
-    return CANDIDATE.results(TUNING, {}, True)[TUNING]
+    return CANDIDATE.run_up_to(TUNING, {}, True)[TUNING]
 
 
 @pytest.mark.parametrize(("period", "momentum", "step"), [(4, 0.8, 0.1), (32, 0.95, 1.3), (1, 0.0, 0.004)])
@@ -85,7 +85,7 @@ def test_the_search_says_if_it_ends_while_improving_or_finds_nothing(monkeypatch
 
 @pytest.mark.slow
 def test_the_search_chooses_the_best_of_its_trials_run_in_full():
-    score = CANDIDATE.results(TUNING, {}, True)[TUNING]
+    score = CANDIDATE.run_up_to(TUNING, {}, True)[TUNING]
     arms = {str(number): with_values(QUADRATIC["arms"]["a"], values) for number, values in enumerate(score.trials)}
     runs = per_seed(gossim.run(QUADRATIC | {"seed": 3, "arms": arms}, quiet=True))
     times = runs["time_to_target_s"].fillna(math.inf).groupby(runs["arm"]).mean()
@@ -96,8 +96,8 @@ def test_an_evaluation_that_gets_more_seeds_equals_one_that_had_them_from_the_st
     data = QUADRATIC | {"probe": {"every_s": 0.01}}
     few = Candidate(data, Grid(0.1, [], []), first_trial_seed=10)
     many = few._replace(data=data | {"repeats": 4})
-    stored = few.results(SCORE, {}, True)
-    extended = many.results(SCORE, stored, True)[SCORE]
-    assert extended == many.results(SCORE, {}, True)[SCORE]
+    stored = few.run_up_to(SCORE, {}, True)
+    extended = many.run_up_to(SCORE, stored, True)[SCORE]
+    assert extended == many.run_up_to(SCORE, {}, True)[SCORE]
     assert len(set(extended.times_s)) > 1
     assert extended.first(2).spent == stored[SCORE].spent
