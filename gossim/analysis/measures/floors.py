@@ -12,6 +12,7 @@ from statistics import fmean
 import numpy as np
 import pandas as pd
 
+from ...columns import MEAN_DISTANCE
 from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...scenario.arm import Arm
 from ...settings import AGREEMENT
@@ -26,7 +27,7 @@ ROUNDING_STEPS = 1000
 
 
 SUBTRACTED_STEPS = 10
-"""The suboptimality is a difference of two losses, which is uncertain by this many spacings of the initial loss."""
+"""A difference of two losses, or of two models, is uncertain by this many spacings of their size."""
 
 FALLING = 1.5
 SLOWED = 0.25
@@ -44,7 +45,7 @@ def floors_of(results: RunData) -> dict[str, dict[str, Floor]]:
     if not (exact or any(solutions.values())):
         return {}
 
-    columns = dict.fromkeys(["arm", "seed", "time_s", "train_loss", *AGREEMENT, *exact])
+    columns = dict.fromkeys(["arm", "seed", "time_s", "train_loss", *AGREEMENT, "consensus_max", MEAN_DISTANCE, *exact])
     by_seed: dict[str, list[dict[str, Floor]]] = {}
     for (name, seed), probes in pd.concat(results.pieces("probes", list(columns))).groupby(["arm", "seed"]):
         if (name, seed) in solutions:
@@ -80,10 +81,22 @@ def _floors_of_task(arm: Arm, probes: pd.DataFrame, solution: Mapping[str, float
     elif solution.get("distance"):  # the loss of a quadratic grows with the squared distance from the optimum
         reach = losses[0] * (ROUNDING_STEPS * epsilon * solution.get("magnitude", 0) / solution["distance"]) ** 2
         floors = dict.fromkeys(["train_loss", "test_loss", SUBOPTIMALITY], _floor(times_s, losses, reach))
+        floors |= _floors_of_distances(probes, SUBTRACTED_STEPS * epsilon * solution.get("magnitude", 0))
     elif arm.probe.suboptimality:
         reach = SUBTRACTED_STEPS * epsilon * abs(losses[0])
         floors[SUBOPTIMALITY] = _floor(times_s, probes[SUBOPTIMALITY].clip(lower=0).to_numpy(), reach)
     return floors
+
+
+def _floors_of_distances(probes: pd.DataFrame, reach: float) -> dict[str, Floor]:
+    """Judge the distances between workers that train. They need not fall, because such workers may start equal."""
+    agrees_at_end = bool(probes["consensus_max"].iloc[-1] <= reach)
+    agrees_throughout = bool(probes[MEAN_DISTANCE].max() <= reach)
+    return {
+        "consensus_distance": Floor(reach, stalls=False, is_reached=agrees_at_end),
+        "consensus_variance": Floor(reach**2, stalls=False, is_reached=agrees_at_end),
+        MEAN_DISTANCE: Floor(reach, stalls=False, is_reached=agrees_throughout),
+    }
 
 
 def _floor(times_s: np.ndarray, errors: np.ndarray, reach: float) -> Floor:
