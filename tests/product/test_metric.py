@@ -195,4 +195,4 @@ def test_a_divergence_gives_all_reduce_no_weights():
 
 def test_a_difference_among_ratios_is_labelled():
     screen = run({"workers": [1, 2, 4]}, arms=PUSH, repeats=5).with_metric(DISTANCE)
-    found(r" 2 \S+ higher \(difference ", screen)
+    found(r" 2 \S+ higher \(diff\. ", screen)

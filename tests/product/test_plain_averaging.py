@@ -192,3 +192,33 @@ def test_the_command_does_not_import_torch(folder):
     assert done.returncode == 0
     assert re.search(r"(?m)\| +pandas$", done.stderr)
     assert not re.search(r"(?m)\| +torch$", done.stderr)
+
+
+@pytest.mark.parametrize("metric", ["mean_consensus_distance", "consensus_distance"])
+@pytest.mark.parametrize(("noise", "is_rounding"), [(0, True), (1e-3, False)])
+def test_rounding_orders_no_distances_on_a_quadratic(metric, noise, is_rounding):
+    """Without noise, all workers take the same steps, so only the rounding of their averages can part them."""
+    problem = {"model": {"name": "quadratic", "gradient_noise": noise}}
+    scenario = {"workers": 16, "problem": problem, "optimizer": {"learning_rate": 0.05}, "until": {"steps": 30}}
+    results = run(scenario | {"arms": ["dpsgd"]}, vary={"topology": ["ring", "star"]})
+    assert results.probes[metric].max() > 0
+
+    text = screen(results.with_metric(metric))
+    assert ("in consensus up to rounding errors" in text) == is_rounding
+    assert ("higher" in text) != is_rounding
+
+
+def test_a_crowded_table_keeps_the_final_distance():
+    arms = ["gosgd_push", {"name": "gosgd_pull", "timeout_s": 0.1}]
+    cluster = {"compute": {"time_s": 0.1}, "network": {"latency_s": 0.005, "loss": 0.2}}
+    text = screen(run(SIX_LINES | cluster | {"repeats": 3, "arms": arms}))
+    assert "Σα fell" in text
+    assert "The distance is the average" in text
+
+
+def test_seeds_that_failed_have_no_bias_and_are_no_misses():
+    sparse = {"name": "erdos_renyi", "edge_probability": 0.2}
+    scenario = SIX_LINES | {"workers": 16, "repeats": 3, "topology": sparse, "until": {"steps": 60}}
+    results = gossim.sweep(scenario | {"arms": ["gosgd_push"]}, {"topology.edge_probability": [0.2, 0.8]}, quiet=True)
+    assert list(results.table["status"][:3]).count("failed") == 2
+    assert "0.2 failed or missed – " in screen(results)
