@@ -22,13 +22,16 @@ def code_digests(module: str) -> dict[str, str | None]:
         return {}
     if is_interactive(module):
         return {module: NO_SOURCE_FILE}
-    module = getattr(getattr(sys.modules.get(module), "__spec__", None), "name", module)  # for `python -m package`
+
+    spec = getattr(sys.modules.get(module), "__spec__", None)
+    module = getattr(spec, "name", module)  # for `python -m package`
     location = locate(module.partition(".")[0])
     if location is None:
         return {}
+
     root = location.parent
     files = sorted(location.rglob("*.py")) if location.is_dir() else [location]
-    return {path.relative_to(root).as_posix(): _as_imported(path, root) for path in files}
+    return {path.relative_to(root).as_posix(): _module_digest(path, root) for path in files}
 
 
 def source_file(name: str) -> Path | None:
@@ -54,17 +57,23 @@ def locate(package: str) -> Path | None:
     script = getattr(sys.modules["__main__"], "__file__", None)
     if package == "__main__" and script:
         return Path(script).absolute()
+
     try:
         spec = importlib.util.find_spec(package.partition(".")[0])  # a dotted name would import its parent
     except (ImportError, ValueError):
         return None
-    folders = list((spec and spec.submodule_search_locations) or [])
+    if spec is None:
+        return None
+
+    folders = list(spec.submodule_search_locations or [])
     if folders:
         return Path(folders[0]).absolute()
-    return Path(spec.origin).absolute() if spec is not None and spec.has_location and spec.origin else None
+    if spec.has_location and spec.origin:
+        return Path(spec.origin).absolute()
+    return None
 
 
-def _as_imported(path: Path, root: Path) -> str | None:
+def _module_digest(path: Path, root: Path) -> str | None:
     """Return the digest of a module's file. For an imported module, it is the digest at its import."""
     script = sys.modules["__main__"]
     file = str(path)

@@ -52,13 +52,16 @@ def combined(*records: Loaded | None) -> Loaded:
     roots: dict[str, str] = {}
     files: dict[str, str] = {}
     for record in filter(None, records):
-        before = record.get("roots", {})
-        now = _roots(list(before))
-        moves = {before[package]: root for package, root in now.items()}
-        roots |= now
+        old_roots = record.get("roots", {})
+        new_roots = _roots(list(old_roots))
+        moves = {old_roots[package]: root for package, root in new_roots.items()}
+        roots |= new_roots
         for file, digest in record.get("files", {}).items():
-            files.setdefault(_moved(file, moves), digest)
-    return {"roots": dict(sorted(roots.items())), "files": dict(sorted(files.items()))} if files else {}
+            files.setdefault(_current_path(file, moves), digest)
+
+    if not files:
+        return {}
+    return {"roots": dict(sorted(roots.items())), "files": dict(sorted(files.items()))}
 
 
 def files_of(record: Loaded | None) -> dict[str, str]:
@@ -79,7 +82,8 @@ def portable_digests(record: Loaded) -> dict[str, str]:
 def current_digests(files: Mapping[str, str]) -> dict[str, str]:
     """Hash these files again. Those that no longer exist are left out."""
     imported = imported_files()
-    return {file: digest for file in files if (digest := imported.get(file) or file_digest(file))}
+    digests = {file: imported.get(file) or file_digest(file) for file in files}
+    return {file: digest for file, digest in digests.items() if digest}
 
 
 def _roots(packages: Sequence[str]) -> dict[str, str]:
@@ -90,13 +94,15 @@ def _on_one_drive(file: str, root: str) -> bool:
     return os.path.isabs(file) and Path(file).anchor == Path(root).anchor
 
 
-def _moved(file: str, moves: Mapping[str, str]) -> str:
+def _current_path(file: str, moves: Mapping[str, str]) -> str:
     """Return the path of a file after its nearest root has moved. A file outside that root may have stayed behind."""
     if all(before == now for before, now in moves.items()):
         return file
     roots = [root for root in moves if _on_one_drive(file, root)]
     if not roots:
         return file
+
+    # The nearest root is the one from which the path to the file has the fewest `..`.
     root = min(roots, key=lambda root: Path(os.path.relpath(file, root)).parts.count(os.pardir))
     moved = os.path.normpath(os.path.join(moves[root], os.path.relpath(file, root)))
     return moved if Path(file).is_relative_to(root) or os.path.exists(moved) else file
