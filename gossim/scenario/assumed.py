@@ -42,16 +42,16 @@ VALUES: ScenarioDict = {
 }
 
 
-def assumed_values(sections: Mapping[str, Any], of_shared: Collection[str] = ()) -> ScenarioDict:
+def assumed_values(sections: Mapping[str, Any], assumed_in_shared: Collection[str] = ()) -> ScenarioDict:
     """Return the values that the shared sections or a merged arm need, by dotted key. The sections may be invalid.
 
-    An arm also gets the links `of_shared` that it could do without, so that it remains on the shared cluster.
+    An arm also gets the link keys `assumed_in_shared`, even if it needs none, so that it stays on the shared cluster.
     """
     needed = []
     network = sections.get("network", {})
     has_peers = sections.get("workers") != 1
     if isinstance(network, Mapping) and network.get("places") is None:
-        needed += [key for key in LINKS if key in of_shared]
+        needed += [key for key in LINKS if key in assumed_in_shared]
         if has_peers or "network" in sections:
             needed += [LATENCY, BANDWIDTH]
         if has_peers and _is_rate_limited(sections):
@@ -92,8 +92,10 @@ def unfair_omissions(arms: Mapping[str, ScenarioDict], assumed: Mapping[str, Sce
         if not omitting:
             continue
 
-        if stating := next((name for name, arm in arms.items() if _sets(arm, key)), None):
-            rule = f"is required here or at the top level, because the arm '{stating}' has its own"
+        stating_arms = (name for name, arm in arms.items() if _sets_key(arm, key))
+        first_stating = next(stating_arms, None)
+        if first_stating:
+            rule = f"is required here or at the top level, because the arm '{first_stating}' has its own"
             yield from (Violation(("arms", name, *key.split(".")), None, rule) for name in omitting)
         elif key == BANDWIDTH and any(map(_sets_message_size, arms.values())):
             rule = "is required, because message_bytes and compression have no effect on unlimited links"
@@ -101,7 +103,7 @@ def unfair_omissions(arms: Mapping[str, ScenarioDict], assumed: Mapping[str, Sce
         else:
             continue
 
-        if key == BANDWIDTH:  # the example of the error is a limited one
+        if key == BANDWIDTH:  # the error suggests a limited bandwidth, which needs `sharing` too
             for name in omitting:
                 if not is_stated(arms[name], SHARING):
                     needed[name].add(SHARING)
@@ -113,7 +115,7 @@ def _keys_that_matter(arm: ScenarioDict, assumed: Collection[str]) -> set[str]:
     return set(assumed) if _is_rate_limited(arm) else set(assumed) - {SHARING}
 
 
-def _sets(arm: ScenarioDict, key: str) -> bool:
+def _sets_key(arm: ScenarioDict, key: str) -> bool:
     if key in (LATENCY, BANDWIDTH):
         return _has_places(arm) or (isinstance(arm.get("network"), Mapping) and is_stated(arm, key))
     return get_path(arm, key) is not None
@@ -124,8 +126,8 @@ def _has_places(arm: Any) -> bool:
 
 
 def _sets_message_size(arm: ScenarioDict) -> bool:
-    kind = ALGORITHMS.get(str(get_path(arm, "algorithm.name")))
-    field = kind.model_fields.get("compression") if kind else None
+    algorithm_class = ALGORITHMS.get(str(get_path(arm, "algorithm.name")))
+    field = algorithm_class.model_fields.get("compression") if algorithm_class else None
     if field and field.is_required():
         return True
     compresses = get_path(arm, "algorithm.compression") not in (None, "none", {"name": "none"})
@@ -133,7 +135,7 @@ def _sets_message_size(arm: ScenarioDict) -> bool:
 
 
 def lacks_step_time(written: Mapping[str, Any], assumed: Mapping[str, ScenarioDict]) -> bool:
-    """Return whether only the default `sharing` would admit limited links in a scenario that describes no cluster."""
+    """Return whether an arm has rate-limited links without `sharing`, although the scenario describes no cluster."""
     return omits_cluster(written) and any(SHARING in values for values in assumed.values())
 
 
@@ -149,5 +151,6 @@ def about_assumed(keys: Collection[str], others: Iterable[str] = ()) -> Iterator
     """Yield one line with the values of these keys, and with `others` that are already described, if there are any."""
     remarks = {BANDWIDTH: " (unlimited)", STEP_TIME: " (one second per step)"}
     values = [f"{key} = {truncated_yaml(value)}{remarks.get(key, '')}" for key, value in VALUES.items() if key in keys]
-    if values := [*values, *others]:
+    values.extend(others)
+    if values:
         yield Violation((DEFAULTS,), None, ", ".join(values))

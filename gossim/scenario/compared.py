@@ -57,7 +57,8 @@ def unlike(measure: str, labelled: Labelled) -> str:
     """Like `Compared.unlike`, for any settings. Those without the measure are skipped."""
     labelled = list(labelled)
     if measure == SUBOPTIMALITY:
-        return unlike("train_loss", [(label, each) for label, each in labelled if each.probe.suboptimality])
+        measured = [(label, settings) for label, settings in labelled if settings.probe.suboptimality]
+        return unlike("train_loss", measured)
     return unlike_definitions(measure, labelled) or unlike_terms(measure, labelled)
 
 
@@ -78,7 +79,9 @@ def unlike_definitions(measure: str, labelled: Labelled) -> str:
 def unlike_terms(measure: str, labelled: Labelled) -> str:
     """Describe two settings in which `measure` is a mean over different samples or local objectives, or return ""."""
     measure = of_mean_model(measure)
-    measured = [(label, each) for label, each in labelled if each.problem and measure in each.problem.measures]
+    measured = [
+        (label, settings) for label, settings in labelled if settings.problem and measure in settings.problem.measures
+    ]
     for (first, one), (second, other) in itertools.pairwise(measured):
         if _evaluated_samples(one, measure) != _evaluated_samples(other, measure):
             return f"{first}: {_evaluated_samples(one, measure)}; {second}: {_evaluated_samples(other, measure)}"

@@ -32,6 +32,7 @@ def json_schema() -> dict[str, Any]:
     arm = definitions.pop("Arm")
     sections: dict[str, Any] = model["properties"]
     del sections["arms"]
+
     algorithm = arm["properties"]["algorithm"]
     overrides = {key: value for key, value in arm["properties"].items() if key != "algorithm"}
     partial_definitions = {
@@ -39,6 +40,7 @@ def json_schema() -> dict[str, Any]:
     }
     whole_arm = {**_without_required_keys({**arm, "properties": overrides}), "required": ["algorithm"]}
     whole_arm["properties"] = {"algorithm": algorithm, **whole_arm["properties"]}
+
     required = [key for key in model["required"] if key not in ("arms", "compute", "probe")]
     return {
         "$schema": DIALECT,
@@ -91,12 +93,12 @@ def _without_required_keys(schema: Any) -> Any:
         return [_without_required_keys(item) for item in schema]
     if not isinstance(schema, dict):
         return schema
-    parts = {key: _without_required_keys(value) for key, value in schema.items() if not _is_required(key, value)}
-    if isinstance(parts.get("oneOf"), list):  # without required keys, several alternatives may match
-        parts["anyOf"] = parts.pop("oneOf")
-    if isinstance(parts.get("$ref"), str):
-        parts["$ref"] += "_in_parts"
-    return parts
+    relaxed = {key: _without_required_keys(value) for key, value in schema.items() if not _is_required(key, value)}
+    if isinstance(relaxed.get("oneOf"), list):  # without required keys, several alternatives may match
+        relaxed["anyOf"] = relaxed.pop("oneOf")
+    if isinstance(relaxed.get("$ref"), str):
+        relaxed["$ref"] += "_in_parts"
+    return relaxed
 
 
 def _is_required(key: str, value: Any) -> bool:

@@ -15,7 +15,7 @@ PARTITION = "problem.data.partition"
 STRAGGLER_FACTOR = "compute.stragglers.0.factor"
 
 KEY_OF_ARM = re.compile(rf"arms\.(.+?)\.((?:{'|'.join(Arm.model_fields)})(?:\..*)?)")
-"""Matches the name of an arm, and a key within it."""
+"""Matches the name of an arm and a key within it, such as `p_0.1` and `until.steps` in `arms.p_0.1.until.steps`."""
 
 DESCRIBED = {
     r"compute\.stragglers\.0\.factor": "slowdown of the straggler [×]",
@@ -48,15 +48,18 @@ def key_label(key: str) -> str:
         'push probability, in gossip'
     """
     if of_arm := KEY_OF_ARM.fullmatch(key):
-        return f"{key_label(of_arm[2])}, in {of_arm[1]}"
+        arm, inner_key = of_arm.groups()
+        return f"{key_label(inner_key)}, in {arm}"
     for pattern, label in DESCRIBED.items():
         if re.fullmatch(pattern, key):
             return label
+
     parent, _, name = key.rpartition(".")
     if parent and name == "name":
         return key_label(parent)
     if parent and name.isdigit():
         return f"{key_label(parent)}, entry {name}"
+
     outer, _, inner = parent.rpartition(".")
     if inner.isdigit():
         return f"{_in_words(outer.rpartition('.')[2])}, entry {inner}: {_in_words(name)}"
@@ -92,9 +95,12 @@ def short_key_words(key: str, with_arm: bool = True) -> str:
         'until.steps'
     """
     if of_arm := KEY_OF_ARM.fullmatch(key):
-        return (f"{of_arm[1]}'s " if with_arm else "") + short_key_words(of_arm[2])
+        arm, inner_key = of_arm.groups()
+        words = short_key_words(inner_key)
+        return f"{arm}'s {words}" if with_arm else words
     if key == STRAGGLER_FACTOR:
         return "straggler factor"
+
     words = key_words(key)
     return key if re.search("[:,]", words) or len(words.split()) > 3 else words
 
@@ -107,8 +113,11 @@ def value_label(key: str, value: Any) -> str:
         return ", ".join(_entry_words(f"{key}.{name}", inner) for name, inner in value.items())
     if isinstance(value, list):
         return f"[{', '.join(value_label(key, inner) for inner in value)}]"
-    if isinstance(value, bool | str):
-        return str(value).lower() if isinstance(value, bool) else value
+    if isinstance(value, bool):
+        return str(value).lower()
+    if isinstance(value, str):
+        return value
+
     unit = unit_of_key(key)
     if unit is None or key.endswith("buckets") or not math.isfinite(value):
         return str(value)

@@ -18,16 +18,18 @@ def is_quoted_number(value: Any) -> TypeGuard[str]:
     return isinstance(value, str) and bool(NUMBER.fullmatch(value))
 
 
-def with_numbers(data: Mapping[str, Any], found: Iterable[tuple[Violation, str]]) -> dict[str, Any] | None:
+def with_numbers(data: Mapping[str, Any], violations: Iterable[tuple[Violation, str]]) -> dict[str, Any] | None:
     """Return a copy of a scenario with numbers where these violations ask for them, or None if none does."""
-    paths = [
-        ".".join(error.path)
-        for error, kind in found
-        if kind == NOT_A_NUMBER or error.rule.startswith("must be an integer")
-    ]
-    quoted = {path: value for path in paths if is_quoted_number(value := get_path(data, path))}
+    quoted = {}
+    for error, kind in violations:
+        if kind == NOT_A_NUMBER or error.rule.startswith("must be an integer"):
+            path = ".".join(error.path)
+            value = get_path(data, path)
+            if is_quoted_number(value):
+                quoted[path] = value
     if not quoted:
         return None
+
     converted: dict[str, Any] = plain_copy(data)
     for path, text in quoted.items():
         set_path(converted, path, yaml12.read(text), "scenario")

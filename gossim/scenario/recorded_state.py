@@ -1,4 +1,4 @@
-"""Show the state of the last task on the algorithm object that a program gave.
+"""Copy the state of the last task back to the algorithm object that the user's program passed in.
 
 Up to 0.5, tasks ran that object itself, so programs read what it had recorded, as in `mine.history`. Each task now runs
 a copy. Its state is handed back after the run, and `as_given` hides that state from later runs.
@@ -52,11 +52,12 @@ def objects_in(data: Any) -> dict[str, Algorithm]:
     if isinstance(arms, list | tuple):
         listed = [arm for arm in arms if isinstance(get_path(arm, "algorithm") or arm, Algorithm)]
         arms = with_named_sections({"arms": listed})["arms"]
+
     algorithms = {name: get_path(arm, "algorithm") or arm for name, arm in dict(arms or {}).items()}
     for key, value in data.items():
         if key.startswith("arms."):
             algorithms[key.removeprefix("arms.").removesuffix(".algorithm")] = get_path(value, "algorithm") or value
-    return {name: each for name, each in algorithms.items() if isinstance(each, Algorithm)}
+    return {name: algorithm for name, algorithm in algorithms.items() if isinstance(algorithm, Algorithm)}
 
 
 def note_task(name: str, seed: int, given: Algorithm, running: object) -> None:
@@ -68,7 +69,7 @@ def note_task(name: str, seed: int, given: Algorithm, running: object) -> None:
 
 
 def restores_state(function: Callable[Arguments, Result]) -> Callable[Arguments, Result]:
-    """Decorate a function that runs its first argument, `scenario`."""
+    """Decorate a function that runs its first argument, `scenario`, so that it hands back the algorithms' state."""
 
     @wraps(function)
     def decorated(*arguments: Arguments.args, **options: Arguments.kwargs) -> Result:
@@ -76,41 +77,47 @@ def restores_state(function: Callable[Arguments, Result]) -> Callable[Arguments,
         try:
             return function(*arguments, **options)
         finally:
-            copies = call_state(_Copies)
-            latest = copies.latest
-            copies.latest = {}
-
-            pairs = []
-            for name, last in latest.items():
-                objects = objects_in(source) if isinstance(source, Mapping) else getattr(source, "_objects", {})
-                if name in objects:
-                    pairs.append((objects[name], last))
-                if name in getattr(source, "arms", ()):
-                    pairs.append((source.arms[name].algorithm, last))
-            _hand_back(pairs)
+            _hand_back(_pop_latest_copies(source))
 
     return decorated
 
 
+def _pop_latest_copies(source: Any) -> list[tuple[Algorithm, object]]:
+    """Pair each algorithm object of a scenario or dictionary with the copy that ran last, and forget the copies."""
+    copies = call_state(_Copies)
+    latest = copies.latest
+    copies.latest = {}
+
+    pairs = []
+    for name, last in latest.items():
+        objects = objects_in(source) if isinstance(source, Mapping) else getattr(source, "_objects", {})
+        if name in objects:
+            pairs.append((objects[name], last))
+        if name in getattr(source, "arms", ()):
+            pairs.append((source.arms[name].algorithm, last))
+    return pairs
+
+
 def as_given(algorithm: Algorithm) -> Algorithm:
     """Return an algorithm without the state that was handed back. What the program has changed since then stays."""
-    shown = _shown_on(algorithm)
-    if not shown:
+    records = _handed_back_records(algorithm)
+    if not records:
         return algorithm
-    given = copy.copy(algorithm)
-    for namespace in namespaces_of(given):
+
+    restored = copy.copy(algorithm)
+    for namespace in namespaces_of(restored):
         namespace.pop(HANDED_BACK, None)
-        for name in namespace.keys() & shown.keys():
-            if shown[name].fingerprint != _fingerprint(namespace[name]):
+        for name in namespace.keys() & records.keys():
+            if records[name].fingerprint != _fingerprint(namespace[name]):
                 continue
-            if shown[name].given:
-                (namespace[name],) = shown[name].given
+            if records[name].given:
+                (namespace[name],) = records[name].given
             else:
                 del namespace[name]
-    return given
+    return restored
 
 
-def _shown_on(algorithm: Algorithm) -> dict[str, _Shown]:
+def _handed_back_records(algorithm: Algorithm) -> dict[str, _Shown]:
     return dict((algorithm.__pydantic_private__ or {}).get(HANDED_BACK, {}))
 
 
@@ -123,28 +130,35 @@ def _hand_back(pairs: list[tuple[Algorithm, object]]) -> None:
     pairs = [(algorithm, last) for algorithm, last in pairs if _differ(algorithm, last)]
     if pairs and len(call_state(_Copies).tasks) > 1:
         warn_once(LAST_TASK_ONLY)
-    before = [_attributes(own_copy(as_given(algorithm), {})) for algorithm, _ in pairs]
-    for (algorithm, last), given in zip(pairs, before, strict=True):
-        fields = type(algorithm).model_fields if algorithm.model_config.get("frozen") else {"name"}
-        shown = _shown_on(algorithm)
-        for namespace, recorded in zip(namespaces_of(algorithm), namespaces_of(last), strict=True):
-            for name, value in recorded.items():
-                is_refilled = _refill(namespace.get(name), value)
-                if not is_refilled and name not in fields:
-                    namespace[name] = value
-                if not is_refilled or name not in shown:  # a shallow copy shares both a container and its record
-                    shown[name] = _Shown(())
-                shown[name].given = (given[name],) if name in given else ()
-        private = (algorithm.__pydantic_private__ or {}) | {HANDED_BACK: shown}
-        object.__setattr__(algorithm, "__pydantic_private__", private)
+
+    originals = [_attributes(own_copy(as_given(algorithm), {})) for algorithm, _ in pairs]
+    for (algorithm, last), original in zip(pairs, originals, strict=True):
+        _transfer_state(algorithm, last, original)
     for algorithm, _ in pairs:
-        for name, record in _shown_on(algorithm).items():
+        for name, record in _handed_back_records(algorithm).items():
             record.fingerprint = _fingerprint(_attributes(algorithm).get(name))
 
 
+def _transfer_state(algorithm: Algorithm, last: object, original: Mapping[str, Any]) -> None:
+    """Give an algorithm the attributes of its `last` copy, and record their `original` values for `as_given`."""
+    read_only = type(algorithm).model_fields if algorithm.model_config.get("frozen") else {"name"}
+    records = _handed_back_records(algorithm)
+    for namespace, last_namespace in zip(namespaces_of(algorithm), namespaces_of(last), strict=True):
+        for name, value in last_namespace.items():
+            is_refilled = _refill(namespace.get(name), value)
+            if not is_refilled and name not in read_only:
+                namespace[name] = value
+            if not is_refilled or name not in records:  # a shallow copy shares both a container and its record
+                records[name] = _Shown(())
+            records[name].given = (original[name],) if name in original else ()
+
+    private = (algorithm.__pydantic_private__ or {}) | {HANDED_BACK: records}
+    object.__setattr__(algorithm, "__pydantic_private__", private)
+
+
 def _differ(algorithm: object, last: object) -> bool:
-    own = _attributes(algorithm) | {"name": _attributes(last).get("name")}  # a copy is named by its path
-    return any(_fingerprint(own.get(name)) != _fingerprint(value) for name, value in _attributes(last).items())
+    current = _attributes(algorithm) | {"name": _attributes(last).get("name")}  # a copy is named by its path
+    return any(_fingerprint(current.get(name)) != _fingerprint(value) for name, value in _attributes(last).items())
 
 
 def _refill(target: Any, value: Any) -> bool:

@@ -116,50 +116,45 @@ class Sweep:
             raise ScenarioError(
                 source, ["sweep: is required, as in `sweep: {workers: [4, 8]}`; for a single run, use `gossim run`"]
             )
+
         base = with_named_sections(plain_copy(with_names(data)))
         grid = base.pop("sweep")
         errors = _grid_violations(grid, base)
         if errors:
             raise ScenarioError(source, errors)
         grid = {key: convert_grid_values(key, values) for key, values in grid.items()}
-        combinations = [dict(zip(grid, values, strict=True)) for values in itertools.product(*grid.values())]
-        points: list[Point] = []
-        failures: list[tuple[object, Mapping[str, Any]]] = []
-        rejected = None
-        for number, values in enumerate(combinations):
-            try:
-                stated = values | (probes or {}).get(str(number), {})
-                scenario = Scenario.parse(with_values(base, stated, source), source, alone=False)
-                points.append(Point({key: as_read(scenario, key, value) for key, value in values.items()}, scenario))
-            except ScenarioError as error:
-                failures += [(problem, values) for problem in error.details()]
-                rejected = error.data
-        if failures:
-            raise ScenarioError(source, group_messages(failures, len(combinations)), rejected)
+
+        points = _parse_points(base, grid, probes or {}, source)
         unused = unused_settings(point.scenario for point in points if point.scenario.unused == "refuse")
         if unused:
             raise ScenarioError(source, unused)
         points = [_standalone_point(point, source) for point in points]
-        runs: dict[str, Point] = {}
-        for point in points:
-            other = runs.setdefault(point.runs, point)
-            if other is not point:
-                reason = "" if point.name == other.name else ": every arm overrides the values that differ"
-                raise ScenarioError(source, [f"sweep: {other} and {point} are the same run{reason}"])
-        sweep = cls(tuple(grid), tuple(points), {**base, "sweep": grid}, dict(inferred_tasks()), probes or {})
+        _reject_duplicate_points(points, source)
+
+        sweep = cls(
+            keys=tuple(grid),
+            points=tuple(points),
+            data={**base, "sweep": grid},
+            tasks=dict(inferred_tasks()),
+            probes=probes or {},
+        )
         if probes:
             return sweep
         return sweep.with_scenarios(with_common_probes([point.scenario for point in points], {}))
 
     def with_scenarios(self, scenarios: Sequence[Scenario]) -> Sweep:
         """Return the sweep with the same scenarios under other defaults, and record those for readers without data."""
-        points = tuple(Point(point.values, each) for point, each in zip(self.points, scenarios, strict=True))
-        probes = {str(number): stated for number, each in enumerate(scenarios) if (stated := _as_stated(each))}
+        points = tuple(Point(point.values, scenario) for point, scenario in zip(self.points, scenarios, strict=True))
+        probes = {}
+        for number, scenario in enumerate(scenarios):
+            if stated := _defaults_to_store(scenario):
+                probes[str(number)] = stated
         return replace(self, points=points, probes=probes)
 
     def with_edits(self, edits: Edits) -> Sweep:
         """Return the sweep in which the scenario of each point has this record of its edits."""
-        return replace(self, points=tuple(Point(each.values, each.scenario._with_edits(edits)) for each in self.points))
+        points = tuple(Point(point.values, point.scenario._with_edits(edits)) for point in self.points)
+        return replace(self, points=points)
 
     def part(self, number: int, parts: int) -> tuple[Point, ...]:
         """Return part `number` of `parts`, counted from 1. A part consists of every `parts`-th point."""
@@ -173,16 +168,17 @@ class Sweep:
             with trusting(point.scenario.trust):
                 occurrences += [(warning, point.values) for warning in scenario_warnings(point.scenario)]
         messages = group_messages(occurrences, len(self.points))
+
         across_points = map(str, partition_inputs([point.scenario for point in self.points]))
         messages += [message for message in across_points if message not in messages]
+
         for arm, measure in itertools.product(self.scenario.arms, SPLIT_LOSSES):
             with trusting(self.scenario.trust):
                 differs = unlike(measure, [(point, point.scenario.arms[arm]) for point in self.points])
             if differs:
-                return [
-                    *messages,
-                    f"problem: the loss does not mean the same at all points ({differs}); do not compare it",
-                ]
+                rule = f"the loss does not mean the same at all points ({differs}); do not compare it"
+                messages.append(f"problem: {rule}")
+                break
         return messages
 
     @classmethod
@@ -212,7 +208,10 @@ def changed_scenario(source: Source, changes: Mapping[str, Any], name: str = "ov
     try:
         scenario = scenario_of(source)
     except ScenarioError:
-        if not changes or not isinstance(data := content_of(source)[0], dict):
+        if not changes:
+            raise
+        data, _ = content_of(source)
+        if not isinstance(data, dict):
             raise
         return Scenario.parse(override_sweep(data, changes, name), name)
     return scenario.override(changes, name) if changes else scenario
@@ -227,7 +226,8 @@ def override_sweep(data: Any, changes: Mapping[str, Any], source: str) -> Any:
     data = plain_copy(with_named_sections(data))
     grid = data.get("sweep") if isinstance(data, Mapping) else None
     for path, value in changes.items():
-        if isinstance(grid, Mapping) and (overlapping := overlapping_keys(path, grid)):
+        overlapping = overlapping_keys(path, grid) if isinstance(grid, Mapping) else []
+        if overlapping:
             what = "this key itself" if overlapping == [path] else f"{overlapping[0]}, one of which contains the other"
             raise ScenarioError(source, [f"{path} = {truncated_yaml(value)}: the sweep sets {what}"])
         set_path(data, path, value, source)
@@ -239,6 +239,7 @@ def _grid_violations(grid: Any, base: Mapping[str, Any]) -> list[Violation]:
     if not isinstance(grid, Mapping) or not grid:
         rule = "must be a mapping of dotted keys to lists of values, such as `workers: [4, 8]`"
         return [Violation(("sweep",), grid, rule)]
+
     errors = []
     arms = base.get("arms")
     for index, (key, values) in enumerate(grid.items()):
@@ -246,6 +247,7 @@ def _grid_violations(grid: Any, base: Mapping[str, Any]) -> list[Violation]:
         if not isinstance(key, str) or not all(key.split(".")):
             errors.append(Violation(path, None, "must be a dotted key, such as problem.batch_size"))
             continue
+
         section, *rest = split_path(key, arms)
         if key in FIXED:
             errors.append(Violation(path, None, f"cannot be swept: {FIXED[key]}"))
@@ -255,20 +257,60 @@ def _grid_violations(grid: Any, base: Mapping[str, Any]) -> list[Violation]:
             errors.append(Violation(path, None, f"unknown arm '{rest[0]}'{did_you_mean(rest[0], map(str, arms))}"))
         if not isinstance(values, list) or not values:
             errors.append(Violation(path, values, "must be a list of values"))
-    if not errors and (size := math.prod(len(values) for values in grid.values())) > SWEEP_POINTS.maximum:
-        errors.append(Violation(("sweep",), None, f"has {size:,} points; at most {SWEEP_POINTS.maximum:,} are allowed"))
-    return errors
+
+    if errors:
+        return errors
+
+    size = math.prod(len(values) for values in grid.values())
+    if size > SWEEP_POINTS.maximum:
+        return [Violation(("sweep",), None, f"has {size:,} points; at most {SWEEP_POINTS.maximum:,} are allowed")]
+    return []
 
 
-def _as_stated(scenario: Scenario) -> dict[str, Any]:
+def _parse_points(
+    base: Mapping[str, Any], grid: Mapping[str, Sequence[Any]], probes: Mapping[str, Any], source: str
+) -> list[Point]:
+    """Return a point for each combination of the grid's values. Raises ScenarioError with the problems of all."""
+    combinations = [dict(zip(grid, values, strict=True)) for values in itertools.product(*grid.values())]
+    points: list[Point] = []
+    failures: list[tuple[object, Mapping[str, Any]]] = []
+    rejected = None
+    for number, values in enumerate(combinations):
+        try:
+            stated = values | probes.get(str(number), {})
+            scenario = Scenario.parse(with_values(base, stated, source), source, alone=False)
+            parsed_values = {key: as_read(scenario, key, value) for key, value in values.items()}
+            points.append(Point(parsed_values, scenario))
+        except ScenarioError as error:
+            failures += [(problem, values) for problem in error.details()]
+            rejected = error.data
+
+    if failures:
+        raise ScenarioError(source, group_messages(failures, len(combinations)), rejected)
+    return points
+
+
+def _reject_duplicate_points(points: Sequence[Point], source: str) -> None:
+    """Raise ScenarioError if two points are the same run."""
+    by_hash: dict[str, Point] = {}
+    for point in points:
+        other = by_hash.setdefault(point.runs, point)
+        if other is not point:
+            reason = "" if point.name == other.name else ": every arm overrides the values that differ"
+            raise ScenarioError(source, [f"sweep: {other} and {point} are the same run{reason}"])
+
+
+def _defaults_to_store(scenario: Scenario) -> dict[str, Any]:
     """Return the derived defaults of a scenario, and the values of the arms that must not inherit them."""
     stated = dict(scenario._defaults)
     for name, arm in scenario.arms.items():
         stated |= {f"arms.{name}.{key}": value for key, value in derived_values(arm).items() if key in stated}
 
     # Only calling a factory shows what its loader implies.
-    for prefix, settings in [("", scenario), *((f"arms.{name}.", arm) for name, arm in scenario.arms.items())]:
-        if settings.problem and any(map(_has_factory, (scenario, settings))):
+    by_prefix: dict[str, Settings] = {"": scenario}
+    by_prefix |= {f"arms.{name}.": arm for name, arm in scenario.arms.items()}
+    for prefix, settings in by_prefix.items():
+        if settings.problem and (_has_factory(scenario) or _has_factory(settings)):
             dumped = settings.problem.model_dump(mode="json", include={"data", "batch_size", "sampling"})
             stated |= {f"{prefix}problem.{key}": value for key, value in dumped.items()}
     return stated
@@ -289,20 +331,21 @@ def group_messages(occurrences: Sequence[tuple[object, Mapping[str, Any]]], poin
     """Return one message per distinct problem, given each occurrence with the values of its grid point."""
     groups: dict[str, tuple[object, list[Mapping[str, Any]]]] = {}
     for problem, values in occurrences:
-        groups.setdefault(str(problem), (problem, []))[1].append(values)
-    return [_with_points(problem, at, points) for problem, at in groups.values()]
+        _, affected = groups.setdefault(str(problem), (problem, []))
+        affected.append(values)
+    return [_with_points(problem, affected, points) for problem, affected in groups.values()]
 
 
-def _with_points(problem: object, at: list[Mapping[str, Any]], points: int) -> str:
+def _with_points(problem: object, affected: list[Mapping[str, Any]], total_points: int) -> str:
     """Format a problem with the points at which it occurs, unless it occurs at every point."""
-    first = at[0]
-    common = {key: value for key, value in first.items() if all(_are_same(values[key], value) for values in at)}
+    first = affected[0]
+    common = {key: value for key, value in first.items() if all(_are_same(values[key], value) for values in affected)}
     unnamed = {key: value for key, value in common.items() if not _already_shows_value(problem, key, value)}
-    if len(at) == points or (common and not unnamed):
+    if len(affected) == total_points or (common and not unnamed):
         return str(problem)
     if unnamed:
         return f"{problem} (at {_describe(unnamed)})"
-    return f"{problem} (at {len(at)} points, the first of them {_describe(first)})"
+    return f"{problem} (at {len(affected)} points, the first of them {_describe(first)})"
 
 
 def _already_shows_value(problem: object, key: str, value: Any) -> bool:

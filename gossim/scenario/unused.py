@@ -15,11 +15,10 @@ from ..cluster.network.latency import LatencyMatrix, Regions
 from ..cluster.network.link_rates import PAIRED
 from ..cluster.network.over_time import OverTime
 from ..cluster.selection import Chosen
+from ..schema.places import KeyPath
 from ..schema.violations import Violation
 from ..settings import Settings
 from .compared import Compared
-
-Path = tuple[str, ...]
 
 
 class RefersToWorkers(Protocol):
@@ -32,12 +31,12 @@ class RefersToWorkers(Protocol):
 class WorkerSection(NamedTuple):
     """A section that refers to individual workers, with its path.
 
-    `nodes` says whether it may also refer to a server. Servers are numbered after the last worker.
+    If it `includes_servers`, it may also refer to a server. Servers are numbered after the last worker.
     """
 
-    path: Path
+    path: KeyPath
     section: RefersToWorkers
-    nodes: bool
+    includes_servers: bool = False
 
 
 def _worker_sections(settings: Settings) -> Iterator[WorkerSection]:
@@ -45,19 +44,21 @@ def _worker_sections(settings: Settings) -> Iterator[WorkerSection]:
     if network is not None:
         if isinstance(network.latency_s, LatencyMatrix | Regions | OverTime):
             has_servers = not getattr(network.latency_s, "round_trip", False)
-            yield WorkerSection(("network", "latency_s"), network.latency_s, has_servers)
-        if isinstance(network.bandwidth_bytes_per_s, (UpDown, OverTime, *PAIRED)):
-            yield WorkerSection(("network", "bandwidth_bytes_per_s"), network.bandwidth_bytes_per_s, True)
+            yield WorkerSection(("network", "latency_s"), network.latency_s, includes_servers=has_servers)
+        bandwidth = network.bandwidth_bytes_per_s
+        if isinstance(bandwidth, (UpDown, OverTime, *PAIRED)):
+            yield WorkerSection(("network", "bandwidth_bytes_per_s"), bandwidth, includes_servers=True)
         for number, partition in enumerate(network.partitions):
-            yield WorkerSection(("network", "partitions", str(number)), partition, True)
-    yield WorkerSection(("topology",), settings.topology, False)
+            yield WorkerSection(("network", "partitions", str(number)), partition, includes_servers=True)
+
+    yield WorkerSection(("topology",), settings.topology)
     if isinstance(settings.compute.time_s, Replay):
-        yield WorkerSection(("compute", "time_s"), settings.compute.time_s, False)
+        yield WorkerSection(("compute", "time_s"), settings.compute.time_s)
     for path, rule in rules(settings):
-        yield WorkerSection(path, rule, False)
+        yield WorkerSection(path, rule)
 
 
-def rules(settings: Settings) -> Iterator[tuple[Path, Chosen]]:
+def rules(settings: Settings) -> Iterator[tuple[KeyPath, Chosen]]:
     """Yield the straggler, fault and Byzantine rules, which select workers, each with its path."""
     for number, straggler in enumerate(settings.compute.stragglers):
         yield ("compute", "stragglers", str(number)), straggler
@@ -73,7 +74,7 @@ class Use(NamedTuple):
     The number is 0 if the section selects no worker.
     """
 
-    path: Path
+    path: KeyPath
     section: Any
     workers: int
 
@@ -84,15 +85,20 @@ def unused_settings(scenarios: Iterable[Compared]) -> list[Violation]:
     for scenario in scenarios:
         shared = {named.path: named.section for named in _worker_sections(scenario)}
         for name, arm in scenario.arms.items():
-            for path, section, nodes in _worker_sections(arm):
-                workers = arm.nodes if nodes else arm.workers
+            for path, section, includes_servers in _worker_sections(arm):
+                workers = arm.nodes if includes_servers else arm.workers
                 if isinstance(section, Chosen) and section.selects_no_worker(workers):
                     section = _as_written(shared.get(path), section)
                     workers = 0
-                where = path if shared.get(path) == section else ("arms", name, *path)
-                _record_use(uses, (path, _without_workers(section)), Use(where, section, workers))
-    problems = {str(problem): problem for use in uses.values() if (problem := _violation(use)) is not None}
-    return list(problems.values())
+                full_path = path if shared.get(path) == section else ("arms", name, *path)
+                _record_use(uses, (path, _without_workers(section)), Use(full_path, section, workers))
+
+    unique = {}
+    for use in uses.values():
+        violation = _violation(use)
+        if violation is not None:
+            unique[str(violation)] = violation
+    return list(unique.values())
 
 
 def _record_use(uses: dict[Hashable, Use], key: Hashable, use: Use) -> None:
@@ -123,24 +129,28 @@ def _violation(use: Use) -> Violation | None:
     return Violation(use.path, use.section.model_dump(mode="json", exclude_unset=True), rule)
 
 
-def _empty_selection(path: Path, rule: Chosen, arms: str) -> Violation:
-    key, value = ("fraction", rule.fraction) if rule.workers is None else ("workers", list(rule.workers))
-    return Violation((*path, key), value, f"selects none of the workers of {arms}")
+def _empty_selection(path: KeyPath, rule: Chosen, arms: str) -> Violation:
+    text = f"selects none of the workers of {arms}"
+    if rule.workers is None:
+        return Violation((*path, "fraction"), rule.fraction, text)
+    return Violation((*path, "workers"), list(rule.workers), text)
 
 
 def empty_selections(scenario: Compared) -> list[Violation]:
     """Return violations for the rules that select no worker in some arms, but not in all."""
-    arms_by_rule: dict[tuple[Path, Chosen], list[str]] = {}
+    arms_by_rule: dict[tuple[KeyPath, Chosen], list[str]] = {}
     shared = dict(rules(scenario))
     for name, arm in scenario.arms.items():
         for path, rule in rules(arm):
             written = _as_written(shared.get(path), rule)
             is_for_others = rule.workers == () and getattr(shared.get(path), "workers", None)  # also after `vary`
             if rule.selects_no_worker(arm.workers) and not (written.workers or is_for_others):
-                where = path if shared.get(path) == written else ("arms", name, *path)
-                arms_by_rule.setdefault((where, written), []).append(name)
-    return [
-        _empty_selection(path, rule, f"arm {names[0]}" if len(names) == 1 else f"arms {', '.join(names)}")
-        for (path, rule), names in arms_by_rule.items()
-        if len(names) < len(scenario.arms)
-    ]
+                full_path = path if shared.get(path) == written else ("arms", name, *path)
+                arms_by_rule.setdefault((full_path, written), []).append(name)
+
+    violations = []
+    for (path, rule), names in arms_by_rule.items():
+        if len(names) < len(scenario.arms):
+            arms = f"arm {names[0]}" if len(names) == 1 else f"arms {', '.join(names)}"
+            violations.append(_empty_selection(path, rule, arms))
+    return violations
