@@ -87,6 +87,7 @@ def why_inapplicable(arm: Arm) -> str | None:
     network = arm.network
     compute_time = arm.compute.time_s
     formula = FORMULAS.get(type(arm.algorithm))
+
     checks = [
         (arm.problem is not None and isinstance(arm.problem.model, Noise), "the problem is not 'noise'"),
         (formula is not None, f"no formula for '{arm.algorithm.name}'"),
@@ -113,6 +114,7 @@ def why_inapplicable(arm: Arm) -> str | None:
     for holds, reason in checks:
         if not holds:
             return reason
+
     if not math.isfinite(mean_compute_s(arm)):
         return "the mean compute time is not finite"
     assert formula is not None
@@ -133,6 +135,7 @@ def predict(arm: Arm, time_s: np.ndarray, seeds: Sequence[int] = (0,)) -> Predic
     assert arm.problem is not None
     assert isinstance(arm.problem.model, Noise)
     assert arm.optimizer is not None
+
     variance = arm.optimizer.of_worker(0).learning_rate ** 2 * arm.problem.model.dim
     formula = FORMULAS[type(arm.algorithm)]
     squared = variance * formula.squared(arm, time_s, seeds)

@@ -73,8 +73,13 @@ def violated_async_assumptions(arm: Arm) -> list[str]:
         and not compute_time.__pydantic_extra__.get("loc")
     )
     instantaneous = network is not None and network.latency_s == 0 and network.bandwidth_bytes_per_s is None
-    holds = {"exponential times": exponential, "no latency": instantaneous}
-    return [assumption for assumption, is_true in holds.items() if not is_true]
+
+    violated = []
+    if not exponential:
+        violated.append("exponential times")
+    if not instantaneous:
+        violated.append("no latency")
+    return violated
 
 
 def nonuniform_links(arm: Arm) -> str | None:
@@ -94,7 +99,8 @@ def link(arm: Arm) -> Link:
     assert network is not None
     bandwidth = network.bandwidth_bytes_per_s
     latency_s = float(network.latency_s) + network.message_overhead_s  # type: ignore[arg-type]
-    return Link(latency_s, 1 / (float(bandwidth) * network.efficiency) if bandwidth else 0.0, 0.0)  # type: ignore[arg-type]
+    s_per_byte = 1 / (float(bandwidth) * network.efficiency) if bandwidth else 0.0  # type: ignore[arg-type]
+    return Link(latency_s, s_per_byte, 0.0)
 
 
 def message_s(arm: Arm) -> float:

@@ -51,11 +51,11 @@ class DPSGDFormula(Formula):
         round_s = mean_compute_s(arm) + sent_s if step_first else max(mean_compute_s(arm), sent_s)
         rounds = np.floor(time_s / round_s + ROUNDING)
 
-        def value(matrix: np.ndarray) -> np.ndarray:
+        def squared_distance(matrix: np.ndarray) -> np.ndarray:
             return theory.mixing_consensus_after(spectrum(matrix), 1.0, rounds, step_first)
 
         not_averaged = (1 - 1 / arm.workers) * sent_s / round_s if step_first else 0.0
-        return over_seeds(arm, seeds, mixing, value) + not_averaged
+        return over_seeds(arm, seeds, mixing, squared_distance) + not_averaged
 
     def assumed(self, arm: Arm) -> list[str]:
         return ["constant times"] if isinstance(arm.compute.time_s, ScipyDistribution) else []

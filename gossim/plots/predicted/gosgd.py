@@ -66,15 +66,18 @@ class GoSGDFormula(Formula):
         steps = expected_steps(arm, time_s)
         probability = getattr(arm.algorithm, self.key)
         relaxation = relaxation_steps(arm.workers, probability, self.event)
+
         stationary = steps > AVERAGE_UNTIL * relaxation
-        settled = relaxation * np.linspace(AVERAGE_FROM, AVERAGE_UNTIL, 9) if stationary.any() else np.array([])
-        followed = np.union1d(steps[~stationary], settled)
+        averaged_steps = relaxation * np.linspace(AVERAGE_FROM, AVERAGE_UNTIL, 9) if stationary.any() else np.array([])
+        sampled_steps = np.union1d(steps[~stationary], averaged_steps)
+
         paths = max(MIN_PATHS, TOTAL_PATH_WORKERS // arm.workers)
         generator = np.random.default_rng(0)
-        mean = self.consensus_paths(arm.workers, probability, followed, paths, generator).mean(axis=0)
-        squared = np.interp(steps, followed, mean)
+        mean = self.consensus_paths(arm.workers, probability, sampled_steps, paths, generator).mean(axis=0)
+
+        squared = np.interp(steps, sampled_steps, mean)
         if stationary.any():
-            squared[stationary] = mean[np.isin(followed, settled)].mean()
+            squared[stationary] = mean[np.isin(sampled_steps, averaged_steps)].mean()
         return squared
 
     def assumed(self, arm: Arm) -> list[str]:
