@@ -26,13 +26,17 @@ def class_counts(results: RunData) -> Figure | None:
     counts = results.class_counts
     partitions: dict[bytes, tuple[pd.DataFrame, list[str]]] = {}
     for arm, rows in counts[counts["seed"] == seed].groupby("arm", sort=False):
-        partitions.setdefault(rows[["worker", "label", "samples"]].to_numpy().tobytes(), (rows, []))[1].append(str(arm))
+        content = rows[["worker", "label", "samples"]].to_numpy().tobytes()
+        _, arms = partitions.setdefault(content, (rows, []))
+        arms.append(str(arm))
     if not partitions:
         return None
+
     figure, grid = panels(len(partitions), 12, 5.5)
     for axes, (rows, arms) in zip(grid, partitions.values(), strict=True):
         _draw_heatmap(axes, rows, results.manifest.get("classes", {}).get(arms[0]))
         axes.set(title=as_text(", ".join(arms)), ylabel="class", xlim=(-0.5, counts["worker"].max() + 0.5))
+
     for axes in bottom_panels(grid):
         axes.set_xlabel(f"worker; seed {seed}")
     figure.suptitle(title(results, "Samples by class and worker"))
@@ -40,17 +44,20 @@ def class_counts(results: RunData) -> Figure | None:
 
 
 def _draw_heatmap(axes: Axes, rows: pd.DataFrame, names: list[str] | None) -> None:
-    cells = np.zeros((len(names or ()) or rows["label"].max() + 1, rows["worker"].max() + 1))
+    classes = len(names) if names else rows["label"].max() + 1
+    cells = np.zeros((classes, rows["worker"].max() + 1))
     cells[rows["label"], rows["worker"]] = rows["samples"]
     image = axes.imshow(cells, cmap="Blues", vmin=0, aspect="auto", interpolation="nearest")
     axes.figure.colorbar(image, label="training samples", ticks=MaxNLocator(5, integer=True), pad=0.02)
+
     axes.grid(visible=False)
     for axis in (axes.xaxis, axes.yaxis):
         axis.set_major_locator(MaxNLocator(MAX_ANNOTATED, integer=True, min_n_ticks=1))
     if names and len(names) <= MAX_ANNOTATED:
         axes.set_yticks(range(len(names)), [as_text(shorten_text(name)) for name in names])
-    for worker, label, count in (
-        rows[["worker", "label", "samples"]].to_numpy() if max(cells.shape) <= MAX_ANNOTATED else ()
-    ):
+
+    if max(cells.shape) > MAX_ANNOTATED:
+        return
+    for worker, label, count in rows[["worker", "label", "samples"]].to_numpy():
         colour = "white" if count > 0.6 * cells.max() else "black"
         axes.text(worker, label, str(count), ha="center", va="center", size="small", color=colour, in_layout=False)

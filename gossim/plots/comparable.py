@@ -5,7 +5,6 @@ from __future__ import annotations
 from ..analysis.measures.sampled_distance import arms_in_step
 from ..analysis.measures.side_by_side import SideBySide
 from ..files.trust import Trust, trusting
-from ..problems.models import ModelSpec
 from ..scenario.compared import unlike_terms
 from ..scenario.scenario import Scenario
 from ..schema.violations import truncated_yaml
@@ -23,20 +22,28 @@ def left_out(pair: SideBySide) -> dict[str, str]:
     """
     first, second = (run.scenario for run in pair.runs)
     reasons: dict[str, str] = {}
-    loss = _describe_mismatch("losses", first, second, "train_loss")
+
+    loss_reason = _describe_mismatch("losses", first, second, "train_loss")
     if shown_loss(pair) is None:
-        loss = "neither the test loss nor the train loss is available in both runs"
-    if loss:
-        reasons["loss"] = reasons["loss_by_steps"] = loss
-    for metric in requested_metrics(pair)[:1]:  # all are measured on the same data
-        if mismatch := _describe_mismatch("metrics", first, second, metric):
+        loss_reason = "neither the test loss nor the train loss is available in both runs"
+    if loss_reason:
+        reasons["loss"] = reasons["loss_by_steps"] = loss_reason
+
+    metrics = requested_metrics(pair)
+    if metrics:
+        mismatch = _describe_mismatch("metrics", first, second, metrics[0])  # all are measured on the same data
+        if mismatch:
             reasons["metrics"] = mismatch
-    if _describe_models(first) != _describe_models(second):
-        models = f"{_join_descriptions(_describe_models(first))}; {_join_descriptions(_describe_models(second))}"
-        distance = f"distances between parameters of different models ({models}) are not comparable"
-        reasons["consensus_distance"] = reasons["gradient_gap"] = distance
+
+    first_models = _describe_models(first)
+    second_models = _describe_models(second)
+    if first_models != second_models:
+        models = f"{_join_descriptions(first_models)}; {_join_descriptions(second_models)}"
+        distance_reason = f"distances between parameters of different models ({models}) are not comparable"
+        reasons["consensus_distance"] = reasons["gradient_gap"] = distance_reason
     elif not (pair.probes["consensus_distance"] > 0).any() and not arms_in_step(pair):
         reasons["consensus_distance"] = "in both runs it is 0 at every probe, or was not measured"
+
     for figure, table, cause in (
         ("gradient_gap", "gaps", "ran without probe.gradient_gap"),
         ("time_shares", "activities", "did not record it"),
@@ -67,16 +74,18 @@ def _definitions(scenario: Scenario, measure: str) -> dict[str, str]:
 
 
 def _describe_models(scenario: Scenario) -> dict[str, str]:
-    """Describe the arms' models, including the datasets that determine their size."""
+    """Map the full configuration of each arm's model to a one-line description.
+
+    Both include the dataset, because it determines the size of the model.
+    """
     problems = [arm.problem for arm in scenario.arms.values() if arm.problem]
-    return dict(_model_key_and_description(p.model, f" on {p.data.name}" if p.data else "") for p in problems)
+    descriptions = {}
+    for problem in problems:
+        dataset = f" on {problem.data.name}" if problem.data else ""
+        model = problem.model.model_dump(mode="json")
+        descriptions[f"{model}{dataset}"] = f"{truncated_yaml(model)}{dataset}"
+    return descriptions
 
 
-def _model_key_and_description(model: ModelSpec, suffix: str) -> tuple[str, str]:
-    """Return the full model configuration, which serves as a key, and a one-line description."""
-    data = model.model_dump(mode="json")
-    return f"{data}{suffix}", f"{truncated_yaml(data)}{suffix}"
-
-
-def _join_descriptions(named: dict[str, str]) -> str:
-    return ", ".join(named.values()) or "none"
+def _join_descriptions(descriptions: dict[str, str]) -> str:
+    return ", ".join(descriptions.values()) or "none"

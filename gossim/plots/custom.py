@@ -9,7 +9,7 @@ from ..analysis.measures.logged import MAX_SHOWN_LOGS, logged_curves, logged_nam
 from ..tables.run_data import RunData
 from .drawing.axes import log_scale
 from .drawing.layout import entries_of, finish_figure
-from .drawing.lines import band, by_time, lines
+from .drawing.lines import band_note, by_time, draw_lines
 from .drawing.panels import panels
 from .names import as_text
 from .style import title
@@ -56,20 +56,23 @@ def _aligned(results: RunData, frames: dict[str, pd.DataFrame]) -> dict[str, pd.
     return {name: rows for name, rows in curves.items() if not rows.empty}
 
 
-def _draw_panels(results: RunData, shown: dict[str, pd.DataFrame], notes: list[str], subject: str) -> Figure | None:
-    if not shown:
+def _draw_panels(results: RunData, by_name: dict[str, pd.DataFrame], notes: list[str], subject: str) -> Figure | None:
+    if not by_name:
         return None
-    figure, grid = panels(len(shown), 12, 5.5 if len(shown) == 1 else 3.6)
-    for axes, (name, curves) in zip(grid, shown.items(), strict=True):
-        lines(results, curves, axes, "time_s", "value")
+
+    figure, grid = panels(len(by_name), 12, 5.5 if len(by_name) == 1 else 3.6)
+    for axes, (name, curves) in zip(grid, by_name.items(), strict=True):
+        draw_lines(results, curves, axes, "time_s", "value")
         axes.set_ylabel(as_text(name))
         axes.ticklabel_format(axis="y", useOffset=False)  # a reader would overlook the offset
         if is_logarithmic(curves["value"]):
             log_scale(axes)
-    end_s = max(curves["time_s"].max() for curves in shown.values())
+
+    end_s = max(curves["time_s"].max() for curves in by_name.values())
     if end_s > 0:
         grid[0].set_xlim(0, end_s)
+
     figure.suptitle(title(results, subject))
-    bands = dict.fromkeys(filter(None, map(band, shown.values())))
+    bands = dict.fromkeys(filter(None, map(band_note, by_name.values())))
     figure.supxlabel("; ".join([results.time_label, *notes, *bands]), fontsize="medium")
     return finish_figure(figure, entries_of(grid))

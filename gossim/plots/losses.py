@@ -16,7 +16,7 @@ from ..tables.run_data import RunData
 from .drawing.arm_panels import curve_panels, draw_curves, finish_curves, has_arm_panels
 from .drawing.axes import is_positive, log_scale
 from .drawing.layout import entries_of, finish_figure
-from .drawing.lines import band, by_steps, by_time, lines
+from .drawing.lines import band_note, by_steps, by_time, draw_lines
 from .drawing.panels import panel_row, single_panel
 from .names import as_text
 from .style import current_look, points, title
@@ -33,28 +33,31 @@ def loss(results: RunData) -> Figure | None:
     curves = by_time(results, results.probes, measure)
     if curves.empty:
         return None
+
     has_room = "validation_loss" in results.probes and not (current_look().captioned or has_arm_panels(results))
-    if has_room and len(validation := by_time(results, results.probes, "validation_loss")):
-        return _beside_validation(results, {"validation_loss": validation, measure: curves})
-    return _against(results, curves, "time_s", measure, "Loss against time", results.time_label)
+    if has_room:
+        validation = by_time(results, results.probes, "validation_loss")
+        if not validation.empty:
+            return _beside_validation(results, {"validation_loss": validation, measure: curves})
+    return _plot_loss(results, curves, "time_s", measure, "Loss against time", results.time_label)
 
 
-def _against(results: RunData, curves: pd.DataFrame, x: str, measure: str, subject: str, label: str) -> Figure:
+def _plot_loss(results: RunData, curves: pd.DataFrame, x: str, measure: str, subject: str, label: str) -> Figure:
     figure, grid = curve_panels(results, curves)
     draw_curves(results, curves, grid, x, measure)
     for axes in grid:
         _format_loss_axis(results, axes, measure)
-    return finish_curves(results, figure, grid, subject, "; ".join(filter(None, [label, band(curves)])))
+    return finish_curves(results, figure, grid, subject, "; ".join(filter(None, [label, band_note(curves)])))
 
 
 def _beside_validation(results: RunData, curves: dict[str, pd.DataFrame]) -> Figure:
     figure, panels = panel_row(2)
     for axes, (measure, aligned) in zip(panels, curves.items(), strict=True):
-        lines(results, aligned, axes, "time_s", measure)
+        draw_lines(results, aligned, axes, "time_s", measure)
     for axes, measure in zip(panels, curves, strict=True):
         _format_loss_axis(results, axes, measure)
     figure.suptitle(title(results, "Loss against time"))
-    figure.supxlabel("; ".join(filter(None, [results.time_label, band(aligned)])), fontsize="medium")
+    figure.supxlabel("; ".join(filter(None, [results.time_label, band_note(aligned)])), fontsize="medium")
     return finish_figure(figure, entries_of(panels))
 
 
@@ -73,7 +76,7 @@ def loss_by_steps(results: RunData) -> Figure | None:
     if curves.empty:
         return None
     if has_arm_panels(results):
-        return _against(results, curves, "gradient_steps", measure, "Loss against gradient steps", ALL_WORKERS)
+        return _plot_loss(results, curves, "gradient_steps", measure, "Loss against gradient steps", ALL_WORKERS)
 
     workers = curves["arm"].map({arm: settings.workers for arm, settings in results.scenario.arms.items()})
     curves["steps_per_worker"] = curves["gradient_steps"] / workers
@@ -83,10 +86,11 @@ def loss_by_steps(results: RunData) -> Figure | None:
 
     M = counts[0]
     figure, axes = single_panel()
-    lines(results, curves, axes, "steps_per_worker", measure)
+    draw_lines(results, curves, axes, "steps_per_worker", measure)
     _format_loss_axis(results, axes, measure)
     label = PER_WORKER if M > 1 else "gradient steps"
-    axes.set(xlabel="\n".join(filter(None, [label, band(curves)])), title=title(results, "Loss against gradient steps"))
+    x_label = "\n".join(filter(None, [label, band_note(curves)]))
+    axes.set(xlabel=x_label, title=title(results, "Loss against gradient steps"))
     if M > 1:
         above = axes.secondary_xaxis("top", functions=(partial(np.multiply, M), lambda steps: np.divide(steps, M)))
         above.set_xlabel(ALL_WORKERS.replace("all", f"all {M}"))
@@ -96,21 +100,22 @@ def loss_by_steps(results: RunData) -> Figure | None:
 def loss_by_cost(results: RunData) -> Figure | None:
     """Plot the loss against cost if the scenario has `prices`, and against energy if the scenario has `watts`."""
     measure = shown_loss(results)
+    if measure is None:
+        return None
+
     probes = results.probes
     currency = as_text(results.scenario.currency)
     labels = {"cost": f"cost [{currency}]" if currency else "cost", "energy_kwh": "energy [kWh]"}
-    curves = {
-        name: by_steps(results, probes.dropna(subset=name), measure, name)
-        for name in labels
-        if measure and name in probes
-    }
-    if measure is None or all(aligned.empty for aligned in curves.values()):
+    curves = {name: by_steps(results, probes.dropna(subset=name), measure, name) for name in labels if name in probes}
+    if all(aligned.empty for aligned in curves.values()):
         return None
-    figure = (panel_row(2) if len(curves) == 2 else single_panel())[0]
+
+    figure, _ = panel_row(2) if len(curves) == 2 else single_panel()
     for axes, (name, aligned) in zip(figure.axes, curves.items(), strict=True):
-        lines(results, aligned, axes, name, measure)
+        draw_lines(results, aligned, axes, name, measure)
         _format_loss_axis(results, axes, measure)
-        axes.set_xlabel("\n".join(filter(None, [labels[name], band(aligned)])))
+        axes.set_xlabel("\n".join(filter(None, [labels[name], band_note(aligned)])))
+
     spent = " and ".join(name.removesuffix("_kwh") for name in curves)
     figure.suptitle(title(results, f"Loss against {spent}"))
     return finish_figure(figure, entries_of(figure.axes))
@@ -130,14 +135,17 @@ def _two_panels(results: RunData, curves: pd.DataFrame, measure: str) -> Figure:
     figure, panels = panel_row(2)
     labels = {"steps_per_worker": PER_WORKER, "gradient_steps": ALL_WORKERS}
     for axes, steps in zip(panels, labels, strict=True):
-        lines(results, curves, axes, steps, measure)
+        draw_lines(results, curves, axes, steps, measure)
+
     for axes, label in zip(panels, labels.values(), strict=True):
         _format_loss_axis(results, axes, measure)
         axes.set_xlabel(label)
-    if panels[1].get_subplotspec().colspan.start:  # type: ignore[union-attr]
+    are_side_by_side = panels[1].get_subplotspec().colspan.start > 0  # type: ignore[union-attr]
+    if are_side_by_side:
         panels[1].set_ylabel("")
+
     figure.suptitle(title(results, "Loss against gradient steps"))
-    figure.supxlabel(band(curves), fontsize="small")
+    figure.supxlabel(band_note(curves), fontsize="small")
     return finish_figure(figure, entries_of(panels))
 
 
@@ -147,6 +155,7 @@ def _format_loss_axis(results: RunData, axes: Axes, measure: str) -> None:
     axes.set(ylabel=f"{measure.replace('_', ' ')} of the {scored_model(results)}{unit}")
     if measure == SUBOPTIMALITY or is_positive(axes):
         log_scale(axes)
+
     target = results.scenario.target
     goal = target.goal if target and target.measure == measure else None
     if goal:
@@ -155,6 +164,6 @@ def _format_loss_axis(results: RunData, axes: Axes, measure: str) -> None:
 
 def unit_of(scenario: Scenario, measure: str) -> str:
     """Return the unit of a measure in brackets if all arms agree on it, and an empty string otherwise."""
-    problems = [arm.probed_measures for arm in scenario.arms.values()]
-    units = {measures[measure].unit for measures in problems if measure in measures}
+    measures_by_arm = [arm.probed_measures for arm in scenario.arms.values()]
+    units = {measures[measure].unit for measures in measures_by_arm if measure in measures}
     return f" [{units.pop()}]" if len(units) == 1 and units != {""} else ""

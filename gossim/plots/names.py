@@ -78,12 +78,13 @@ def wrap_text(text: str, width: float, size: float) -> str:
 def _wrapped_line(line: str, width: float, size: float) -> str:
     if text_width(line, size) <= width:
         return line
-    words = _split_words(line)
-    parts = line.replace("; ", ";\n")
-    if all(text_width(part, size) <= width for part in parts.split("\n")):
-        return parts
+
+    clauses = line.replace("; ", ";\n")
+    if all(text_width(clause, size) <= width for clause in clauses.split("\n")):
+        return clauses
+
     lines = [""]
-    for word in words:
+    for word in _split_words(line):
         longer = f"{lines[-1]} {word}" if lines[-1] else word
         if not lines[-1] or text_width(longer, size) <= width:
             lines[-1] = longer
@@ -104,12 +105,12 @@ def _split_words(line: str) -> list[str]:
 
 def _split_word(word: str, width: float, size: float) -> list[str]:
     """Split a word without math into pieces that are at most `width` wide."""
-    shown = word.replace(r"\$", "$")
-    characters = max(1, int(len(shown) * width / text_width(word, size)))
+    unescaped = word.replace(r"\$", "$")
+    characters = max(1, int(len(unescaped) * width / text_width(word, size)))
     while True:
-        pieces = [piece.replace("$", r"\$") for piece in textwrap.wrap(shown, characters, break_on_hyphens=False)]
-        if characters == 1 or all(text_width(piece, size) <= width for piece in pieces):
-            return pieces
+        chunks = [chunk.replace("$", r"\$") for chunk in textwrap.wrap(unescaped, characters, break_on_hyphens=False)]
+        if characters == 1 or all(text_width(chunk, size) <= width for chunk in chunks):
+            return chunks
         characters -= 1
 
 
@@ -122,7 +123,7 @@ def text_width(text: str, size: float) -> float:
 @lru_cache(maxsize=1024)
 def _width_in_font(text: str, font: FontProperties) -> float:
     """Measure a line. The layout asks for the same ones repeatedly."""
-    formula = "$" in text.replace(r"\$", "")
-    shown = text if formula else text.replace(r"\$", "$")
-    measured = text_to_path.get_text_width_height_descent(shown, font, ismath=formula)
+    has_math = "$" in text.replace(r"\$", "")
+    shown = text if has_math else text.replace(r"\$", "$")
+    measured = text_to_path.get_text_width_height_descent(shown, font, ismath=has_math)
     return float(measured[0]) * 1.03  # font hinting can make glyphs slightly wider

@@ -6,7 +6,7 @@ from matplotlib.figure import Figure
 
 from ..tables.run_data import RunData
 from .drawing.layout import entries_of, finish_figure
-from .drawing.lines import band, by_time, lines
+from .drawing.lines import band_note, by_time, draw_lines
 from .drawing.panels import panels
 from .metrics import label_measure
 from .style import title
@@ -20,21 +20,25 @@ def running_average(results: RunData) -> Figure | None:
     """
     target = results.scenario.target
     wanted = [target.measure.removeprefix(PREFIX)] if target else []
-    measure = next((name for name in [*wanted, "test_loss", "train_loss"] if PREFIX + name in results.probes), None)
-    if measure is None:
+    recorded = [name for name in [*wanted, "test_loss", "train_loss"] if PREFIX + name in results.probes]
+    if not recorded:
         return None
+
+    measure = recorded[0]
     columns = {"mean model": measure, "running average": PREFIX + measure}
     curves = {name: by_time(results, results.probes, column) for name, column in columns.items()}
     if any(rows.empty for rows in curves.values()):
         return None
+
     figure, grid = panels(2, 12, 4.2)
     grid[1].sharey(grid[0])
     for axes, (name, column) in zip(grid, columns.items(), strict=True):
-        lines(results, curves[name], axes, "time_s", column)
+        draw_lines(results, curves[name], axes, "time_s", column)
         axes.set_title(name)
     for axes, column in zip(grid, columns.values(), strict=True):
         label_measure(results, axes, column, measure.replace("_", " "))
+
     figure.suptitle(title(results, "Running average of the model"))
-    notes = [results.time_label, band(curves["mean model"])]
+    notes = [results.time_label, band_note(curves["mean model"])]
     figure.supxlabel("; ".join(filter(None, notes)), fontsize="medium")
     return finish_figure(figure, entries_of(grid))

@@ -41,6 +41,7 @@ def draw_shares(results: RunData, tables: Mapping[str, pd.DataFrame]) -> Figure 
     """
     if not tables:
         return None
+
     columns = min(3, max(1, int((fixed_width() or SLIDE_INCHES) / PANEL_INCHES)))
     rows = math.ceil(len(tables) / columns)
     columns = math.ceil(len(tables) / rows)
@@ -49,13 +50,13 @@ def draw_shares(results: RunData, tables: Mapping[str, pd.DataFrame]) -> Figure 
     for axes in grid[len(tables) :]:
         axes.remove()
 
-    for place, (arm, table) in enumerate(tables.items()):
-        axes = grid[place]
+    for index, (arm, table) in enumerate(tables.items()):
+        axes = grid[index]
         _draw_bars(axes, table)
         axes.set_title(as_text(arm))
-        if place % columns == 0:
+        if index % columns == 0:
             axes.set_ylabel("share of the weight")
-        if place >= len(tables) - columns:
+        if index >= len(tables) - columns:
             axes.set_xlabel("worker")
 
     seed = next(iter(tables.values()))["seed"].iloc[0]
@@ -69,32 +70,37 @@ def draw_shares(results: RunData, tables: Mapping[str, pd.DataFrame]) -> Figure 
 
 def _draw_bars(axes: Axes, table: pd.DataFrame) -> None:
     edges = np.arange(len(table) + 1) - 0.5
-    is_few = len(table) <= SHOWN_WORKERS
+    has_separate_bars = len(table) <= SHOWN_WORKERS
     for colour, is_drawn in zip(COLOURS.values(), (~table["slow"], table["slow"]), strict=True):
-        if is_few:
+        if has_separate_bars:
             axes.bar(table["worker"][is_drawn], table["share"][is_drawn], color=colour)
         else:
             axes.stairs(table["share"].where(is_drawn, 0), edges, fill=True, color=colour)
     axes.stairs(table["fair_share"], edges, baseline=None, linewidth=points(2), **FAIR_LINE)
 
-    # The bar of a neglected worker is too low to read. Several numbers would overlap, so only the lowest is written.
     if table["slow"].any():
-        lowest = table[table["slow"]].sort_values("share").iloc[0]
-        place = lowest["worker"], max(lowest["share"], 0)
-        side = "right" if lowest["worker"] >= len(table) / 2 else "left"
-        shift = 22 if side == "right" else -22
-        offset = (points(shift) if is_few else 0, points(4))
-        look: dict[str, Any] = {
-            "color": COLOURS["a slow worker"],
-            "fontweight": "bold",
-            "fontfamily": "sans-serif",  # matplotlib complains about fallback fonts without a bold face
-            "fontsize": "small",
-            "ha": side,
-        }
-        axes.annotate(format_percent(lowest["share"]), place, offset, textcoords="offset points", **look)
+        _label_lowest_share(axes, table, has_separate_bars)
 
     axes.set_xlim(edges[0], edges[-1])
     axes.margins(y=0.15)
     axes.xaxis.set_major_locator(MaxNLocator(8, integer=True, min_n_ticks=1))
     axes.yaxis.set_major_formatter(lambda share, _: f"{100 * share:.6g}%")
     axes.grid(axis="x", visible=False)
+
+
+def _label_lowest_share(axes: Axes, table: pd.DataFrame, has_separate_bars: bool) -> None:
+    """Write the lowest share of a slow worker, whose bar is too low to read. Several numbers would overlap."""
+    lowest = table[table["slow"]].sort_values("share").iloc[0]
+    side = "right" if lowest["worker"] >= len(table) / 2 else "left"
+    shift = 22 if side == "right" else -22
+    axes.annotate(
+        format_percent(lowest["share"]),
+        xy=(lowest["worker"], max(lowest["share"], 0)),
+        xytext=(points(shift) if has_separate_bars else 0, points(4)),
+        textcoords="offset points",
+        color=COLOURS["a slow worker"],
+        fontweight="bold",
+        fontfamily="sans-serif",  # matplotlib complains about fallback fonts without a bold face
+        fontsize="small",
+        ha=side,
+    )

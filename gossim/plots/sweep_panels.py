@@ -1,4 +1,4 @@
-"""Building blocks of sweep figures: the choice of the x-axis key, the panel grid, and lines with gaps."""
+"""Building blocks of sweep figures: the values to show, the x-axis, lines with gaps, and marks for missing values."""
 
 from __future__ import annotations
 
@@ -33,12 +33,13 @@ DECADE = 10
 
 def shown_values(results: SweepData, key: str) -> dict[Any, str]:
     """Map at most MAX_SHOWN values of `key`, as stored in the sweep table, to their unescaped labels."""
-    named = dict(zip(results.sweep.cells(key), [point.values[key] for point in results.sweep.points], strict=True))
-    indices = spread(len(named))
-    return {cell: _value_label(key, value) for index, (cell, value) in enumerate(named.items()) if index in indices}
+    values = [point.values[key] for point in results.sweep.points]
+    by_cell = dict(zip(results.sweep.cells(key), values, strict=True))
+    indices = shown_indices(len(by_cell))
+    return {cell: _value_label(key, value) for index, (cell, value) in enumerate(by_cell.items()) if index in indices}
 
 
-def spread(count: int) -> set[int]:
+def shown_indices(count: int) -> set[int]:
     """Return up to MAX_SHOWN evenly spaced indices in `range(count)`, including the first and the last."""
     return {round(index) for index in np.linspace(0, count - 1, min(count, MAX_SHOWN))}
 
@@ -67,7 +68,7 @@ def axis_label(results: SweepData, key: str) -> str:
     return key_words(key) if has_units else key_label(key)
 
 
-def number_axis(axes: Axes, key: str, values: Any) -> None:
+def format_key_axis(axes: Axes, key: str, values: Any) -> None:
     """Put the x ticks at the key's values, and make the axis logarithmic if they span a decade.
 
     Positive values also get a logarithmic axis if the y-axis is one, so that proportional growth is a straight line.
@@ -96,14 +97,14 @@ def spans_decade(values: Any) -> bool:
 def _value_label(key: str, value: Any) -> str:
     if needs_prefix(key, value):
         return value_label(key, value)
-    return (
-        f"{value:g}"
-        if isinstance(value, int | float) and not isinstance(value, bool)
-        else truncated_yaml(abbreviated(value))
-    )
+    if isinstance(value, int | float) and not isinstance(value, bool):
+        return f"{value:g}"
+    return truncated_yaml(abbreviated(value))
 
 
-def line_with_bars(axes: Axes, values: pd.DataFrame, column: str, positions: Iterable[float], **look: Any) -> None:
+def draw_line_with_bars(
+    axes: Axes, values: pd.DataFrame, column: str, positions: Iterable[float], **line_style: Any
+) -> None:
     """Draw a line with error bars.
 
     Args:
@@ -111,14 +112,16 @@ def line_with_bars(axes: Axes, values: pd.DataFrame, column: str, positions: Ite
         values: A table with `column`, and the ends of the bars in `lowest` and `highest`, indexed by the x position.
         column: The column through which the line passes.
         positions: All x positions of the sweep. The line has a gap at positions without a value.
-        **look: Keyword arguments for `Axes.plot`.
+        **line_style: Keyword arguments for `Axes.plot`.
     """
     shown = values[values.index.notna()].reindex(sorted({*positions}))
     sizes: dict[str, Any] = {"linewidth": points(3), "markersize": points(9)}
-    axes.plot(shown.index.to_numpy(), shown[column].to_numpy(), markeredgecolor="white", **sizes | look)
+    axes.plot(shown.index.to_numpy(), shown[column].to_numpy(), markeredgecolor="white", **sizes | line_style)
+
     bars = shown.dropna(subset=["lowest", "highest"])
     if len(bars):
-        axes.vlines(bars.index, bars["lowest"], bars["highest"], colors=[look["color"]], zorder=look.get("zorder", 2))
+        zorder = line_style.get("zorder", 2)
+        axes.vlines(bars.index, bars["lowest"], bars["highest"], colors=[line_style["color"]], zorder=zorder)
 
 
 def nest_markers(axes: Axes) -> None:
@@ -137,7 +140,7 @@ def _have_same_points(line: Line2D, other: Line2D) -> bool:
     return np.allclose(line.get_xydata(), other.get_xydata(), rtol=SAME_RESULT, atol=0, equal_nan=True)
 
 
-def crosses(
+def draw_crosses(
     axes: Axes, missing: Sequence[tuple[float, Any]], label: str, marker: str = "x", at_top: bool = False
 ) -> None:
     """Mark missing values with crosses on the x-axis. `missing` contains `(position, colour)` pairs.
@@ -146,25 +149,27 @@ def crosses(
     """
     if not missing:
         return
+
     counts = Counter(x for x, _ in missing)
     drawn = Counter[float]()
-    distance = min(0.05, 0.4 / max(counts.values()))
-    look: dict[str, Any] = {
+    spacing = min(0.05, 0.4 / max(counts.values()))
+    marker_style: dict[str, Any] = {
         "marker": marker,
         "s": points(10) ** 2,
         "linewidths": points(3),
         "clip_on": False,
         "zorder": 3,
     }
+
     for x, colour in missing:
-        height = 1 - distance * drawn[x] if at_top else distance * drawn[x]
-        axes.scatter(x, height, color=colour, transform=axes.get_xaxis_transform(), **look)
+        height = 1 - spacing * drawn[x] if at_top else spacing * drawn[x]
+        axes.scatter(x, height, color=colour, transform=axes.get_xaxis_transform(), **marker_style)
         axes.update_datalim([(x, 0)], updatey=False)
         drawn[x] += 1
-    axes.scatter([], [], color="0.3", label=label, **look)
+    axes.scatter([], [], color="0.3", label=label, **marker_style)
 
 
-def about_final_average(table: pd.DataFrame, measure: str = TIME_TO_MODEL) -> str:
+def final_average_note(table: pd.DataFrame, measure: str = TIME_TO_MODEL) -> str:
     """Say whether the time includes a final average. The text is empty if no task needs one."""
     if TIME_TO_TARGET in (measure, time_column(table)):
         return "without the final average"

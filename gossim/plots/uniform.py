@@ -22,13 +22,15 @@ def uniform_figures(results: RunData) -> set[str]:
     """Return the figures that would be uniform, in a run of plain averaging."""
     if not all(arm.measures("mean_error") for arm in results.scenario.arms.values()):
         return set()
+
     omitted = set()
     if only_computes(results):
         omitted.add("time_shares")
     if (results.timeline["activity"] == "computing").all() and has_equal_steps(results):
         omitted.add("timeline")
+
     seed = results.scenario.seed
-    pieces = (piece for arm in results.scenario.arms for piece in results.pieces_of_run("workers", arm, seed))
-    if not any(piece["alpha"].round(12).nunique() > 1 for piece in pieces):
+    chunks = (chunk for arm in results.scenario.arms for chunk in results.pieces_of_run("workers", arm, seed))
+    if not any(chunk["alpha"].round(12).nunique() > 1 for chunk in chunks):
         omitted.add("alpha")
     return omitted

@@ -26,41 +26,52 @@ MAX_NAMED = 8
 def worker_values(results: RunData) -> Figure | None:
     """Draw each worker's first parameter over time, and their mean. There is one panel per arm, for the first seed."""
     arms = {name: arm for name, arm in results.scenario.arms.items() if arm.measures("mean_error")}
-    shown = {name: first for name in arms if (first := first_coordinates(results, name)) is not None}
+    shown = {}
+    for name in arms:
+        coordinates = first_coordinates(results, name)
+        if coordinates is not None:
+            shown[name] = coordinates
     if not shown:
         return None
+
     figure, grid = panels(len(shown), 12, 5.5 if len(shown) == 1 else 3.4, sharex=False)
-    most = max(arms[name].workers for name in shown)
-    is_scalar = all((problem := arms[name].problem) and problem.parameters() == 1 for name in shown)
-    for axes, (name, first) in zip(grid, shown.items(), strict=True):
-        _draw_panel(axes, first, most)
+    max_workers = max(arms[name].workers for name in shown)
+    problems = [arms[name].problem for name in shown]
+    is_scalar = all(problem and problem.parameters() == 1 for problem in problems)
+    for axes, (name, coordinates) in zip(grid, shown.items(), strict=True):
+        _draw_panel(axes, coordinates, max_workers)
         mark_time_axis(results, axes, [name])
         axes.set(title=as_text(name), ylabel="value" if is_scalar else "first coordinate")
+
     figure.suptitle(title(results, "Each worker's value"))
     notes = [results.time_label, f"seed {results.scenario.seed}"]
-    if most > MAX_NAMED:
-        notes.append("one line per worker" if most <= MAX_LINES else f"lines: {MAX_LINES} workers; grey: range of all")
-    if any(np.isnan(first.values).any() for first in shown.values()):
+    if max_workers > MAX_LINES:
+        notes.append(f"lines: {MAX_LINES} workers; grey: range of all")
+    elif max_workers > MAX_NAMED:
+        notes.append("one line per worker")
+    if any(np.isnan(coordinates.values).any() for coordinates in shown.values()):
         notes.append("without workers that are down or faulty")
     figure.supxlabel("; ".join(notes), fontsize="medium")
     return finish_figure(figure, entries_of(grid))
 
 
-def _draw_panel(axes: Axes, first: FirstCoordinates, most: int) -> None:
-    """Draw one arm. Colours depend on `most`, the largest number of workers, so that all panels share a legend."""
-    times_s = first.times_s
-    values = np.ma.masked_where(~(np.abs(first.values) < MAX_PLOTTED_VALUE), first.values)
+def _draw_panel(axes: Axes, coordinates: FirstCoordinates, max_workers: int) -> None:
+    """Draw one arm. Colours depend on `max_workers`, the size of the largest arm, so that all panels share a legend."""
+    times_s = coordinates.times_s
+    values = np.ma.masked_where(~(np.abs(coordinates.values) < MAX_PLOTTED_VALUE), coordinates.values)
     workers = values.shape[1]
+
     if workers > MAX_LINES:
         axes.fill_between(times_s, values.min(axis=1), values.max(axis=1), color="0.9", linewidth=0)
     for worker in np.linspace(0, workers - 1, min(workers, MAX_LINES)).round().astype(int):
         axes.plot(
             times_s,
             values[:, worker],
-            color=colormaps["turbo"](0.1 + 0.8 * worker / max(most - 1, 1)),
+            color=colormaps["turbo"](0.1 + 0.8 * worker / max(max_workers - 1, 1)),
             linewidth=points(2 if workers <= MAX_NAMED else 1.2),
-            label=f"worker {worker}" if most <= MAX_NAMED else None,
+            label=f"worker {worker}" if max_workers <= MAX_NAMED else None,
         )
+
     means = values.mean(axis=1)
     axes.plot(times_s, means, color="black", linestyle="--", linewidth=points(2.5), label="mean")
     axes.axhline(means[0], color="0.35", linestyle=":", linewidth=points(2.5), label="initial mean")

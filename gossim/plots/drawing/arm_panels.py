@@ -11,9 +11,9 @@ from matplotlib.figure import Figure
 from ...tables.run_data import RunData
 from ..names import as_text
 from ..style import title
-from .arm_styles import arm_look, value_look
+from .arm_styles import arm_style, value_style
 from .layout import entries_of, finish_figure
-from .lines import lines
+from .lines import draw_lines
 from .panels import panel_rows, single_panel
 
 MAX_TOGETHER = 6
@@ -40,9 +40,9 @@ def arms_by_panel(results: RunData, curves: pd.DataFrame) -> dict[str, list[str]
     return panels
 
 
-def curve_look(results: RunData, arm: str) -> dict[str, Any]:
+def curve_style(results: RunData, arm: str) -> dict[str, Any]:
     """Return the style in which `draw_curves` draws an arm."""
-    return value_look(results, arm) if has_arm_panels(results) else arm_look(results, arm)
+    return value_style(results, arm) if has_arm_panels(results) else arm_style(results, arm)
 
 
 def curve_panels(results: RunData, curves: pd.DataFrame) -> tuple[Figure, list[Axes]]:
@@ -56,7 +56,7 @@ def curve_panels(results: RunData, curves: pd.DataFrame) -> tuple[Figure, list[A
 def draw_curves(results: RunData, curves: pd.DataFrame, grid: list[Axes], x: str, y: str) -> None:
     """Draw aligned curves into the panels of `arms_by_panel`, which share their axes."""
     for axes, (name, arms) in zip(grid, arms_by_panel(results, curves).items(), strict=True):
-        lines(results, curves[curves["arm"].isin(arms)], axes, x, y, by_value=has_arm_panels(results))
+        draw_lines(results, curves[curves["arm"].isin(arms)], axes, x, y, by_value=has_arm_panels(results))
         axes.set_title(as_text(name))
     if curves[x].max() > 0:
         grid[0].set_xlim(0, curves[x].max())

@@ -98,7 +98,9 @@ def arm_colours(results: RunData | SweepData) -> dict[str, Colour]:
         if results.whole_scenario.variants and len(names) > 1:
             colours |= dict(zip(names, _shades(hues[family], len(names)), strict=True))
         else:
-            colours |= {name: tuple(part * DARKER ** origins[name].place for part in hues[family]) for name in names}
+            for name in names:
+                brightness = DARKER ** origins[name].place
+                colours[name] = tuple(channel * brightness for channel in hues[family])
     return {name: colours[name] for name in origins}
 
 
@@ -151,7 +153,7 @@ def _all_hues() -> Iterator[Colour]:
 
 
 def _positions(results: RunData | SweepData) -> dict[str, tuple[int, int]]:
-    """Return for each arm the number of completed cycles through the markers, and its place in the cycle."""
+    """Return for each arm the number of completed cycles through the markers, and its index in the cycle."""
     families = enumerate(_families(results).values())
     return {arm: divmod(number, len(MARKERS)) for number, arms in families for arm in arms}
 
@@ -163,9 +165,11 @@ def arm_dashes(results: RunData | SweepData) -> dict[str, Any]:
     arms that share a marker have different patterns. So do the variants of an arm.
     """
     if any(origin.place for origin in results.origins.values()):
-        return {arm: ("", SECOND_RUN)[origin.place] for arm, origin in results.origins.items()}
-    places = {arm: place for arms in _families(results).values() for place, arm in enumerate(arms)}
-    return {arm: DASHES[(cycle + places[arm]) % len(DASHES)] for arm, (cycle, _) in _positions(results).items()}
+        return {arm: SECOND_RUN if origin.place else "" for arm, origin in results.origins.items()}
+
+    index_in_family = {arm: index for arms in _families(results).values() for index, arm in enumerate(arms)}
+    positions = _positions(results)
+    return {arm: DASHES[(cycle + index_in_family[arm]) % len(DASHES)] for arm, (cycle, _) in positions.items()}
 
 
 def arm_markers(results: RunData | SweepData) -> dict[str, str]:
@@ -179,7 +183,7 @@ def arm_zorder(results: RunData | SweepData, arm: str) -> float:
     return 2 - 0.5 * arms.index(arm) / len(arms)
 
 
-def arm_look(results: RunData | SweepData, arm: str) -> dict[str, Any]:
+def arm_style(results: RunData | SweepData, arm: str) -> dict[str, Any]:
     """Return the line style of an arm as keyword arguments for `Axes.plot`."""
     return {
         "color": arm_colours(results)[arm],
@@ -190,7 +194,7 @@ def arm_look(results: RunData | SweepData, arm: str) -> dict[str, Any]:
     }
 
 
-def value_looks(count: int, are_ordered: bool) -> list[dict[str, Any]]:
+def value_styles(count: int, are_ordered: bool) -> list[dict[str, Any]]:
     """Return the colour and the marker of the line for each of several values of a key."""
     if are_ordered:
         colours = list(colormaps["viridis_r"](np.linspace(0, 1, count + 2)[1:-1]))
@@ -200,10 +204,12 @@ def value_looks(count: int, are_ordered: bool) -> list[dict[str, Any]]:
     return [{"color": tuple(colour[:3]), "marker": marker, "markersize": points(10)} for colour, marker in pairs]
 
 
-def value_look(results: RunData, arm: str) -> dict[str, Any]:
+def value_style(results: RunData, arm: str) -> dict[str, Any]:
     """Return a line style that is the same for all variants with the same varied values."""
     values = {name: varied_values(results.scenario, name) for name in results.whole_scenario.variants}
     if not values[arm]:
-        return arm_look(results, arm) | {"color": (0.3, 0.3, 0.3)}
+        return arm_style(results, arm) | {"color": (0.3, 0.3, 0.3)}
+
     distinct = list(dict.fromkeys(filter(None, values.values())))
-    return value_looks(len(distinct), not _unordered_keys(results))[distinct.index(values[arm])]
+    styles = value_styles(len(distinct), are_ordered=not _unordered_keys(results))
+    return styles[distinct.index(values[arm])]

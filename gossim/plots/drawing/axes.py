@@ -22,17 +22,20 @@ def log_scale(axes: Axes) -> None:
     If the axis spans less than a decade, all ticks are labelled.
     """
 
-    def between(value: float, _: int) -> str:
+    def minor_label(value: float, _: int) -> str:
         low, high = sorted(axes.get_ylim())
-        labelled = high < 10 * low or (
-            high < MAX_SPAN_FOR_MINOR_LABELS * low and f"{value:.6e}"[:8] in ("2.000000", "5.000000")
-        )
-        return axis_number(value) if labelled else ""
+        if high < 10 * low:
+            return axis_number(value)
+
+        mantissa = f"{value:.6e}"[:8]
+        if high < MAX_SPAN_FOR_MINOR_LABELS * low and mantissa in ("2.000000", "5.000000"):
+            return axis_number(value)
+        return ""
 
     axes.set(yscale="log")
     axes.yaxis.set_major_formatter(FuncFormatter(lambda value, _: axis_number(value)))
     axes.yaxis.set_minor_locator(_MinorLogLocator(subs="auto"))
-    axes.yaxis.set_minor_formatter(FuncFormatter(between))
+    axes.yaxis.set_minor_formatter(FuncFormatter(minor_label))
 
 
 class _MinorLogLocator(LogLocator):

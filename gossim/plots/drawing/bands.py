@@ -32,9 +32,9 @@ def confidence_interval(values: np.ndarray) -> Ends:
     """
     from scipy import stats  # slow to import, and needed only for this band
 
-    return _band_around_mean(
-        values, float(stats.t.ppf((1 + CONFIDENCE) / 2, len(values) - 1)) if len(values) > 1 else 0.0
-    )
+    seeds = len(values)
+    t_quantile = float(stats.t.ppf((1 + CONFIDENCE) / 2, seeds - 1)) if seeds > 1 else 0.0
+    return _band_around_mean(values, t_quantile)
 
 
 def _band_around_mean(values: np.ndarray, multiplier: float) -> Ends:
@@ -53,9 +53,11 @@ BANDS: dict[str, tuple[Callable[[Any], Ends], str]] = {
 
 def band_function() -> Callable[[Any], Ends]:
     """Return the function that computes the bounds of the currently selected kind of band."""
-    return BANDS[current_look().band][0]
+    function, _ = BANDS[current_look().band]
+    return function
 
 
 def band_caption(seeds: str) -> str:
     """Return the caption of the currently selected kind of band, such as `lowest to highest of 3 seeds`."""
-    return f"{BANDS[current_look().band][1]} {seeds} seeds"
+    _, caption = BANDS[current_look().band]
+    return f"{caption} {seeds} seeds"

@@ -20,23 +20,26 @@ def thin_probes(results: RunData) -> RunData:
 
     The sampled distance of a kept probe also covers the omitted ones before it. The other tables are unchanged.
     """
-    runs = ["arm", "seed"]
-    counted = pd.concat([piece.groupby(runs).size() for piece in results.pieces("probes", runs)])
-    counts = counted.groupby(level=runs).sum()
+    task_columns = ["arm", "seed"]
+    chunk_counts = pd.concat([chunk.groupby(task_columns).size() for chunk in results.pieces("probes", task_columns)])
+    counts = chunk_counts.groupby(level=task_columns).sum()
     if not (counts > MAX_DRAWN_PROBES).any():
         return results
+
     seen = dict.fromkeys(counts.index, 0)
     kept = []
-    for piece in results.pieces("probes"):
-        for key, probes in piece.groupby(runs, sort=False):
-            indices = np.arange(seen[key], seen[key] + len(probes))
-            seen[key] += len(probes)
-            stride = math.ceil(counts[key] / MAX_DRAWN_PROBES)
+    for chunk in results.pieces("probes"):
+        for task, probes in chunk.groupby(task_columns, sort=False):
+            indices = np.arange(seen[task], seen[task] + len(probes))
+            seen[task] += len(probes)
+            stride = math.ceil(counts[task] / MAX_DRAWN_PROBES)
+
             sampled = probes[MEAN_DISTANCE]
             if results.scenario.can_sample_distance:
                 sampled = sampled.groupby(np.ceil(indices / stride)).transform("mean")
-            is_kept = (indices % stride == 0) | (indices == counts[key] - 1)
+            is_kept = (indices % stride == 0) | (indices == counts[task] - 1)
             kept.append(probes.assign(**{MEAN_DISTANCE: sampled})[is_kept])
+
     thinned = copy(results)
     vars(thinned)["probes"] = pd.concat(kept, ignore_index=True)
     return thinned

@@ -62,7 +62,8 @@ def _grid_of(count: int) -> tuple[int, int, float]:
     columns = min(count, MAX_IN_ROW, max(1, int((fixed_width() or 100) / MIN_PANEL_INCHES)))
     rows = math.ceil(count / columns)
     columns = math.ceil(count / rows)  # four panels form a square
-    return rows, columns, 12 if columns == 1 else 5.6 * columns + 1
+    width = 12 if columns == 1 else 5.6 * columns + 1
+    return rows, columns, width
 
 
 def panels(
@@ -81,10 +82,10 @@ def panels(
     columns = 1 if fixed_width() else min(math.ceil(sum(panel_heights) / MAX_HEIGHT_INCHES), MAX_COLUMNS)
     rows = math.ceil(count / columns)
     heights = [max(panel_heights[row * columns : (row + 1) * columns]) for row in range(rows)]
+
     figure = Figure(figsize=inches(width * (1 + 0.6 * (columns - 1)), 1.5 + sum(heights)))
-    return figure, first_panels(
-        count, figure.subplots(rows, columns, squeeze=False, sharex=sharex, height_ratios=heights)
-    )
+    grid = figure.subplots(rows, columns, squeeze=False, sharex=sharex, height_ratios=heights)
+    return figure, first_panels(count, grid)
 
 
 def first_panels(count: int, grid: np.ndarray) -> list[Axes]:
