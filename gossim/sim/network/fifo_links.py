@@ -42,8 +42,8 @@ class Fifo(Unshared):
         self._departures = Departures(clock, seed)
         # The queue of each sender, with the ticks at which the last bytes leave.
         self._sending: dict[int, deque[tuple[int, Transfer]]] = {}
-        self._ends: dict[int, _Backlog] = {}
-        self._uplinks: dict[End, Reservations] = {}
+        self._backlogs: dict[int, _Backlog] = {}
+        self._reservations: dict[End, Reservations] = {}
 
     def start(self, transfer: Transfer, begin: Callable[[], None]) -> None:
         link = transfer.sender, transfer.receiver
@@ -61,15 +61,16 @@ class Fifo(Unshared):
         latency = ticks(latency_s)
         size = transfer.size_bytes
         leaving = self._set_departure_tick(transfer, latency)
+
         if not size or transfer.gone:
             clock.at(transfer.leaves + latency, arrive)
         else:
-            end = self._ends.setdefault(
-                transfer.receiver, _Backlog(clock, self.links.over_time("down", transfer.receiver))
-            )
+            downlink_rate = self.links.over_time("down", transfer.receiver)
+            backlog = self._backlogs.setdefault(transfer.receiver, _Backlog(clock, downlink_rate))
             for piece in leaving:
-                clock.at(piece.begins + latency, partial(end.grow, transfer, piece.rate))
-            clock.at(transfer.leaves + latency, lambda: end.receive_last_byte(transfer, arrive))
+                clock.at(piece.begins + latency, partial(backlog.grow, transfer, piece.rate))
+            clock.at(transfer.leaves + latency, lambda: backlog.receive_last_byte(transfer, arrive))
+
         if size:
             queue = self._sending.setdefault(transfer.sender, deque())
             while queue and queue[0][0] <= clock.now:
@@ -86,36 +87,39 @@ class Fifo(Unshared):
         links = self.links
         sender = transfer.sender
         receiver = transfer.receiver
+
         if links.measured and size:
             pieces = transfer_pieces(links.route_over_time(sender, receiver, received=False), begins, size)
             transfer.leaves = pieces[-1].ends
             return [piece for piece in pieces if piece.ends > piece.begins]
+
         fastest = min(self.rates(sender).up, links.pair(sender, receiver))
         uplinks = links.uplinks(sender, receiver) if size else ()
         if uplinks:
-            shared = [(self._reservations_of(end), latency * (end[0] == "in")) for end in uplinks]
+            shared = [(self._reservations_of(end), latency if end[0] == "in" else 0) for end in uplinks]
             if transfer.gone:
                 shared = shared[:1]
             pieces = reserve(begins, size, fastest / PER_SECOND, shared)
             transfer.leaves = pieces[-1].ends
             return pieces
+
         transfer.leaves = begins + ticks(size / fastest)
         if transfer.leaves > begins:
             return [Piece(begins, transfer.leaves, size / (transfer.leaves - begins))]
         return []
 
     def _reservations_of(self, end: End) -> Reservations:
-        reservations = self._uplinks.get(end)
+        reservations = self._reservations.get(end)
         if reservations is None:
-            reservations = self._uplinks[end] = Reservations(self.links.capacity(end) / PER_SECOND)
+            reservations = self._reservations[end] = Reservations(self.links.capacity(end) / PER_SECOND)
         reservations.forget(self.clock.now)
         return reservations
 
     def drop(self, sender: int) -> None:
         queue = self._sending.pop(sender, deque())
         for _, transfer in queue:
-            if transfer.over and transfer.receiver in self._ends:
-                self._ends[transfer.receiver].stop(transfer)
+            if transfer.over and transfer.receiver in self._backlogs:
+                self._backlogs[transfer.receiver].stop(transfer)
         self._sending[sender] = deque(entry for entry in queue if not entry[1].over)
 
 
@@ -135,27 +139,28 @@ class _Backlog:
     def grow(self, transfer: Transfer, rate: float) -> None:
         """Record that the bytes of `transfer` arrive at `rate` from now on."""
         if not transfer.over:
-            self._until_now()
+            self._advance_to_now()
             self.incoming_rates[transfer] = rate
 
     def stop(self, transfer: Transfer) -> None:
-        self._until_now()
+        self._advance_to_now()
         self.incoming_rates.pop(transfer, None)
 
     def receive_last_byte(self, transfer: Transfer, arrive: Callable[[], Any]) -> None:
         """Record that the last byte has reached the downlink, and call `arrive` once the backlog has drained."""
         if not transfer.over:
-            self._until_now()
+            self._advance_to_now()
             if not self.incoming_rates.pop(transfer, None):
                 self.bytes += transfer.size_bytes
-            self.clock.at(transfer_pieces([self.bytes_per_s], self.clock.now, self.bytes)[-1].ends, arrive)
+            drained_at = transfer_pieces([self.bytes_per_s], self.clock.now, self.bytes)[-1].ends
+            self.clock.at(drained_at, arrive)
 
-    def _until_now(self) -> None:
+    def _advance_to_now(self) -> None:
         now = self.clock.now
         while self.since < now:
             until = min(now, self.bytes_per_s.until(self.since) or now)
-            grows = sum(self.incoming_rates.values()) - self.bytes_per_s.at(self.since) / PER_SECOND
-            self.bytes = max(0.0, self.bytes + (until - self.since) * grows)
+            net_rate = sum(self.incoming_rates.values()) - self.bytes_per_s.at(self.since) / PER_SECOND
+            self.bytes = max(0.0, self.bytes + (until - self.since) * net_rate)
             self.since = until
 
 
@@ -168,34 +173,35 @@ class Reservations:
 
     def __init__(self, capacity: float):
         self.capacity = capacity
-        self._from: list[int] = [0]
-        self._reservations_of: list[float] = [0.0]  # the reserved rate from each tick to the next
+        self._start_ticks: list[int] = [0]
+        self._reserved_rates: list[float] = [0.0]  # from each of these ticks to the next
 
     def free(self, tick: int) -> tuple[float, int | None]:
         """Return the free rate at `tick`, and the tick at which it next changes, or None if it never does."""
-        index = bisect.bisect_right(self._from, tick) - 1
-        left = self.capacity - self._reservations_of[index]
-        until = self._from[index + 1] if index + 1 < len(self._from) else None
+        index = bisect.bisect_right(self._start_ticks, tick) - 1
+        left = self.capacity - self._reserved_rates[index]
+        until = self._start_ticks[index + 1] if index + 1 < len(self._start_ticks) else None
         return (left if left > self.capacity * MIN_FREE_FRACTION else 0.0), until
 
     def take(self, piece: Piece, delay: int = 0) -> None:
         """Reserve the rate of `piece` for its interval, shifted by `delay` ticks."""
-        begin, end = (self._split(tick + delay) for tick in (piece.begins, piece.ends))
+        begin = self._split(piece.begins + delay)
+        end = self._split(piece.ends + delay)
         for index in range(begin, end):
-            self._reservations_of[index] += piece.rate
+            self._reserved_rates[index] += piece.rate
 
     def forget(self, tick: int) -> None:
         """Drop the reservations before this tick."""
-        index = bisect.bisect_right(self._from, tick) - 1
-        del self._from[:index], self._reservations_of[:index]
+        index = bisect.bisect_right(self._start_ticks, tick) - 1
+        del self._start_ticks[:index], self._reserved_rates[:index]
 
     def _split(self, tick: int) -> int:
         """Return the index of the step that begins at this tick, and create it if necessary."""
-        index = bisect.bisect_right(self._from, tick) - 1
-        if self._from[index] == tick:
+        index = bisect.bisect_right(self._start_ticks, tick) - 1
+        if self._start_ticks[index] == tick:
             return index
-        self._from.insert(index + 1, tick)
-        self._reservations_of.insert(index + 1, self._reservations_of[index])
+        self._start_ticks.insert(index + 1, tick)
+        self._reserved_rates.insert(index + 1, self._reserved_rates[index])
         return index + 1
 
 
@@ -213,20 +219,27 @@ def reserve(begins: int, size_bytes: float, fastest: float, links: Sequence[tupl
     """
     pieces: list[Piece] = []
     now = begins
-    left = size_bytes
+    remaining_bytes = size_bytes
     while True:
-        free_rates = [(link.free(now + delay), delay) for link, delay in links]
-        rate = min(fastest, *(free for (free, _), _ in free_rates))
-        until = min((end - delay for (_, end), delay in free_rates if end is not None), default=None)
+        rate = fastest
+        change_ticks = []
+        for link, delay in links:
+            free_rate, free_until = link.free(now + delay)
+            rate = min(rate, free_rate)
+            if free_until is not None:
+                change_ticks.append(free_until - delay)
+        until = min(change_ticks, default=None)
+
         if rate > 0:
-            done = now + max(1, round(left / rate))
-            last = until is None or done <= until
-            piece = Piece(now, done if last else until, rate)  # type: ignore[arg-type]
+            done = now + max(1, round(remaining_bytes / rate))
+            is_last = until is None or done <= until
+            piece = Piece(now, done if is_last else until, rate)  # type: ignore[arg-type]
             pieces.append(piece)
             for link, delay in links:
                 link.take(piece, delay)
-            if last:
+            if is_last:
                 return pieces
-            left -= rate * (piece.ends - now)
+            remaining_bytes -= rate * (piece.ends - now)
+
         assert until is not None, "a link is full forever"
         now = until

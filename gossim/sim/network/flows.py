@@ -41,7 +41,7 @@ class Flow:
     latency_s: float
     arrive: Callable[[], Any]
     left: float
-    shares: Sequence[LinkEnd[Flow]] = ()
+    link_ends: Sequence[LinkEnd[Flow]] = ()
     rate: float = 0.0
     since: int = 0
     ends_at: int = NEVER
@@ -110,6 +110,7 @@ class Star:
         flow.slot = len(self.flows)
         flow.__class__ = _StoredFlow
         flow.left, flow.rate, flow.since, flow.ends_at, flow.due = state
+
         self.flows.append(flow)
         self._limits[flow.slot] = limit = self.hub.flows[flow].level
         insort(self._sorted_limits, limit)
@@ -139,6 +140,7 @@ class Star:
         has_changed = rates != columns["rate"][used]
         changed: Any = used if has_changed.all() else has_changed.nonzero()[0]
         rates = rates[changed]
+
         elapsed = now - columns["since"][changed]
         if now > MAX_EXACT_TICKS and elapsed.max(initial=0) > MAX_EXACT_TICKS:
             elapsed_s = np.array([count / PER_SECOND for count in elapsed.tolist()])
@@ -146,10 +148,12 @@ class Star:
             elapsed_s = elapsed / PER_SECOND
         left = np.maximum(columns["left"][changed] - columns["rate"][changed] * elapsed_s, 0.0)
         ends_at = np.rint(left / rates * float(PER_SECOND)).astype(np.int64) + now
+
         columns["left"][changed] = left
         columns["rate"][changed] = rates
         columns["since"][changed] = now
         columns["ends_at"][changed] = ends_at
+
         sooner = (ends_at < columns["due"][changed]).nonzero()[0]
         if not len(sooner):
             return []
@@ -158,8 +162,8 @@ class Star:
 
 def _fits(flow: Flow, hub: LinkEnd[Flow], max_flows: int, now: int) -> bool:
     """Return whether `flow` is alone at its other ends, and its ticks fit int64 even if `max_flows` share the hub."""
-    for share in flow.shares:
-        if share is not hub and (len(share.flows) > 1 or share.level != share.capacity):
+    for end in flow.link_ends:
+        if end is not hub and (len(end.flows) > 1 or end.level != end.capacity):
             return False
     slowest = min(hub.flows[flow].level, hub.capacity / max_flows)
     ticks_fit = (flow.due < MAX_TICK or flow.due == NEVER) and (flow.ends_at < MAX_TICK or flow.ends_at == NEVER)
@@ -202,13 +206,21 @@ def split_due(checked: Checked, due: int) -> tuple[list[Flow], Checked]:
     later: Checked = []
     for entry in checked:
         if not isinstance(entry, Batch):
-            if entry.due == due and not entry.over:
-                (ending if entry.ends_at <= due else later).append(entry)
+            if entry.due != due or entry.over:
+                continue
+            if entry.ends_at <= due:
+                ending.append(entry)
+            else:
+                later.append(entry)
         elif not entry.star.is_active:
             ended, slowed = split_due([*entry.flows()], due)
             ending += ended
             later += slowed
-        elif len(slots := entry.slots[entry.star.columns["due"][entry.slots] == due]):
+        else:
+            slots = entry.slots[entry.star.columns["due"][entry.slots] == due]
+            if not len(slots):
+                continue
+
             is_later = entry.star.columns["ends_at"][slots] > due
             slowed_slots = slots[is_later]
             if len(slowed_slots) < len(slots):

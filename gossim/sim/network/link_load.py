@@ -19,15 +19,17 @@ def pair_traffic(network: Network) -> Iterator[PairTraffic]:
     """Yield the traffic of each pair of nodes so far, sorted by sender and receiver."""
     for (sender, receiver), exchange in by_pair(network.exchanges).items():
         bytes_per_s = None if receiver is None else network.links.mean(sender, receiver, network.clock.now)
+        staleness_steps, staleness_s = exchange.staleness()
         yield PairTraffic(
-            sender,
-            receiver,
-            exchange.messages,
-            exchange.size_bytes,
-            exchange.carried,
-            bytes_per_s,
-            exchange.merged,
-            *exchange.staleness(),
+            sender=sender,
+            receiver=receiver,
+            messages=exchange.messages,
+            sent_bytes=exchange.size_bytes,
+            carried_bytes=exchange.carried,
+            bytes_per_s=bytes_per_s,
+            merged=exchange.merged,
+            staleness_steps=staleness_steps,
+            staleness_s=staleness_s,
         )
 
 
@@ -51,10 +53,12 @@ def other_links(network: Network, workers: int) -> Iterator[LinkLoad]:
     region_bytes = defaultdict[End, float](float)
     if not links.paired or _direct_traffic_fits(network, workers):
         return
+
     for (sender, receiver), size_bytes in _bytes_by_pair(network, workers).items():
         yield LinkLoad(f"the link from {sender} to {receiver}", size_bytes, links.pair(sender, receiver))
         for end in links.uplinks(sender, receiver):
             region_bytes[end] += size_bytes
+
     for end, size_bytes in region_bytes.items():
         direction = "up" if end[0] == "out" else "down"
         yield LinkLoad(f"the {direction}link of region {end[1]}", size_bytes, links.capacity(end))
@@ -76,12 +80,14 @@ def _direct_traffic_fits(network: Network, workers: int) -> bool:
                 region_bytes[end] += pairs * size_bytes
     if not pair_bytes:
         return False
+
     seconds = network.clock.now_s
     for (sender, receiver), size_bytes in _bytes_by_pair(network, workers, with_direct=False).items():
         if size_bytes + pair_bytes > links.pair(sender, receiver) * seconds:
             return False
         for end in links.uplinks(sender, receiver):
             region_bytes[end] += size_bytes
+
     regions_fit = all(size_bytes <= links.capacity(end) * seconds for end, size_bytes in region_bytes.items())
     return regions_fit and pair_bytes <= slowest * seconds
 
@@ -99,11 +105,13 @@ def _bytes_by_node(network: Network, nodes: int, carried: bool) -> tuple[list[An
         up[sender] += size_bytes
         if receiver is not None:
             down[receiver] += size_bytes
+
     for (collective, members, size), count in network.by_formula.items():
         if carried or collective.depends_on_links:
             for member, load in zip(members, collective.loads(len(members), size), strict=True):
                 up[member] += count * load.up
                 down[member] += count * load.down
+
     has_receivers = all(receiver is not None for _, receiver in network.exchanges)
     return (
         [up.get(node, 0.0) for node in range(nodes)],
@@ -117,6 +125,7 @@ def _bytes_by_pair(network: Network, workers: int, with_direct: bool = True) -> 
     for (sender, receiver), exchange in network.exchanges.items():
         if receiver is not None:
             totals[sender, receiver] += exchange.size_bytes
+
     for (collective, members, size), count in network.by_formula.items():
         if collective.depends_on_links and (with_direct or type(collective) is not Direct):
             nodes = [*members, *range(workers, workers + collective.servers)]

@@ -82,12 +82,13 @@ class Unshared:
 
     def carry(self, transfer: Transfer, latency_s: float, arrive: Callable[[], Any]) -> None:
         """Transmit the bytes, and call `arrive` when the last one has arrived."""
-        seconds = 0.0
         if self.links.measured and transfer.size_bytes:
-            passed = self.links.route_over_time(transfer.sender, transfer.receiver)
-            transfer.leaves = transfer_pieces(passed, self.clock.now, transfer.size_bytes)[-1].ends
+            route = self.links.route_over_time(transfer.sender, transfer.receiver)
+            transfer.leaves = transfer_pieces(route, self.clock.now, transfer.size_bytes)[-1].ends
             self.clock.at(transfer.leaves + ticks(latency_s), arrive)
             return
+
+        seconds = 0.0
         if transfer.size_bytes:
             seconds = transfer.size_bytes / self.links.one(transfer.sender, transfer.receiver)
         transfer.leaves = self.clock.now + ticks(seconds)
@@ -97,8 +98,10 @@ class Unshared:
         """Return how many more seconds a lost transfer would have needed, had it used the receiver's link."""
         if not (self.loss_frees_downlink and transfer.gone):
             return 0.0
-        ends = transfer.sender, transfer.receiver
-        return transfer.size_bytes / self.links.one(*ends) - transfer.size_bytes / self.links.one(*ends, received=False)
+        link = transfer.sender, transfer.receiver
+        with_downlink_s = transfer.size_bytes / self.links.one(*link)
+        without_downlink_s = transfer.size_bytes / self.links.one(*link, received=False)
+        return with_downlink_s - without_downlink_s
 
     def drop(self, sender: int) -> None:
         """Release the bandwidth of the transfers of `sender` that have just been aborted."""

@@ -39,44 +39,46 @@ class LinkEnd(Generic[Flow]):
 
         If every flow is limited elsewhere, return the rate that the fastest flow could reach here.
         """
-        left = self.capacity
+        spare = self.capacity
         unlimited = len(self.flows)
-        if not unlimited or left == math.inf:
-            return left
+        if not unlimited or spare == math.inf:
+            return spare
+
         limits = self.limits
         if limits is None:
             limits = [other.level for other in self.flows.values()]
             limits.sort()
+
         for limit in limits:
-            if limit * unlimited > left:
-                return left / unlimited
-            left -= limit
+            if limit * unlimited > spare:
+                return spare / unlimited
+            spare -= limit
             unlimited -= 1
-        return left + limits[-1]
+        return spare + limits[-1]
 
 
 class RestOfRoute(Generic[Flow]):
     """The other ends of a flow, for flows that do not pass through exactly two ends."""
 
-    __slots__ = ("shares",)
+    __slots__ = ("ends",)
 
-    def __init__(self, shares: Sequence[LinkEnd[Flow]]):
-        self.shares = shares
+    def __init__(self, ends: Sequence[LinkEnd[Flow]]):
+        self.ends = ends
 
     @property
     def level(self) -> float:
         """The highest rate that these ends allow."""
-        return min([share.level for share in self.shares], default=math.inf)
+        return min([end.level for end in self.ends], default=math.inf)
 
 
-def passages(shares: Sequence[LinkEnd[Flow]]) -> list[tuple[LinkEnd[Flow], LinkEnd[Flow] | RestOfRoute[Flow]]]:
+def passages(ends: Sequence[LinkEnd[Flow]]) -> list[tuple[LinkEnd[Flow], LinkEnd[Flow] | RestOfRoute[Flow]]]:
     """Pair each end on the route of a flow with the other ends on that route."""
-    if len(shares) == 2:
-        return [(shares[0], shares[1]), (shares[1], shares[0])]
-    return [(share, RestOfRoute([other for other in shares if other is not share])) for share in shares]
+    if len(ends) == 2:
+        return [(ends[0], ends[1]), (ends[1], ends[0])]
+    return [(end, RestOfRoute([other for other in ends if other is not end])) for end in ends]
 
 
-def settle(shares: Iterable[LinkEnd[Flow]]) -> Iterable[LinkEnd[Flow]]:
+def settle(ends: Iterable[LinkEnd[Flow]]) -> Iterable[LinkEnd[Flow]]:
     """Recompute the levels after flows have started or finished, or capacities have changed, at these ends.
 
     When the level of an end changes, the ends that it limits, or used to limit, are checked again. The lowest level is
@@ -90,41 +92,41 @@ def settle(shares: Iterable[LinkEnd[Flow]]) -> Iterable[LinkEnd[Flow]]:
     """
     changed: dict[LinkEnd[Flow], None] = {}
     pending = changed.copy()
-    for share in shares:
-        changed[share] = None
-        if len(share.flows) > 1 or share.level != share.capacity:  # otherwise its level cannot change
-            pending[share] = None
+    for end in ends:
+        changed[end] = None
+        if len(end.flows) > 1 or end.level != end.capacity:  # otherwise its level cannot change
+            pending[end] = None
 
     while pending:
-        share = next(iter(pending))
-        del pending[share]
-        before = share.level
-        level = share.fair_level()
+        end = next(iter(pending))
+        del pending[end]
+        before = end.level
+        level = end.fair_level()
         if level == before or abs(level - before) <= LEVEL_TOLERANCE * before:
             continue
-        share.level = level
-        changed[share] = None
+        end.level = level
+        changed[end] = None
 
-        if share.limits is not None:
+        if end.limits is not None:
             continue
         lower = level if level < before else before
-        for other in share.flows.values():
+        for other in end.flows.values():
             if other.level > lower:
                 if isinstance(other, RestOfRoute):
-                    pending.update(dict.fromkeys(other.shares))
+                    pending.update(dict.fromkeys(other.ends))
                 elif len(other.flows) > 1 or other.level != other.capacity:
                     pending[other] = None
     return changed
 
 
-def new_rates(shares: Iterable[LinkEnd[Flow]]) -> Iterator[tuple[Flow, float]]:
+def new_rates(ends: Iterable[LinkEnd[Flow]]) -> Iterator[tuple[Flow, float]]:
     """Yield each flow of these settled ends whose rate changes, with its new rate.
 
     The caller must set the rate before taking the next item.
     """
-    for share in shares:
-        level = share.level
-        for flow, other in share.flows.items():
+    for end in ends:
+        level = end.level
+        for flow, other in end.flows.items():
             rate = other.level
             if rate > level:
                 rate = level

@@ -61,16 +61,13 @@ class MeasuredMachines:
 
     def carry(self, transfer: Transfer, arrive: Callable[[], Any]) -> None:
         link = transfer.sender, transfer.receiver
-        self._arrived[link] = max(
-            self._arrived[link], self._next_end_tick(Kind("message", *link, 2, int(transfer.size_bytes)))
-        )
+        kind = Kind("message", *link, members=2, size_bytes=int(transfer.size_bytes))
+        self._arrived[link] = max(self._arrived[link], self._next_end_tick(kind))
         self.clock.at(self._arrived[link], arrive)  # messages on one connection arrive in order
 
     def average(self, request: Average, finish: Callable[[], Any]) -> None:
-        self.clock.at(
-            self._next_end_tick(Kind("allreduce", request.members[0], -1, len(request.members), request.size_bytes)),
-            finish,
-        )
+        kind = Kind("allreduce", request.members[0], members=len(request.members), size_bytes=request.size_bytes)
+        self.clock.at(self._next_end_tick(kind), finish)
 
     def _next_end_tick(self, kind: Kind) -> int:
         if kind not in self._seconds:
