@@ -99,9 +99,10 @@ def _held_by(instance: Any) -> Iterator[object]:
     """Yield the values of an object's own attributes, including the private ones of a pydantic model."""
     for namespace in ("__dict__", "__pydantic_private__", "__pydantic_extra__"):
         yield from (getattr(instance, namespace, None) or {}).values()
-    for field in dataclasses.fields(instance) if dataclasses.is_dataclass(instance) else ():
-        if inspect.ismemberdescriptor(inspect.getattr_static(instance, field.name, None)):  # a slot
-            yield getattr(instance, field.name, None)
+    if dataclasses.is_dataclass(instance):
+        for field in dataclasses.fields(instance):
+            if inspect.ismemberdescriptor(inspect.getattr_static(instance, field.name, None)):  # a slot
+                yield getattr(instance, field.name, None)
 
 
 def _is_plain(value: object) -> bool:
@@ -116,9 +117,9 @@ def _is_plain(value: object) -> bool:
 def _search(algorithm: type, instance: object, held: list[object]) -> Effects:
     """Check everything that the code can reach from its class and from the values that its instance holds."""
     packages = own_packages(algorithm)
-    own = _contents(held, packages)
-    containers = {key: value for key, value in own.items() if isinstance(value, WATCHED_CONTAINERS)}
-    functions, references, names = _reach(algorithm, list(own.values()))
+    instance_data = _contents(held, packages)
+    containers = {key: value for key, value in instance_data.items() if isinstance(value, WATCHED_CONTAINERS)}
+    functions, references, names = _reach(algorithm, list(instance_data.values()))
     values = list({id(value): value for value in references}.values())
 
     impure = [value for value in values if id(value) not in containers and not _is_pure(value, packages)]
@@ -133,7 +134,7 @@ def _search(algorithm: type, instance: object, held: list[object]) -> Effects:
         owners = [*values, instance]
         cause = first_use(functions, suspects, impure, owners)
     return Effects(
-        allows_preview=not (draws or stores) and all(_stays_in_copy(value, own) for value in impure),
+        allows_preview=not (draws or stores) and all(_stays_in_copy(value, instance_data) for value in impure),
         cause=cause,
         assignable=list(_assignable(functions, values)),
         containers=list(containers.values()),
@@ -149,6 +150,7 @@ def _contents(held: list[object], packages: set[str]) -> dict[int, object]:
         value = waiting.pop()
         if id(value) in contents or _is_plain(value):
             continue
+
         contents[id(value)] = value
         if isinstance(value, (tuple, frozenset, *WATCHED_CONTAINERS)):
             waiting.extend(value)
@@ -159,54 +161,60 @@ def _contents(held: list[object], packages: set[str]) -> dict[int, object]:
     return contents
 
 
-def _stays_in_copy(value: object, own: dict[int, object]) -> bool:
-    """Return whether a deep copy of an algorithm, whose data are `own`, has a separate state of this value."""
+def _stays_in_copy(value: object, instance_data: dict[int, object]) -> bool:
+    """Return whether a deep copy of an algorithm, which holds `instance_data`, has its own state of a value."""
     if value is BaseModel:  # as the base class of a hyperparameter
-        return any(isinstance(each, BaseModel) for each in own.values())
+        return any(isinstance(item, BaseModel) for item in instance_data.values())
     is_code = callable(value) or isinstance(value, ModuleType)
-    return isinstance(value, cached_property) or (id(value) in own and not is_code)
+    return isinstance(value, cached_property) or (id(value) in instance_data and not is_code)
 
 
 def _assignable(functions: list[FunctionType], values: list[object]) -> Iterator[tuple[object, set[str]]]:
+    """Yield each of the values that accepts attributes, with the names that the functions might assign to it."""
     codes = [code for function in functions for code in code_objects(function.__code__)]
-    stored = {each.argval for code in codes for each in instructions_of(code) if each.opname == "STORE_ATTR"}
+    instructions = (instruction for code in codes for instruction in instructions_of(code))
+    stored = {instruction.argval for instruction in instructions if instruction.opname == "STORE_ATTR"}
+
     for owner in values:
         if hasattr(owner, "__dict__") and not _is_frozen(owner):
             of_instances = {name for name in stored if inspect.isdatadescriptor(vars(owner).get(name))}
             yield owner, stored - of_instances
 
 
-def _reach(algorithm: type, own: list[object]) -> tuple[list[FunctionType], list[object], set[str]]:
+def _reach(algorithm: type, instance_data: list[object]) -> tuple[list[FunctionType], list[object], set[str]]:
     """Return the functions that an algorithm may run, the targets of their references, and the names that they use.
 
     The search follows every reference among the user's objects until it finds no new one.
     """
     functions = list(functions_used(algorithm))
     packages = own_packages(algorithm)
-    direct = [algorithm, *own]
+    direct = [algorithm, *instance_data]
     values: dict[int, object] = {}
     names: set[str] = set()
     searched = 0  # each function is searched once, because a module may return a new object at every access
+
     while True:
         for function in functions[searched:]:
             names.update(_names(function))
             direct += [function.__code__, *_values(function)]
         searched = len(functions)
+
         references = direct + [part for value in values.values() for part in _parts(value, names, packages)]
         new = {id(value): value for value in references if id(value) not in values}
         if not new:
             return functions, references, names
+
         values |= new
         for value in new.values():
             if isinstance(value, FunctionType) and is_searched(value, packages):
-                functions += [each for each in functions_of(value) if each not in functions]
+                functions += [function for function in functions_of(value) if function not in functions]
 
 
 def _names(function: FunctionType) -> Iterator[str]:
     """Yield the names of the globals and attributes that a function uses. A class pattern counts as `getattr`."""
     for code in code_objects(function.__code__):
         yield from code.co_names
-        if any(each.opname == "MATCH_CLASS" for each in instructions_of(code)):
+        if any(instruction.opname == "MATCH_CLASS" for instruction in instructions_of(code)):
             yield "getattr"
 
 
@@ -220,8 +228,10 @@ def _parts(value: Any, names: set[str], packages: set[str]) -> Iterator[object]:
     if isinstance(value, type) and is_searched(value, packages):
         yield from value.__bases__  # a library's class may call methods that the code does not name
         yield from _members(value, names, packages)
-        for field in dataclasses.fields(value) if dataclasses.is_dataclass(value) else ():
-            yield from (each for each in (field.default, field.default_factory) if each is not dataclasses.MISSING)
+        if dataclasses.is_dataclass(value):
+            for field in dataclasses.fields(value):
+                defaults = (field.default, field.default_factory)
+                yield from (default for default in defaults if default is not dataclasses.MISSING)
         if "__subclasses__" in names:
             yield from type.__subclasses__(value)
     elif isinstance(value, FunctionType) and is_searched(value, packages):
@@ -263,6 +273,7 @@ def _stored_state(function: FunctionType) -> Iterator[str]:
                 yield name
             if instruction.opname in ("STORE_DEREF", "DELETE_DEREF") and name in captured:
                 yield name
+
             if instruction.opname != "STORE_ATTR":
                 continue
             if name.startswith("_"):  # even a frozen model accepts it
@@ -279,12 +290,14 @@ def _values(function: FunctionType) -> Iterator[object]:
     yield from (function.__kwdefaults__ or {}).values()
     if has_filled_cells(function):
         yield from (cell.cell_contents for cell in function.__closure__ or ())
+
     for code in code_objects(function.__code__):
         value: object = None
         for instruction in instructions_of(code):
             if isinstance(value, ModuleType) and instruction.opname in ACCESSES:
                 value = getattr(value, instruction.argval, None)
                 continue
+
             if value is not None:
                 yield value
             value = None
@@ -308,7 +321,11 @@ def _is_pure(value: object, packages: set[str]) -> bool:
         return True
     if not isinstance(value, type | FunctionType | BuiltinFunctionType) and type(value).__name__ != "ufunc":
         return False
+    return _is_pure_library_callable(value)
 
+
+def _is_pure_library_callable(value: object) -> bool:
+    """Return whether a function or class whose code is not searched has no effect, judged by its module and name."""
     module = _module_of(value)
     package = module.partition(".")[0]
     name = getattr(value, "__name__", "")

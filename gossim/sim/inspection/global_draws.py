@@ -39,7 +39,11 @@ class GlobalDraws:
 
 
 def _states() -> tuple[Any, ...]:
-    state: Any = np.random.get_state()  # noqa: NPY002
-    states = (random.getstate(), (state[1].tobytes(), *state[2:]))
+    """Return the states of the global generators of Python, NumPy and, if it has been imported, PyTorch."""
+    numpy_state: Any = np.random.get_state()  # noqa: NPY002
+    states = (random.getstate(), (numpy_state[1].tobytes(), *numpy_state[2:]))
+
     torch = sys.modules.get("torch")
-    return (*states, torch.get_rng_state().numpy().tobytes()) if hasattr(torch, "get_rng_state") and torch else states
+    if torch is None or not hasattr(torch, "get_rng_state"):
+        return states
+    return (*states, torch.get_rng_state().numpy().tobytes())

@@ -27,7 +27,7 @@ class SharedStateWatch:
     def __init__(self, effects: Effects, copies: Mapping[int, Any]):
         self._effects = effects
         self._existing = {(id(owner), name) for owner, name in effects.assigned()}
-        containers = (copies[id(each)] for each in effects.containers if id(each) in copies)
+        containers = (copies[id(original)] for original in effects.containers if id(original) in copies)
         self._saved = [(container, copy.copy(container)) for container in containers]
 
     def check(self) -> None:
@@ -38,9 +38,11 @@ class SharedStateWatch:
                 continue
             delattr(owner, name)
             shared.add(f"`{getattr(owner, '__name__', owner)}.{name}`")
+
         for container, saved in self._saved:
             if _differ(container, saved):
                 shared.add(f"a {type(container).__name__} on `self`")
+
         if shared:
             self._effects.cause = f"the workers share {', '.join(sorted(shared))}"
             raise SharedStateError(self._effects.cause)
