@@ -49,37 +49,39 @@ class AllReduceRound:
         self.clock = clock
         self.number = number
         self.opened_at = clock.now
+
         self.meanwhile: dict[Member, None] = {}
         self.entered: dict[Member, None] = {}
         self.arrived: dict[Member, int] = {}
         self.late: dict[Member, None] = {}
         self.joining: dict[Member, simpy.Event] = {}
         self.guests: dict[Member, None] = {}
+
         self.weighted = False
         self.closed = clock.event()
         self.done = clock.event()
         self.timer_started = self.closing = False
-        self._last: list[Member] = []  # the members that arrived at the tick `_latest`
-        self._latest = -1
+        self._latest_arrivals: list[Member] = []  # the members that arrived at the tick `_latest_tick`
+        self._latest_tick = -1
 
     def bring(self, worker: Member, row: int, weighted: bool) -> None:
         """Record that `worker` has arrived with `row`."""
         self.arrived[worker] = row
-        if self._latest != self.clock.now:
-            self._latest = self.clock.now
-            self._last = []
-        self._last.append(worker)
+        if self._latest_tick != self.clock.now:
+            self._latest_tick = self.clock.now
+            self._latest_arrivals = []
+        self._latest_arrivals.append(worker)
         self.weighted = weighted
 
     def arrived_now(self) -> list[Member]:
         """Return the workers that arrived at the current tick, sorted by index."""
-        last = self._last if self._latest == self.clock.now else []
+        last = self._latest_arrivals if self._latest_tick == self.clock.now else []
         return sorted((worker for worker in last if worker in self.arrived), key=lambda worker: worker.index)
 
     def forget(self) -> None:
         """Drop the references to the rows, because a pending timeout may keep the round alive for a long time."""
         self.arrived = {}
-        self._last = []
+        self._latest_arrivals = []
 
 
 class Membership(Averaging):
@@ -96,7 +98,7 @@ class Membership(Averaging):
             self.settled = {worker: None for worker in members if worker.takes_part and not worker.is_outdated}
         self.gone = {worker for worker in self.awaited if worker.gone}
         self.joining: dict[Member, simpy.Event] = {}
-        self._joined: dict[Member, int] = {}  # the tick at which each worker asked to join
+        self._joined_at: dict[Member, int] = {}  # the tick at which each worker asked to join
         self.round = AllReduceRound(context.clock)
 
     def includes(self, worker: Member) -> bool:
@@ -112,7 +114,7 @@ class Membership(Averaging):
         self.round.guests.pop(worker, None)
         self.awaited[worker] = None
         self.joining[worker] = event = self.context.clock.event()
-        self._joined[worker] = self.context.clock.now
+        self._joined_at[worker] = self.context.clock.now
         self._elect_if_orphaned()
         self._close_if_complete()
         return event
@@ -133,6 +135,7 @@ class Membership(Averaging):
         round_.meanwhile.pop(worker, None)
         round_.late.pop(worker, None)
         round_.guests.pop(worker, None)
+
         row = round_.arrived.pop(worker, None)
         if row is not None and not round_.closed.triggered:  # otherwise `mean_row` has already returned it
             self.context.program.rows.release(row)
@@ -159,8 +162,8 @@ class Membership(Averaging):
 
     def _elect_leader(self) -> None:
         if self._is_orphaned():
-            earliest = min(self._joined[worker] for worker in self.joining)
-            tied = [worker for worker in self.joining if self._joined[worker] == earliest]
+            earliest = min(self._joined_at[worker] for worker in self.joining)
+            tied = [worker for worker in self.joining if self._joined_at[worker] == earliest]
             first, *_ = self.context.ties.shuffled(sorted(tied, key=lambda worker: worker.index))
             first.begin_alone()
             self._admit(first, self.joining.pop(first))
@@ -211,7 +214,7 @@ class AllReduceMean(Membership):
         self.timeout_s = timeout_s
         self._next_round: dict[Member, int] = {}  # the one after each worker's last contribution
         self._out_of_step: set[Member] = set()  # the workers whose arrival does not start the timeout
-        self._last_length = 0  # of the previous round, in ticks
+        self._previous_round_ticks = 0
         self._following: AllReduceRound | None = None  # the next round, if a worker has entered it ahead of time
 
         self._dropped: set[Member] = set()  # by the failure detector, until they enter a round again
@@ -248,9 +251,11 @@ class AllReduceMean(Membership):
             if round_.closed.triggered:  # its work would be discarded, and would hold up the next round
                 round_.guests.pop(worker, None)
                 return self._enter_following(worker)
+
         if worker not in round_.guests:
             self.awaited[worker] = None
         round_.entered[worker] = None
+
         if self.timeout_s is None:
             return round_
         if round_.opened_at == self.context.clock.now:
@@ -265,7 +270,8 @@ class AllReduceMean(Membership):
         return self._enter_following(worker)
 
     def _enter_following(self, worker: Member) -> AllReduceRound:
-        self._following = self._following or AllReduceRound(self.context.clock, self.round.number + 1)
+        if self._following is None:
+            self._following = AllReduceRound(self.context.clock, self.round.number + 1)
         self._following.entered[worker] = None
         self.awaited[worker] = None
         self._out_of_step.add(worker)
@@ -285,11 +291,13 @@ class AllReduceMean(Membership):
             self._next_round[worker] = round_.number + 1
             if round_.timer_started:
                 self._out_of_step.discard(worker)
+
         if round_.closed.triggered:
             self._too_late(round_, worker, row, meanwhile)
             if round_.weighted and round_.done.triggered:
                 self._adopt_mean(worker, cast(int, round_.done.value))
             return round_.done
+
         if meanwhile:
             round_.meanwhile[worker] = None
         else:
@@ -297,6 +305,7 @@ class AllReduceMean(Membership):
         if worker in round_.guests:
             del round_.guests[worker]
             self.awaited[worker] = None
+
         round_.size_bytes = size_bytes
         worker.drafts.pop(row, None)
         round_.bring(worker, row, weighted)
@@ -306,12 +315,13 @@ class AllReduceMean(Membership):
     def _start_timeout(self, round_: AllReduceRound, timeout_s: float) -> None:
         """Start the timeout, or postpone it if only workers that are out of step have arrived."""
         clock = self.context.clock
-        overdue = round_.opened_at + PATIENCE * self._last_length
+        overdue = round_.opened_at + PATIENCE * self._previous_round_ticks
         if self.is_lasting and clock.now < overdue and self._out_of_step.issuperset(round_.arrived):
             in_step = (worker for worker in self.awaited if worker not in self._out_of_step)
             if any(self._next_round.get(worker, 0) == round_.number for worker in in_step):
                 clock.at_last(overdue, self._close_if_complete)
                 return
+
         round_.timer_started = True
         clock.at_deadline(timeout_s, lambda: self._on_timeout(round_))
 
@@ -348,6 +358,7 @@ class AllReduceMean(Membership):
             return
         if self.timeout_s is not None and round_.arrived and not round_.timer_started:
             self._start_timeout(round_, self.timeout_s)
+
         if round_.arrived and self._surplus_arrivals(round_) >= 0:
             if not (self.backup or round_.guests):
                 self._close(round_)
@@ -355,15 +366,17 @@ class AllReduceMean(Membership):
                 round_.closing = True
                 self.context.clock.at_deadline(0, lambda: self._close_with_tie_break(round_))
         elif self.gone and round_.arrived and self._waits_forever(round_):
-            waiting, missing = (
-                format_workers(worker.index for worker in workers) for workers in (round_.arrived, self.gone)
-            )
-            verb = "waits" if len(round_.arrived) == 1 else "wait"
-            raise RunError(
-                f"at {self.context.clock.now_s:g} s {waiting} {verb} for {missing}, "
-                "permanently down: set heartbeat_timeout_s or the algorithm's timeout_s, so that a round can continue "
-                "without failed workers"
-            )
+            raise RunError(self._deadlock_message(round_))
+
+    def _deadlock_message(self, round_: AllReduceRound) -> str:
+        waiting = format_workers(worker.index for worker in round_.arrived)
+        missing = format_workers(worker.index for worker in self.gone)
+        verb = "waits" if len(round_.arrived) == 1 else "wait"
+        return (
+            f"at {self.context.clock.now_s:g} s {waiting} {verb} for {missing}, "
+            "permanently down: set heartbeat_timeout_s or the algorithm's timeout_s, so that a round can continue "
+            "without failed workers"
+        )
 
     def _close_with_tie_break(self, round_: AllReduceRound) -> None:
         """Close a round that became complete at this tick, dropping any surplus arrivals at random."""
@@ -394,12 +407,14 @@ class AllReduceMean(Membership):
         if not round_.arrived:  # every worker that had arrived has failed; the next arrival restarts the timeout
             round_.timer_started = False
             return
+
         self._drop_random_arrivals(round_, self._surplus_arrivals(round_))
         for worker in [worker for worker in self.awaited if not worker.up]:
             del self.awaited[worker]
         self._close(round_)
 
     def _close(self, round_: AllReduceRound) -> None:
+        """Average the rows that were in time, take in the recovering workers, and start the collective."""
         arrived = sorted(round_.arrived, key=lambda worker: worker.index)
         round_.closed_at = self.context.clock.now
         for worker in arrived:
@@ -407,13 +422,16 @@ class AllReduceMean(Membership):
                 worker.activity.enter("sending")
         mean = mean_row(self.context, round_.arrived, round_.weighted, self.decode)
         round_.closed.succeed()
+
         self.awaited |= round_.guests
         round_.joining = self.joining
         self.joining = {}
+        donor = arrived[0]
         for worker in round_.joining:
-            worker.take_over(arrived[0])
+            worker.take_over(donor)
+
         members = sorted(worker.index for worker in (*round_.entered, *round_.joining))
-        then_s = self.collective.transfer_state([worker.index for worker in round_.joining], arrived[0].index)
+        then_s = self.collective.transfer_state([worker.index for worker in round_.joining], donor.index)
         self._run(members, then_s, mean)
 
     def _run(self, members: list[int], then_s: Callable[[], float], mean: int) -> None:
@@ -422,14 +440,17 @@ class AllReduceMean(Membership):
         self.collective.begin_in_turn(members, lambda: self._finish(mean), sizes, then_s, mean)
 
     def _finish(self, mean: int) -> None:
+        """Open the next round, and hand the mean to the members of the round whose collective has ended."""
         round_ = self.round
-        self._last_length = self.context.clock.now - round_.opened_at
+        self._previous_round_ticks = self.context.clock.now - round_.opened_at
         self.round = self._following or AllReduceRound(self.context.clock, round_.number + 1)
         self.round.opened_at = self.context.clock.now
         self._following = None
+
         for worker in round_.meanwhile:
             self._record_overlap(round_, worker)
         round_.meanwhile = {}
+
         rows = self.context.program.rows
         rows.hold(mean, len(round_.entered) + len(round_.joining))
         for worker in round_.entered:
@@ -441,6 +462,7 @@ class AllReduceMean(Membership):
             worker.step(mean, own=False)
             self._admit(worker, joined)
         rows.release(mean)
+
         round_.done.succeed(mean)
         round_.forget()
         self._elect_if_orphaned()

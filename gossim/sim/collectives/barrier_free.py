@@ -56,18 +56,18 @@ class BarrierFreeMean(Averaging):
     ):
         self.context = context
         self.members = list(members)
-        self.numbers = [member.index for member in members]
+        self.member_indices = [member.index for member in members]
         self.collective = CollectiveRun(context, collective, reduction_s_per_byte)
         size = context.message_bytes
-        self.parts = overlap.parts(size, context.settings.tensor_bytes) if overlap else [Bucket(size, 1.0)]
+        self.buckets = overlap.parts(size, context.settings.tensor_bytes) if overlap else [Bucket(size, 1.0)]
         self.overlaps = overlap is not None
-        self._entered = dict.fromkeys(self.members, 0)
+        self._rounds_entered = dict.fromkeys(self.members, 0)
         self._rounds: dict[int, BarrierFreeRound] = {}
 
     def enter(self, worker: Member) -> BarrierFreeRound:
         """Register `worker` for its next round, and return that round."""
-        number = self._entered[worker]
-        self._entered[worker] = number + 1
+        number = self._rounds_entered[worker]
+        self._rounds_entered[worker] = number + 1
         self._rounds.pop(number - 2, None)  # every member has finished that round before any can enter this one
         if number not in self._rounds:
             self._rounds[number] = BarrierFreeRound(self.context.clock, self.members, number)
@@ -75,7 +75,7 @@ class BarrierFreeMean(Averaging):
 
     def computes(self, worker: Member) -> None:
         """Record that `worker` has started the gradient that it will contribute to this all-reduce."""
-        round_ = self._rounds[self._entered[worker] - 1]
+        round_ = self._rounds[self._rounds_entered[worker] - 1]
         self.context.clock.process(self._take_part(round_, worker, worker.compute_span))
 
     def bring(self, round_: BarrierFreeRound, worker: Member, contribution: Contribution) -> simpy.Event:
@@ -93,6 +93,7 @@ class BarrierFreeMean(Averaging):
         round_.arrived[worker] = row
         if not self.overlaps:
             clock.process(self._take_part(round_, worker, (clock.now, clock.now)))
+
         if len(round_.arrived) == len(self.members):
             round_.mean = mean_row(self.context, round_.arrived, weighted, self.decode)
             round_.weighted = weighted
@@ -112,22 +113,29 @@ class BarrierFreeMean(Averaging):
     def _take_part(
         self, round_: BarrierFreeRound, worker: Member, span: tuple[int, int]
     ) -> Generator[simpy.Event, Any, None]:
+        """Exchange one member's buckets in turn. `span` has the ticks at which its gradient begins and ends."""
+        if self.stages:
+            buckets = [Bucket(size_bytes, 1.0) for size_bytes in self.stages]
+        elif round_.size_bytes is not None:
+            buckets = [Bucket(round_.size_bytes, 1.0)]
+        else:
+            buckets = self.buckets
+
         clock = self.context.clock
         begin, end = span
         rank = self.members.index(worker)
-        parts = self.parts if round_.size_bytes is None else [Bucket(round_.size_bytes, 1.0)]
-        if self.stages:
-            parts = [Bucket(size_bytes, 1.0) for size_bytes in self.stages]
-        for number, part in enumerate(parts):
-            ready = begin + round((end - begin) * part.ready_at)
+        for number, bucket in enumerate(buckets):
+            ready = begin + round((end - begin) * bucket.ready_at)
             if ready > clock.now:
                 yield clock.until(ready)
+
             if number not in round_.exchanges:
-                round_.exchanges[number] = self.collective.exchange(self.numbers, part.size_bytes)
+                round_.exchanges[number] = self.collective.exchange(self.member_indices, bucket.size_bytes)
             since = clock.now
             yield clock.process(round_.exchanges[number].part(rank))
-            over = min(clock.now, end)
-            self.context.timeline.add(worker.index, "message", since, over, size_bytes=part.size_bytes)
+            overlap_end = min(clock.now, end)
+            self.context.timeline.add(worker.index, "message", since, overlap_end, size_bytes=bucket.size_bytes)
+
         yield round_.complete
         worker.drafts[round_.mean] = None
         if round_.weighted:

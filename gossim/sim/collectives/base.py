@@ -42,11 +42,13 @@ def mean_row(context: Context, rows: Mapping[Member, int], weighted: bool, decod
     context.updates.average([worker.index for worker in arrived])
     program = context.program
     mean = program.rows.allocate()
+
     weights = [worker.alpha if weighted else worker.counts_for for worker in arrived]
     total = sum(weights)
     # If all these weights have underflowed to 0, the members count equally.
     shares = [float(weight / total) if total else 1 / len(arrived) for weight in weights]
-    terms = [(share, rows[w]) for share, w in zip(shares, arrived, strict=True)]
+    terms = [(share, rows[worker]) for share, worker in zip(shares, arrived, strict=True)]
+
     program.combine(mean, terms)
     if decode is not None:
         decode(program, mean, terms)

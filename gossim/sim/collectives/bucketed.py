@@ -38,13 +38,13 @@ class OverlappedMean(AllReduceMean):
 
     def __init__(self, *args: Any, overlap: Overlap, **kwargs: Any):
         super().__init__(*args, **kwargs)
-        self.parts = overlap.parts(self.context.message_bytes, self.context.settings.tensor_bytes)
+        self.buckets = overlap.parts(self.context.message_bytes, self.context.settings.tensor_bytes)
         self._spans: dict[Member, tuple[int, int]] = {}  # when each member computes its last gradient of this round
         self._has_started = False  # whether a process runs the buckets of this round
         self._is_void = False
         self._closing: _Closing | None = None
         self._running: dict[int, int] = {}  # the start tick of each running bucket, by index
-        self._done: simpy.Event = self.context.clock.event()  # occurs when the next bucket is done
+        self._bucket_done: simpy.Event = self.context.clock.event()  # occurs when the next bucket is done
 
     def computes(self, worker: Member) -> None:
         """Record that `worker` has started the gradient that it will contribute to this all-reduce."""
@@ -74,23 +74,28 @@ class OverlappedMean(AllReduceMean):
         return done
 
     def _run_buckets(self, round_: AllReduceRound, spans: list[tuple[int, int]]) -> Generator[simpy.Event, Any, None]:
+        """Start each bucket when it is ready and a slot is free, then finish the round."""
         clock = self.context.clock
-        last = len(self.parts) - 1
+        last = len(self.buckets) - 1
         may_close_early = self.timeout_s is not None or bool(self.context.settings.faults)
-        for number, part in enumerate(self.parts):
-            ready = max(begin + round((end - begin) * part.ready_at) for begin, end in spans)
+
+        for number, bucket in enumerate(self.buckets):
+            ready = max(begin + round((end - begin) * bucket.ready_at) for begin, end in spans)
             if number == last:
                 yield round_.closed
             elif ready > clock.now:
-                yield clock.until(ready) | round_.closed if may_close_early else clock.until(ready)
+                computed = clock.until(ready)
+                yield (computed | round_.closed) if may_close_early else computed
+
             while len(self._running) == self.collective.collective.at_once:
-                yield self._done
+                yield self._bucket_done
             if self._is_void:
                 yield round_.closed
                 break
             self._begin_bucket(round_, number)
+
         while self._running:
-            yield self._done
+            yield self._bucket_done
         assert self._closing is not None
         if self._is_void:
             super()._run(*self._closing)
@@ -102,16 +107,17 @@ class OverlappedMean(AllReduceMean):
         self._running[number] = self.context.clock.now
         for worker in round_.arrived:
             worker.activity.enter("sending")
+
         members = self._closing.members if self._closing else sorted(worker.index for worker in self.awaited)
-        over = partial(self._finish_bucket, round_, number)
-        begin = partial(self.collective.begin, members, over, self.parts[number].size_bytes, len(self._running))
-        if self._closing and number == len(self.parts) - 1:
+        finish = partial(self._finish_bucket, round_, number)
+        begin = partial(self.collective.begin, members, finish, self.buckets[number].size_bytes, len(self._running))
+        if self._closing and number == len(self.buckets) - 1:
             begin(self._closing.then_s)
         else:
             begin()
 
     def _finish_bucket(self, round_: AllReduceRound, number: int) -> None:
-        """Finish a bucket."""
+        """Record the end of a bucket in the workers' activities, and wake `_run_buckets`."""
         if not round_.closed.triggered:
             for worker in self.awaited:
                 if worker not in self._spans:  # it is down, or waits to join
@@ -120,15 +126,16 @@ class OverlappedMean(AllReduceMean):
                     self._record_bucket_overlap(worker, number)
                 elif len(self._running) == 1:
                     worker.activity.enter("waiting")
+
         del self._running[number]
-        done = self._done
-        self._done = self.context.clock.event()
+        done = self._bucket_done
+        self._bucket_done = self.context.clock.event()
         done.succeed()
 
     def _record_bucket_overlap(self, worker: Member, number: int) -> None:
         """Record the interval in which the bucket was averaged while `worker` computed."""
         since = self._running[number]
-        size_bytes = self.parts[number].size_bytes
+        size_bytes = self.buckets[number].size_bytes
         self.context.timeline.add(worker.index, "message", since, self.context.clock.now, size_bytes=size_bytes)
 
     def _run(self, members: list[int], then_s: Callable[[], float], mean: int) -> None:

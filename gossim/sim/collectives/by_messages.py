@@ -21,7 +21,9 @@ def suited_to(settings: Settings, collective: Collective) -> Collective:
     network = settings.network
     if network is None or not network.needs_messages or not isinstance(collective, MessageCollective):
         return collective
-    if collective.events or (not network.has_jitter_or_loss and has_too_many_messages(settings, collective)):
+    if collective.events:
+        return collective
+    if not network.has_jitter_or_loss and has_too_many_messages(settings, collective):
         return collective
     return collective.model_copy(update={"events": True})
 
@@ -32,8 +34,9 @@ def has_too_many_messages(settings: Settings, collective: Collective) -> bool:
         return False
 
     until = settings.until
-    totals = [until.steps and until.steps * settings.workers, until.gradient_steps, settings.gradients_in_epochs()]
-    rounds = min(filter(None, totals), default=math.inf) / settings.workers
+    steps_of_all = until.steps * settings.workers if until.steps else None
+    step_limits = [steps_of_all, until.gradient_steps, settings.gradients_in_epochs()]
+    rounds = min(filter(None, step_limits), default=math.inf) / settings.workers
     if steps_s := first_step_times(settings.gradient_s(0, 0), TIMED_STEPS):
         end_s = min(until.time_s or math.inf, settings.budget_s())
         rounds = min(rounds, end_s * len(steps_s) / sum(steps_s))

@@ -63,17 +63,22 @@ class Groups:
         self._asking = {}
         if not asking:
             return  # the worker that asked has failed at this same tick
-        min_round = max(self.workers[number].round for number in asking) - lead if lead is not None else 0
-        idle = [w.index for w in self.workers if w.takes_part and w.index not in self.of]
-        free = [number for number in idle if number in asking or self.workers[number].round >= min_round]
-        drawn = stream(self.context.seed, Purpose.DIVISION, self._divisions).permutation(free).tolist()
+
+        min_round = 0
+        if lead is not None:
+            min_round = max(self.workers[index].round for index in asking) - lead
+        idle = [worker.index for worker in self.workers if worker.takes_part and worker.index not in self.of]
+        eligible = [index for index in idle if index in asking or self.workers[index].round >= min_round]
+        drawn = stream(self.context.seed, Purpose.DIVISION, self._divisions).permutation(eligible).tolist()
         self._divisions += 1
+
         for start in range(0, len(drawn), size):
             members = sorted(drawn[start : start + size])
             group = self.new(members, collective, timeout_s=timeout_s)
             self.of.update(dict.fromkeys(members, group))
-            for number in members:
-                if self.on_assigned and number not in asking:
-                    self.on_assigned(self.workers[number], group)
-        for number, asked in asking.items():
-            asked.succeed(self.of[number])
+            for index in members:
+                if self.on_assigned and index not in asking:
+                    self.on_assigned(self.workers[index], group)
+
+        for index, asked in asking.items():
+            asked.succeed(self.of[index])

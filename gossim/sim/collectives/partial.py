@@ -47,8 +47,8 @@ class PartialMean:
         self._gradients: dict[Member, list[int]] = {}
         self._waiting: dict[Member, simpy.Event] = {}
         self._missed: set[Member] = set()  # members that were computing when a round ended
-        self._running = self._due = False
-        self._number = 0
+        self._running = self._is_scheduled = False
+        self._round_number = 0
 
     def bring(self, worker: Member, row: int) -> simpy.Event:
         """Contribute a gradient of `worker`, which must not use the row afterwards.
@@ -59,6 +59,7 @@ class PartialMean:
             worker.corrupt((row,))
         worker.drafts.pop(row, None)
         self._gradients.setdefault(worker, []).append(row)
+
         ended = self.context.clock.event()
         if worker in self._missed:
             self._missed.remove(worker)
@@ -69,29 +70,32 @@ class PartialMean:
         return ended
 
     def _schedule_round(self) -> None:
-        if not self._running and not self._due:
-            self._due = True
+        if not self._running and not self._is_scheduled:
+            self._is_scheduled = True
             self.context.clock.at_deadline(0, self._begin)
 
     def _begin(self) -> None:
-        self._due = False
+        self._is_scheduled = False
         initiator = self._initiator()
         if initiator is not None and initiator not in self._waiting:
             return
+
         self._running = True
         for worker in self._waiting:
             worker.activity.enter("sending")
+
         # Sum in the order of the workers, so that rounding does not depend on the order of arrival.
-        brought = [(worker, row) for worker in self.members for row in self._gradients.pop(worker, [])]
+        contributions = [(worker, row) for worker in self.members for row in self._gradients.pop(worker, [])]
         program = self.context.program
         mean = program.rows.allocate()
-        terms = [(1 / len(self.members), row) for _, row in brought]
+        terms = [(1 / len(self.members), row) for _, row in contributions]
         program.combine(mean, terms)
         if self.decode is not None:
             self.decode(program, mean, terms)
-        for worker, row in brought:
+        for worker, row in contributions:
             worker.give_back(row)
-        contributors = [worker for worker, _ in brought]
+
+        contributors = [worker for worker, _ in contributions]
         members = [worker.index for worker in self.members]
         sizes = self.stages or (self.size_bytes,)
         self.collective.begin_in_turn(members, lambda: self._end(mean, contributors), sizes, mean=mean)
@@ -100,12 +104,13 @@ class PartialMean:
         """Return the worker that must start this round, or None if any worker may."""
         if not self.majority:
             return None
-        drawn = stream(self.context.seed, Purpose.INITIATOR, self._number).integers(len(self.members))
+        drawn = stream(self.context.seed, Purpose.INITIATOR, self._round_number).integers(len(self.members))
         return self.members[int(drawn)]
 
     def _end(self, mean: int, contributors: Sequence[Member]) -> None:
         self._running = False
-        self._number += 1
+        self._round_number += 1
+
         rows = self.context.program.rows
         rows.hold(mean, len(self.members))
         for worker in self.members:
@@ -113,6 +118,7 @@ class PartialMean:
         rows.release(mean)
         for worker in contributors:
             worker.count_step()
+
         waiting = self._waiting
         self._waiting = {}
         self._missed |= {worker for worker in self.members if worker not in waiting}

@@ -11,7 +11,7 @@ import simpy
 from ...cluster.collectives.standard import Collective, RingCollective
 from ...errors import AlgorithmError
 from ...units import ticks
-from ..inspection.call_sites import Call, senior_of
+from ..inspection.call_sites import NEVER_CRASHED, Call, senior_of
 from ..state.context import Context
 from ..state.protocols import Member
 from ..vectors.leases import Lease
@@ -49,12 +49,13 @@ class MeanOfValues(AllReduceMean):
         self._calls: dict[Member, MeanCall] = {}  # of the open round
         self._left_out: set[Member] = set()  # of the last round that has closed
         self._patience = context.detector.patience(None, notices_at_once=True)  # of the latest call
+
         self._recovered: dict[Member, simpy.Process] = {}  # the processes of the members that have failed before
         self._called_at: Counter[Member] = Counter()  # each worker's steps at its last call
         self._longest_gap: Counter[Member] = Counter()  # and the most steps that it has taken between two calls
         if context.call_sites is not None:
             context.steps.on_step = self._release_if_abandoned
-        self._noticed = 0  # the tick at which the last failure is noticed
+        self._noticed_at = 0  # the tick at which the last failure is noticed
 
     def mean(self, worker: Member, call: MeanCall, timeout_s: float | None) -> Generator[simpy.Event, Any, int | None]:
         """Return a row with the mean, which the caller must release, or None if the worker keeps its own value."""
@@ -62,23 +63,27 @@ class MeanOfValues(AllReduceMean):
         if call.call is not None:
             self._longest_gap[worker] = max(self._longest_gap[worker], worker.taken - self._called_at[worker])
             self._called_at[worker] = worker.taken
+
         if worker not in self.awaited and not self._is_expected(call):
             return None
         self.awaited[worker] = None
         if self.round.closed.triggered:
             worker.activity.enter("waiting")
             yield self.round.done
+
         while True:
             self._calls[worker] = call
             process = self.context.clock.active_process
-            if call.call is not None and call.call.crashed_at >= 0 and process is not None:
+            if call.call is not None and call.call.crashed_at != NEVER_CRASHED and process is not None:
                 self._recovered[worker] = process
+
             try:
                 mean: int = yield self.arrive(self.enter(worker), worker, self.context.program.copy(call.row))
             except simpy.Interrupt as interrupt:
                 if interrupt.cause is not self:  # a crash
                     raise
                 return None
+
             if worker not in self._left_out:
                 del worker.drafts[mean]
                 return mean
@@ -100,17 +105,18 @@ class MeanOfValues(AllReduceMean):
         """Let the recovered workers continue if they are alone at the barrier, and all other members are overdue."""
         if not self._recovered or len(self._recovered) < len(self.round.arrived):
             return
-        own_gap = self._longest_gap[next(iter(self._recovered))]
+        recovered_gap = self._longest_gap[next(iter(self._recovered))]
         absent = (member for member in self.awaited if member not in self._recovered)
-        if not all(self._is_overdue(member, own_gap) for member in absent):
+        if not all(self._is_overdue(member, recovered_gap) for member in absent):
             return
-        latest = max(member.round for member in self.awaited)
+
+        latest_round = max(member.round for member in self.awaited)
         released = self._recovered
         self._recovered = {}
         for worker, process in released.items():
             del self._calls[worker]
             self.context.program.rows.release(self.round.arrived.pop(worker))
-            worker.round = latest
+            worker.round = latest_round
             process.interrupt(self)
         for worker in released:
             self.leave(worker)
@@ -127,33 +133,37 @@ class MeanOfValues(AllReduceMean):
             self._too_late(round_, worker, round_.arrived.pop(worker))
         self._calls = {}
         _require_one_kind(calls)
+
         collective = next(reversed(calls.values())).collective
         if collective not in self._runs:
             self._runs[collective] = CollectiveRun(self.context, collective, 0.0)
         self.collective = self._runs[collective]
+
         round_.size_bytes = max(call.size_bytes for call in calls.values())
         self._average_further_values(calls)
         super()._close(round_)
 
     def _average_further_values(self, calls: dict[Member, MeanCall]) -> None:
-        for place in range(len(next(iter(calls.values())).more)):
-            rows = {worker: self.context.program.copy(call.more[place].row) for worker, call in calls.items()}
+        first_call = next(iter(calls.values()))
+        for index in range(len(first_call.more)):
+            rows = {worker: self.context.program.copy(call.more[index].row) for worker, call in calls.items()}
             mean = self.context.leases.adopt(mean_row(self.context, rows, weighted=False))
             for call in calls.values():
-                call.more[place] = mean
+                call.more[index] = mean
 
     def _matching_calls(self) -> dict[Member, MeanCall]:
         """Return the calls of the open round that are averaged. After a failure, their rounds of gossip are aligned."""
         sites = self.context.call_sites
         if sites is None:
             return self._calls
-        made = {worker: call.call for worker, call in self._calls.items() if call.call}
-        senior = senior_of(made.values())
-        if any(call.crashed_at >= 0 for call in made.values()):
-            latest = max(worker.round for worker in made)
-            for worker in made:
-                worker.round = latest
-        return {worker: self._calls[worker] for worker, call in made.items() if sites.match(call, senior)}
+
+        site_calls = {worker: call.call for worker, call in self._calls.items() if call.call}
+        senior = senior_of(site_calls.values())
+        if any(call.crashed_at != NEVER_CRASHED for call in site_calls.values()):
+            latest_round = max(worker.round for worker in site_calls)
+            for worker in site_calls:
+                worker.round = latest_round
+        return {worker: self._calls[worker] for worker, call in site_calls.items() if sites.match(call, senior)}
 
     def crashed(self, worker: Member) -> None:
         self._calls.pop(worker, None)
@@ -161,17 +171,18 @@ class MeanOfValues(AllReduceMean):
         self._left_out.discard(worker)
         if worker in self.awaited:
             del self.awaited[worker]
-            self._noticed = self.context.clock.now + ticks(self._patience.check_after_s or 0.0)
-            self.context.clock.at_last(self._noticed, self._close_if_complete)
+            self._noticed_at = self.context.clock.now + ticks(self._patience.check_after_s or 0.0)
+            self.context.clock.at_last(self._noticed_at, self._close_if_complete)
         super().crashed(worker)
 
     def _close_if_complete(self) -> None:
-        has_timed_out = self.context.clock.now >= self._noticed and not self._patience.awaits_detection
+        has_timed_out = self.context.clock.now >= self._noticed_at and not self._patience.awaits_detection
         if has_timed_out or self.context.detector.knows_all_failures:
             super()._close_if_complete()
 
 
 def _require_one_kind(calls: dict[Member, MeanCall]) -> None:
+    """Raise AlgorithmError unless all workers pass the same sequence of vectors and scalars."""
     by_kind = {call.scalars: worker.index for worker, call in calls.items()}
     if len(by_kind) > 1:
         (first, worker), (second, other), *_ = sorted(by_kind.items(), reverse=True)
