@@ -56,8 +56,8 @@ def callback_of(function: Callable[..., Any]) -> Callback:
 def _check(versions: list[tuple[Any, int]], contents: list[tuple[Callable[[], Iterable[Any]], list[Any]]]) -> None:
     if any(_version_of(value) != version for value, version in versions):
         raise ValueError(MODIFIED)
-    for look, before in contents:
-        after = list(look())
+    for get_items, before in contents:
+        after = list(get_items())
         if len(after) != len(before) or not all(map(operator.is_, after, before)):
             raise ValueError(KEEPS_STATE)
 
@@ -97,6 +97,7 @@ class _Snapshot:
             return value
         if id(value) in self._copies:
             return self._copies[id(value)]
+
         depth += 1
         if isinstance(value, types.FunctionType):
             return value if _package_of(value) in LIBRARIES else self._function(value, names, depth)
@@ -107,6 +108,7 @@ class _Snapshot:
             used = names | _names_in([value.func])
             function, arguments, options = self.of((value.func, value.args, value.keywords), used, depth)
             return partial(function, *arguments, **options)
+
         if isinstance(value, tuple | list | dict | set | deque):
             return self._container(value, names, depth)
         if isinstance(value, np.ndarray):
@@ -120,37 +122,47 @@ class _Snapshot:
             return value
         return self._object(value, names, depth)
 
-    def _watch(self, look: Callable[[], Iterable[Any]]) -> None:
-        self.contents.append((look, list(look())))
+    def _watch(self, get_items: Callable[[], Iterable[Any]]) -> None:
+        self.contents.append((get_items, list(get_items())))
 
     def _container(self, value: Any, names: frozenset[str], depth: int) -> Any:
         if isinstance(value, tuple):
             is_plain = type(value) is tuple or hasattr(value, "_fields")
-            return tuple.__new__(type(value), [self.of(item, names, depth) for item in value]) if is_plain else value
+            if not is_plain:
+                return value
+            return tuple.__new__(type(value), [self.of(item, names, depth) for item in value])
+
         copied = copy.copy(value)
         if not isinstance(value, set):
-            for key, item in value.items() if isinstance(value, dict) else enumerate(value):
+            entries = value.items() if isinstance(value, dict) else enumerate(value)
+            for key, item in entries:
                 copied[key] = self.of(item, names, depth)
         self._watch(copied.values if isinstance(value, dict) else copied.__iter__)
         return copied
 
     def _function(self, function: types.FunctionType, names: frozenset[str], depth: int) -> types.FunctionType:
-        own = _names(function.__code__)
-        used = {name: global_value(function.__globals__, name) for name in own if name in function.__globals__}
-        variables = {name: function.__globals__[name] for name in MODULE_NAMES if name in function.__globals__}
+        """Return a function with the same code, and with copies of its globals, captured variables and defaults."""
+        code_names = _names(function.__code__)
+        namespace = function.__globals__
+        used_globals = {name: global_value(namespace, name) for name in code_names if name in namespace}
         captured = _captured(function.__closure__ or ())
+
+        # The copy is registered before it is filled, because a recursive function refers to itself.
+        copied_globals = {name: namespace[name] for name in MODULE_NAMES if name in namespace}
         cells = tuple(types.CellType() for _ in function.__closure__ or ())
-        copied = types.FunctionType(function.__code__, variables, function.__name__, None, cells)
+        copied = types.FunctionType(function.__code__, copied_globals, function.__name__, None, cells)
         self._copies[id(function)] = copied
-        names = names | own | _names_in([*used.values(), *captured.values()])
-        for name, value in used.items():
-            is_record = type(value) is list and "append" in own  # as while debugging
-            variables[name] = value if is_record else self.of(value, names, depth)
-        for place, value in captured.items():
-            cells[place].cell_contents = self.of(value, names, depth)
+
+        names = names | code_names | _names_in([*used_globals.values(), *captured.values()])
+        for name, value in used_globals.items():
+            is_record = type(value) is list and "append" in code_names  # as while debugging
+            copied_globals[name] = value if is_record else self.of(value, names, depth)
+        for index, value in captured.items():
+            cells[index].cell_contents = self.of(value, names, depth)
         copied.__defaults__ = self.of(function.__defaults__, names, depth)
         copied.__kwdefaults__ = self.of(function.__kwdefaults__, names, depth)
-        self._watch(lambda: [*map(variables.get, own), *_captured(cells).values()])
+
+        self._watch(lambda: [*map(copied_globals.get, code_names), *_captured(cells).values()])
         return copied
 
     def _object(self, value: Any, names: frozenset[str], depth: int) -> Any:
@@ -162,12 +174,18 @@ class _Snapshot:
         is_data = kind is types.SimpleNamespace or hasattr(kind, "named_parameters")
         if not hasattr(value, "__dict__") or (_package_of(kind) in LIBRARIES and not is_data):
             return value
+
         copied = copy.copy(value)
         if copied is value:  # such as a member of an enumeration
             return value
         self._copies[id(value)] = copied
-        shared = {name: item for name in names if isinstance(item := getattr(kind, name, None), list | dict | float)}
-        for name, item in (shared | vars(value)).items():
+
+        class_data = {}
+        for name in names:
+            item = getattr(kind, name, None)
+            if isinstance(item, list | dict | float):
+                class_data[name] = item
+        for name, item in (class_data | vars(value)).items():
             vars(copied)[name] = self.of(item, names, depth)
         self._watch(vars(copied).values)
         return copied
@@ -190,9 +208,9 @@ def _package_of(definition: type | types.FunctionType) -> str:
 def _captured(cells: Iterable[types.CellType]) -> dict[int, Any]:
     """Return the values of the cells that are assigned, by position."""
     values = {}
-    for place, cell in enumerate(cells):
+    for index, cell in enumerate(cells):
         with suppress(ValueError):
-            values[place] = cell.cell_contents
+            values[index] = cell.cell_contents
     return values
 
 

@@ -43,7 +43,7 @@ class Readings:
         self.due = False
         self.capacity = max(MIN_PENDING, PENDING_PER_WORKER * workers)
         self._pending: list[Reading] = []
-        self._held = 0
+        self._held_rows = 0
         self._waiting: list[simpy.Event] = []
         self.wakes = False
 
@@ -54,9 +54,10 @@ class Readings:
         reading = Reading(value)
         if isinstance(value, Scalar):
             value.reading = reading
+
         self._pending.append(reading)
-        self._held += len(reading.operands) or 1
-        if self._held >= self.capacity:
+        self._held_rows += len(reading.operands) or 1
+        if self._held_rows >= self.capacity:
             self.due = True
         return reading
 
@@ -96,8 +97,9 @@ class Readings:
         """Compute the pending readings, and resume the nodes that wait. Call this after a window has been executed."""
         pending = self._pending
         self._pending = []
-        self._held = 0
+        self._held_rows = 0
         self.due = False
+
         if pending:
             assert self.evaluate is not None
             values = self.evaluate([reading.request for reading in pending])
@@ -106,6 +108,7 @@ class Readings:
                 reading.operands = ()
                 while reading.then:
                     reading.then.pop(0)(value)
+
         if self.wakes:
             self._wake()
 
@@ -133,6 +136,7 @@ class Logs:
             raise AlgorithmError(LOG_NAMES.exceeded())
         if len(self._value) >= LOGGED_VALUES.maximum:
             raise AlgorithmError(LOGGED_VALUES.exceeded())
+
         self._time_s.append(time_s)
         self._worker.append(worker)
         self._name.append(self._names.setdefault(name, len(self._names)))

@@ -283,7 +283,11 @@ class Vector(Value):
                 self.is_inlined = True
                 return Vector(self.leases, tuple([(factor * coefficient, lease) for coefficient, lease in terms]))
             return Vector(self.leases, ((factor, self.lease()),))
-        return Vector(self.leases, ((factor * terms[0][0], terms[0][1]),) if terms else ())
+
+        if not terms:
+            return Vector(self.leases, ())
+        coefficient, lease = terms[0]
+        return Vector(self.leases, ((factor * coefficient, lease),))
 
     def _plus(self, other: Vector, sign: float) -> Vector:
         """Append `sign` · `other` as a single term. A `Combine` adds its terms from left to right.
@@ -292,12 +296,14 @@ class Vector(Value):
         """
         if other.leases is not self.leases:
             raise AlgorithmError(FROM_ANOTHER_RUN)
+
         if len(other.terms) > 1:
             other.lease()
         count = len(self.terms)
         if count >= MANY_TERMS or (count > 1 and self.is_inlined):
             self.lease()
         self.is_inlined = True
+
         if not other.terms:
             return Vector(self.leases, self.terms)
         coefficient, lease = other.terms[0]
@@ -418,13 +424,14 @@ def _is_exact(factor: float) -> bool:
 
 def _compute(code: Code, *operands: Operand) -> Any:
     """Return the result of an elementwise operation, at least one of whose operands is a `Value`."""
-    instructions: list[Code] = []
-    numbers: list[float] = []
-    inputs: list[Lease] = []
     values = [operand for operand in operands if isinstance(operand, Value)]
     leases = values[0].leases
     if values[-1].leases is not leases:
         raise AlgorithmError(FROM_ANOTHER_RUN)
+
+    instructions: list[Code] = []
+    numbers: list[float] = []
+    inputs: list[Lease] = []
     for operand in operands:
         if isinstance(operand, Value):
             part, rows = operand.parts()
@@ -434,6 +441,7 @@ def _compute(code: Code, *operands: Operand) -> Any:
         else:
             instructions.append(Code.NUMBER)
             numbers.append(as_number(operand))
+
     expression = Expression((*instructions, code), tuple(numbers))
     if any(type(value) is Vector for value in values):
         return Vector.stored_in(leases.apply(expression, inputs))
@@ -450,6 +458,7 @@ def _map(function: Any, arguments: tuple[Any, ...], reduces: bool = False, by_te
     values = [argument for argument in arguments if isinstance(argument, Value)]
     if reduces and isinstance(arguments[0], Scalar) and not all(isinstance(value, Scalar) for value in values):
         raise AlgorithmError("`map` of a scalar takes no vectors: put a vector first, as in `v.map(function, s)`")
+
     key = leases.next_key(zlib.crc32(_stream_of(arguments[0], reduces)))
     if len(values) < len(arguments):
         function = _with_constants(function, arguments)
@@ -471,12 +480,12 @@ def _with_constants(function: Callable[..., Any], arguments: tuple[Any, ...]) ->
     """Return a function of only those `arguments` that are values."""
     if any(isinstance(argument, Row) for argument in arguments):
         raise AlgorithmError(ROW_AS_OPERAND)
-    constants = {place: argument for place, argument in enumerate(arguments) if not isinstance(argument, Value)}
+    constants = {index: argument for index, argument in enumerate(arguments) if not isinstance(argument, Value)}
     count = len(arguments)
 
     def with_constants(*tensors: Any) -> Any:
         remaining = iter(tensors)
-        return function(*[constants[place] if place in constants else next(remaining) for place in range(count)])
+        return function(*[constants[index] if index in constants else next(remaining) for index in range(count)])
 
     return with_constants
 
