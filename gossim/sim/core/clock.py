@@ -80,7 +80,7 @@ class Clock(simpy.Environment):
         return simpy.Timeout(self, tick - self.now)
 
     def after(self, seconds: float, callback: Callable[[], Any]) -> None:
-        """Call `act` after `seconds`."""
+        """Call `callback` after `seconds`."""
         self.at(self.now + ticks(seconds), callback)
 
     def at(self, tick: int, callback: Callable[..., Any], *arguments: Any) -> None:
@@ -158,7 +158,8 @@ class Completion(simpy.Event):
     """
 
     PRIORITY = 2  # SimPy's built-in priorities are 0 (urgent) and 1 (normal)
-    _ok, _value = True, None  # it cannot fail
+    _ok = True  # it cannot fail
+    _value = None
 
     def __init__(self, clock: Clock, tick: int, node: int):
         # Like simpy.Timeout, but skips SimPy's constructor for speed: every worker creates one every few steps.

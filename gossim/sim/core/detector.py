@@ -81,7 +81,7 @@ class Heartbeats(Detector):
         self._detected_at: dict[int, int] = {}  # for each worker that is down; the tick may lie ahead
         self._recovered_at: dict[int, int] = {}
 
-        self._partitions = [(ticks(each.from_s), ticks(each.until_s), each) for each in partitions]
+        self._partitions = [(ticks(partition.from_s), ticks(partition.until_s), partition) for partition in partitions]
         self._partitions.sort(key=lambda entry: entry[0], reverse=True)
         for start, end, _ in self._partitions:
             clock.at_last(start + self._timeout, self.notify)
@@ -152,7 +152,10 @@ class Heartbeats(Detector):
         """Return the tick from which partitions have separated two workers without a break, if they do now."""
         since = None
         for start, end, partition in self._partitions:  # the latest comes first
-            continues = start <= self._clock.now < end if since is None else end >= since
+            if since is None:
+                continues = start <= self._clock.now < end
+            else:
+                continues = end >= since
             if continues and partition.separates(worker, peer, partition.from_s):
                 since = start
         return since

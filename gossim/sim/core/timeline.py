@@ -129,6 +129,7 @@ class Activity:
             self.entered = now
         elif kind != self.kind and now != self.entered:
             self.progress()
+
         if kind == self.kind and timeline.full:
             return
         if now > self.since:
@@ -178,4 +179,6 @@ class Activity:
 
     def _ticks_spent(self, kind: ActivityKind) -> int:
         spent: int = getattr(self, kind)
-        return spent + self.timeline.clock.now - self.since if self.kind == kind else spent
+        if self.kind == kind:
+            return spent + self.timeline.clock.now - self.since
+        return spent

@@ -33,7 +33,9 @@ class TimeoutWatch:
 
     def changed(self) -> None:
         """Schedule a check at the next multiple of the period, which may be the current tick."""
-        self._schedule_check(max(self.first, -(-(self.clock.now - self.begun) // self.every)))
+        elapsed = self.clock.now - self.begun
+        periods = -(-elapsed // self.every)  # rounded up
+        self._schedule_check(max(self.first, periods))
 
     def _schedule_check(self, multiple: int) -> None:
         tick = self.begun + multiple * self.every

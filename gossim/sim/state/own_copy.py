@@ -10,8 +10,9 @@ Algorithm = TypeVar("Algorithm")
 
 def namespaces_of(algorithm: object) -> list[dict[str, Any]]:
     """Return the dictionaries that hold an algorithm's fields, and its private and extra attributes."""
-    found = (getattr(algorithm, name, None) for name in ("__dict__", "__pydantic_private__", "__pydantic_extra__"))
-    return [{} if namespace is None else namespace for namespace in found]
+    names = ("__dict__", "__pydantic_private__", "__pydantic_extra__")
+    namespaces = (getattr(algorithm, name, None) for name in names)
+    return [{} if namespace is None else namespace for namespace in namespaces]
 
 
 def own_copy(algorithm: Algorithm, copies: dict[int, Any]) -> Algorithm:

@@ -63,7 +63,8 @@ class Population(NamedTuple):
     @property
     def participants(self) -> list[int]:
         """The active, sound workers, or all if none is active."""
-        return [m for m, takes_part in enumerate(self.takes_part) if takes_part] or list(range(len(self.takes_part)))
+        active = [m for m, takes_part in enumerate(self.takes_part) if takes_part]
+        return active or list(range(len(self.takes_part)))
 
     @property
     def shares(self) -> list[float]:
@@ -120,17 +121,20 @@ class ProbeStats(NamedTuple):
 def by_worker(workers: Sequence[Probed], unit: Any, weighted: bool) -> ByWorker:
     """Return the statistics of workers whose planned steps are settled. `unit` is the scale of their weights."""
     return ByWorker(
-        [worker.taken for worker in workers],
-        [worker.alpha * unit for worker in workers] if weighted else [None] * len(workers),
-        [worker.activity.busy_s for worker in workers],
-        [worker.activity.waiting_s for worker in workers],
-        taking_part(workers),
-        [worker.minibatches for worker in workers],
+        steps=[worker.taken for worker in workers],
+        alpha=[worker.alpha * unit for worker in workers] if weighted else [None] * len(workers),
+        busy_s=[worker.activity.busy_s for worker in workers],
+        waiting_s=[worker.activity.waiting_s for worker in workers],
+        takes_part=taking_part(workers),
+        gradients=[worker.minibatches for worker in workers],
     )
 
 
 def taking_part(workers: Sequence[Probed]) -> list[bool]:
-    """Return whether each worker counts. If no sampled client is up and sound, they count anyway, but no others."""
+    """Return whether each worker counts in the means of a probe.
+
+    If clients are sampled and all sampled ones are down or byzantine, exactly these count.
+    """
     measured = [worker.takes_part and not worker.sits_out and worker.corrupt is None for worker in workers]
     if not any(measured) and any(worker.sits_out for worker in workers):
         return [not worker.sits_out for worker in workers]

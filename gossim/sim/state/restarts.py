@@ -66,9 +66,11 @@ class Restarts:
             self._save(worker)
         elif self.clock.now - self.since >= ticks(self.settings.checkpoint_every_s):
             worker.activity.enter("waiting")
-            self._saving = self._saving or self.clock.wait(self.settings.save_s)
+            if self._saving is None:
+                self._saving = self.clock.wait(self.settings.save_s)
             yield self._saving
-            if self._saving:
+
+            if self._saving is not None:  # only for the first worker that resumes
                 self._saving = None
                 self.since = self.clock.now
                 self.lost += ticks(self.settings.save_s)
@@ -80,36 +82,41 @@ class Restarts:
         self.lost = self.lost + self.clock.now - self.since
         self._saving = None
         self._copy(list(self._shared.values()), self._shared_saved)
-        steps = 0
+
+        lost_steps = 0
         for worker in workers:
             saved = self._saved[worker.index]
             self._copy(_model_rows(worker), saved.model)
             worker.gradients = saved.gradients
-            steps += worker.taken - saved.taken
+            lost_steps += worker.taken - saved.taken
             if worker.optimizer:
                 worker.optimizer.steps = saved.optimizer_steps
             self._saved[worker.index] = saved._replace(taken=worker.taken)
             self._loading.add(worker.index)
-        self.undone.append((self.clock.now_s, steps))
-        return steps
+
+        self.undone.append((self.clock.now_s, lost_steps))
+        return lost_steps
 
     def _save(self, worker: Any) -> None:
         if before := self._saved.get(worker.index):
             for row in before.model + before.held:
                 self.program.rows.release(row)
-        model, held = (
-            [self.program.copy(row) for row in rows] for rows in (_model_rows(worker), self._algorithm_rows(worker))
+
+        self._saved[worker.index] = WorkerCheckpoint(
+            model=[self.program.copy(row) for row in _model_rows(worker)],
+            held=[self.program.copy(row) for row in self._algorithm_rows(worker)],
+            gradients=worker.gradients,
+            optimizer_steps=worker.optimizer.steps if worker.optimizer else 0,
+            taken=worker.taken,
         )
-        steps = worker.optimizer.steps if worker.optimizer else 0
-        self._saved[worker.index] = WorkerCheckpoint(model, held, worker.gradients, steps, worker.taken)
 
     @staticmethod
     def _algorithm_rows(worker: Any) -> list[int]:
         return list(worker.drafts) if worker.context.with_gradients else []
 
-    def _copy(self, rows: list[int], saved: list[int]) -> None:
-        for row, copy in zip(rows, saved, strict=True):
-            self.program.combine(row, [(1.0, copy)])
+    def _copy(self, targets: list[int], sources: list[int]) -> None:
+        for target, source in zip(targets, sources, strict=True):
+            self.program.combine(target, [(1.0, source)])
 
 
 def _model_rows(worker: Any) -> list[int]:

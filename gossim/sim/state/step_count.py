@@ -68,7 +68,9 @@ class Steps:
             return 0
         if self.limit == math.inf:
             return UNLIMITED
-        return 1 if self._near_end else max(0, int(self._unplanned_steps()) // len(self.workers) - 1)
+        if self._near_end:
+            return 1
+        return max(0, int(self._unplanned_steps()) // len(self.workers) - 1)
 
     def stepped(self, worker: int) -> None:
         """Count a step of this worker. The last requested step ends the run at the end of this instant.
@@ -88,7 +90,9 @@ class Steps:
         self.limit = min(self.limit, max(steps, self.taken + 1))
 
     def _cut_plans(self) -> None:
-        for worker in self.workers if self.ahead else ():
+        if not self.ahead:
+            return
+        for worker in self.workers:
             if worker.step_plan is not None:
                 worker.step_plan.cut()
 
@@ -131,10 +135,8 @@ class Steps:
             self._cut_plans()
         if before < self.limit <= self.taken:
             self.clock.after_all(self.clock.now_s, self._finish_unless_collecting)
-        if (
-            self.ages.kept > MAX_PENDING
-            and self.ages.kept > MAX_PENDING_PER_WORKER * len(self.workers)
-            and not self._update_scheduled
-        ):
+
+        buffers_are_full = self.ages.kept > MAX_PENDING and self.ages.kept > MAX_PENDING_PER_WORKER * len(self.workers)
+        if buffers_are_full and not self._update_scheduled:
             self._update_scheduled = True
             self.clock.after_all(self.clock.now_s, self.update_staleness)
