@@ -27,17 +27,17 @@ class Corruption:
         self.rules = rules
         self.key = key(context.seed, Purpose.BYZANTINE_NOISE, worker)
         self.draws = 0
-        self.repeated: dict[int, int] = {}  # for each place in a message, the row that a stuck worker sends there
+        self.repeated: dict[int, int] = {}  # for each position in a message, the row that a stuck worker sends there
         if getattr(context.algorithm, "sends_parameters", False) and any(isinstance(rule, Stuck) for rule in rules):
             self.repeated[0] = self.program.copy(start)
 
     def __call__(self, rows: Sequence[int]) -> None:
         """Overwrite the rows of one message, or of one contribution to an all-reduce."""
-        for place, row in enumerate(rows):
+        for position, row in enumerate(rows):
             for rule in self.rules:
-                self._corrupt(rule, row, place)
+                self._corrupt(rule, row, position)
 
-    def _corrupt(self, rule: Byzantine, row: int, place: int) -> None:
+    def _corrupt(self, rule: Byzantine, row: int, position: int) -> None:
         match rule:
             case SignFlipped() | Scaled():
                 self.program.combine(row, [(rule.factor, row)])
@@ -45,8 +45,8 @@ class Corruption:
                 self.program.apply(row, NoiseFunction(rule.scale, self.key, self.draws), (row,))
                 self.draws += 1
             case Stuck(value=None):
-                if place not in self.repeated:
-                    self.repeated[place] = self.program.copy(row)
-                self.program.combine(row, [(1.0, self.repeated[place])])
+                if position not in self.repeated:
+                    self.repeated[position] = self.program.copy(row)
+                self.program.combine(row, [(1.0, self.repeated[position])])
             case Stuck():
                 self.program.apply(row, PointFunction(json.dumps(rule.value), 0, 1, 0), (row,))

@@ -206,7 +206,7 @@ def _require_progress(worker: CheckedWorker, caller: FrameType) -> None:
 @lru_cache(maxsize=4096)
 def _next_instructions(code: CodeType, offset: int) -> tuple[str, ...]:
     """Return the names of the next few instructions after the call at `offset`."""
-    later = (_opname(each) for each in dis.get_instructions(code) if each.offset > offset)
+    later = (_opname(instruction) for instruction in dis.get_instructions(code) if instruction.offset > offset)
     return (*itertools.islice((name for name in later if name != "EXTENDED_ARG"), 9), "")
 
 
@@ -259,8 +259,8 @@ def find_missing_yield_from(algorithm: Any) -> str | None:
                 if not inspect.isgeneratorfunction(called):
                     continue
                 if isinstance(node, ast.Expr | ast.Yield):
-                    place = f"{Path(inspect.getfile(function)).name}, line {first + node.lineno - 1}"
-                    return f"{place}: `{name}(…)` takes simulated time: write `yield from {name}(…)`"
+                    location = f"{Path(inspect.getfile(function)).name}, line {first + node.lineno - 1}"
+                    return f"{location}: `{name}(…)` takes simulated time: write `yield from {name}(…)`"
                 if called not in functions:
                     functions.append(called)
     return None

@@ -149,7 +149,8 @@ class Clients:
     def _is_collecting(self) -> bool:
         """Return whether a round is open in which no client is training any more."""
         invitations = self._round_invitations
-        return bool(invitations) and all(each.is_answered or each.ended.triggered for each in invitations)
+        are_settled = (invitation.is_answered or invitation.ended.triggered for invitation in invitations)
+        return bool(invitations) and all(are_settled)
 
     def _absent_workers(self) -> set[int]:
         may_be_down = self.workers if self._may_fail else ()

@@ -51,7 +51,7 @@ class Gossiping(WithGradients):
 
     _averaged_at = -1  # the tick at which its last round of gossip or `all_mean` ended, if workers can fail
     _unanswered: tuple[Any, int] | None = None  # the last crash and the round, during a call with `wait=False`
-    _first_pending: tuple[str, int, int] | None = None  # the place, the round and the steps of the first such call
+    _first_pending: tuple[str, int, int] | None = None  # the location, round and steps of the first such call
 
     @cached_property
     def _inbox(self) -> list[Message]:
@@ -131,11 +131,11 @@ class Gossiping(WithGradients):
         """Return a warning if its only call with `wait=False` was never collected. A further call would raise."""
         if self._first_pending is None:
             return []
-        place, number, steps = self._first_pending
+        location, number, steps = self._first_pending
         is_overdue = self.finished or self.taken - steps >= MAX_PENDING_STEPS
         if not (is_overdue and self._unanswered == (self.crashed_at, number)):
             return []
-        return [f"{place}: the result of `w.gossip(…, wait=False)` was never collected; write `yield from` on it"]
+        return [f"{location}: the result of `w.gossip(…, wait=False)` was never collected; write `yield from` on it"]
 
     def _gossip(self, items: Sequence[Any], options: GossipOptions) -> Generator[Any, Any, Any]:
         """Implement `gossip`. Without `wait`, it yields None once the values have been sent."""
@@ -319,19 +319,19 @@ class Gossiping(WithGradients):
 
         program = self.context.program
         results: list[Vector | Scalar] = []
-        for place, value in enumerate(values):
+        for position, value in enumerate(values):
             own = value.lease()
-            received = [(weights[message.sender], message.rows[place]) for message in messages]
+            received = [(weights[message.sender], message.rows[position]) for message in messages]
             row = program.rows.allocate()
             if aggregate is not None and received:
                 aggregate.write(program, row, [(own_weight, own.row), *received], own.row)
-            elif sent[place] is value:
+            elif sent[position] is value:
                 program.combine(row, [(own_weight, own.row), *received])
             else:
                 total = sum([weight for weight, _ in received])
-                program.combine(row, [(1.0, own.row), (-total, sent[place].lease().row), *received])
+                program.combine(row, [(1.0, own.row), (-total, sent[position].lease().row), *received])
             lease = self.context.leases.adopt(row)
-            results.append(Scalar.stored_in(lease) if scalars[place] else Vector.stored_in(lease))
+            results.append(Scalar.stored_in(lease) if scalars[position] else Vector.stored_in(lease))
 
         for message in messages:
             self.use_up(message)

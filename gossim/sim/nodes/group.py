@@ -329,7 +329,7 @@ class Group:
         """Return whether any worker has crashed so far, or a partition has begun."""
         context = self._worker.context
         partitions = context.settings.network.partitions if context.settings.network else ()
-        return context.has_had_crash or any(each.from_s <= context.clock.now_s for each in partitions)
+        return context.has_had_crash or any(partition.from_s <= context.clock.now_s for partition in partitions)
 
     def _catch_up_with_rounds(self) -> None:
         """Let the `round` that a late worker begins next be the others', because it may choose its group by it.

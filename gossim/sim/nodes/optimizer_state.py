@@ -24,36 +24,36 @@ class OptimizerState(Mapping[str, Vector]):
         kinds = {part.own_state_names for part in settings.by_group()} - {()} if settings else set()
         if len(kinds) > 1:
             raise AlgorithmError("`w.optimizer_state`: the optimizers of optimizer.groups have different states")
-        self._places = {name: place for names in kinds for place, name in enumerate(names)}
+        self._indices = {name: index for names in kinds for index, name in enumerate(names)}
 
     def __iter__(self) -> Iterator[str]:
-        return iter(self._places)
+        return iter(self._indices)
 
     def __len__(self) -> int:
-        return len(self._places)
+        return len(self._indices)
 
     def __contains__(self, name: object) -> bool:
-        return name in self._places
+        return name in self._indices
 
     def __getitem__(self, name: str) -> Vector:
-        place = self._place(name)
+        index = self._index_of(name)
         if self._optimizer is None:
             return Vector(self._leases, ())
-        return Vector.stored_in(self._leases.adopt(self._leases.program.copy(self._optimizer.state[place])))
+        return Vector.stored_in(self._leases.adopt(self._leases.program.copy(self._optimizer.state[index])))
 
     def __setitem__(self, name: str, value: Vector) -> None:
-        place = self._place(name)
+        index = self._index_of(name)
         vector = as_vector(value, "`w.optimizer_state`", self._leases)
         if self._optimizer is None:
             return
         if not self._optimizer.has_state:
             raise AlgorithmError("`w.optimizer_state`: this optimizer has no state before its first step")
-        vector.write_to(self._optimizer.state[place])
+        vector.write_to(self._optimizer.state[index])
 
-    def _place(self, name: str) -> int:
-        if name not in self._places:
-            raise KeyError(f"`w.optimizer_state` has no {name!r}; its names are {list(self._places)}; {OWN_STATE}")
-        return self._places[name]
+    def _index_of(self, name: str) -> int:
+        if name not in self._indices:
+            raise KeyError(f"`w.optimizer_state` has no {name!r}; its names are {list(self._indices)}; {OWN_STATE}")
+        return self._indices[name]
 
     def __getattr__(self, name: str) -> NoReturn:
         raise AttributeError(f"`w.optimizer_state` has no attribute {name!r}; {OWN_STATE}")

@@ -18,16 +18,16 @@ MAX_WAITS = 8
 """The number of different waits that are described, beginning with the longest."""
 
 
-def waiting_place(worker: Worker) -> str:
+def waiting_location(worker: Worker) -> str:
     """Return the file and the line of the algorithm at which a worker waits, or "" if its process has ended."""
-    place = ""
+    location = ""
     process = getattr(worker, "running", None)
     generator: Any = process and process._generator
     while getattr(generator, "gi_frame", None):
         if not is_engine(generator.gi_frame):
-            place = place_of(generator.gi_frame)
+            location = place_of(generator.gi_frame)
         generator = generator.gi_yieldfrom
-    return place
+    return location
 
 
 def long_waits(workers: Sequence[Worker]) -> list[Wait]:
@@ -53,16 +53,16 @@ def long_waits(workers: Sequence[Worker]) -> list[Wait]:
 
         phrase, nodes = _describe_wait(worker, barriers)
         if phrase or worker.gradients:  # otherwise it never computes, and only pauses
-            key = phrase, waiting_place(worker)
+            key = phrase, waiting_location(worker)
             groups[key].append(worker)
             awaited[key].update(nodes)
 
     waits = []
-    for (phrase, place), group in groups.items():
+    for (phrase, location), group in groups.items():
         blocked = {worker.index for worker in group}
         since_s = min(worker.activity.entered for worker in group) / PER_SECOND
-        others = _describe_nodes(workers, awaited[phrase, place] - blocked)
-        waits.append(Wait(format_workers(blocked), since_s, usual_s, phrase.format(others), place))
+        others = _describe_nodes(workers, awaited[phrase, location] - blocked)
+        waits.append(Wait(format_workers(blocked), since_s, usual_s, phrase.format(others), location))
     return sorted(waits, key=lambda wait: wait.since_s)[:MAX_WAITS]
 
 

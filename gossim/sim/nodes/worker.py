@@ -118,16 +118,16 @@ class Worker(Gossiping):
         if self.context.detector.has_outage:
             others = [peer for peer in others if not self._is_unreachable(peer)]
 
-        places: list[int] = []
+        positions: list[int] = []
         for left in range(len(others), max(0, len(others) - count), -1):
-            place = int(self.rng.random() * left)  # among those not drawn yet
-            for taken in sorted(places):
-                if taken <= place:
-                    place += 1
-            places.append(place)
+            position = int(self.rng.random() * left)  # among those not drawn yet
+            for taken in sorted(positions):
+                if taken <= position:
+                    position += 1
+            positions.append(position)
             if self.context.has_outages:
-                self._count_if_silent(others[place])
-        return [others[place] for place in places]
+                self._count_if_silent(others[position])
+        return [others[position] for position in positions]
 
     @traits(Trait.RESULT | Trait.AVERAGES | Trait.WAITS_FOR_GROUP)
     def all_mean(
@@ -357,7 +357,7 @@ class Worker(Gossiping):
             yield from self._pause_if_isolated(range(self.workers), call.size_bytes)
 
         pairs = zip((lease, *call.more), scalars, strict=True)
-        means = [(Scalar if is_scalar else Vector).stored_in(each) for each, is_scalar in pairs]
+        means = [(Scalar if is_scalar else Vector).stored_in(mean_lease) for mean_lease, is_scalar in pairs]
         if sites is not None:
             sites.returned(self.index, means[0])
         if isinstance(means[0], Vector) and mean is not None:
