@@ -32,6 +32,7 @@ def _links_of(arm: Arm) -> tuple[list[_Link], bool]:
     bandwidth = arm.network.bandwidth_bytes_per_s
     if arm.network.changes or bandwidth == "trace":
         return [], False
+
     rates = LinkRates(bandwidth, efficiency=arm.network.efficiency, window=arm.network.window(0))
     group = latency_groups(latency)
     by_group: dict[object, list[int]] = {}
@@ -39,20 +40,29 @@ def _links_of(arm: Arm) -> tuple[list[_Link], bool]:
         bandwidth_group = worker if isinstance(bandwidth, UpDown) else rates.group(worker)
         key = (group(worker), bandwidth_group)
         by_group.setdefault(key, []).append(worker)
-    workers = [worker for members in [*by_group.values()][:MAX_GROUPS] for worker in members[:2]]
+
+    workers = []
+    for members in list(by_group.values())[:MAX_GROUPS]:
+        workers += members[:2]  # two, to include a link within the group
     pairs = [(sender, receiver) for sender in workers for receiver in workers if sender != receiver]
     delays_s = {pair: latency_s(latency, *pair, 0) for pair in pairs}  # type: ignore[arg-type]
-    links = [_Link(delays_s[pair], delays_s[pair] + delays_s[pair[::-1]], rates.one(*pair)) for pair in pairs]
+
+    links = []
+    for sender, receiver in pairs:
+        one_way_s = delays_s[sender, receiver]
+        round_trip_s = one_way_s + delays_s[receiver, sender]
+        links.append(_Link(one_way_s, round_trip_s, rates.one(sender, receiver)))
     return links, len(by_group) > MAX_GROUPS
 
 
 def link_facts(arm: Arm) -> dict[str, list[str]]:
     """Return the range of the latencies and of the bandwidths."""
     assert arm.network is not None
-    links, is_cut = _links_of(arm)
+    links, is_truncated = _links_of(arm)
     if not links:
         return {"links": ["from the measurements that the scenario names"]}
-    among = f", among the first {MAX_GROUPS} workers" if is_cut else ""
+
+    among = f", among the first {MAX_GROUPS} workers" if is_truncated else ""
     delays_s = [link.latency_s for link in links]
     speeds = [link.bytes_per_s for link in links]
     delay = _range(readable_time(min(delays_s)), readable_time(max(delays_s)))
@@ -83,10 +93,13 @@ def window_caveat(arm: Arm, options: Options) -> str | None:
     assert arm.network is not None
     if arm.network.tcp_window_bytes is not None:
         return None
-    limited = [link for link in _links_of(arm)[0] if link.bytes_per_s < math.inf]
+
+    links, _ = _links_of(arm)
+    limited = [link for link in links if link.bytes_per_s < math.inf]
     link = max(limited, key=lambda link: link.bytes_per_s * link.round_trip_s, default=None)
     if link is None or link.bytes_per_s * link.round_trip_s <= DEFAULT_WINDOW_BYTES:
         return None
+
     hint = options.format_hint.within("network")("tcp_window_bytes", DEFAULT_WINDOW_BYTES)
     return (
         f"{readable_rate(link.bytes_per_s)} at a round trip of {readable_time(link.round_trip_s)} needs a TCP window "

@@ -54,11 +54,11 @@ class Options:
 
     def log_choices(self) -> LogChoices:
         """Return the choices for reading logs of step times."""
-        given = {key: getattr(self, key) for key in LogChoices._fields if key != "literal"}
+        choices = {key: getattr(self, key) for key in LogChoices._fields if key != "literal"}
         for key in ("subtract", "drop_above"):
-            if type(given[key]) in (int, float):
-                given[key] = f"{given[key]}s"
-        return LogChoices(**given)
+            if type(choices[key]) in (int, float):
+                choices[key] = f"{choices[key]}s"
+        return LogChoices(**choices)
 
 
 def parsed(value: Any) -> Any:

@@ -38,14 +38,15 @@ def links_by_place(option: str, text: str, format_hint: HintStyle) -> ScenarioDi
     keys = KEYS[option]
     where = f"{format_hint.name(option)} {text}"
     example = format_hint(option, EXAMPLES[option])
+
     section = {}
     for entry in text.split(","):
-        name, _, given = (part.strip() for part in entry.partition("="))
+        name, _, raw = (part.strip() for part in entry.partition("="))
         if name not in keys:
             raise InputError(f"{where}: {name!r} must be one of {', '.join(keys)}{did_you_mean(name, keys)}")
         if keys[name] in section:
             raise InputError(f"{where}: {name} is given twice")
-        value = parsed(given)
+        value = parsed(raw)
         if not isinstance(value, str) and value != 0:
             raise InputError(f"{where}: {name} needs a value with a unit, as in {example}")
         section[keys[name]] = value
@@ -57,11 +58,13 @@ def complete_places(request: AdviceRequest, format_hint: HintStyle) -> None:
     network = request.sections.get("network")
     if not isinstance(network, dict):
         return
+
     places = _places_of(request.sections)
     for option, path in PATHS.items():
         section = network.get(path.removeprefix("network."), {})
         if not isinstance(section, dict) or "regions" in section:
             continue
+
         is_stated = any(key in section for key in KEYS[option].values())
         if is_stated and not network.get("places"):
             hint = format_hint("places", "us=4,europe=4")
@@ -69,12 +72,13 @@ def complete_places(request: AdviceRequest, format_hint: HintStyle) -> None:
         is_published = {*section} <= {"up", "down"}
         if places is None or not (is_stated or is_published):
             continue
+
         published = _published(option, places)
         missing = {name: values for name, values in published.items() if KEYS[option][name] not in section}
         _note_published(request, option, missing, format_hint)
         if is_stated:
             request.set(path, _with_regions(option, section, missing, places, format_hint))
-            _note_pairs(request, option, section, places)
+            _note_unshared_bandwidth(request, option, section, places)
 
 
 def follow_places(before: ScenarioDict, changed: ScenarioDict) -> None:
@@ -91,10 +95,10 @@ def follow_places(before: ScenarioDict, changed: ScenarioDict) -> None:
 
 def _places_of(sections: ScenarioDict) -> Places | None:
     """Return the places, or None if there are none or validation will reject them."""
-    given = get_path(sections, "network.places")
-    if not isinstance(given, Mapping) or violations(Places, given):
+    counts = get_path(sections, "network.places")
+    if not isinstance(counts, Mapping) or violations(Places, counts):
         return None
-    places = Places.model_validate(given)
+    places = Places.model_validate(counts)
     return places if places.workers else None
 
 
@@ -118,7 +122,7 @@ def _published(option: str, places: Places) -> dict[str, list[float]]:
             return PlaceLatency(places=places).between(sender, receiver, 0)
         return PlaceBandwidth(places=places).between(sender, receiver)
 
-    return {name: sorted({value(*pair) for pair in listed}) for name, listed in pairs.items() if listed}
+    return {name: sorted({value(*pair) for pair in links}) for name, links in pairs.items() if links}
 
 
 def _with_regions(
@@ -130,6 +134,7 @@ def _with_regions(
             f"{format_hint.name(option)}: with more than two places, between is needed too, as in "
             f"{format_hint(option, EXAMPLES[option])}; a matrix sets each link"
         )
+
     filled = section | {keys[name]: values[0] for name, values in missing.items()}
     filled.setdefault(keys["within"], filled.get(keys["between"]))  # no such link exists, but the key is required
     filled.setdefault(keys["between"], filled[keys["within"]])
@@ -142,12 +147,14 @@ def _note_published(
     """Warn of the published values in use. They become the premise of the advice; bandwidths replace latencies."""
     if not missing:
         return
+
     where = {"within": "within a place", "between": "between places"}
     parts = []
     for name, values in missing.items():
         ends = dict.fromkeys(_readable(option, value) for value in (values[0], values[-1]))
         parts.append(f"{' to '.join(ends)} {where[name]}")
     assumed = " and ".join(parts)
+
     request.understood.general_warnings.append(
         f"the {option} is assumed to be {assumed}, as measured in Google Cloud in 2023; state yours, as "
         f"in {format_hint(option, EXAMPLES[option])}"
@@ -155,9 +162,11 @@ def _note_published(
     request.premise = f"links of {assumed}" if option == "bandwidth" else f"a latency of {assumed}"
 
 
-def _note_pairs(request: AdviceRequest, option: str, section: ScenarioDict, places: Places) -> None:
-    sizes = sorted(map(len, _regions(places)))
-    if option == "bandwidth" and "between" in section and "uplink" not in section and len(sizes) > 1 and sizes[-1] > 1:
+def _note_unshared_bandwidth(request: AdviceRequest, option: str, section: ScenarioDict, places: Places) -> None:
+    """Add a caveat if several pairs of workers each get the whole bandwidth between two places."""
+    regions = _regions(places)
+    has_parallel_links = len(regions) > 1 and max(map(len, regions)) > 1
+    if option == "bandwidth" and "between" in section and "uplink" not in section and has_parallel_links:
         request.assumed.append(
             "Every pair of workers in different places has the whole bandwidth `between`. If a place shares one "
             "connection, steps take longer: add uplink=RATE to the bandwidth."

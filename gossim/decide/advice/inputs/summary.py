@@ -29,14 +29,18 @@ class InputSummary:
     @property
     def warnings(self) -> list[str]:
         """The readings that may be wrong, each with the alternative and the option that chooses it."""
-        files_of: dict[str, list[str]] = {}
-        for report in self.files:  # a warning that several files share is given once
+        # A warning that several files share is given once, so a placeholder stands for the name of the file.
+        placeholder = "\0"
+        files_by_template: dict[str, list[str]] = {}
+        for report in self.files:
             for warning in report.warnings:
-                files_of.setdefault(warning.replace(f"{report.file}: ", "\0: ", 1), []).append(report.file)
-        return [
-            *(text.replace("\0", join_truncated(files)) for text, files in files_of.items()),
-            *dict.fromkeys(self.general_warnings),
+                template = warning.replace(f"{report.file}: ", f"{placeholder}: ", 1)
+                files_by_template.setdefault(template, []).append(report.file)
+
+        file_warnings = [
+            template.replace(placeholder, join_truncated(files)) for template, files in files_by_template.items()
         ]
+        return [*file_warnings, *dict.fromkeys(self.general_warnings)]
 
     def text(self, warnings: bool = True) -> str:
         """Return the record as indented lines, which are followed by the warnings unless `warnings` is false."""

@@ -39,9 +39,10 @@ def changed_sections(sections: ScenarioDict, cluster: Scenario, changes: Mapping
     """
     changed = plain_copy(sections)
     resolved = cluster.to_data()
-    factors = []
     changes = {_full_key(key): value for key, value in changes.items()}
     _require_matching_step_time(resolved["compute"]["time_s"], changes)
+
+    step_time_factors = []
     for key, value in changes.items():
         path = key.removesuffix("*")
         if path.partition(".")[0] in ("arms", "target", "until", "seed", "repeats"):
@@ -53,20 +54,27 @@ def changed_sections(sections: ScenarioDict, cluster: Scenario, changes: Mapping
         elif path == "compute.time_s" and isinstance(resolved["compute"]["time_s"], dict):  # a log, or a distribution
             if not value > 0:
                 raise InputError(f"--what-if {key}={value}: must be a number > 0, such as 0.5")
-            factors.append(value)
+            step_time_factors.append(value)
         else:
             set_path(changed, path, _product(path, get_path(resolved, path), value), "--what-if")
+
     _match_places(sections, changed, changes)
     follow_places(sections, changed)
-    if type(changed["workers"]) is int:  # drop the placeholder straggler rules of removed workers
-        rules = changed["compute"].get("stragglers", [])
-        rules += [{"workers": list(range(changed["workers"])), "factor": factor} for factor in factors]
-        removed = [{"workers": [n], "factor": 1} for n in range(changed["workers"], sections["workers"])]
-        changed["compute"]["stragglers"] = [rule for rule in rules if rule not in removed]
-        if removed:
-            changed["unused"] = "warn"
+    if type(changed["workers"]) is int:
+        _update_stragglers(sections, changed, step_time_factors)
     _reject_renumbering(sections, changed)
     return changed
+
+
+def _update_stragglers(sections: ScenarioDict, changed: ScenarioDict, step_time_factors: list[float]) -> None:
+    """Apply each factor to all workers as a straggler rule, and drop the placeholder rules of removed workers."""
+    rules = changed["compute"].get("stragglers", [])
+    rules += [{"workers": list(range(changed["workers"])), "factor": factor} for factor in step_time_factors]
+
+    removed = [{"workers": [worker], "factor": 1} for worker in range(changed["workers"], sections["workers"])]
+    changed["compute"]["stragglers"] = [rule for rule in rules if rule not in removed]
+    if removed:
+        changed["unused"] = "warn"
 
 
 def describe_change(request: AdviceRequest, key: str, value: Any) -> str:
@@ -84,6 +92,7 @@ def describe_change(request: AdviceRequest, key: str, value: Any) -> str:
 
 
 def _full_key(key: str) -> str:
+    """Expand the alias with which a key may start: `latency*` becomes `network.latency_s*`."""
     first, dot, rest = key.removesuffix("*").strip().partition(".")
     path = ALIASES.get(first.replace("-", "_"), first) + dot + rest
     return f"{path}*" if key.endswith("*") else path
@@ -93,6 +102,7 @@ def _product(path: str, old: Any, factor: float) -> Any:
     """Return the value at `path` multiplied by `factor`."""
     if old is None:
         raise InputError(f"--what-if {path}*={factor}: the scenario has no value of that name")
+
     if path == "network.places":
         return {place: _product(f"{path}.{place}", count, factor) for place, count in old.items()}
     if path in (ALIASES["latency"], ALIASES["bandwidth"]) and isinstance(old, dict):
@@ -103,12 +113,14 @@ def _product(path: str, old: Any, factor: float) -> Any:
             return old | new
     if isinstance(old, list) and all(type(number) in (int, float) for number in old):
         return [_product(path, number, factor) for number in old]
+
     if type(old) not in (int, float):
         raise InputError(
             f"--what-if {path}*={factor}: only numbers, matrices, regions and places can be multiplied; "
             f"the value is {truncated_yaml(old)}"
         )
-    return int(old * factor) if type(old) is int and float(old * factor).is_integer() else old * factor
+    product = old * factor
+    return int(product) if type(old) is int and float(product).is_integer() else product
 
 
 def _match_places(sections: ScenarioDict, changed: ScenarioDict, changes: Mapping[str, Any]) -> None:
@@ -116,9 +128,12 @@ def _match_places(sections: ScenarioDict, changed: ScenarioDict, changes: Mappin
     places = get_path(changed, "network.places")
     if not isinstance(places, dict) or not all(type(count) is int for count in places.values()):
         return
-    if places != get_path(sections, "network.places") and not {"workers", "workers*"} & {*changes}:
+
+    changes_places = places != get_path(sections, "network.places")
+    changes_workers = "workers" in changes or "workers*" in changes
+    if changes_places and not changes_workers:
         changed["workers"] = sum(places.values())
-    elif "workers*" in changes and places == get_path(sections, "network.places"):
+    elif "workers*" in changes and not changes_places:
         changed["network"]["places"] = _product("network.places", places, changes["workers*"])
 
 
