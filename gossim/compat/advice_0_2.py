@@ -13,7 +13,7 @@ from ..analysis.measures.summary import spent_to_target
 from ..decide.advice.advisor import Cases
 from ..decide.advice.candidates import ALLREDUCE, ALONE, Candidate, Candidates, Change, arms_of, steps_per_s
 from ..decide.advice.outcome import AdviceResults
-from ..decide.advice.selection import CandidateSelector, Named, algorithm_candidate
+from ..decide.advice.selection import CandidateSelector, NamedCandidates, algorithm_candidate
 from ..decide.advice.short_runs import ShortRuns
 from ..decide.advice.timing import Timing, cover_log, min_rounds, stated_rounds
 from ..decide.advice.training import SearchRules
@@ -36,7 +36,7 @@ class Selector02(Selector03):
         alone = Candidate({"algorithm": {"name": "sgd"}, "workers": 1}, "worker 0 alone")
         return self.algorithms | self._runnable(sections, {ALONE: alone})
 
-    def _algorithms(self, usual: Any) -> Named:
+    def _algorithms(self, usual: Any) -> NamedCandidates:
         yield ALLREDUCE, algorithm_candidate("all-reduce without overlap", Change.NONE, "allreduce", collective=usual)
         yield from self._one_backup(usual)
         yield from self._local_sgd(usual)

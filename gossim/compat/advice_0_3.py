@@ -8,7 +8,7 @@ import numpy as np
 
 from ..controls.subcluster import relative_step_times, subcluster
 from ..decide.advice.candidates import BASELINE, MIN_GAIN, Candidates, Change
-from ..decide.advice.selection import BACKUP, Named, Subcluster, algorithm_candidate
+from ..decide.advice.selection import BACKUP, NamedCandidates, Subcluster, algorithm_candidate
 from ..formatting import format_workers
 from ..scenario.arm import Arm
 from ..scenario.overrides import ScenarioDict
@@ -22,30 +22,30 @@ class Selector03(Selector05):
     It has no PowerSGD, no DiLoCo with overlap, no momentum for synchronous SGD, and no overlap if workers can fail.
     """
 
-    def _algorithms(self, usual: Any) -> Named:
+    def _algorithms(self, usual: Any) -> NamedCandidates:
         yield from super()._algorithms(usual)
-        yield from self._one_backup(self._best(self.cluster, overlap=False)["collective"])
+        yield from self._one_backup(self._best_allreduce(self.cluster, overlap=False)["collective"])
 
-    def _best(self, cluster: Arm, overlap: bool = True, **fixed: Any) -> ScenarioDict:
-        return super()._best(cluster, overlap and not cluster.faults, **fixed)
+    def _best_allreduce(self, cluster: Arm, overlap: bool = True, **fixed: Any) -> ScenarioDict:
+        return super()._best_allreduce(cluster, overlap and not cluster.faults, **fixed)
 
     def _baseline_note(self, baseline: ScenarioDict) -> str:
         if self.cluster.faults:
             return f"The baseline, {BASELINE}, has no overlap, because gossim 0.3.0 did not simulate it with failures."
         return super()._baseline_note(baseline)
 
-    def _one_backup(self, collective: Any) -> Named:
+    def _one_backup(self, collective: Any) -> NamedCandidates:
         if self.is_iid and self.cluster.workers > 2:
             label = "all-reduce without the slowest gradient"
             yield BACKUP, algorithm_candidate(label, Change.NONE, "allreduce", collective=collective, backup=1)
 
-    def _for_slow_links(self, diloco: ScenarioDict) -> Named:
+    def _for_slow_links(self, diloco: ScenarioDict) -> NamedCandidates:
         return iter(())
 
-    def _with_momentum(self, sections: ScenarioDict, candidates: Candidates) -> Named:
+    def _with_momentum(self, sections: ScenarioDict, candidates: Candidates) -> NamedCandidates:
         return iter(())
 
-    def _backup(self, cluster: Arm) -> Named:
+    def _backup(self, cluster: Arm) -> NamedCandidates:
         return iter(())
 
     def _fast_workers(self, cluster: Arm) -> Subcluster | None:

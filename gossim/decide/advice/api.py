@@ -66,14 +66,21 @@ def advise(
             raise InputError(f"{key}: unknown argument{did_you_mean(key, valid)}")
     if seeds is not None and not (isinstance(seeds, int) and seeds >= 3):
         raise InputError(f"seeds = {seeds}: must be an integer >= 3")
-    temporary = tempfile.TemporaryDirectory(prefix="gossim-advice-") if out is None and not dry_run else None
-    folder = Path(temporary.name if temporary else out or "")
+
+    temporary = None
+    if out is None and not dry_run:
+        temporary = tempfile.TemporaryDirectory(prefix="gossim-advice-")
+        folder = Path(temporary.name)
+    else:
+        folder = Path(out or "")
+
     try:
         request = ask(Options(files, **options), folder, what_if, seeds)
         if not quiet:
             print(request.understood.text(), file=sys.stderr)
         if dry_run:
             return request.understood
+
         from .give import give_advice  # imports the simulator
 
         request.save()
@@ -84,5 +91,6 @@ def advise(
         if temporary:
             temporary.cleanup()
         raise
+
     answer.temporary_directory = temporary
     return answer

@@ -22,6 +22,7 @@ def too_few_failures(outcome: AdviceResults) -> str | None:
     results = outcome.results
     if not results.scenario.faults:
         return None
+
     down_s = results.activities.groupby("seed")["down_s"].sum()
     count = (down_s == 0).sum()
     if not count:
@@ -32,21 +33,22 @@ def too_few_failures(outcome: AdviceResults) -> str | None:
     )
 
 
-def left_out(now: AdviceResults, has_16_bits: bool) -> list[str]:
+def left_out(outcome: AdviceResults, has_16_bits: bool) -> list[str]:
     """Return the costs of the named candidates that the numbers do not include."""
-    scenario = now.results.scenario
+    scenario = outcome.results.scenario
     cluster = scenario.arms[ALLREDUCE]
-    changes = {now.candidates[arm].change for arm in now.named}
+    changes = {outcome.candidates[arm].change for arm in outcome.named}
     prices = cluster.prices
     has_regions = len(regions_of(cluster, message_bytes(cluster))) > 1
     has_fees = prices and (prices.sent_per_gb or prices.between_regions_per_gb)
+
     costs = []
     if (prices or has_regions) and not has_fees:
-        costs.append(_traffic_fees(now))
-    if Change.GOSSIP in changes and not now.is_trained:
+        costs.append(_traffic_fees(outcome))
+    if Change.GOSSIP in changes and not outcome.is_trained:
         average = duration(average_over_links(cluster, scenario.seed).time_s)
         costs.append(f"The final average after gossip: {average}, once.")
-    if any(scenario.arms[arm].workers < cluster.workers for arm in now.named):
+    if any(scenario.arms[arm].workers < cluster.workers for arm in outcome.named):
         costs.append("The machines that stay unused, and moving their data to the others.")
     if Change.COMPRESSION in changes:
         costs.append("The time to compress, and the memory for error feedback: one more copy of the gradient.")
@@ -54,17 +56,19 @@ def left_out(now: AdviceResults, has_16_bits: bool) -> list[str]:
         costs.append("The memory for DiLoCo's outer optimizer: two more copies of the parameters.")
     if has_16_bits:
         costs.append("The effect of rounding to 16 bits on learning, and the time to convert.")
+
     always = "checkpoints, and the slowdown of computation while messages are sent."
     costs.append(f"Evaluation, {always}" if cluster.faults else f"Failures, evaluation, {always}")
     return costs
 
 
-def _traffic_fees(now: AdviceResults) -> str:
+def _traffic_fees(outcome: AdviceResults) -> str:
     """State the traffic of the baseline and of the choice, and how to put a price on it."""
-    scenario = now.results.scenario
+    scenario = outcome.results.scenario
     cluster = scenario.arms[ALLREDUCE]
-    arms = dict.fromkeys(arm for arm in (now.baseline, now.choice) if arm and scenario.arms[arm].workers > 1)
-    sent = " and ".join(f"{now.label(arm)} sends {readable_bytes(now.bytes_per_step(arm))}" for arm in arms)
+    arms = dict.fromkeys(arm for arm in (outcome.baseline, outcome.choice) if arm and scenario.arms[arm].workers > 1)
+    sent = " and ".join(f"{outcome.label(arm)} sends {readable_bytes(outcome.bytes_per_step(arm))}" for arm in arms)
+
     regions = set(cluster.network.regions().values()) if cluster.network else set()
     if len(regions) > 1:
         links = ", within and between regions"

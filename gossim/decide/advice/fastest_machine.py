@@ -22,9 +22,12 @@ def fastest_drawn_factor(cluster: Arm) -> float | None:
     rule slows down count.
     """
     rules = drawn_speeds(cluster)
-    distribution = rules[0].profile(0).drawn_from if len(rules) == 1 else None
+    if len(rules) != 1:
+        return None
+    distribution = rules[0].profile(0).drawn_from
     if distribution is None or rules[0].count(cluster.workers) < cluster.workers:
         return None
+
     times = relative_step_times(cluster)
     count = int((times == times.min()).sum())
     count -= sum(rule.count(count) for rule in drawn_stragglers(cluster))

@@ -6,7 +6,7 @@ from ...scenario.derived import message_bytes
 from ...scenario.overrides import get_path
 from .outcome import AdviceResults
 
-HALVING = "`model.register_comm_hook(None, default_hooks.fp16_compress_hook)`"
+FP16_HOOK = "`model.register_comm_hook(None, default_hooks.fp16_compress_hook)`"
 BROADCAST = (
     "without DDP, first give all workers the same parameters with "
     "`for tensor in model.state_dict().values(): torch.distributed.broadcast(tensor, src=0)`"
@@ -17,11 +17,11 @@ MODULES = (
 )
 
 
-def pytorch_call(now: AdviceResults, arm: str) -> str | None:
+def pytorch_call(outcome: AdviceResults, arm: str) -> str | None:
     """Return what to add to a script that uses DDP to run this candidate, or None."""
-    if arm == now.baseline:
+    if arm == outcome.baseline:
         return None
-    sections = now.candidates[arm].arm
+    sections = outcome.candidates[arm].arm
     algorithm = sections["algorithm"]
     if algorithm["name"] == "local_sgd":
         return f"`PostLocalSGDOptimizer` with `PeriodicModelAverager(period={algorithm['period']})`; {BROADCAST}"
@@ -37,34 +37,37 @@ def pytorch_call(now: AdviceResults, arm: str) -> str | None:
     calls = []
     if count := get_path(sections, "optimizer.accumulate"):
         calls.append(f"`with model.no_sync():` around {count - 1} of every {count} forward and backward passes")
-    if buckets := own_buckets(now, arm):
-        bucket_mib = message_bytes(now.results.scenario.arms[arm]) / buckets / 2**20
+    if buckets := custom_buckets(outcome, arm):
+        bucket_mib = message_bytes(outcome.results.scenario.arms[arm]) / buckets / 2**20
         calls.append(f"`DistributedDataParallel(model, bucket_cap_mb={bucket_mib:.3g})`")
     return ", and ".join(calls) or None
 
 
-def own_buckets(now: AdviceResults, arm: str) -> int | None:
+def custom_buckets(outcome: AdviceResults, arm: str) -> int | None:
     """Return the number of buckets that a candidate needs for its step time, unless it has those of DDP or none."""
-    buckets = None if arm == now.baseline else now.candidates[arm].arm["algorithm"].get("buckets")
+    if arm == outcome.baseline:
+        return None
+    buckets = outcome.candidates[arm].arm["algorithm"].get("buckets")
     return buckets if isinstance(buckets, int) else None
 
 
-def _replaces_ddp(now: AdviceResults, arm: str) -> bool:
+def _replaces_ddp(outcome: AdviceResults, arm: str) -> bool:
     """Return whether the workers of a candidate communicate without DDP."""
-    if arm == now.baseline:
+    if arm == outcome.baseline:
         return False
-    algorithm = now.candidates[arm].arm["algorithm"]
+    algorithm = outcome.candidates[arm].arm["algorithm"]
     return algorithm["name"] not in ("allreduce", "sgd") or bool(algorithm.get("backup"))
 
 
-def pytorch_calls(now: AdviceResults, has_16_bits: bool) -> list[str]:
+def pytorch_calls(outcome: AdviceResults, has_16_bits: bool) -> list[str]:
     """Return the calls for the methods that the answer names, and for 16-bit messages if these help."""
     calls = {}
-    for arm in now.named:
-        fallback = f"PyTorch has no call; {BROADCAST}" if _replaces_ddp(now, arm) else None
-        calls[now.label(arm)] = pytorch_call(now, arm) or fallback
+    for arm in outcome.named:
+        fallback = f"PyTorch has no call; {BROADCAST}" if _replaces_ddp(outcome, arm) else None
+        calls[outcome.label(arm)] = pytorch_call(outcome, arm) or fallback
     if has_16_bits:
-        calls["16-bit messages"] = HALVING
+        calls["16-bit messages"] = FP16_HOOK
+
     lines = [f"For {label}: {call}." for label, call in calls.items() if call]
-    is_imported = any(name in line for line in lines for name in ("_hook", "Averager"))
-    return [*lines, MODULES] if is_imported else lines
+    needs_imports = any(name in line for line in lines for name in ("_hook", "Averager"))
+    return [*lines, MODULES] if needs_imports else lines

@@ -67,10 +67,16 @@ class StepLog:
         The choices are `at_least`, whole passes through the log, and long prefixes of a log that exceeds MAX_STEPS.
         """
         limit = max(at_least, MAX_STEPS // len(self.times))
-        first = math.ceil(at_least / self.length) * self.length
-        prefixes = [limit << doublings for doublings in range((self.length // limit).bit_length())]
+        stride = math.ceil(at_least / self.length) * self.length
+        whole_passes = range(stride, max(stride, limit) + 1, stride)
+        prefixes = []
+        prefix = limit
+        while prefix <= self.length:
+            prefixes.append(prefix)
+            prefix *= 2
+
         errors = {}
-        for rounds in (at_least, *prefixes, *range(first, max(first, limit) + 1, first)):
+        for rounds in (at_least, *prefixes, *whole_passes):
             errors[rounds] = self.error(rounds)
             if errors[rounds] <= TOLERANCE:
                 break
@@ -82,17 +88,23 @@ class StepLog:
     def _barrier_step_s(self, rounds: int, period: int, backup: int) -> float:
         starts = np.arange(0, rounds, period)
         periods_s = np.stack([np.add.reduceat(np.resize(times, rounds), starts) for times in self.times])
-        return float(np.partition(periods_s, -1 - backup, axis=0)[-1 - backup].sum() / rounds)
+        last_awaited = -1 - backup
+        barriers_s = np.partition(periods_s, last_awaited, axis=0)[last_awaited]
+        return float(barriers_s.sum() / rounds)
 
     def _asynchronous_ratio(self, steps: int) -> float:
         """Return the time that independent workers need for `steps` in total, relative to that at their mean rates."""
         expected_s = steps / (1 / self.means).sum()
         latest_s = expected_s + max(times.sum() for times in self.times)  # no worker lags by more than one pass
-        ends = [
-            np.resize(times, min(steps, math.ceil(latest_s / times.sum()) * len(times))).cumsum()
-            for times in self.times
-        ]
-        return float(np.partition(np.concatenate(ends), steps - 1)[steps - 1] / expected_s)
+
+        step_ends_s = []
+        for times in self.times:
+            passes = math.ceil(latest_s / times.sum())
+            replayed = np.resize(times, min(steps, passes * len(times)))
+            step_ends_s.append(replayed.cumsum())
+
+        finish_s = np.partition(np.concatenate(step_ends_s), steps - 1)[steps - 1]
+        return float(finish_s / expected_s)
 
 
 def rounds_for_log(cluster: Settings, at_least: int, seeds: int) -> tuple[int, list[str]]:
@@ -112,6 +124,7 @@ def rounds_for_log(cluster: Settings, at_least: int, seeds: int) -> tuple[int, l
         is_accurate = rounds >= needed
     else:
         return at_least, []
+
     notes = []
     if rounds > at_least:
         notes.append(f"Step times are averaged over {rounds:,} steps per worker, to represent the whole log.")

@@ -87,6 +87,7 @@ def is_repeatable(cluster: Settings) -> bool:
     network = cluster.network
     if network is None or network.has_jitter_or_loss or cluster.faults or cluster.trace:
         return False
+
     rates = network.bandwidth_bytes_per_s
     values = (cluster.compute.time_s, network.latency_s, rates, getattr(rates, "up", 0), getattr(rates, "down", 0))
     is_fixed = all(rule.constant_factor and rule.fraction is None for rule in cluster.compute.stragglers)
@@ -100,7 +101,10 @@ def is_periodic(cluster: Settings, arm: ScenarioDict) -> bool:
     algorithm = arm["algorithm"]
     if algorithm["name"] not in ("allreduce", "sgd") or algorithm.get("backup") or not is_repeatable(cluster):
         return False
-    return not isinstance(source, Replay) or not any(map(np.ptp, StepLog(source, cluster.workers).times))
+    if not isinstance(source, Replay):
+        return True
+    log = StepLog(source, cluster.workers)
+    return all(np.ptp(times) == 0 for times in log.times)
 
 
 def can_shorten(cluster: Settings) -> bool:
@@ -118,6 +122,7 @@ class ShortRuns:
             self.min_seeds = MIN_SEEDS
         else:
             self.min_seeds = 1 if is_repeatable(cluster) else 2
+
         source = cluster.compute.time_s
         self.log = StepLog(source, cluster.workers) if isinstance(source, Replay) else None
         # Step times with a heavy tail need more exchanges, because a barrier waits for the slowest worker.
@@ -133,16 +138,18 @@ class ShortRuns:
         """Return the length of an arm's runs, or of runs with a `fraction` of its exchanges."""
         algorithm = arm["algorithm"]
         period = period_of(arm)
+
         exchanges = max(MIN_EXCHANGES, self.exchanges / seeds)
         if isinstance(algorithm.get("collective"), str):  # its time has a formula, so more barriers cost little
             exchanges = max(exchanges, self.barriers / seeds)
         if period > 1 and "local_steps" not in algorithm:  # accumulation, local SGD, DiLoCo and push gossip
             # Equal rounds give about the error of all-reduce. Twice as many make the last, partial period negligible.
             exchanges = min(exchanges, max(MIN_LONG_PERIODS, 2 * exchanges / period))
+
         periods = math.ceil(fraction * min(exchanges, self.full_rounds // period))
         if self.log is None:
             return RunLength(_rounds(periods, period))
-        return _representative(self.log, arm, max(1, periods))
+        return _representative_length(self.log, arm, max(1, periods))
 
 
 def accumulation_of(arm: ScenarioDict) -> int:
@@ -160,11 +167,12 @@ def period_of(arm: ScenarioDict) -> int:
 
 
 def steps_of(arm: ScenarioDict, rounds: int, workers: int) -> int:
-    """Return the gradient steps that an arm takes in `rounds`. The dropped gradients of backup workers are none."""
+    """Return the gradient steps that an arm takes in `rounds`, without the dropped gradients of backup workers."""
     accumulated = accumulation_of(arm)
     if accumulated > 1:
         rounds = max(1, math.ceil((rounds - 1) / accumulated))
-    return int(rounds * (arm.get("workers", workers) - arm["algorithm"].get("backup", 0)))
+    contributing_workers = arm.get("workers", workers) - arm["algorithm"].get("backup", 0)
+    return int(rounds * contributing_workers)
 
 
 def _rounds(periods: int, period: int) -> int:
@@ -183,16 +191,18 @@ def _barrier_variation(cluster: Settings) -> float:
     return float(slowest.std() / slowest.mean())
 
 
-def _representative(log: StepLog, arm: ScenarioDict, periods: int) -> RunLength:
+def _representative_length(log: StepLog, arm: ScenarioDict, periods: int) -> RunLength:
     """Return a short run of at least `periods` periods that represents the log, or else the most accurate one."""
     algorithm = arm["algorithm"]
     period = period_of(arm)
-    whole = math.ceil(log.length / period)
-    choices = {whole * passes for passes in (1, 2) if whole * passes >= periods}
-    limit = max(2 * periods, 2 * whole)
+
+    periods_per_pass = math.ceil(log.length / period)
+    choices = {count for count in (periods_per_pass, 2 * periods_per_pass) if count >= periods}
+    limit = max(2 * periods, 2 * periods_per_pass)
     while periods <= limit:
         choices.add(periods)
         periods = math.ceil(1.05 * periods)
+
     skipped = algorithm.get("backup", 0) if algorithm.get("stop", True) else 0  # otherwise every stall counts
     barrier_error = partial(log.barrier_error, period=period, backup=skipped)
     lengths = []
@@ -231,6 +241,7 @@ def settled_step_s(workers: pd.DataFrame, is_short: bool) -> float | None:
         return float(steps.index[-1] / steps["min"].iloc[-1]) if steps["min"].iloc[-1] else None
     if len(steps) < 8:
         return None
+
     middle = len(steps) // 2
     halves = (steps["min"].iloc[:middle], steps["min"].iloc[middle:])
     mean_rate = steps["mean"].iloc[-1] / steps.index[-1]

@@ -17,7 +17,7 @@ RANKS = (32, 16, 8, 4, 2, 1)
 """The ranks of PowerSGD, from the most accurate to the smallest."""
 
 MIN_COMPRESSION = 2
-"""A rank must shrink the message by this factor, as it must a tensor for PowerSGD to compress it."""
+"""The factor by which a rank must shrink the whole message. A tensor that would shrink less is not compressed."""
 
 COMPRESSED_SHARE = 0.25
 """The rank is the highest with which sending takes at most this fraction of the time of a gradient."""
@@ -50,6 +50,7 @@ def powersgd_rank(cluster: Arm, averaging_s: float, step_s: float) -> int:
         raise InputError("it needs the shapes of your model's tensors, which a size or a stand-in does not give.")
     if held_bytes > MAX_BUILT_BYTES:
         raise InputError(f"a model above {readable_bytes(MAX_BUILT_BYTES)} is not built to read its shapes.")
+
     shapes = Recipe(cluster, None, 0).shapes().values()
     shares = {}
     for rank in RANKS:
@@ -58,6 +59,7 @@ def powersgd_rank(cluster: Arm, averaging_s: float, step_s: float) -> int:
             shares[rank] = sent_bytes / size_bytes
     if not shares:
         raise InputError("no rank would halve the messages of this model.")
+
     fast_enough = [rank for rank, share in shares.items() if share * averaging_s <= COMPRESSED_SHARE * step_s]
     return max(fast_enough, default=min(shares))
 

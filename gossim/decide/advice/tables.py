@@ -21,39 +21,40 @@ EMPTY = "–"
 
 
 def step_table(
-    now: AdviceResults, what_if: AdviceResults | None = None, with_16_bits: AdviceResults | None = None
+    outcome: AdviceResults, what_if: AdviceResults | None = None, with_16_bits: AdviceResults | None = None
 ) -> ShownTable:
     """Return the step times. Only synchronous methods have a rank, because the others may need more steps."""
 
     def rank(arm: str) -> str:
-        if arm not in now.synchronous:
+        if arm not in outcome.synchronous:
             return EMPTY
-        ahead = sum(now.is_faster(other, arm) for other in now.synchronous)
+        ahead = sum(outcome.is_faster(other, arm) for other in outcome.synchronous)
         return str(1 + ahead)
 
     def break_even(arm: str) -> str:
-        return EMPTY if arm in now.synchronous else format_3_digits(now.break_even(arm))
+        return EMPTY if arm in outcome.synchronous else format_3_digits(outcome.break_even(arm))
 
     def staleness(arm: str) -> str:
-        if now.candidates[arm].change != Change.GOSSIP:
+        if outcome.candidates[arm].change != Change.GOSSIP:
             return EMPTY
-        age_s = now.staleness_s(arm)
+        age_s = outcome.staleness_s(arm)
         return "nothing\narrived" if math.isnan(age_s) else format_3_digits(age_s)
 
-    columns: Columns = {"rank": rank, **_spent(now)}
+    columns: Columns = {"rank": rank, **_spent(outcome)}
     columns["break-even\n[× samples]"] = break_even
-    columns |= _changes(now, what_if)
+    columns |= _what_if_columns(outcome, what_if)
     columns |= {"staleness\n[s]": staleness, **_16_bit_column(with_16_bits)}
+
     caption = (
-        f"for one step, in which each method processes the same number of samples; {_over_seeds(now)}; only "
+        f"for one step, in which each method processes the same number of samples; {_over_seeds(outcome)}; only "
         "synchronous methods with at most today's batch are ranked; any other finishes together with "
-        f"{now.reference} if it needs the break-even multiple of its samples"
+        f"{outcome.reference} if it needs the break-even multiple of its samples"
     )
-    return _table(now, [*now.synchronous, *now.others], columns, caption)
+    return _table(outcome, [*outcome.synchronous, *outcome.others], columns, caption)
 
 
 def training_table(
-    now: AdviceResults,
+    outcome: AdviceResults,
     what_if: AdviceResults | None = None,
     with_16_bits: AdviceResults | None = None,
     is_stand_in: bool = False,
@@ -61,31 +62,32 @@ def training_table(
     """Return the times to a model at the target, in the order of their medians. A stand-in gives no ranks."""
 
     def rank(arm: str) -> str:
-        ahead = sum(now.time_s(other) < now.time_s(arm) for other in now.order)
-        return EMPTY if is_stand_in or math.isinf(now.time_s(arm)) else str(1 + ahead)
+        ahead = sum(outcome.time_s(other) < outcome.time_s(arm) for other in outcome.order)
+        return EMPTY if is_stand_in or math.isinf(outcome.time_s(arm)) else str(1 + ahead)
 
     def against_reference(arm: str) -> str:
-        if arm == now.reference:
+        if arm == outcome.reference:
             return EMPTY
-        found = now.versus(arm, now.reference)
-        outcome = {"lower": "faster", "higher": "slower"}.get(found.outcome, found.outcome)
-        return f"{format_3_digits(found.estimate)}\n{outcome}" if 0 < found.estimate < math.inf else outcome
+        verdict = outcome.versus(arm, outcome.reference)
+        word = {"lower": "faster", "higher": "slower"}.get(verdict.outcome, verdict.outcome)
+        return f"{format_3_digits(verdict.estimate)}\n{word}" if 0 < verdict.estimate < math.inf else word
 
     def final_average(arm: str) -> str:
-        seconds = now.final_average_s[arm]
+        seconds = outcome.final_average_s[arm]
         return EMPTY if math.isnan(seconds) else format_3_digits(seconds)
 
-    columns: Columns = {"rank": rank, **_spent(now), "learning\nrate": lambda arm: f"{now.rates[arm]:g}"}
-    columns |= _changes(now, what_if)
-    columns |= {"final\naverage [s]": final_average, f"time against\n{now.reference} [×]": against_reference}
-    target = now.results.scenario.target
+    columns: Columns = {"rank": rank, **_spent(outcome), "learning\nrate": lambda arm: f"{outcome.rates[arm]:g}"}
+    columns |= _what_if_columns(outcome, what_if)
+    columns |= {"final\naverage [s]": final_average, f"time against\n{outcome.reference} [×]": against_reference}
+
+    target = outcome.results.scenario.target
     assert target is not None
     model = "the stand-in, whose order may not hold for your model," if is_stand_in else "a model"
-    caption = f"until a worker holds {model} with {target.words}, including the final average; {_over_seeds(now)}"
-    fewest = fewest_seeds(len(now.times) - 1)
-    if now.results.scenario.repeats < fewest:
+    caption = f"until a worker holds {model} with {target.words}, including the final average; {_over_seeds(outcome)}"
+    fewest = fewest_seeds(len(outcome.times) - 1)
+    if outcome.results.scenario.repeats < fewest:
         caption += f"; fewer than {fewest} seeds cannot show a significant difference"
-    return _table(now, now.order, columns | _16_bit_column(with_16_bits), caption)
+    return _table(outcome, outcome.order, columns | _16_bit_column(with_16_bits), caption)
 
 
 def percent(factor: float) -> str:
@@ -122,7 +124,7 @@ def _16_bit_column(with_16_bits: AdviceResults | None) -> Columns:
     return {"time with\n16 bits [s]": lambda arm: _cell(with_16_bits.times[arm])}
 
 
-def _changes(now: AdviceResults, what_if: AdviceResults | None) -> Columns:
+def _what_if_columns(outcome: AdviceResults, what_if: AdviceResults | None) -> Columns:
     if what_if is None:
         return {}
 
@@ -132,12 +134,12 @@ def _changes(now: AdviceResults, what_if: AdviceResults | None) -> Columns:
             if after is None:
                 return EMPTY
             new = median(after)
-            old = median(now.spent[key][arm])
+            old = median(outcome.spent[key][arm])
             return percent(new / old) if new < math.inf and 0 < old < math.inf else _cell(after)
 
         return cell
 
-    return {f"what if:\n{heading.split()[0]}": column(key) for key, heading in _headings(now).items()}
+    return {f"what if:\n{heading.split()[0]}": column(key) for key, heading in _headings(outcome).items()}
 
 
 def _cell(values: Sequence[float]) -> str:
@@ -145,8 +147,9 @@ def _cell(values: Sequence[float]) -> str:
     reached = int(np.isfinite(values).sum())
     middle = median(values)
     if reached < len(values):
-        shown = format_3_digits(middle) if middle < math.inf else "not reached"
-        return f"{shown}\n({reached} of {len(values)} reach)"
+        text = format_3_digits(middle) if middle < math.inf else "not reached"
+        return f"{text}\n({reached} of {len(values)} reach)"
+
     low = format_3_digits(min(values))
     high = format_3_digits(max(values))
     if low == high:
