@@ -32,10 +32,7 @@ def expected_runs(chance: float, trial_seeds: int, seeds: int) -> float:
 
 def screen(trials: Trials, grid: Grid) -> Score:
     """Tune an arm coarsely, and return the result of its best trial."""
-    point: ScenarioDict = {}
-    for axis in (*grid.screened, *grid.others):
-        candidates = [axis.points[axis.start], *axis.points]
-        point |= next((each for each in candidates if not rejection(trials.data, point | each)), {})
+    point = _starting_point(trials.data, grid)
     result = _Search(trials, point, grid.rate, SCREENING_RATE_STEP).run(grid.screened)
     if grid.borrowed and trials.race([point | grid.borrowed]) is not None:
         return _search_from(trials, point | grid.borrowed, SCREENING_RATE_STEP).run(grid.screened)
@@ -47,14 +44,29 @@ def tune(trials: Trials, grid: Grid, start: ScenarioDict) -> Score:
     return _search_from(trials, start, RATE_STEP).run([*grid.screened, *grid.others] * grid.passes)
 
 
+def _starting_point(data: ScenarioDict, grid: Grid) -> ScenarioDict:
+    """Return the start of each axis, or its first valid value if the scenario rejects the start."""
+    point: ScenarioDict = {}
+    for axis in (*grid.screened, *grid.others):
+        for values in (axis.points[axis.start], *axis.points):
+            if not rejection(data, point | values):
+                point |= values
+                break
+    return point
+
+
 def _search_from(trials: Trials, start: ScenarioDict, step: float) -> _Search:
     point = {key: value for key, value in start.items() if key != LEARNING_RATE}
-    return _Search(trials, point, start[LEARNING_RATE] / _shrink(point), step)
+    return _Search(trials, point, start[LEARNING_RATE] / _momentum_factor(point), step)
 
 
-def _shrink(point: ScenarioDict) -> float:
+def _momentum_factor(point: ScenarioDict) -> float:
     """Return the factor on the learning rate that makes up for the longer steps with momentum."""
     return float(1 - point.get(MOMENTUM, 0))
+
+
+def _includes(values: ScenarioDict, subset: ScenarioDict) -> bool:
+    return subset.items() <= values.items()
 
 
 class _Search:
@@ -62,7 +74,7 @@ class _Search:
 
     Attributes:
         point: The best values so far, without the learning rate.
-        power: The best learning rate so far is `rate` · `step` ** `power`, before `_shrink`.
+        power: The best learning rate so far is `rate` · `step` ** `power`, before `_momentum_factor`.
         notes: Doubts about the choice.
     """
 
@@ -80,49 +92,62 @@ class _Search:
         for axis in axes or [Axis([], 0)]:
             self._move_along(axis)
             if trials.best is None:
-                return Score(trials.data, {}, [], [trials.failure()], trials.tried)
+                return Score(trials.data, spent={}, curves=[], notes=[trials.failure()], trials=trials.tried)
+
         chosen = self._values(self.point, self.power)
-        return Score(trials.data, trials.spent(), [], [*self.notes, *trials.notes()], trials.tried, chosen)
+        return Score(
+            scenario=trials.data,
+            spent=trials.spent(),
+            curves=[],
+            notes=[*self.notes, *trials.notes()],
+            trials=trials.tried,
+            chosen=chosen,
+        )
 
     def _move_along(self, axis: Axis) -> None:
         """Try the neighbours of the best value and of the best rate, until all of them are worse."""
         for _ in range(1 + MAX_ROUNDS):
-            places = self._untried(axis)
-            if not places:
+            untried = self._untried(axis)
+            if not untried:
                 return
-            winner = self.trials.race([self._values(*place) for place in places])
+            winner = self.trials.race([self._values(point, power) for point, power in untried])
             if winner is not None:
-                self.point, self.power = places[winner]
+                self.point, self.power = untried[winner]
             elif self.trials.best is None and not self.trials.error:  # all have diverged
                 self.power -= 3
+
         if self._untried(axis):
             self.notes = [f"The search ended after {MAX_ROUNDS} moves, while its result was still improving."]
 
     def _untried(self, axis: Axis) -> list[tuple[ScenarioDict, int]]:
-        """Return the next trials. The best values so far come first, because the first wins a tie."""
+        """Return the point and power of each next trial. The best so far come first, because the first wins a tie."""
         powers = [self.power, self.power - 1, self.power + 1]
-        places = [(self.point, power) for power in powers]
-        places = [place for place in places if self._values(*place) not in self.trials.tried]
-        if len(places) == 1:  # the best rate lies at an edge, and a second one beyond it costs little
-            _, power = places[0]
-            places.append((self.point, 2 * power - self.power))
+        untried = [(self.point, power) for power in powers if self._values(self.point, power) not in self.trials.tried]
+        if len(untried) == 1:  # the best rate lies at an edge, and a second one beyond it costs little
+            _, power = untried[0]
+            untried.append((self.point, 2 * power - self.power))
+
         for point in self._neighbours(axis):
-            if not any(point.items() <= values.items() for values in self.trials.tried):
-                places += [(point, power) for power in powers]
-        return places
+            is_tried = any(_includes(values, point) for values in self.trials.tried)
+            if not is_tried:
+                untried += [(point, power) for power in powers]
+        return untried
 
     def _neighbours(self, axis: Axis) -> list[ScenarioDict]:
         """Return the nearest valid points on both sides of the best one."""
-        index = next((index for index, each in enumerate(axis.points) if each.items() <= self.point.items()), None)
-        if index is None:
+        matches = [index for index, values in enumerate(axis.points) if _includes(self.point, values)]
+        if not matches:
             return []
+        current = matches[0]
+
         neighbours = []
-        for side in (reversed(axis.points[:index]), axis.points[index + 1 :]):
-            points = (self.point | each for each in side)
-            nearest = next((point for point in points if not rejection(self.trials.data, point)), None)
-            if nearest is not None:
-                neighbours.append(nearest)
+        for side in (reversed(axis.points[:current]), axis.points[current + 1 :]):
+            for values in side:
+                point = self.point | values
+                if not rejection(self.trials.data, point):
+                    neighbours.append(point)
+                    break
         return neighbours
 
     def _values(self, point: ScenarioDict, power: int) -> ScenarioDict:
-        return point | {LEARNING_RATE: round_significant(self.rate * self.step**power * _shrink(point), 3)}
+        return point | {LEARNING_RATE: round_significant(self.rate * self.step**power * _momentum_factor(point), 3)}

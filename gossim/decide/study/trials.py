@@ -48,8 +48,11 @@ def rejection(data: ScenarioDict, values: Mapping[str, Any]) -> InputError | Non
 def incompatibility(data: ScenarioDict) -> str | None:
     """Return the reason why the algorithm of a scenario's only arm rejects the scenario, or None if it does not."""
     shared = {key: value for key, value in data.items() if key in Settings.model_fields}
-    broken = violations(Arm, merged_arm(shared, next(iter(data["arms"].values()))))
-    return next((violation.rule for violation in broken if violation.path == ("algorithm",)), None)
+    arm = next(iter(data["arms"].values()))
+    for violation in violations(Arm, merged_arm(shared, arm)):
+        if violation.path == ("algorithm",):
+            return violation.rule
+    return None
 
 
 class Trials:
@@ -72,20 +75,23 @@ class Trials:
 
     def race(self, candidates: Sequence[ScenarioDict]) -> int | None:
         """Run the candidates that are new, and return the index of the best if it beats all earlier ones."""
-        todo = {str(number): values for number, values in enumerate(candidates) if values not in self.tried}
-        if not todo:
+        untried = {str(number): values for number, values in enumerate(candidates) if values not in self.tried}
+        if not untried:
             return None
+
         (arm,) = self.data["arms"].values()
-        arms = {name: with_values(arm, values) for name, values in todo.items()}
+        arms = {name: with_values(arm, values) for name, values in untried.items()}
         batch = TrialBatch(list(arms), self.loss, self.best or UNBOUNDED)
         result = run_batch_locally(Scenario.parse(self.data | {"arms": arms}, "the trials"), batch, self.limits)
+
         winner = None
-        for name, values in todo.items():
+        for name, values in untried.items():
             self.tried.append(values)
             key = result.keys[name]
             if key and (self.best is None or key < self.best):
                 self.best = key
                 winner = int(name)
+
         if not self.error:
             self.error = next((trial.error for trial in result.trials.values() if trial.has_failed), "")
         return winner
@@ -114,9 +120,11 @@ def evaluate(data: ScenarioDict, limits: bool = True) -> Score:
     assert scenario.target is not None
     result = run_batch_locally(scenario, TrialBatch([name], "train_loss", stops_losers=False), limits)
     trials = {seed: result.trials[name, seed] for seed in scenario.seeds}
+
     rows = [_spent(arm, scenario.target.measure, seed, trial) for seed, trial in trials.items()]
     spent = {column: [row[column] for row in rows] for column in rows[0]}
     curves = [np.transpose(trial.curve).tolist() for trial in trials.values()]
+
     errors = [f"Seed {seed}: {trial.error}" for seed, trial in trials.items() if trial.error]
     warnings = [str(warning) for warning in scenario_warnings(scenario) if warning.path[0] not in CLUSTER_SECTIONS]
     return Score(data, spent, curves, warnings + errors)
@@ -127,9 +135,11 @@ def _spent(arm: Arm, measure: str, seed: int, trial: TrialProgress) -> dict[str,
     probe = trial.at_target
     if not probe:
         return dict.fromkeys([*AT_TARGET, TIME_TO_MODEL, BYTES_TO_MODEL], math.nan)
+
     charge = Charge()
     if not is_held(arm, measure, trial.observed, probe["time_s"], trial.distances):
         charge = average_over_links(arm, seed, probe["time_s"], trial.members)
+
     spent = {column: probe[column] for column in AT_TARGET}
     spent[TIME_TO_MODEL] = probe["time_s"] + charge.time_s
     spent[BYTES_TO_MODEL] = probe["bytes_sent"] + charge.bytes_sent
