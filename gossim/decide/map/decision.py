@@ -56,24 +56,27 @@ class Decision(NamedTuple):
         return max(max(high, 1 / low) for low, high in ends)
 
 
-def looks(most: int) -> list[int]:
-    """Return the numbers of seeds at which a cell is tested: `most`, and its halves down to `FIRST_SEEDS`."""
-    counts = [most]
+def looks(max_seeds: int) -> list[int]:
+    """Return the numbers of seeds at which a cell is tested: `max_seeds`, and its halves down to `FIRST_SEEDS`."""
+    counts = [max_seeds]
     while counts[0] // 2 >= FIRST_SEEDS:
         counts.insert(0, counts[0] // 2)
     return counts
 
 
-def decide(families: Sequence[str], times_of: TimesOf, most: int) -> Decision:
-    """Compare the families on at most `most` seeds."""
+def decide(families: Sequence[str], times_of: TimesOf, max_seeds: int) -> Decision:
+    """Compare the families on at most `max_seeds` seeds."""
     remaining = list(families)
     seeds: dict[str, int] = {}
-    for count in looks(most):
+    for count in looks(max_seeds):
         seeds |= dict.fromkeys(remaining, count)
         leader, *others = by_median({name: times_of(name, count).seconds for name in remaining})
-        verdicts = {name: _verdict(name, leader, times_of, seeds[name], most) for name in families if name != leader}
+        verdicts = {
+            name: _verdict(name, leader, times_of, seeds[name], max_seeds) for name in families if name != leader
+        }
         rivals = [name for name in others if verdicts[name].outcome != "higher"]
         decision = Decision(leader, rivals, verdicts, seeds)
+
         remaining = [name for name in remaining if name == leader or name in rivals]
         is_hopeless = not any(np.isfinite(times_of(name, count).seconds).any() for name in remaining)
         if not rivals or decision.within <= CLOSE or is_hopeless:
@@ -81,27 +84,27 @@ def decide(families: Sequence[str], times_of: TimesOf, most: int) -> Decision:
     return decision
 
 
-def against_control(control: str, leader: str, times_of: TimesOf, most: int) -> tuple[Verdict, int]:
+def against_control(control: str, leader: str, times_of: TimesOf, max_seeds: int) -> tuple[Verdict, int]:
     """Return the verdict on a control against the leader, and the number of seeds that it needed."""
-    for count in looks(most):
-        found = _verdict(control, leader, times_of, count, most)
-        if found.outcome != "unresolved" or not found.estimate > CLOSE:
+    for count in looks(max_seeds):
+        verdict = _verdict(control, leader, times_of, count, max_seeds)
+        if verdict.outcome != "unresolved" or not verdict.estimate > CLOSE:
             break
-    return found, count
+    return verdict, count
 
 
-def decided_row(families: Sequence[str], controls: Iterable[str], times_of: TimesOf, most: int) -> dict[str, Any]:
+def decided_row(families: Sequence[str], controls: Iterable[str], times_of: TimesOf, max_seeds: int) -> dict[str, Any]:
     """Compare the families, and their leader with the controls, and return the columns of the table that follow."""
-    decision = decide(families, times_of, most)
-    tied = [name for name, found in decision.verdicts.items() if found.estimate < MIN_LEAD]
+    decision = decide(families, times_of, max_seeds)
+    tied = [name for name, verdict in decision.verdicts.items() if verdict.estimate < MIN_LEAD]
     decision = decision._replace(rivals=list(dict.fromkeys([*decision.rivals, *tied])))
 
     leader = decision.leader
-    compared = {name: against_control(name, leader, times_of, most) for name in controls}
+    compared = {name: against_control(name, leader, times_of, max_seeds) for name in controls}
     seeds = decision.seeds | {name: count for name, (_, count) in compared.items()}
     medians_s = {name: median(times_of(name, count).seconds) for name, count in seeds.items()}
     least_leads = [_least_lead(name, leader, times_of, seeds[name]) for name in decision.verdicts]
-    beats_controls = all(found.outcome == "higher" for found, _ in compared.values())
+    beats_controls = all(verdict.outcome == "higher" for verdict, _ in compared.values())
     return row_of(decision, medians_s, least_leads, beats_controls)
 
 
@@ -119,12 +122,13 @@ def row_of(
     leader = decision.leader
     has_reached = medians_s[leader] < math.inf
     needed = [decision.verdicts[name].seeds_needed for name in decision.rivals]
-    leads = [found.estimate for found in decision.verdicts.values()]
+    seeds_needed = max(filter(None, needed)) if needed and all(needed) else None
+    leads = [verdict.estimate for verdict in decision.verdicts.values()]
     return {
         "soonest": leader if has_reached else NO_FAMILY,
         "resolved": has_reached and not decision.rivals,
         "lead": min(leads, default=math.nan),
-        "seeds_needed": max(filter(None, needed)) if needed and all(needed) else None,
+        "seeds_needed": seeds_needed,
         "beats_controls": beats_controls,
         **{f"{column_of(name)}_s": time_s for name, time_s in medians_s.items()},
         "lead_at_least": min(least_leads, default=math.nan) if has_reached else math.nan,
@@ -139,8 +143,8 @@ def column_of(name: str) -> str:
     return name.lower().replace(" ", "_")
 
 
-def _verdict(name: str, leader: str, times_of: TimesOf, count: int, most: int) -> Verdict:
-    comparisons = max(3, len(looks(most)))  # with fewer, the approximate tests come close to 5% on five seeds
+def _verdict(name: str, leader: str, times_of: TimesOf, count: int, max_seeds: int) -> Verdict:
+    comparisons = max(3, len(looks(max_seeds)))  # with fewer, the approximate tests come close to 5% on five seeds
     return compare_times(times_of(name, count), times_of(leader, count), comparisons)
 
 

@@ -55,24 +55,29 @@ def draw_map(table: pd.DataFrame, scenario: Scenario, seeds: int, grid: Grid | N
     """Draw a map that was decided on at most this many seeds. Its `grid` is needed unless it is a default grid."""
     if grid is None:
         grid = default_grid(scenario, list(table["factor"]), list(table["bandwidth_bytes_per_s"]))
-    is_fixed = not any(key.partition(".")[0] == "target" for key in grid.columns)
-    goal = scenario.target.words if scenario.target and is_fixed else "the target"
+    is_target_fixed = not any(key.partition(".")[0] == "target" for key in grid.columns)
+    goal = scenario.target.words if scenario.target and is_target_fixed else "the target"
     title = f"Speedup over tuned synchronous SGD to {goal} (medians of up to {counted(seeds, 'seed')})"
     return draw_panels(panels_of(table, grid), title)
 
 
 def panels_of(table: pd.DataFrame, grid: Grid) -> list[Panel]:
     """Divide a map into panels: its first two keys are the axes, and each combination of the others has a panel."""
-    x_key, *others = grid.columns
+    x_key, *other_keys = grid.columns
     x_ticks = [value_words(x_key, value) for value in grid.values(x_key)]
-    y_label = key_words(others[0]) if others else ""
-    y_ticks = [value_words(others[0], value) for value in grid.values(others[0])] if others else [""]
+    y_label = ""
+    y_ticks = [""]
+    if other_keys:
+        y_key = other_keys[0]
+        y_label = key_words(y_key)
+        y_ticks = [value_words(y_key, value) for value in grid.values(y_key)]
+
     rows = list(table.itertuples())
-    size = len(x_ticks) * len(y_ticks)
+    cells_per_panel = len(x_ticks) * len(y_ticks)
     panels = []
-    for first in range(0, len(rows), size):
-        title = place_words({key: grid.cells[first].values[key] for key in others[1:]})
-        panels.append(Panel(title, key_words(x_key), y_label, x_ticks, y_ticks, rows[first : first + size]))
+    for first in range(0, len(rows), cells_per_panel):
+        title = place_words({key: grid.cells[first].values[key] for key in other_keys[1:]})
+        panels.append(Panel(title, key_words(x_key), y_label, x_ticks, y_ticks, rows[first : first + cells_per_panel]))
     return panels
 
 
@@ -83,8 +88,9 @@ def draw_panels(panels: Sequence[Panel], title: str, per_row: int = PANELS_PER_R
     cell_width, cell_height = CELL_INCHES
     widths = [len(panel.x_ticks) for panel in panels[:columns]]
     width = max(SLIDE_INCHES, 1.8 + cell_width * sum(widths))
-    titled = sum(bool(panel.title) for panel in panels[::columns])
-    height = 1.0 + cell_height * sum(heights) + 1.0 * len(heights) + 0.35 * titled
+    titled_rows = sum(bool(panel.title) for panel in panels[::columns])
+    height = 1.0 + cell_height * sum(heights) + 1.0 * len(heights) + 0.35 * titled_rows
+
     with style():
         figure = Figure(figsize=inches(width, height))
         layout = figure.add_gridspec(
@@ -112,11 +118,13 @@ def _draw_panel(axes: Axes, panel: Panel, is_first: bool, tick_points: float) ->
         title=wrap_text(as_text(panel.title), tick_points * len(panel.x_ticks), points(18)),
         xlabel=as_text(panel.x_label),
     )
+
     axes.set_xticks(range(len(panel.x_ticks)), wrapped(panel.x_ticks, tick_points))
     axes.set_yticks([])
     if is_first:
         axes.set_yticks(range(len(panel.y_ticks)), wrapped(panel.y_ticks, points(200)))
         axes.set_ylabel(as_text(panel.y_label))
+
     axes.tick_params(pad=points(2))
     axes.grid(False)
     axes.spines[:].set_visible(False)
@@ -130,18 +138,24 @@ def _draw_cell(axes: Axes, x: int, y: int, row: Any) -> None:
     for number, colour in enumerate(colours):
         corner = (x - 0.485 + number * stripe, y - 0.475)
         axes.add_patch(Rectangle(corner, stripe, 0.95, facecolor=colour, alpha=alpha, linewidth=0))
+
     text = axes.text(x, y, "\n".join(speedup_lines(row)), ha="center", va="center", fontsize=points(14.5))
     text.set_in_layout(False)
 
 
 def _legend(rows: Sequence[Any]) -> dict[str, Patch]:
-    shown = {family for row in rows for family in contenders(row)}
-    entries = {f"{family} is fastest": Patch(facecolor=colour) for family, colour in COLOURS.items() if family in shown}
+    families = {family for row in rows for family in contenders(row)}
+    entries = {}
+    for family, colour in COLOURS.items():
+        if family in families:
+            entries[f"{family} is fastest"] = Patch(facecolor=colour)
+
     notes = {
         "pale stripes: no clear winner": any(len(contenders(row)) > 1 for row in rows),
         WITHOUT_SLOW_NOTE: any("†" in "".join(speedup_lines(row)) for row in rows),
         NO_GAIN: any(contenders(row) and not row.beats_controls for row in rows),
     }
-    for note in filter(notes.get, notes):
-        entries[textwrap.fill(note, 22)] = Patch(facecolor="none", linewidth=0)
+    for note, applies in notes.items():
+        if applies:
+            entries[textwrap.fill(note, 22)] = Patch(facecolor="none", linewidth=0)
     return entries

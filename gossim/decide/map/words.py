@@ -43,6 +43,7 @@ def outcome_lines(row: Any) -> list[str]:
     families = contenders(row)
     if not families:
         return ["target", "not reached"]
+
     if row.resolved:
         lines = [row.soonest, _lead_words(row)]
     else:
@@ -57,6 +58,7 @@ def speedup_lines(row: Any) -> list[str]:
     """Return the speedup of each family over synchronous SGD, or its time if that did not reach the target."""
     if row.soonest == NO_FAMILY:
         return ["target", "not reached"]
+
     lines = []
     for family in (GOSSIP, LOCAL):
         time_s = getattr(row, f"{column_of(family)}_s", math.nan)
@@ -66,6 +68,7 @@ def speedup_lines(row: Any) -> list[str]:
             speedup = getattr(row, f"{column_of(family)}_speedup")
             result = f"{speedup:.1f}×" if math.isfinite(speedup) else f"{time_s:.3g} s"
             lines.append(f"{_marked(row, family)} {result}")
+
     if row.synchronous_s == math.inf:
         lines.append("sync.: not reached")
     elif _marked(row, SYNC) != SYNC:
@@ -76,7 +79,9 @@ def speedup_lines(row: Any) -> list[str]:
 
 
 def _marked(row: Any, family: str) -> str:
-    return f"{family}†" if str(getattr(row, column_of(family), "")).endswith(LEFT_OUT) else family
+    """Return the name of a family, with a dagger if its finalist leaves out the slow workers."""
+    description = str(getattr(row, column_of(family), ""))
+    return f"{family}†" if description.endswith(LEFT_OUT) else family
 
 
 def _pair(key: str, value: Any) -> str:
@@ -103,4 +108,6 @@ def _lead_words(row: Any) -> str:
 def _factor(factor: float, rounding: Any) -> str:
     """Format a factor. A bound must be rounded away from what it excludes."""
     digits = 2 if factor < 1.2 else 1
-    return f"{rounding(round(factor * 10**digits, 6)) / 10**digits:.{digits}f}×"
+    scale = 10**digits
+    rounded = rounding(round(factor * scale, 6)) / scale
+    return f"{rounded:.{digits}f}×"
