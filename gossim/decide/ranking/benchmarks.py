@@ -31,28 +31,36 @@ def benchmark_scenarios(
     config: ScenarioDict, size: str, changes: Mapping[str, Any]
 ) -> tuple[dict[str, ScenarioDict], dict[str, str]]:
     """Return the scenario of each benchmark, and the reason for each one that is left out. Raises InputError."""
-    of_size = config["sizes"][size]
-    common = of_size["set"]
+    common = _common_overrides(config, size, changes)
+    excluded = config["sizes"][size].get("without", ())
+
+    scenarios = {}
+    left_out = {}
+    for name, benchmark in config["benchmarks"].items():
+        if name in excluded:
+            continue
+        conflicts = [key for key in benchmark["set"] if key != "title" and overlapping_keys(key, changes)]
+        if conflicts:
+            left_out[name] = f"it has its own {conflicts[0]}, which --set changes"
+            continue
+
+        data = benchmark_scenario(name, config["shared"], common, benchmark["set"], changes)
+        _limit_by_time(data, changes, benchmark.get("steps_factor", 1))
+        require_feasible(alone(data), has_override=False)
+        scenarios[name] = data
+    return scenarios, left_out
+
+
+def _common_overrides(config: ScenarioDict, size: str, changes: Mapping[str, Any]) -> ScenarioDict:
+    """Return the values that all benchmarks of a size share, except those that do not suit the `changes`."""
+    common: ScenarioDict = config["sizes"][size]["set"]
     if any(key.startswith("target.") and key != HOLD_PROBES for key in changes):  # a target has only one goal
         common = {key: value for key, value in common.items() if not key.startswith("target.")}
     if overlapping_keys("problem.data", changes):  # other data may have fewer samples
         common = {key: value for key, value in common.items() if key != "problem.evaluate"}
     if "problem.data.name" not in changes:
         common = common | config["images"]
-    scenarios = {}
-    left_out = {}
-    for name, own in config["benchmarks"].items():
-        if name in of_size.get("without", ()):
-            continue
-        causes = [key for key in own["set"] if key != "title" and overlapping_keys(key, changes)]
-        if causes:
-            left_out[name] = f"it has its own {causes[0]}, which --set changes"
-            continue
-        data = benchmark_scenario(name, config["shared"], common, own["set"], changes)
-        _limit_by_time(data, changes, own.get("steps_factor", 1))
-        require_feasible(alone(data), has_override=False)
-        scenarios[name] = data
-    return scenarios, left_out
+    return common
 
 
 def benchmark_scenario(name: str, shared: ScenarioDict, *overrides: Mapping[str, Any]) -> ScenarioDict:
@@ -61,6 +69,7 @@ def benchmark_scenario(name: str, shared: ScenarioDict, *overrides: Mapping[str,
     for values in overrides:
         for key, value in values.items():
             set_path(data, key, plain_copy(value), "--set")
+
     checked = alone(data, f"benchmark {name}")
     if not (checked.target and checked.until.gradient_steps and checked.repeats > 1):
         raise InputError("--set: a ranking needs a target, until.gradient_steps and at least 2 repeats")
@@ -93,8 +102,10 @@ def _limit_by_time(data: ScenarioDict, changes: Mapping[str, Any], steps_factor:
     step_s = step_time_s(data)
     steps = steps_factor * scenario.until.gradient_steps
     time_s = scenario.until.time_s or round_significant(steps / scenario.workers * step_s, 2)
+
     until["time_s"] = time_s
     if not (scenario.until.time_s and "until.gradient_steps" in changes):
         del until["gradient_steps"]
+
     every_s = round_significant(max(time_s / PROBES, step_s), 2)
     data.setdefault("probe", {}).setdefault("every_s", every_s)

@@ -53,10 +53,13 @@ def group_of(name: str, score: Score) -> str:
         return SYNCHRONOUS_CONTROL
     if name == NO_COMMUNICATION:
         return ALONE
+
     arms = score.scenario.get("arms") or {}
     algorithm = next((get_path(arm, "algorithm.name") for arm in arms.values()), name)
-    family = ALGORITHMS[name].family if name in ALGORITHMS and algorithm == name else OTHER
-    return family if family in COLOURS else OTHER
+    is_built_in = name in ALGORITHMS and algorithm == name
+    if is_built_in and ALGORITHMS[name].family in COLOURS:
+        return ALGORITHMS[name].family
+    return OTHER
 
 
 def best_of_groups(scores: Scores) -> dict[str, str]:
@@ -71,23 +74,33 @@ def best_of_groups(scores: Scores) -> dict[str, str]:
 
 def draw_chart(rules: Rules, scores: Mapping[str, Scores]) -> Figure:
     """Draw a panel for each benchmark that has scores, with a bar for the fastest algorithm of each group."""
-    shown = {benchmark: best_of_groups(by_entrant) for benchmark, by_entrant in scores.items() if by_entrant}
-    columns = min(COLUMNS, len(shown))
-    rows = math.ceil(len(shown) / columns)
-    bars = max(map(len, shown.values()))
-    medians_s = [median(scores[benchmark][name].times_s) for benchmark, best in shown.items() for name in best.values()]
-    end_s = ROOM_FOR_LABELS * max((time_s for time_s in medians_s if time_s < math.inf), default=0.0) or 1.0
+    panels = {benchmark: best_of_groups(by_entrant) for benchmark, by_entrant in scores.items() if by_entrant}
+    columns = min(COLUMNS, len(panels))
+    rows = math.ceil(len(panels) / columns)
+    bars = max(map(len, panels.values()))
+    end_s = _axis_end_s(scores, panels)
+
     with style():
         figure = Figure(figsize=inches(13, 1.6 + rows * (1.5 + 0.33 * bars)))
-        for number, (benchmark, best) in enumerate(shown.items(), start=1):
+        for number, (benchmark, best) in enumerate(panels.items(), start=1):
             axes = figure.add_subplot(rows, columns, number)
             _draw_panel(axes, scores[benchmark], best, end_s)
             title = textwrap.fill(rules.benchmarks[benchmark]["title"], TITLE_CHARACTERS)
             axes.set_title(as_text(title), fontsize=points(14))
             axes.set(xlim=(0, end_s), ylim=(bars - 0.5, -0.5), xlabel="time to the target (s)")
+
         figure.suptitle("The fastest of each family: median and 95% confidence interval")
-        groups = {group for best in shown.values() for group in best}
+        groups = {group for best in panels.values() for group in best}
         return finish_figure(figure, {group: Patch(**_fill(group)) for group in COLOURS if group in groups})
+
+
+def _axis_end_s(scores: Mapping[str, Scores], panels: Mapping[str, Mapping[str, str]]) -> float:
+    """Return the end of the time axis, which all panels share."""
+    medians_s = []
+    for benchmark, best in panels.items():
+        medians_s += [median(scores[benchmark][name].times_s) for name in best.values()]
+    longest_s = max((time_s for time_s in medians_s if time_s < math.inf), default=0.0)
+    return ROOM_FOR_LABELS * longest_s if longest_s else 1.0
 
 
 def _fill(group: str) -> dict[str, Any]:
@@ -97,24 +110,27 @@ def _fill(group: str) -> dict[str, Any]:
 
 def _draw_panel(axes: Axes, scores: Scores, best: Mapping[str, str], end_s: float) -> None:
     """Draw the bars. An entrant that is shown to beat the synchronous control is labelled with its speedup."""
-    found = leads(scores)
+    comparison = leads(scores)
     size = points(13)
     for row, (group, name) in enumerate(best.items()):
         time_s = median(scores[name].times_s)
         if time_s == math.inf:
             axes.text(0, row, " target not reached", va="center", fontsize=size, color="0.35")
             continue
+
         axes.barh(row, time_s, height=0.72, **_fill(group))
         low_s, high_s = _interval(scores[name].times_s)
         axes.hlines(row, low_s, min(high_s, end_s), color="0.2", linewidth=1.2)
+
         label = f" {format_3_digits(time_s)} s"
-        if found and name in found.winners:
-            speedup = found.verdicts[name].estimate
+        if comparison and name in comparison.winners:
+            speedup = comparison.verdicts[name].estimate
             label += f", speedup {speedup:.1f}×" if speedup < math.inf else ", beats the control"
         if high_s * ROOM_FOR_LABELS <= end_s:
             axes.text(high_s, row, label, va="center", fontsize=size, clip_on=True)
         else:
             axes.text(time_s, row, label, va="bottom", fontsize=size, clip_on=True)
+
     axes.set_yticks(range(len(best)), [as_text(name) for name in best.values()])
     axes.grid(False)
 

@@ -66,7 +66,7 @@ def _entrants(argument: str) -> Iterator[tuple[str, ScenarioDict]]:
         if path.suffix == ".py":
             yield from _classes(path)
         else:
-            yield path.stem, _arm(path)
+            yield path.stem, _read_arm(path)
     elif ":" in argument:
         yield argument.partition(":")[2], {"algorithm": {"name": argument}}
     else:
@@ -86,11 +86,12 @@ def _in_folder(folder: Path) -> Iterator[tuple[str, ScenarioDict]]:
         if file.suffix != ".py":
             configured += _entrants(str(file))
     yield from configured
-    taken = [arm["algorithm"].get("name") for _, arm in configured]
+
+    configured_classes = [arm["algorithm"].get("name") for _, arm in configured]
     for file in files:
         if file.suffix == ".py":
             for name, arm in _entrants(str(file)):
-                if arm["algorithm"]["name"] not in taken:
+                if arm["algorithm"]["name"] not in configured_classes:
                     yield name, arm
 
 
@@ -102,22 +103,20 @@ def _classes(file: Path) -> Iterator[tuple[str, ScenarioDict]]:
         raise InputError(f"{file}: cannot be imported: {error_line(error)}") from None
     if Path(getattr(module, "__file__", None) or "").resolve() != file.resolve():
         raise InputError(f"{file}: another module is called {file.stem}; rename the file")
+
     for name, value in vars(module).items():
-        if (
-            isinstance(value, type)
-            and issubclass(value, Algorithm)
-            and value.__module__ == file.stem
-            and name[0] != "_"
-        ):
+        is_algorithm = isinstance(value, type) and issubclass(value, Algorithm)
+        if is_algorithm and value.__module__ == file.stem and name[0] != "_":
             yield name, {"algorithm": {"name": f"{file.stem}:{name}"}}
 
 
-def _arm(file: Path) -> ScenarioDict:
+def _read_arm(file: Path) -> ScenarioDict:
     """Read the arm of a YAML entrant."""
     data = read_scenario(file)
     if not isinstance(data, dict):
         data = {}
     tuned = data.pop(TUNE, None)
+
     arm: ScenarioDict = {}
     for key, value in data.items():
         set_path(arm, str(key), value, str(file))
@@ -126,6 +125,7 @@ def _arm(file: Path) -> ScenarioDict:
             f"{file}: must have `algorithm`, may have `topology`, `optimizer` and `{TUNE}`, and nothing else"
         )
     arm = {key: value if isinstance(value, dict) else {"name": value} for key, value in arm.items()}
+
     if tuned is not None:
         arm[TUNE] = _main_parameter(file, tuned)
         for key, values in arm[TUNE].items():

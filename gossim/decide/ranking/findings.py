@@ -24,14 +24,15 @@ def format_time(score: Score) -> str:
     """Format an entrant's median time, or the reason why it has none."""
     if not score.spent:
         return "cannot run"
-    middle = median(score.times_s)
+
+    median_s = median(score.times_s)
     missed = int(np.isnan(score.times_s).sum())
     misses = f"not reached in {missed} of {len(score.times_s)}"
-    if middle == math.inf:
+    if median_s == math.inf:
         return misses
     if missed:
-        return f"{format_3_digits(middle)} s ({misses})"
-    return f"{format_3_digits(middle)} s"
+        return f"{format_3_digits(median_s)} s ({misses})"
+    return f"{format_3_digits(median_s)} s"
 
 
 def format_screening(screening: Score) -> str:
@@ -45,9 +46,10 @@ def format_screening(screening: Score) -> str:
 
 
 def places(standings: Sequence[Standing]) -> dict[str, int]:
-    """Return 1 plus the number of lower medians, for each entrant with a finite median."""
-    medians = {each.arm: round_significant(each.median, 9) for each in standings if each.median < math.inf}
-    return {name: 1 + sum(other < own for other in medians.values()) for name, own in medians.items()}
+    """Return the rank of each entrant with a finite median, starting at 1. Equal medians share a rank."""
+    finite = [standing for standing in standings if standing.median < math.inf]
+    medians = {standing.arm: round_significant(standing.median, 9) for standing in finite}
+    return {name: 1 + sum(other_s < time_s for other_s in medians.values()) for name, time_s in medians.items()}
 
 
 def headline(scores: Scores) -> str:
@@ -55,13 +57,12 @@ def headline(scores: Scores) -> str:
     standings = order(scores)
     if not places(standings):
         return "No algorithm reaches the target in most seeds."
+
     first, *others = standings
-    level = [each.arm for each in others if each.verdict and each.verdict.outcome == "unresolved"]
+    tied = [other.arm for other in others if other.verdict and other.verdict.outcome == "unresolved"]
     text = f"{first.arm} has the lowest median, {format_time(scores[first.arm])}."
-    if level:
-        return (
-            f"{text} It does not differ significantly from {len(level)} of the {len(others)} others that ran in full."
-        )
+    if tied:
+        return f"{text} It does not differ significantly from {len(tied)} of the {len(others)} others that ran in full."
     if others:
         return f"{text} All others that ran in full are significantly slower."
     return text
@@ -69,7 +70,7 @@ def headline(scores: Scores) -> str:
 
 def control_times(scores: Scores) -> str:
     """Give the times of the fastest baseline and of the trivial controls, or nothing if there are none."""
-    ranked = [each.arm for each in order(scores)]
+    ranked = [standing.arm for standing in order(scores)]
     names = [name for name in ranked if name in BASELINES][:1]
     names += [name for name in WITHOUT_COMMUNICATION if name in ranked]
     times = [f"{name} {format_time(scores[name])}" for name in names]
@@ -82,24 +83,26 @@ def warning(scores: Scores) -> str:
     def compare(name: str, control: str, comparisons: int) -> Verdict:
         return compare_times(scores[name].times(), scores[control].times(), comparisons)
 
-    found = against_controls([each.arm for each in order(scores)], WITHOUT_COMMUNICATION, compare)
-    if found.winners or not found.verdicts:
+    comparison = against_controls([standing.arm for standing in order(scores)], WITHOUT_COMMUNICATION, compare)
+    if comparison.winners or not comparison.verdicts:
         return ""
-    soonest = next(iter(found.verdicts))
-    unbeaten = " or ".join(found.unbeaten(soonest))
+    soonest = next(iter(comparison.verdicts))
+    unbeaten = " or ".join(comparison.unbeaten(soonest))
     return f"No algorithm is shown to beat {unbeaten}, so this benchmark cannot tell the algorithms apart."
 
 
 def against_baselines(scores: Scores) -> str:
     """Say which entrants are shown to beat the best baseline, and give the lead of the fastest."""
-    found = leads(scores)
-    if found is None:
+    comparison = leads(scores)
+    if comparison is None:
         return ""
-    text = f"No algorithm is shown to beat {found.control}"
-    if found.winners:
-        verb = "is" if len(found.winners) == 1 else "are"
-        text = f"{_listed(found.winners)} {verb} shown to beat {found.control}"
-    name, lead = next(iter(found.verdicts.items()))
+
+    text = f"No algorithm is shown to beat {comparison.control}"
+    if comparison.winners:
+        verb = "is" if len(comparison.winners) == 1 else "are"
+        text = f"{_join_with_and(comparison.winners)} {verb} shown to beat {comparison.control}"
+
+    name, lead = next(iter(comparison.verdicts.items()))
     if not 0 < lead.estimate < math.inf:
         return f"{text}."
     interval = "" if math.isnan(lead.low) else f" (95% interval {lead.low:.2f} to {lead.high:.2f})"
@@ -108,21 +111,23 @@ def against_baselines(scores: Scores) -> str:
 
 def effect_of_cause(scores: Scores, ablation: Scores, cause: str) -> str:
     """Say how much of the fastest algorithm's lead is due to the cause that the `ablation` lacks."""
-    here = leads(scores)
-    if here is None:
+    comparison = leads(scores)
+    if comparison is None:
         return ""
-    found = attribution(scores, ablation)
-    if found is None:
+    effect = attribution(scores, ablation)
+    if effect is None:
         return f"The effect of {cause} is not measured: that needs finite medians with and without the cause."
-    text = f"Without {cause}, {found.entrant} is {found.without_cause:.2f} times as fast as the best control"
-    if found.best_without_cause > found.without_cause:
-        text += f", and the fastest algorithm {found.best_without_cause:.2f} times"
-    if found.entrant not in here.winners:
+
+    text = f"Without {cause}, {effect.entrant} is {effect.without_cause:.2f} times as fast as the best control"
+    if effect.best_without_cause > effect.without_cause:
+        text += f", and the fastest algorithm {effect.best_without_cause:.2f} times"
+
+    if effect.entrant not in comparison.winners:
         return f"{text}. With no significant speedup, nothing is attributed to {cause}."
-    if not found.is_resolved:
+    if not effect.is_resolved:
         return f"{text}. The change is not significant, so nothing is attributed to {cause}."
-    factor = found.with_cause / found.without_cause
-    return f"{text}. So for {found.entrant}, a factor of {factor:.2f} is attributed to {cause}."
+    factor = effect.with_cause / effect.without_cause
+    return f"{text}. So for {effect.entrant}, a factor of {factor:.2f} is attributed to {cause}."
 
 
 def summary(rules: Rules, stored: Stored, benchmark: str) -> list[str]:
@@ -133,19 +138,22 @@ def summary(rules: Rules, stored: Stored, benchmark: str) -> list[str]:
         texts.append(effect_of_cause(scores, stored[SCORE][other], cause))
     absent = [name for name in rules.not_entered(benchmark) if name not in scores]
     if absent:
-        texts.append(f"To save time, {_listed(absent)} did not run here.")
+        texts.append(f"To save time, {_join_with_and(absent)} did not run here.")
     return [text for text in texts if text]
 
 
 def screening_quality(rules: Rules, stored: Stored, benchmark: str) -> Iterator[str]:
     """Yield sentences on how well the screening predicted the final order."""
     screenings = stored[SCREENING][benchmark]
-    times_s = {each.arm: each.median for each in order(stored[SCORE][benchmark]) if rules.is_screened(each.arm)}
+    standings = order(stored[SCORE][benchmark])
+    times_s = {standing.arm: standing.median for standing in standings if rules.is_screened(standing.arm)}
     selected = rules.finalists_among(screenings)
     finalists = [name for name in times_s if name in selected]
-    correlation = _rank_correlation(
-        [search_key(screenings[name]) for name in finalists], [(times_s[name],) for name in finalists]
-    )
+    eliminated = [name for name in times_s if name not in selected]
+
+    screening_keys = [search_key(screenings[name]) for name in finalists]
+    final_keys = [(times_s[name],) for name in finalists]
+    correlation = _rank_correlation(screening_keys, final_keys)
     if not math.isnan(correlation):
         screened = list(filter(rules.is_screened, search_order(screenings)))
         fastest = next(iter(times_s))
@@ -153,14 +161,23 @@ def screening_quality(rules: Rules, stored: Stored, benchmark: str) -> Iterator[
             f"The rank correlation is {correlation:.2f} among {len(finalists)} selected algorithms. The fastest, "
             f"{fastest}, had place {screened.index(fastest) + 1} of {len(screened)} in the screening."
         )
+
     yield from _order_within_families(finalists, screenings, times_s)
+    yield from _eliminated_against_finalists(eliminated, finalists, times_s)
+
+
+def _eliminated_against_finalists(
+    eliminated: Sequence[str], finalists: Sequence[str], times_s: Mapping[str, float]
+) -> Iterator[str]:
+    """Compare each eliminated algorithm that ran in full with the best finalist of its family."""
     ratios = {}
-    for name in (name for name in times_s if name not in selected):
+    for name in eliminated:
         rivals_s = [times_s[rival] for rival in finalists if ALGORITHMS[rival].family == ALGORITHMS[name].family]
         if rivals_s and 0 < min(rivals_s) < math.inf:
             ratios[name] = times_s[name] / min(rivals_s)
+
     if ratios:
-        text = _listed([f"{name} {ratio:.2f}" for name, ratio in ratios.items()])
+        text = _join_with_and([f"{name} {ratio:.2f}" for name, ratio in ratios.items()])
         relative = "by their time relative to the best selected one of their family"
         yield f"Eliminated algorithms that ran in full, {relative}: {text}."
 
@@ -179,8 +196,9 @@ def _order_within_families(finalists: Sequence[str], screenings: Scores, times_s
             counts["kept their order"] += 1
         else:
             counts["changed it"] += 1
+
     if any(counts.values()):
-        text = _listed([f"{count} {outcome}" for outcome, count in counts.items()])
+        text = _join_with_and([f"{count} {outcome}" for outcome, count in counts.items()])
         yield f"Of the pairs of selected algorithms within a family, {text}."
 
 
@@ -188,11 +206,15 @@ def _rank_correlation(first: Sequence[tuple[float, ...]], second: Sequence[tuple
     """Return Spearman's correlation of two lists of sort keys, or NaN for fewer than three or a constant list."""
     if len(first) < 3 or len(set(first)) == 1 or len(set(second)) == 1:
         return math.nan
-    ranks = [[sum(other < key for other in keys) + keys.count(key) / 2 for key in keys] for keys in (first, second)]
-    return statistics.correlation(ranks[0], ranks[1])
+    return statistics.correlation(_midranks(first), _midranks(second))
 
 
-def _listed(names: Sequence[str]) -> str:
+def _midranks(keys: Sequence[tuple[float, ...]]) -> list[float]:
+    """Return the rank of each key. Equal keys get the mean of their ranks."""
+    return [sum(other < key for other in keys) + keys.count(key) / 2 for key in keys]
+
+
+def _join_with_and(names: Sequence[str]) -> str:
     return " and ".join([", ".join(names[:-1]), names[-1]]) if len(names) > 1 else names[0]
 
 
@@ -204,12 +226,13 @@ def further(scores: Scores) -> Iterator[str]:
 
 
 def _fewest_bytes(scores: Scores, standings: Sequence[Standing]) -> Iterator[str]:
-    times = {each.arm: each.median for each in standings}
+    times = {standing.arm: standing.median for standing in standings}
     limit_s = min((times[name] for name in WITHOUT_COMMUNICATION if name in times), default=math.inf)
     sizes = {name: median(scores[name].sizes_bytes) for name, time_s in times.items() if time_s < limit_s}
     sizes = {name: size for name, size in sizes.items() if size}
     if not sizes:
         return
+
     name = min(sizes, key=sizes.__getitem__)
     among = "the algorithms that communicate"
     if limit_s < math.inf:
@@ -227,11 +250,19 @@ def _seeds_for_factor(scores: Scores, standings: Sequence[Standing]) -> Iterator
     known = [value for value in spreads if not math.isnan(value)]
     if not known:
         return
+
     seeds = len(ranked[0])
-    least, most = seeds_range(float(np.median(known)), seeds, 1.5, math.comb(len(standings), 2))
+    comparisons = math.comb(len(standings), 2)
+    least, most = seeds_range(float(np.median(known)), seeds, 1.5, comparisons)
     if not least:
         return
-    count = str(least) if least == most else f"{least} to {most or f'over {MAX_SEEDS:,}'}"
+
+    if least == most:
+        count = str(least)
+    elif most:
+        count = f"{least} to {most}"
+    else:
+        count = f"{least} to over {MAX_SEEDS:,}"
     yield (
         f"At the median variation of these times, {count} seeds detect a true factor of 1.5 four times in five. "
         f"This benchmark has {seeds}."

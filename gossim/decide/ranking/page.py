@@ -51,19 +51,21 @@ def ranking_page(rules: Rules, stored: Stored, chart: bytes, unscored: int) -> s
     warnings = [f"{text[0].upper()}{text[1:]}." for text in rules.warnings()]
     if unscored:
         warnings.append(f"This ranking is unfinished: {unscored} entries are missing from the tables.")
+
     benchmarks = [benchmark for benchmark, scores in stored[SCORE].items() if scores]
     details = []
     for benchmark in benchmarks:
         for name, score in stored[SCORE][benchmark].items():
             details.append(_details(benchmark, name, score))
+
     template = Template(Path(__file__).with_suffix(".html").read_text(encoding="utf-8"))
     return template.substitute(
         style=asset("page.css"),
         warnings="".join(f"<p><strong>{html.escape(text)}</strong></p>" for text in warnings),
         chart=base64.b64encode(chart).decode(),
         targets=_targets(rules, benchmarks),
-        benchmarks="\n".join(_section(rules, stored, benchmark) for benchmark in benchmarks),
-        screening=_screening(rules, stored, benchmarks),
+        benchmarks="\n".join(_benchmark_section(rules, stored, benchmark) for benchmark in benchmarks),
+        screening=_screening_section(rules, stored, benchmarks),
         rules=_items(rules.description()),
         details="\n".join(details),
     )
@@ -82,7 +84,9 @@ def _targets(rules: Rules, benchmarks: list[str]) -> str:
     titles: dict[str, list[str]] = {}
     for benchmark in benchmarks:
         data = rules.benchmarks[benchmark]
-        titles.setdefault(f"{_setting(data)} {rules.trivial_baseline(benchmark)}", []).append(data["title"])
+        text = f"{_setting(data)} {rules.trivial_baseline(benchmark)}"
+        titles.setdefault(text, []).append(data["title"])
+
     usual = max(titles, key=lambda text: len(titles[text]))
     others = [f"{'; '.join(its_titles)}: {text}" for text, its_titles in titles.items() if text != usual]
     return "".join(_paragraph([text]) for text in (usual, *others))
@@ -95,15 +99,16 @@ def _setting(data: ScenarioDict) -> str:
     return f"The model {model} is trained{on_data} to {Target(**data['target']).words}."
 
 
-def _section(rules: Rules, stored: Stored, benchmark: str) -> str:
+def _benchmark_section(rules: Rules, stored: Stored, benchmark: str) -> str:
     data = rules.benchmarks[benchmark]
     scores = stored[SCORE][benchmark]
     screenings = stored[SCREENING][benchmark]
+
     until = data["until"]
     limit = f"{until['time_s']:g} s" if "time_s" in until else f"{until['gradient_steps']:,} steps"
     notes = [f"A run lasts at most {limit}.", *further(scores), *rules.remarks(benchmark)]
     if screenings:
-        notes.append(_screened(screenings))
+        notes.append(_screening_results(screenings))
     return (
         f'<section id="{benchmark}"><h2>{html.escape(data["title"])}</h2>'
         f"{_paragraph(summary(rules, stored, benchmark))}"
@@ -112,14 +117,14 @@ def _section(rules: Rules, stored: Stored, benchmark: str) -> str:
     )
 
 
-def _screened(screenings: Scores) -> str:
+def _screening_results(screenings: Scores) -> str:
     """List all results of a benchmark's screening, and the reasons of the entrants that cannot run."""
     results = [f"{name} {format_screening(screenings[name])}" for name in search_order(screenings)]
-    results += [f"{name} cannot run ({each.notes[0]})" for name, each in screenings.items() if not each.spent]
+    results += [f"{name} cannot run ({score.notes[0]})" for name, score in screenings.items() if not score.spent]
     return f"The screening, on validation data with one seed: {'; '.join(results)}."
 
 
-def _screening(rules: Rules, stored: Stored, benchmarks: list[str]) -> str:
+def _screening_section(rules: Rules, stored: Stored, benchmarks: list[str]) -> str:
     """Return the section on how well the screening predicted the final order, if anything is known about that."""
     texts = []
     for benchmark in benchmarks:
@@ -133,40 +138,45 @@ def _screening(rules: Rules, stored: Stored, benchmarks: list[str]) -> str:
 
 def _table(benchmark: str, scores: Scores) -> str:
     standings = order(scores)
-    place_of = places(standings)
-    found = leads(scores)
-    heads = ["time", "against the first", *(["speedup over the control"] if found else []), "steps", "MB"]
+    ranks = places(standings)
+    comparison = leads(scores)
+    headers = ["time", "against the first"]
+    if comparison:
+        headers.append("speedup over the control")
+    headers += ["steps", "MB"]
+
     rows = []
     for standing in standings:
         name = standing.arm
-        cells = list(_cells(standing, scores[name], found))
-        rows.append(_row(benchmark, name, place_of.get(name), cells))
+        cells = list(_cells(standing, scores[name], comparison))
+        rows.append(_row(benchmark, name, ranks.get(name), cells))
     for name, score in scores.items():
         if not score.spent:
-            rows.append(_row(benchmark, name, None, ["cannot run", *[""] * (len(heads) - 1)]))
-    return f"<table><thead><tr><th><th>algorithm<th>{'<th>'.join(heads)}<tbody>{''.join(rows)}</table>"
+            blanks = [""] * (len(headers) - 1)
+            rows.append(_row(benchmark, name, None, ["cannot run", *blanks]))
+    return f"<table><thead><tr><th><th>algorithm<th>{'<th>'.join(headers)}<tbody>{''.join(rows)}</table>"
 
 
-def _row(benchmark: str, name: str, place: int | None, cells: list[str]) -> str:
+def _row(benchmark: str, name: str, rank: int | None, cells: list[str]) -> str:
     link = f'<a href="#{benchmark}-{html.escape(name)}">{html.escape(name)}</a>'
     kind = ' class="control"' if name in CONTROLS else ""
-    return f'\n<tr{kind}><td>{place or ""}<th scope="row">{link}<td>{"<td>".join(map(html.escape, cells))}'
+    return f'\n<tr{kind}><td>{rank or ""}<th scope="row">{link}<td>{"<td>".join(map(html.escape, cells))}'
 
 
-def _cells(standing: Standing, score: Score, of_entrants: Leads | None) -> Iterator[str]:
+def _cells(standing: Standing, score: Score, comparison: Leads | None) -> Iterator[str]:
     yield format_time(score)
     yield _verdict_cell(standing.verdict, {"higher": "slower"})
-    if of_entrants:
-        yield _verdict_cell(of_entrants.verdicts.get(standing.arm), {"higher": "faster", "lower": "slower"})
+    if comparison:
+        yield _verdict_cell(comparison.verdicts.get(standing.arm), {"higher": "faster", "lower": "slower"})
     for middle in (median(score.spent["gradient_steps"]), median(score.sizes_bytes) / 1e6):
         yield format_3_digits(middle) if middle < math.inf else ""
 
 
-def _verdict_cell(found: Verdict | None, words: dict[str, str]) -> str:
-    if found is None:
+def _verdict_cell(verdict: Verdict | None, words: dict[str, str]) -> str:
+    if verdict is None:
         return ""
-    outcome = words.get(found.outcome, "not significant")
-    return f"{found.estimate:.2f}× {outcome}" if 0 < found.estimate < math.inf else outcome
+    outcome = words.get(verdict.outcome, "not significant")
+    return f"{verdict.estimate:.2f}× {outcome}" if 0 < verdict.estimate < math.inf else outcome
 
 
 def _details(benchmark: str, name: str, score: Score) -> str:
@@ -187,6 +197,7 @@ def _result_lines(score: Score) -> Iterator[str]:
         size_mb = median(score.sizes_bytes) / 1e6
         medians += f", with {format_3_digits(steps)} steps and {format_3_digits(size_mb)} MB"
     yield f"Median: {medians}."
+
     by_seed = ", ".join(format_3_digits(time_s) if time_s < math.inf else "not reached" for time_s in score.times_s)
     yield f"Seconds by seed: {by_seed}."
     among = f" from {len(score.trials)} trials" if score.trials else ""
@@ -204,13 +215,16 @@ def _curves(score: Score) -> str:
         return ""
     target = Target(**score.scenario["target"])
     end_s = max(curve[-1][0] for curve in curves) or 1.0
-    top = 1.25 * max(target.goal, curves[0][0][1])
+    _, initial_value = curves[0][0]
+    top = 1.25 * max(target.goal, initial_value)
+
     lines = ""
     for curve in curves:
         stride = math.ceil(len(curve) / DRAWN_POINTS)
         thinned = [*curve[:-1:stride], curve[-1]]
         points = (f"{400 * t / end_s:.0f} {200 - 200 * min(2, y / top):.0f}" for t, y in thinned)
         lines += "M" + " ".join(points)
+
     level = round(200 - 200 * target.goal / top)
     label = html.escape(target.measure.replace("_", " "))
     return (

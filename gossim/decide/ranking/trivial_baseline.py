@@ -16,14 +16,19 @@ def trivial_baseline(scenario: Scenario) -> str:
     """
     arm = next(iter(scenario.arms.values()))
     target = scenario.target
-    if target is None or (data := scorable_data(arm)) is None:
+    if target is None:
         return ""
+    data = scorable_data(arm)
+    if data is None:
+        return ""
+
     part, _, metric = of_mean_model(target.measure).partition("_")
     if part == "train" or part not in data.splits:
         return ""
     predictor, scores = held_out_scores(arm, data, part)
     if metric not in scores:
         return ""
+
     if metric == "accuracy" and data.task == "classification":
         predictor = "Always predicting the most frequent class"
     value = scores[metric]
