@@ -70,15 +70,15 @@ def objections(
     A family class of an earlier release has `stated` further calls, whose own rules its `unfit` applies.
     """
     methods = {call.method for call in calls}
-    found = [*_requirements(algorithm, settings, methods), *_unused_fields(algorithm, settings, methods)]
+    collected = [*_requirements(algorithm, settings, methods), *_unused_fields(algorithm, settings, methods)]
     for call in calls:
         if call.method in RULES:
-            found += RULES[call.method](call.options, algorithm, settings)
-    found += _of_messages(algorithm, settings, [*calls, *stated])
-    found += _rounds_with_group(settings, calls)
+            collected += RULES[call.method](call.options, algorithm, settings)
+    collected += _of_messages(algorithm, settings, [*calls, *stated])
+    collected += _rounds_with_group(settings, calls)
     is_rejected = is_strict(algorithm)
     settled = {}
-    for objection in found:
+    for objection in collected:
         if objection.kind == "strict" and is_rejected:
             objection = objection._replace(kind="reject")
         elif objection.kind == "strict":
@@ -449,12 +449,12 @@ def _of_messages(algorithm: Algorithm, settings: Settings, calls: Sequence[Call]
 
     if not settings.link_noise:
         return
-    place = ("network", "noise")
+    path = ("network", "noise")
     if any(call.method in ("group", "all_mean") for call in calls):
-        yield Objection(f"'{algorithm.name}' {NO_NOISE_IN_COLLECTIVES}", "reject", place, settings.link_noise)
+        yield Objection(f"'{algorithm.name}' {NO_NOISE_IN_COLLECTIVES}", "reject", path, settings.link_noise)
     elif reason:
         rule_text = "but noise is defined only for vectors that are sent whole; set it to 0 in this arm"
-        yield Objection(f"'{algorithm.name}' {reason}, {rule_text}", kind, place, settings.link_noise)
+        yield Objection(f"'{algorithm.name}' {reason}, {rule_text}", kind, path, settings.link_noise)
 
 
 RULES: dict[str, Callable[[Options, Any, Settings], Iterator[Objection]]] = {

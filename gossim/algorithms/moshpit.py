@@ -83,13 +83,13 @@ class Moshpit(Algorithm):
         digits = 1
         while self.group_size**digits < w.workers:
             digits += 1
-        place = self.group_size ** (w.round % digits)
+        stride = self.group_size ** (w.round % digits)
         if self.cells == "random":
             lines = computed_once(_random_lines, w.seed, w.workers, self.group_size, digits)
             line = list(lines[w.round % digits][w.index])
         else:
-            first = w.index - w.index // place % self.group_size * place
-            line = list(range(first, min(w.workers, first + self.group_size * place), place))
+            first = w.index - w.index // stride % self.group_size * stride
+            line = list(range(first, min(w.workers, first + self.group_size * stride), stride))
         if not self.sit_out_probability:
             return line
         draws = computed_once(_draws, w.seed, w.workers, w.round)
@@ -106,8 +106,8 @@ def _random_lines(seed: int, workers: int, side: int, digits: int) -> tuple[tupl
     """Return, for each axis of the grid and each worker, the workers on its line along that axis."""
     cells = shared_rng(seed, "cells").choice(side**digits, workers, replace=False).tolist()
     by_axis = []
-    for place in (side**digit for digit in range(digits)):
-        firsts = [cell - cell // place % side * place for cell in cells]
+    for stride in (side**digit for digit in range(digits)):
+        firsts = [cell - cell // stride % side * stride for cell in cells]
         lines: dict[int, list[int]] = {}
         for worker, first in enumerate(firsts):
             lines.setdefault(first, []).append(worker)

@@ -121,10 +121,10 @@ class Rennala(Algorithm):
         mean = w.zeros()
         while True:
             gradient = yield from w.compute_gradient(counts=False)
-            place = (w.gradients - 1) % cycle + 1
-            if place <= self.batch_gradients:
+            position = (w.gradients - 1) % cycle + 1
+            if position <= self.batch_gradients:
                 mean += gradient / self.batch_gradients
-            if place == self.batch_gradients:
+            if position == self.batch_gradients:
                 w.step(mean)
                 mean = w.zeros()
                 for _ in range(self.batch_gradients):

@@ -42,18 +42,18 @@ def measured_network(
     """
     contents = {file: contents_of(file) for file in files}
     names = join_truncated(files)
-    if not any(found & LINK_TESTS for found in contents.values()):
+    if not any(kinds & LINK_TESTS for kinds in contents.values()):
         times, reports = read_measurements(files, workers, format_hint)
         fitted = fit(times, collective, names)
-        if all(Content.NCCL in found for found in contents.values()):
+        if all(Content.NCCL in kinds for kinds in contents.values()):
             fitted = through_largest(fitted, times, collective)
         return MeasuredNetwork(fitted, times, reports)
-    if other := next((file for file, found in contents.items() if not found & LINK_TESTS), None):
+    if other := next((file for file, kinds in contents.items() if not kinds & LINK_TESTS), None):
         raise InputError(f"{other}: cannot be combined with the output of ping or iperf3; give one or the other")
     values: list[float] = []
     reports = []
     for content, quantity in ((Content.PING, "latency"), (Content.IPERF, "bandwidth")):
-        own = [file for file, found in contents.items() if content in found]
+        own = [file for file, kinds in contents.items() if content in kinds]
         if not own:
             raise InputError(f"{names}: does not give the {quantity}; add a file with the output of {content}")
         links, read = read_links(own, content is Content.PING)

@@ -33,9 +33,9 @@ class StepFunction(NamedTuple):
     def until(self, tick: int) -> int | None:
         """Return the tick of the first step after `tick`, or None if there are no more steps."""
         within = self._within(tick)
-        place = bisect_right(self.since, within)
-        if place < len(self.since):
-            return tick - within + self.since[place]
+        index = bisect_right(self.since, within)
+        if index < len(self.since):
+            return tick - within + self.since[index]
         return tick - within + self.period if self.period else None
 
     def times(self, factor: float) -> StepFunction:

@@ -122,12 +122,12 @@ def _restore_verdicts(table: pd.DataFrame, file: Path) -> bool:
     times = [f"{column_of(name)}_s" for name in families]
     if not {*DECIDED, *times} <= set(stored):
         return False
-    found = 0
+    matched_rows = 0
     for row in table.index:
         same = stored[np.isclose(stored[times], table.loc[row, times].to_numpy(float)).all(axis=1)]
         if same.empty:
             continue
-        found += 1
+        matched_rows += 1
         decided = same.loc[row if row in same.index else same.index[0]]
         if (decided["soonest"], decided["resolved"]) != (table["soonest"][row], table["resolved"][row]):
             is_open = decided["soonest"] != NO_FAMILY and not decided["resolved"]
@@ -135,7 +135,7 @@ def _restore_verdicts(table: pd.DataFrame, file: Path) -> bool:
             table.loc[row, "within"] = math.nan
         for column in DECIDED:
             table.loc[row, column] = decided[column]
-    return found == len(table)
+    return matched_rows == len(table)
 
 
 def _row(scenario: Scenario, out: Path, grid: Grid, cell: Cell, seeds: int) -> dict[str, Any]:
@@ -197,7 +197,7 @@ def row_of_0_3(results: Results) -> dict[str, Any]:
     leader, *others = by_median({name: times[name] for name in families})
     pairs = max(1, math.comb(len(families), 2))
     verdicts = {other: comparison.verdict(other, leader, TIME_TO_MODEL, pairs) for other in others}
-    rivals = [name for name, found in verdicts.items() if found.outcome == "unresolved"]
+    rivals = [name for name, verdict in verdicts.items() if verdict.outcome == "unresolved"]
     decision = Decision(leader, rivals, verdicts, dict.fromkeys(families, results.scenario.repeats))
     medians_s = {name: median(times[name]) for name in arms}
     least_leads = [comparison.least_median_s(other, leader) / (medians_s[leader] or math.nan) for other in others]

@@ -221,7 +221,7 @@ def mean_gradient_s(arm: Arm, end_s: float) -> float:
     if time_s == "measured":
         return MEASURED_S
     if isinstance(time_s, Distribution):
-        times_s = [min(time_s.quantile((place + 0.5) / QUANTILES), end_s) for place in range(QUANTILES)]
+        times_s = [min(time_s.quantile((index + 0.5) / QUANTILES), end_s) for index in range(QUANTILES)]
     elif isinstance(time_s, Replay):
         times_s = [float(recorded.mean()) for recorded in time_s.recorded().values()]
     elif isinstance(time_s, WorkTime):

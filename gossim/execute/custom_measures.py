@@ -34,10 +34,10 @@ class MeasureFunction:
     def __init__(self, measure: CustomMeasure, seed: int):
         self.name = measure.name
         self.seed = seed
-        self.place = f"probe.measures.{measure.name} = {SUFFIX.sub('', measure.function)!r}"
+        self.location = f"probe.measures.{measure.name} = {SUFFIX.sub('', measure.function)!r}"
         self.function = import_named("probe.measures", measure.function)
         if not callable(self.function):
-            raise InputError(f"{self.place}: is a {type(self.function).__name__}, not a function")
+            raise InputError(f"{self.location}: is a {type(self.function).__name__}, not a function")
         try:
             self.takes_active = "active" in inspect.signature(self.function).parameters
         except (TypeError, ValueError):  # C functions may have no signature
@@ -65,26 +65,26 @@ class MeasureFunction:
         except (Exception, SystemExit) as error:  # user code may raise anything
             if is_out_of_memory(error):
                 raise
-            raise RunError(f"{self.place}: failed at {time_s:g} s: {_format_user_error(error)}") from None
+            raise RunError(f"{self.location}: failed at {time_s:g} s: {_format_user_error(error)}") from None
         return self._as_number(result)
 
     def _as_number(self, result: Any) -> float:
         if isinstance(result, torch.Tensor | np.ndarray | np.generic):
             if any(size != 1 for size in result.shape):
                 rule = "reduce it, as with .mean() or .max(); results.values() gives each worker's parameters"
-                raise RunError(f"{self.place}: returned the shape {tuple(result.shape)}, not one number; {rule}")
+                raise RunError(f"{self.location}: returned the shape {tuple(result.shape)}, not one number; {rule}")
             result = result.item()
 
         if isinstance(result, Mapping | list | tuple):
             rule = "the columns are fixed before the run, so give each number its own entry in probe.measures"
-            raise RunError(f"{self.place}: returned a {type(result).__name__}, not one number; {rule}")
+            raise RunError(f"{self.location}: returned a {type(result).__name__}, not one number; {rule}")
         if not isinstance(result, numbers.Real):
-            raise RunError(f"{self.place}: returned a value of type {type(result).__name__}, not a real number")
+            raise RunError(f"{self.location}: returned a value of type {type(result).__name__}, not a real number")
 
         try:
             return float(result)
         except OverflowError:
-            raise RunError(f"{self.place}: returned an integer that is too large for a float") from None
+            raise RunError(f"{self.location}: returned an integer that is too large for a float") from None
 
 
 def _format_user_error(error: BaseException) -> str:

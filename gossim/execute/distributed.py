@@ -108,8 +108,8 @@ class Divided(Executor):
     def values(self, rows: Sequence[int]) -> torch.Tensor:
         """Gather these rows, `(rows, dim)`, on rank 0. Other ranks return an empty tensor."""
         rank = self.exchange.rank
-        places = self._positions_by_rank(rows)
-        slots = [self.division.slot_tables[rank].slot_of[rows[place]] for place in places[rank]]
+        by_rank = self._positions_by_rank(rows)
+        slots = [self.division.slot_tables[rank].slot_of[rows[position]] for position in by_rank[rank]]
         local = self.local_executor.values(slots) if slots else self._empty(0)
         if rank != 0:
             if slots:
@@ -117,8 +117,8 @@ class Divided(Executor):
             return self._empty(0)
 
         gathered = self._empty(len(rows))
-        gathered[places[0]] = local
-        for other, positions in enumerate(places):
+        gathered[by_rank[0]] = local
+        for other, positions in enumerate(by_rank):
             if other != 0 and positions:
                 part = self._empty(len(positions))
                 self.exchange.receive(other, part)
@@ -131,9 +131,9 @@ class Divided(Executor):
         slots = self.division.move(rows)
         local = self._empty(len(slots[rank]))
         if rank == 0:
-            for other, places in enumerate(self._positions_by_rank(rows)):
-                if other != 0 and places:
-                    self.exchange.send(other, values[places])
+            for other, positions in enumerate(self._positions_by_rank(rows)):
+                if other != 0 and positions:
+                    self.exchange.send(other, values[positions])
             local = values[: len(local)]  # the rows of rank 0 come first
         elif slots[rank]:
             self.exchange.receive(0, local)
@@ -142,7 +142,9 @@ class Divided(Executor):
     def _positions_by_rank(self, rows: Sequence[int]) -> list[list[int]]:
         """Return, for each process, the positions in `rows` of the rows that it owns."""
         owners = [self.division.owners[row] for row in rows]
-        return [[place for place, owner in enumerate(owners) if owner == rank] for rank in range(self.exchange.ranks)]
+        return [
+            [position for position, owner in enumerate(owners) if owner == rank] for rank in range(self.exchange.ranks)
+        ]
 
     def _empty(self, rows: int) -> torch.Tensor:
         problem = self.recorder.problem

@@ -81,8 +81,8 @@ def _dct(f: CosineFunction, tiling: Tiling, tensor: torch.Tensor) -> torch.Tenso
 
 def _top_k_per_block(f: BlockTopKFunction, tiling: Tiling, tensor: torch.Tensor) -> torch.Tensor:
     blocks = tensor.view(-1, tiling.height * tiling.width)
-    places = torch.topk(blocks.abs(), min(f.kept, blocks.shape[1])).indices
-    return torch.zeros_like(blocks).scatter_(1, places, blocks.gather(1, places))
+    indices = torch.topk(blocks.abs(), min(f.kept, blocks.shape[1])).indices
+    return torch.zeros_like(blocks).scatter_(1, indices, blocks.gather(1, indices))
 
 
 def _inverse_dct(f: InverseCosineFunction, tiling: Tiling, tensor: torch.Tensor) -> torch.Tensor:
@@ -96,8 +96,8 @@ def _inverse_dct(f: InverseCosineFunction, tiling: Tiling, tensor: torch.Tensor)
 @lru_cache(maxsize=64)
 def _dct_basis(side: int, dtype: torch.dtype, device: torch.device) -> torch.Tensor:
     """Return the matrix of the orthonormal DCT-II, with one frequency in each row."""
-    places = torch.arange(side, dtype=torch.float64, device=device)
-    waves = torch.cos(torch.outer(places, places + 0.5) * (math.pi / side))
+    indices = torch.arange(side, dtype=torch.float64, device=device)
+    waves = torch.cos(torch.outer(indices, indices + 0.5) * (math.pi / side))
     return (waves / torch.linalg.vector_norm(waves, dim=1, keepdim=True)).to(dtype)
 
 
@@ -135,7 +135,7 @@ def weighted_sum(functions: Sequence[WeightedSum], *terms: torch.Tensor) -> torc
 
 def piecewise(functions: Sequence[Piecewise], *rows: torch.Tensor) -> torch.Tensor:
     """Compute each segment for all rows at once, unless the functions differ in more than their numbers."""
-    forms = {(f.sizes, f.owners, *[(type(g), places) for g, places in f.pieces]) for f in functions}
+    forms = {(f.sizes, f.owners, *[(type(g), positions) for g, positions in f.pieces]) for f in functions}
     if len(forms) > 1:
         return torch.cat([piecewise([f], *[row[i : i + 1] for row in rows]) for i, f in enumerate(functions)])
 
@@ -156,8 +156,8 @@ def piecewise(functions: Sequence[Piecewise], *rows: torch.Tensor) -> torch.Tens
 
 def top_k(functions: Sequence[TopKFunction], v: torch.Tensor) -> torch.Tensor:
     if len(set(functions)) == 1:
-        places = torch.topk(v.abs(), kept_count(functions[0].fraction, v.shape[1])).indices
-        return torch.zeros_like(v).scatter_(1, places, v.gather(1, places))
+        indices = torch.topk(v.abs(), kept_count(functions[0].fraction, v.shape[1])).indices
+        return torch.zeros_like(v).scatter_(1, indices, v.gather(1, indices))
     return torch.stack([_keep_largest(row, row.abs(), f.fraction) for f, row in zip(functions, v, strict=True)])
 
 
@@ -174,14 +174,14 @@ def _keep_largest(row: torch.Tensor, rank: torch.Tensor, fraction: float, functi
 
     If `function` is given, it is applied to the kept entries, in index order.
     """
-    places = torch.topk(rank, kept_count(fraction, len(row))).indices
+    indices = torch.topk(rank, kept_count(fraction, len(row))).indices
     if function is None:
-        kept = row[places]
+        kept = row[indices]
     else:
-        places = places.sort().values
-        kept = apply([function], row[places].unsqueeze(0))[0]
+        indices = indices.sort().values
+        kept = apply([function], row[indices].unsqueeze(0))[0]
     with distinct_indices(row):
-        return torch.zeros_like(row).index_copy_(0, places, kept)
+        return torch.zeros_like(row).index_copy_(0, indices, kept)
 
 
 def sign(functions: Sequence[SignFunction], v: torch.Tensor) -> torch.Tensor:

@@ -180,7 +180,7 @@ class Division:
 
     def move(self, rows: Sequence[int]) -> list[list[int]]:
         """Distribute these rows evenly among the processes, and drop all others. Return their slots in each process."""
-        self.owners = {row: place * len(self.slot_tables) // len(rows) for place, row in enumerate(rows)}
+        self.owners = {row: index * len(self.slot_tables) // len(rows) for index, row in enumerate(rows)}
         for table in self.slot_tables:
             table.drop(list(table.slot_of))
         return [

@@ -87,11 +87,11 @@ def _muon_step(f: MuonStep, out: torch.Tensor, scratch: torch.Tensor, operands: 
 def _piecewise(f: Piecewise, out: torch.Tensor, scratch: torch.Tensor, operands: Sequence[torch.Tensor]) -> None:
     for owner, result, *segments in zip(f.owners, *[row.split(f.sizes) for row in (out, *operands)], strict=True):
         piece = f.pieces[owner]
-        function, places = piece
+        function, positions = piece
         if piece == UNCHANGED and out is operands[0]:
             continue
         kernel = KERNELS[type(function)]
-        arguments = [segments[place] for place in places]
+        arguments = [segments[position] for position in positions]
         if kernel in UNDIVIDED:
             kernel(function, result, scratch, arguments)
             continue

@@ -81,15 +81,15 @@ class _WithRows(Plane):
         return self._projected(self.executor.rows[row])
 
     def landmarks(self) -> dict[str, Any]:
-        found = {"dim": self.problem.dim}
+        landmarks = {"dim": self.problem.dim}
         for name in ("true_mean", "optimum"):
             if (point := getattr(self.problem, name, None)) is not None:
-                found[name] = self._projected(point)
-        if "optimum" in found and self.problem.dim == MAX_SHOWN:
+                landmarks[name] = self._projected(point)
+        if "optimum" in landmarks and self.problem.dim == MAX_SHOWN:
             curvatures = self._array(self.problem.curvatures)
-            found["hessian"] = (np.diag(curvatures) if curvatures.ndim == 1 else curvatures).tolist()
-            found["own_optima"] = np.unique(self._array(self.problem.own_optima), axis=0).tolist()
-        return found
+            landmarks["hessian"] = (np.diag(curvatures) if curvatures.ndim == 1 else curvatures).tolist()
+            landmarks["own_optima"] = np.unique(self._array(self.problem.own_optima), axis=0).tolist()
+        return landmarks
 
     def _projected(self, vector: Any) -> list[float]:
         values = self._array(vector)

@@ -134,7 +134,7 @@ class GroupedOptimizer(Optimizer):
             self.program.apply(row, first.function, first.rows)
 
     def _write_pieces(self, out: int, ops: Sequence[Combine | Apply | None]) -> None:
-        places = {out: 0}
+        positions = {out: 0}
         pieces = []
         for op in ops:
             if op is None:
@@ -143,5 +143,5 @@ class GroupedOptimizer(Optimizer):
             if isinstance(op, Combine):
                 coefficients, rows = zip(*op.terms, strict=True)
                 op = Apply(out, WeightedSum(coefficients), rows)
-            pieces.append(Piece(op.function, tuple([places.setdefault(row, len(places)) for row in op.rows])))
-        self.program.apply(out, Piecewise(self.layout.sizes, self.layout.owners, tuple(pieces)), list(places))
+            pieces.append(Piece(op.function, tuple([positions.setdefault(row, len(positions)) for row in op.rows])))
+        self.program.apply(out, Piecewise(self.layout.sizes, self.layout.owners, tuple(pieces)), list(positions))

@@ -171,11 +171,11 @@ class History:
         return list(self.optimizer.param_groups)
 
     def _hyperparameters(self) -> list[dict[str, Any]]:
-        found = []
+        by_group = []
         for group, initial in zip(self._groups, self.template.rates, strict=True):
             values = {key: value for key, value in group.items() if key not in NOT_HYPERPARAMETERS}
-            found.append(_copied(values) | {"lr": self.factor * float(group["lr"] if self.interval else initial)})
-        return found
+            by_group.append(_copied(values) | {"lr": self.factor * float(group["lr"] if self.interval else initial)})
+        return by_group
 
     def _step_optimizer(self) -> None:
         scheduled = [group["lr"] for group in self._groups]

@@ -159,8 +159,8 @@ def cautions(settings: ProblemSettings, problem: Problem, workers: int, seed: in
                 "with `problem.autocast: bfloat16`"
             )
     if problem.dtype == torch.float32:
-        for place, points in _given_points(settings, problem.dim, workers, seed).items():
-            warning = check_float32_points(place, points)
+        for location, points in _given_points(settings, problem.dim, workers, seed).items():
+            warning = check_float32_points(location, points)
             if warning is not None:
                 warnings.append(warning)
     return warnings
@@ -176,9 +176,11 @@ def _given_points(settings: ProblemSettings, dim: int, workers: int, seed: int) 
         given["problem.start"] = settings.given_start(dim)
     chosen = evenly_spaced(workers, min(workers, max(2, COMPARED_NUMBERS // dim))).tolist()
     sets = {}
-    for place, points in given.items():
+    for location, points in given.items():
         if points is not None:
-            sets[place] = np.stack([points.of(worker, workers, seed) for worker in (chosen if points.differ else [0])])
+            sets[location] = np.stack(
+                [points.of(worker, workers, seed) for worker in (chosen if points.differ else [0])]
+            )
     if len(sets) > 1:  # the loss depends on the distance between a start and an optimum
         together = np.concatenate(list(sets.values()))
         sets[" and ".join(sets)] = together

@@ -49,11 +49,11 @@ def _sample_weights(settings: ProblemSettings, workers: int, seed: int) -> np.nd
     weights = np.zeros(len(settings.labelled_data().train_y))
     by_worker = settings.worker_weights(workers, seed) or [1.0] * workers
     for share, weight in zip(worker_indices(settings.data, workers, seed), by_worker, strict=True):
-        places = np.arange(len(share))
+        positions = np.arange(len(share))
         if isinstance(share, RedrawnShare):
-            indices = share.at(0, places) if share.seed is None else np.arange(len(weights))
+            indices = share.at(0, positions) if share.seed is None else np.arange(len(weights))
         else:
-            indices = share[places]
+            indices = share[positions]
         np.add.at(weights, indices, weight / workers / len(indices))
     return weights
 

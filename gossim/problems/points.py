@@ -133,10 +133,10 @@ def _as_numbers(value: Any, path: tuple[int, ...]) -> Any:
         raise (
             broken_at(path, value, f"must be a finite number {RANGE}, or a list of them") if path else rule_error(RULE)
         )
-    items = tuple(_as_numbers(item, (*path, place)) for place, item in enumerate(value))
-    for place, item in enumerate(items):
+    items = tuple(_as_numbers(item, (*path, index)) for index, item in enumerate(value))
+    for index, item in enumerate(items):
         if _shape(item) != _shape(items[0]):
-            raise broken_at((*path, place), value[place], "must have as many numbers as the first item of the list")
+            raise broken_at((*path, index), value[index], "must have as many numbers as the first item of the list")
     return items
 
 

@@ -37,4 +37,6 @@ class Piecewise(NamedTuple):
                 return WeightedSum(tuple(map(convert, function.coefficients)))
             return function._make(map(convert, function))
 
-        return self._replace(pieces=tuple([Piece(converted(function), places) for function, places in self.pieces]))
+        return self._replace(
+            pieces=tuple([Piece(converted(function), positions) for function, positions in self.pieces])
+        )

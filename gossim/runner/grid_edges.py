@@ -38,7 +38,7 @@ def can_extend(values: Sequence[Any], best: Any, is_allowed: Callable[[Any], boo
 
 def choices(trials: pd.DataFrame, tuned: Scenario) -> dict[str, Choice]:
     """Return the choice of each arm in a table of trials. `tuned` is the scenario with the chosen values."""
-    found = {}
+    by_arm = {}
     for arm, values in chosen_values(trials).items():
         tried = trials[trials["arm"] == arm].dropna(axis="columns")
         grids = {key.removeprefix(f"arms.{arm}."): column for key, column in tried.items()}
@@ -47,8 +47,8 @@ def choices(trials: pd.DataFrame, tuned: Scenario) -> dict[str, Choice]:
             for key, value in values.items()
             if key in grids and can_extend(grids[key].unique().tolist(), value, partial(_allows, tuned, arm, key))
         ]
-        found[arm] = Choice(values, at_edge)
-    return found
+        by_arm[arm] = Choice(values, at_edge)
+    return by_arm
 
 
 def _allows(scenario: Scenario, arm: str, key: str, value: Any) -> bool:

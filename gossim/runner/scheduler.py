@@ -259,8 +259,8 @@ class _Loop:
 
         for store, task, outcome in outcomes:
             store.add(task, outcome)
-            if store.resources.stopwatch and outcome.path:
-                how = LOCKSTEP if outcome.path == LOCKSTEP else f"not {LOCKSTEP}: {outcome.path}"
+            if store.resources.stopwatch and outcome.execution_mode:
+                how = LOCKSTEP if outcome.execution_mode == LOCKSTEP else f"not {LOCKSTEP}: {outcome.execution_mode}"
                 store.resources.stopwatch.paths.setdefault(how, set()).add(task.name)
         return outcomes
 
@@ -296,7 +296,7 @@ def _batching_key(store: TaskStore, task: Task) -> BatchingKey | None:
     identity = task.identity
     if not task.with_gradients or identity.executor != "batched":
         return None
-    if parts and parts.checkpoint(task.place, task.seed).exists():
+    if parts and parts.checkpoint(task.arm_index, task.seed).exists():
         return None
 
     key = batching_key(task.arm, task.seed, task.has_timeline, identity.device or "cpu")

@@ -37,7 +37,7 @@ class Task(NamedTuple):
         return self.scenario.arms[self.name]
 
     @property
-    def place(self) -> int:
+    def arm_index(self) -> int:
         """The index of the task's arm in the scenario."""
         return list(self.scenario.arms).index(self.name)
 
@@ -95,14 +95,14 @@ class TaskResult(NamedTuple):
     """What a task has recorded, and its `entry` in the manifest.
 
     `raised` is the exception that stopped it early, such as Ctrl-C, `OutOfMemory` or an error in user code. If it is
-    None, the task has finished, even if it diverged, and is never run again. `path` says that it ran in lockstep, or
-    why it did not.
+    None, the task has finished, even if it diverged, and is never run again. `execution_mode` says that it ran in
+    lockstep, or why it did not.
     """
 
     entry: TaskEntry
     recorded: RecordedTables
     raised: BaseException | None = None
-    path: str | None = None
+    execution_mode: str | None = None
 
 
 class OutOfMemory(RunError):

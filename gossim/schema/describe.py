@@ -67,10 +67,10 @@ def without_attributes(cls: type) -> str:
 
 def meanings(cls: type) -> dict[str, str]:
     """Return the text of each entry under `Attributes:` in the docstrings of a class and its bases."""
-    found: dict[str, str] = {}
+    descriptions: dict[str, str] = {}
     for base in reversed(cls.__mro__):
-        found |= docstring_entries(base.__doc__ or "", "Attributes")
-    return found
+        descriptions |= docstring_entries(base.__doc__ or "", "Attributes")
+    return descriptions
 
 
 def docstring_entries(docstring: str, heading: str) -> dict[str, str]:

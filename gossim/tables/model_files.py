@@ -23,14 +23,14 @@ _WRITTEN = re.compile(r"\d+_[^/]*/seed_\d+/\.?(mean|worker_\d+)(-\w{8})?\.safete
 """Matches the paths that gossim writes within `FOLDER`, including temporary files."""
 
 
-def relative_path(place: int, arm: str, seed: int, worker: int | None) -> Path:
+def relative_path(arm_index: int, arm: str, seed: int, worker: int | None) -> Path:
     """Return the path of a model within a run directory.
 
-    The folder starts with `place`, the index of the arm, because a file system may not tell all names of arms apart.
+    The folder starts with `arm_index`, because a file system may not tell all names of arms apart.
     """
     name = re.sub(r"[^A-Za-z0-9_.-]", "_", arm)[:MAX_NAME_LENGTH].rstrip(".")
     stem = "mean" if worker is None else f"worker_{worker}"
-    return Path(FOLDER, f"{place}_{name}", f"seed_{seed}", f"{stem}.safetensors")
+    return Path(FOLDER, f"{arm_index}_{name}", f"seed_{seed}", f"{stem}.safetensors")
 
 
 @dataclass(frozen=True)
@@ -47,10 +47,10 @@ class ModelFiles:
     lasting: bool = True
     in_memory: dict[Path, bytes] = field(default_factory=dict, repr=False)
 
-    def write(self, place: int, arm: str, seed: int, models: Models) -> None:
+    def write(self, arm_index: int, arm: str, seed: int, models: Models) -> None:
         """Store the models of a task. Raises OSError, or InputError instead of following a symbolic link."""
         for worker, content in models.items():
-            relative = relative_path(place, arm, seed, worker)
+            relative = relative_path(arm_index, arm, seed, worker)
             if self.directory is None:
                 self.in_memory[relative] = content
                 continue

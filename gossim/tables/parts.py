@@ -83,7 +83,7 @@ class Parts:
     """The folder `unfinished/` of a run directory. Every file in it is written atomically.
 
     Its content is not trusted: a file from another run, a damaged file or a symbolic link is treated as missing.
-    Methods identify a task by its `seed` and by `place`, the index of its arm in the scenario.
+    Methods identify a task by its `seed` and by `arm_index`, the index of its arm in the scenario.
 
     Args:
         folder: The folder. It is created when the first file is written.
@@ -97,34 +97,34 @@ class Parts:
         self.identity = identity
         self.lasting = lasting
 
-    def path(self, place: int, seed: int) -> Path:
+    def path(self, arm_index: int, seed: int) -> Path:
         """Return the path of the file for a finished task."""
-        return self.folder / f"{place}-{seed}{SUFFIX}"
+        return self.folder / f"{arm_index}-{seed}{SUFFIX}"
 
-    def checkpoint(self, place: int, seed: int) -> Path:
+    def checkpoint(self, arm_index: int, seed: int) -> Path:
         """Return the path of the checkpoint of a running task."""
-        return self.folder / f"{place}-{seed}-under-way{SUFFIX}"
+        return self.folder / f"{arm_index}-{seed}-under-way{SUFFIX}"
 
-    def save(self, place: int, part: StoredTask) -> None:
+    def save(self, arm_index: int, part: StoredTask) -> None:
         """Store a finished task, its models first, and delete its checkpoint. Raises OSError."""
         models = ModelFiles(self.folder.parent, self.lasting)
-        models.write(place, part.entry["arm"], part.entry["seed"], part.recorded.models or {})
-        with self.written(self.path(place, part.entry["seed"])) as archive:
+        models.write(arm_index, part.entry["arm"], part.entry["seed"], part.recorded.models or {})
+        with self.written(self.path(arm_index, part.entry["seed"])) as archive:
             about = {"identity": self.identity, "entry": part.entry, "pieces": len(part.recorded.pieces)}
             archive.writestr(ABOUT, json.dumps(about))
             put_frames(archive, part.recorded.frames)
-        delete(self.checkpoint(place, part.entry["seed"]))
+        delete(self.checkpoint(arm_index, part.entry["seed"]))
 
-    def load(self, place: int, arm: str, seed: int) -> StoredTask | None:
+    def load(self, arm_index: int, arm: str, seed: int) -> StoredTask | None:
         """Return a finished task, or None if it has no usable file."""
-        archive = self.read(self.path(place, seed))
+        archive = self.read(self.path(arm_index, seed))
         if archive is None:
             return None
         try:
             about = json.loads(archive[ABOUT])
             Entry.model_validate(about["entry"])
             frames = frames_in(archive, TABLES)
-            pieces = self.pieces(place, arm, seed, int(about["pieces"]))
+            pieces = self.pieces(arm_index, arm, seed, int(about["pieces"]))
         except (InputError, ValidationError, KeyError, TypeError, ValueError):
             return None
         entry = about["entry"]
@@ -132,29 +132,29 @@ class Parts:
             return None
         return StoredTask(entry, RecordedTables(pieces, frames))
 
-    def ended(self, place: int, seed: int) -> TablePiece:
+    def ended(self, arm_index: int, seed: int) -> TablePiece:
         """Return a handle to the tables in the file of a finished task, which exclude the rows in its pieces."""
-        return TablePiece(self, self.path(place, seed), tuple(TABLES))
+        return TablePiece(self, self.path(arm_index, seed), tuple(TABLES))
 
-    def save_piece(self, place: int, seed: int, number: int, frames: Frames) -> TablePiece:
+    def save_piece(self, arm_index: int, seed: int, number: int, frames: Frames) -> TablePiece:
         """Store rows of the `PROBED` tables of a running task as the piece `number`. Raises OSError."""
-        piece = self.piece(place, seed, number)
+        piece = self.piece(arm_index, seed, number)
         with self.written(piece.path) as archive:
             archive.writestr(ABOUT, json.dumps({"identity": self.identity}))
             put_frames(archive, frames)
         return piece
 
-    def pieces(self, place: int, arm: str, seed: int, count: int) -> tuple[TablePiece, ...] | None:
+    def pieces(self, arm_index: int, arm: str, seed: int, count: int) -> tuple[TablePiece, ...] | None:
         """Return the first `count` pieces of a task, or None if any is unusable. Each is read to validate it."""
-        pieces = tuple(self.piece(place, seed, number) for number in range(count))
+        pieces = tuple(self.piece(arm_index, seed, number) for number in range(count))
         try:
             usable = all(_belong_to({name: piece.frame(name) for name in PROBED}, arm, seed) for piece in pieces)
         except (InputError, RunError):
             return None
         return pieces if usable else None
 
-    def piece(self, place: int, seed: int, number: int) -> TablePiece:
-        return TablePiece(self, self.path(place, seed).with_stem(f"{place}-{seed}-rows-{number}"), PROBED)
+    def piece(self, arm_index: int, seed: int, number: int) -> TablePiece:
+        return TablePiece(self, self.path(arm_index, seed).with_stem(f"{arm_index}-{seed}-rows-{number}"), PROBED)
 
     @contextmanager
     def written(self, path: Path) -> Iterator[zipfile.ZipFile]:
@@ -184,18 +184,18 @@ class Parts:
         except (OSError, ValueError, zipfile.BadZipFile, KeyError):
             return None
 
-    def take_checkpoint(self, place: int, seed: int, other: Parts, other_place: int) -> None:
+    def take_checkpoint(self, arm_index: int, seed: int, other: Parts, other_index: int) -> None:
         """Copy the checkpoint of the same task in another run, with its pieces, if it is further. Raises OSError."""
-        theirs = other.about(other.checkpoint(other_place, seed))
-        ours = self.about(self.checkpoint(place, seed))
+        theirs = other.about(other.checkpoint(other_index, seed))
+        ours = self.about(self.checkpoint(arm_index, seed))
         with suppress(KeyError, TypeError, zipfile.BadZipFile):  # it has none, or a damaged one
             if ours and (ours["windows"], ours["seconds"]) >= (theirs["windows"], theirs["seconds"]):
                 return
             numbers = range(theirs["pieces"])
-            delete(self.checkpoint(place, seed))
+            delete(self.checkpoint(arm_index, seed))
             for number in numbers:
-                self._copy(other, other.piece(other_place, seed, number).path, self.piece(place, seed, number).path)
-            self._copy(other, other.checkpoint(other_place, seed), self.checkpoint(place, seed))
+                self._copy(other, other.piece(other_index, seed, number).path, self.piece(arm_index, seed, number).path)
+            self._copy(other, other.checkpoint(other_index, seed), self.checkpoint(arm_index, seed))
 
     def about(self, path: Path) -> dict[str, Any]:
         """Return the member `ABOUT` of an archive, which is empty if the archive is unusable."""

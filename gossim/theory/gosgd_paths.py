@@ -74,9 +74,9 @@ class _Paths:
     def distances(self, steps: np.ndarray) -> np.ndarray:
         """Return the `consensus_distance` after each expected number of steps, `(paths, n)`."""
         distances = np.zeros((len(self.held), len(steps)))
-        for place, time in enumerate(np.asarray(steps, dtype=float) / self.workers):
+        for index, time in enumerate(np.asarray(steps, dtype=float) / self.workers):
             self.advance(time)
-            distances[:, place] = self.consensus_distance()
+            distances[:, index] = self.consensus_distance()
         return distances
 
     def advance(self, time: float) -> None:

@@ -68,9 +68,9 @@ def _values_at(run: RunData, arm: str, seed: int, times_s: np.ndarray, coordinat
         vectors = np.frombuffer(b"".join(rows["x"]), dtype).reshape(len(rows), -1)[:, coordinates]
         if values is None:
             values = np.empty((*is_filled.shape, vectors.shape[1]), dtype)
-        places = np.searchsorted(times_s, rows["time_s"]), rows["worker"].to_numpy()
-        values[places] = vectors
-        is_filled[places] = True
+        indices = np.searchsorted(times_s, rows["time_s"]), rows["worker"].to_numpy()
+        values[indices] = vectors
+        is_filled[indices] = True
     return values if is_filled.all() else None
 
 

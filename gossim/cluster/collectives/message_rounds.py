@@ -14,7 +14,7 @@ from ..network.link_rates import End, LinkRates
 
 
 class Sending(NamedTuple):
-    """A message between two members of a collective, which are identified by their positions, counted from 0.
+    """A message between two members of a collective, which are identified by their ranks in it, counted from 0.
 
     If `adds` is true, the receiver adds the payload to its local vector. An `early` message is sent as soon as the
     sender reaches the round. Any other message waits until the receiver has reached that round too, as in MPI's
@@ -34,32 +34,32 @@ and has received and reduced those addressed to it.
 """
 
 
-def ring(places: Sequence[int], size_bytes: float) -> list[Round]:
+def ring(ranks: Sequence[int], size_bytes: float) -> list[Round]:
     """Return the 2(p−1) rounds of a ring, in each of which every member forwards 1/p of the vector to the next."""
-    count = len(places)
-    following = (*places[1:], places[0])
+    count = len(ranks)
+    following = (*ranks[1:], ranks[0])
     adding, passing = (
-        [Sending(m, n, size_bytes / count, adds, True) for m, n in zip(places, following, strict=True)]
+        [Sending(m, n, size_bytes / count, adds, True) for m, n in zip(ranks, following, strict=True)]
         for adds in (True, False)
     )
     rounds: list[Round] = [adding] * (count - 1)
     return rounds + [passing] * (count - 1)
 
 
-def reduction(places: Sequence[int], size_bytes: float) -> list[Round]:
+def reduction(ranks: Sequence[int], size_bytes: float) -> list[Round]:
     """Return the rounds of a binomial-tree reduction to the first member."""
-    reach = [2**number for number in range(_ceil_log2(len(places)))]
+    reach = [2**number for number in range(_ceil_log2(len(ranks)))]
     return [
-        [Sending(places[first + step], places[first], size_bytes, True) for first in _subtree_roots(len(places), step)]
+        [Sending(ranks[first + step], ranks[first], size_bytes, True) for first in _subtree_roots(len(ranks), step)]
         for step in reach
     ]
 
 
-def broadcast(places: Sequence[int], size_bytes: float) -> list[Round]:
+def broadcast(ranks: Sequence[int], size_bytes: float) -> list[Round]:
     """Return the rounds of a binomial-tree broadcast from the first member."""
     return [
         [Sending(s.receiver, s.sender, size_bytes, False) for s in messages]
-        for messages in reversed(reduction(places, size_bytes))
+        for messages in reversed(reduction(ranks, size_bytes))
     ]
 
 
@@ -78,14 +78,14 @@ def fold_members(count: int, size_bytes: float, inside: Callable[[int], list[Rou
     At the end, the partner sends back the sum.
     """
     power = 2 ** int(math.log2(count))
-    before = [Sending(place, place - power, size_bytes, True) for place in range(power, count)]
-    after = [Sending(place - power, place, size_bytes, False) for place in range(power, count)]
+    before = [Sending(rank, rank - power, size_bytes, True) for rank in range(power, count)]
+    after = [Sending(rank - power, rank, size_bytes, False) for rank in range(power, count)]
     return [*([before] if before else []), *inside(power), *([after] if after else [])]
 
 
 def exchange(power: int, distance: int, size_bytes: float, adds: bool) -> Round:
-    """Return the round in which each member exchanges with the member whose position differs in the bit `distance`."""
-    return [Sending(place, place ^ distance, size_bytes, adds) for place in range(power)]
+    """Return the round in which each member exchanges with the member whose rank differs in the bit `distance`."""
+    return [Sending(rank, rank ^ distance, size_bytes, adds) for rank in range(power)]
 
 
 def side_by_side(groups: Iterable[list[Round]]) -> list[Round]:
@@ -102,7 +102,7 @@ def side_by_side(groups: Iterable[list[Round]]) -> list[Round]:
 
 
 def bytes_by_pair(rounds: Sequence[Round]) -> dict[tuple[int, int], float]:
-    """Return the total bytes that each (sender, receiver) pair of positions transfers in these rounds.
+    """Return the total bytes that each (sender, receiver) pair of ranks transfers in these rounds.
 
     A round object that occurs repeatedly, as in a ring, is scanned only once.
     """
@@ -128,7 +128,7 @@ def loads(rounds: Sequence[Round], count: int) -> list[Load]:
     for (sender, receiver), size_bytes in bytes_by_pair(rounds).items():
         up[sender] += size_bytes
         down[receiver] += size_bytes
-    return [Load(up[place], down[place]) for place in range(count)]
+    return [Load(up[rank], down[rank]) for rank in range(count)]
 
 
 class Links(NamedTuple):
@@ -152,7 +152,7 @@ def duration_s(rounds: Sequence[Round], nodes: Sequence[int], links: Links) -> f
 
     Args:
         rounds: The rounds of the collective.
-        nodes: The node index of the member at each position.
+        nodes: The node index of the member of each rank.
         links: The network between the members.
     """
     ready = np.zeros(len(nodes))

@@ -123,7 +123,7 @@ class Nccl(Collective):
 
     def latency_s(self, ring: Sequence[float]) -> float:
         """Return the mean latency between nodes. The latency within a node is included in `inside_s`."""
-        nodes = [place // self.workers_per_node for place in range(len(ring))]
+        nodes = [rank // self.workers_per_node for rank in range(len(ring))]
         between = [s for s, node, following in zip(ring, nodes, (*nodes[1:], 0), strict=True) if node != following]
         return sum(between) / len(between) if between else 0.0
 

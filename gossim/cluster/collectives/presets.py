@@ -106,9 +106,9 @@ class Measured(Collective, FromFile):
         sizes = list(times)
         if n > sizes[-1]:
             raise InputError(f"{self.file}: has all-reduces of up to {sizes[-1]:,} bytes, but the vector has {n:,}")
-        place = bisect_left(sizes, n)
-        if place == 0:
+        index = bisect_left(sizes, n)
+        if index == 0:
             return times[sizes[0]]
-        low = sizes[place - 1]
-        high = sizes[place]
+        low = sizes[index - 1]
+        high = sizes[index]
         return times[low] + (times[high] - times[low]) * (n - low) / (high - low)

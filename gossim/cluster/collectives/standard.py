@@ -66,7 +66,7 @@ class RingGather(MessageCollective):
         return CollectiveCost((p - 1) * (a + n * (b + g)), p * (p - 1), p * (p - 1) * n)
 
     def rounds(self, p: int, n: int) -> list[Round]:
-        passing = [Sending(place, (place + 1) % p, n, True, True) for place in range(p)]
+        passing = [Sending(rank, (rank + 1) % p, n, True, True) for rank in range(p)]
         return [passing] * (p - 1)
 
     def loads(self, p: int, n: int) -> list[Load]:
@@ -252,8 +252,8 @@ class ParameterServer(MessageCollective):
 
     def rounds(self, p: int, n: int) -> list[Round]:
         return [
-            [Sending(place, p, n, True) for place in range(p)],
-            [Sending(p, place, n, False) for place in range(p)],
+            [Sending(rank, p, n, True) for rank in range(p)],
+            [Sending(p, rank, n, False) for rank in range(p)],
         ]
 
     @property

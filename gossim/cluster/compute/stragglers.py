@@ -212,10 +212,10 @@ class Bursty(Straggler):
                 ahead.popleft()
 
             at_s = now_s
-            for place in itertools.count():
-                if place == len(ahead):
+            for index in itertools.count():
+                if index == len(ahead):
                     ahead.append(next(intervals))
-                slow, end_s = ahead[place]
+                slow, end_s = ahead[index]
                 if end_s <= at_s:
                     continue
 
@@ -224,7 +224,7 @@ class Bursty(Straggler):
                     break
                 work_s -= (end_s - at_s) / pace
                 at_s = end_s
-                if place >= BURSTY_INTERVALS.maximum:
+                if index >= BURSTY_INTERVALS.maximum:
                     raise RunError(
                         f"a gradient that starts at {now_s:g} s spans more than {BURSTY_INTERVALS.maximum:,} "
                         f"intervals of a bursty straggler, with {work_s:g} s of work left: they are too short for this "

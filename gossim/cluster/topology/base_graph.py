@@ -121,7 +121,7 @@ def base_graph(nodes: Sequence[int], degree: int) -> list[WeightedEdges]:
     size = len(nodes) // smooth
     groups = [nodes[start : start + size] for start in range(0, len(nodes), size)]
     within = _merge_sequences(simple_base_graph(group, degree) for group in groups)
-    across = _merge_sequences(hyper_hypercube([group[place] for group in groups], degree) for place in range(size))
+    across = _merge_sequences(hyper_hypercube([group[index] for group in groups], degree) for index in range(size))
     at_once = simple_base_graph(nodes, degree)
     return at_once if len(at_once) < len(within) + len(across) else within + across
 
@@ -141,8 +141,8 @@ def hyper_hypercube(nodes: Sequence[int], degree: int) -> list[WeightedEdges]:
             rest //= factor
     rounds = []
     for factor in reversed(factors):
-        first = [place for place in range(len(nodes)) if place // stride % factor == 0]
-        rounds.append(_clique_links([nodes[place + stride * digit] for digit in range(factor)] for place in first))
+        first = [index for index in range(len(nodes)) if index // stride % factor == 0]
+        rounds.append(_clique_links([nodes[index + stride * digit] for digit in range(factor)] for index in first))
         stride *= factor
     return rounds
 
@@ -161,24 +161,24 @@ def simple_base_graph(nodes: Sequence[int], degree: int) -> list[WeightedEdges]:
     sets = [[node for part in set_parts for node in part] for set_parts in parts]
     whole = [hyper_hypercube(members, degree) for members in sets]
     inner = [
-        _merge_sequences(hyper_hypercube(part, degree) for part in set_parts) if len(set_parts[0]) > 1 else whole[place]
-        for place, set_parts in enumerate(parts)
+        _merge_sequences(hyper_hypercube(part, degree) for part in set_parts) if len(set_parts[0]) > 1 else whole[index]
+        for index, set_parts in enumerate(parts)
     ]
     rounds = [[link for cube in whole if cube for link in cube[m % len(cube)]] for m in range(len(whole[0]))]
     for m in range(1 + len(inner[0])):
         links = _links_to_later(parts, sets, m, degree) if m < len(sets) - 1 else []
-        for place, sequence in enumerate(inner[: m + 1]):
-            begun = m - place - (place < len(sets) - 1)
+        for index, sequence in enumerate(inner[: m + 1]):
+            begun = m - index - (index < len(sets) - 1)
             links += sequence[begun % len(sequence)] if sequence and begun >= 0 else []
         rounds.append(links)
     return rounds
 
 
-def _links_to_later(parts: list[list[Sequence[int]]], sets: list[list[int]], place: int, degree: int) -> WeightedEdges:
-    """Return the links between set `place` and all later sets. The unmatched nodes of the set average in groups."""
-    remaining = [list(part) for part in parts[place]]
-    share = len(sets[place]) / sum(map(len, sets[place:])) / len(remaining)
-    later = [node for later_set in sets[place + 1 :] for node in later_set]
+def _links_to_later(parts: list[list[Sequence[int]]], sets: list[list[int]], index: int, degree: int) -> WeightedEdges:
+    """Return the links between set `index` and all later sets. The unmatched nodes of the set average in groups."""
+    remaining = [list(part) for part in parts[index]]
+    share = len(sets[index]) / sum(map(len, sets[index:])) / len(remaining)
+    later = [node for later_set in sets[index + 1 :] for node in later_set]
     links = [(node, part.pop(), share) for node in later for part in remaining]
     unmatched = [node for part in remaining for node in part]
     return links + _clique_links(unmatched[at : at + degree + 1] for at in range(0, len(unmatched), degree + 1))

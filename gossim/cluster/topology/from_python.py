@@ -51,11 +51,11 @@ class Findings:
     notes: list[str] = field(default_factory=list)
     labels: dict[str, tuple[str, ...]] = field(default_factory=dict)
 
-    def unlabelled(self, labelled: Labelled[T], place: str, noun: str) -> T:
+    def unlabelled(self, labelled: Labelled[T], location: str, noun: str) -> T:
         """Record which worker each label becomes, and return the content."""
         if labelled.labels and not is_numbering(labelled.labels):
-            self.labels[place] = labelled.labels
-            self.notes.append(order_note(place, labelled.labels, noun))
+            self.labels[location] = labelled.labels
+            self.notes.append(order_note(location, labelled.labels, noun))
         return labelled.content
 
     def log(self) -> None:
@@ -86,18 +86,18 @@ def with_plain_topologies(data: Any) -> Any:
 
 def _converted(value: Any, path: tuple[str, ...], findings: Findings) -> Any:
     """Convert the value at a path of keys. In a grid, a list holds the alternatives."""
-    place = ".".join(path)
+    location = ".".join(path)
     keys = path[1:] if path[:1] == ("sweep",) else path
     keys = keys[2:] if keys[:1] == ("arms",) else keys
 
     if keys == ("topology", "matrix"):
-        return _matrices(value, place, findings)
+        return _matrices(value, location, findings)
     if keys in POINTS:
-        return _points(value, place, findings)
+        return _points(value, location, findings)
     if keys in LINKS and is_frame(value):
-        return {"matrix": packed_matrix(frame_text(value), place)}
+        return {"matrix": packed_matrix(frame_text(value), location)}
     if keys[:2] in LINKS and keys[2:] == ("matrix",) and is_frame(value):
-        return packed_matrix(frame_text(value), place)
+        return packed_matrix(frame_text(value), location)
 
     is_topology = keys in (("topology",), ("topology", "base"))
     if not (is_topology or keys in SECTIONS) or len(path) > 5:
@@ -112,7 +112,7 @@ def _converted(value: Any, path: tuple[str, ...], findings: Findings) -> Any:
     if not isinstance(value, Mapping) or (keys == ("problem", "model") and _is_custom(value.get("name"))):
         return value
     if is_topology and "edges" in value:
-        value = {**value, **_edges(value["edges"], value.get("directed"), place, findings)}
+        value = {**value, **_edges(value["edges"], value.get("directed"), location, findings)}
     return {key: _converted(inner, (*path, *str(key).split(".")), findings) for key, inner in value.items()}
 
 
@@ -121,13 +121,13 @@ def _is_custom(name: Any) -> bool:
     return callable(name) or ":" in str(name)
 
 
-def _points(value: Any, place: str, findings: Findings) -> Any:
+def _points(value: Any, location: str, findings: Findings) -> Any:
     """Return a data frame or a series as lists in the order of the workers. A list may hold several."""
 
     def plain(table: Any) -> Any:
         if not (is_frame(table) or is_series(table)):
             return table
-        return findings.unlabelled(frame_values(table, place, findings.notes), place, "rows")
+        return findings.unlabelled(frame_values(table, location, findings.notes), location, "rows")
 
     return [plain(inner) for inner in value] if isinstance(value, list) else plain(value)
 
@@ -159,14 +159,14 @@ def _numpy(value: Any) -> Any:
     return np.asarray(value.detach().cpu().double().to_dense() if hasattr(value, "detach") else value)
 
 
-def _matrices(value: Any, place: str, findings: Findings, count: int = 1) -> Any:
+def _matrices(value: Any, location: str, findings: Findings, count: int = 1) -> Any:
     """Return a matrix, or a sequence of `count` matrices in all, as lists or packed."""
     if _is_graph(value):
-        raise InputError(f"{place}: is a graph; give it as {{'name': 'edge_list', 'edges': graph}}")
+        raise InputError(f"{location}: is a graph; give it as {{'name': 'edge_list', 'edges': graph}}")
     if is_frame(value):
-        value = findings.unlabelled(frame_matrix(value, place, findings.notes), place, "rows").sparse()
+        value = findings.unlabelled(frame_matrix(value, location, findings.notes), location, "rows").sparse()
     elif isinstance(value, list | tuple) and any(map(is_frame, value)):
-        value = _frames_in_one_order(value, place, findings)
+        value = _frames_in_one_order(value, location, findings)
     if _is_array(value) and value.ndim == 3:
         value = list(value)
     elif isinstance(value, list | tuple) and value and getattr(value[0], "ndim", 0) == 1:
@@ -176,39 +176,39 @@ def _matrices(value: Any, place: str, findings: Findings, count: int = 1) -> Any
         if count * len(value) ** 2 <= READABLE or not is_square:
             return value
         if not all(type(cell) in (int, float) for row in value for cell in row):
-            value = [[weight_of(cell, f"{place}: row {i}: ") for cell in row] for i, row in enumerate(value)]
+            value = [[weight_of(cell, f"{location}: row {i}: ") for cell in row] for i, row in enumerate(value)]
         value = np.array(value)
     if isinstance(value, list | tuple) and count < READABLE**2 and not _is_nested(value, 5):
-        return [_matrices(inner, place, findings, count * len(value)) for inner in value]
+        return [_matrices(inner, location, findings, count * len(value)) for inner in value]
     if not _is_array(value):
         return value
-    matrix = square_matrix(_numpy(value), f"{place}: ")
+    matrix = square_matrix(_numpy(value), f"{location}: ")
     if count * matrix.size**2 <= READABLE:
         return matrix.toarray().tolist()
     last = matrix.size - 1  # a zero in the last corner records the size
     return pack(np.vstack([np.column_stack([matrix.rows, matrix.columns, matrix.values]), [last, last, 0]]))
 
 
-def _frames_in_one_order(values: Sequence[Any], place: str, findings: Findings) -> list[Any]:
+def _frames_in_one_order(values: Sequence[Any], location: str, findings: Findings) -> list[Any]:
     """Replace the data frames in a sequence of matrices by arrays, in the order of the first one's labels."""
-    frames = [frame_matrix(value, place, findings.notes) for value in values if is_frame(value)]
-    findings.unlabelled(frames[0], place, "rows")
-    matrices = iter(in_one_order(place, frames, findings.notes))
+    frames = [frame_matrix(value, location, findings.notes) for value in values if is_frame(value)]
+    findings.unlabelled(frames[0], location, "rows")
+    matrices = iter(in_one_order(location, frames, findings.notes))
     return [next(matrices).sparse() if is_frame(value) else value for value in values]
 
 
-def _edges(value: Any, directed: Any, place: str, findings: Findings) -> dict[str, Any]:
+def _edges(value: Any, directed: Any, location: str, findings: Findings) -> dict[str, Any]:
     """Return `edges` for a graph, a data frame, an array or a list, and `directed` if a graph decides it."""
     decided = {}
     if _is_graph(value):
-        links = findings.unlabelled(numbered_links(value, place), place, "nodes")
+        links = findings.unlabelled(numbered_links(value, location), location, "nodes")
         if directed is True and not value.is_directed():
             links += [(j, i, weight) for i, j, weight in links if i != j]
         if directed is None and value.is_directed():
             decided = {"directed": True}
-        value = _link_lists(links, place)
+        value = _link_lists(links, location)
     elif is_frame(value):
-        value = _link_lists(findings.unlabelled(frame_links(value, place), place, "nodes"), place)
+        value = _link_lists(findings.unlabelled(frame_links(value, location), location, "nodes"), location)
     elif _is_array(value) and not hasattr(value, "tocoo"):
         value = _numpy(value).tolist()
     if _is_rows(value) and 3 * len(value) > READABLE and all(map(_is_link, value)):
@@ -216,8 +216,8 @@ def _edges(value: Any, directed: Any, place: str, findings: Findings) -> dict[st
     return {"edges": value, **decided}
 
 
-def _link_lists(links: list[tuple[Any, Any, Any]], place: str) -> list[list[Any]]:
-    return [[i, j] if w is None else [i, j, weight_of(w, f"{place}, link {i} to {j}: ")] for i, j, w in links]
+def _link_lists(links: list[tuple[Any, Any, Any]], location: str) -> list[list[Any]]:
+    return [[i, j] if w is None else [i, j, weight_of(w, f"{location}, link {i} to {j}: ")] for i, j, w in links]
 
 
 def _is_link(link: Any) -> bool:

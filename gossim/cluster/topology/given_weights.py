@@ -156,9 +156,9 @@ def _not_reached_from_first(graph: SparseMatrix) -> list[int]:
     frontier = [0]
     while frontier and missing:
         node = frontier.pop()
-        found = missing.intersection(graph.columns[starts[node] : starts[node + 1]].tolist())
-        missing -= found
-        frontier += found
+        reached = missing.intersection(graph.columns[starts[node] : starts[node + 1]].tolist())
+        missing -= reached
+        frontier += reached
     return sorted(missing)
 
 

@@ -52,22 +52,23 @@ def inline_matrices(value: Any) -> tuple[SparseMatrix, ...]:
     return (_matrix(value, ""),)
 
 
-def _matrix(value: Any, place: str) -> SparseMatrix:
+def _matrix(value: Any, location: str) -> SparseMatrix:
     if isinstance(value, str):
         from scipy.sparse import coo_array
 
         triples = _unpack(value)
         rows, columns = triples[:, :2].astype(np.int64).T
-        return square_matrix(coo_array((triples[:, 2], (rows, columns))), place)
+        return square_matrix(coo_array((triples[:, 2], (rows, columns))), location)
     if not (isinstance(value, tuple) and value and all(isinstance(row, tuple) for row in value)):
-        raise InputError(f"{place}must be a list of rows, as in [[0.75, 0.25], [0.25, 0.75]]")
+        raise InputError(f"{location}must be a list of rows, as in [[0.75, 0.25], [0.25, 0.75]]")
     for i, row in enumerate(value):
         if len(row) != len(value):
-            raise InputError(f"{place}row {i} has {len(row)} weights, but there are {len(value)} rows")
+            raise InputError(f"{location}row {i} has {len(row)} weights, but there are {len(value)} rows")
     weights = [
-        [weight_of(cell, f"{place}row {i}, column {j}: ") for j, cell in enumerate(row)] for i, row in enumerate(value)
+        [weight_of(cell, f"{location}row {i}, column {j}: ") for j, cell in enumerate(row)]
+        for i, row in enumerate(value)
     ]
-    return square_matrix(np.array(weights), place)
+    return square_matrix(np.array(weights), location)
 
 
 @lru_cache(maxsize=16)

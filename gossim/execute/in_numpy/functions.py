@@ -82,7 +82,7 @@ def _mapped(f: MapFunction, *rows: np.ndarray) -> Any:
     """Call a user's function on copies of its arguments. These problems have one tensor, so `shapes` has no effect."""
     values = [row[0] if is_scalar else row for row, is_scalar in zip(rows, f.scalars, strict=True)]
     arguments = [np.array(value).view(_Argument) for value in values]
-    place = f.callback.place
+    location = f.callback.place
     try:
         f.callback.check()
         with seeded(f.key):
@@ -91,11 +91,11 @@ def _mapped(f: MapFunction, *rows: np.ndarray) -> Any:
             raise TypeError("it returns None")
         result = np.array(returned, rows[0].dtype)
     except Exception as error:  # a user's code may raise anything, and may be written for tensors
-        raise NeedsTorch(f"{place}: the function failed on NumPy arrays: {located_error(error)}") from error
+        raise NeedsTorch(f"{location}: the function failed on NumPy arrays: {located_error(error)}") from error
     shape = () if f.reduces else values[0].shape
     if result.shape != shape and not result.size == 1 == np.prod(shape):
         wanted = "one number" if f.reduces else f"an array of shape {shape}"
-        raise NeedsTorch(f"{place}: the function must return {wanted}, but returns {result.shape}")
+        raise NeedsTorch(f"{location}: the function must return {wanted}, but returns {result.shape}")
     return result.reshape(shape)
 
 
@@ -116,10 +116,10 @@ def _clipped_mean(f: ClippedMeanFunction, centre: np.ndarray, *vectors: np.ndarr
     return centre + moved
 
 
-def _only_at(places: Any, v: np.ndarray, function: Any = None) -> np.ndarray:
-    """Return `v` with zeros except at `places`, where an optional `function` is applied to it."""
+def _only_at(indices: Any, v: np.ndarray, function: Any = None) -> np.ndarray:
+    """Return `v` with zeros except at `indices`, where an optional `function` is applied to it."""
     kept = np.zeros_like(v)
-    kept[places] = v[places] if function is None else _implementation(function)(function, v[places])
+    kept[indices] = v[indices] if function is None else _implementation(function)(function, v[indices])
     return kept
 
 
@@ -133,8 +133,8 @@ def _top_k(f: TopKFunction, v: np.ndarray) -> np.ndarray:
 
 def _random_k(f: RandomKFunction, v: np.ndarray) -> np.ndarray:
     key = mix(mix(words(f.seed, f.number)).sum(keepdims=True))
-    places = np.argsort(uniforms(key, len(v)))[-kept_count(f.fraction, len(v)) :]
-    return _only_at(np.sort(places), v, f.function)
+    indices = np.argsort(uniforms(key, len(v)))[-kept_count(f.fraction, len(v)) :]
+    return _only_at(np.sort(indices), v, f.function)
 
 
 FUNCTIONS: dict[type, Callable[..., Any]] = {

@@ -63,8 +63,8 @@ def _mismatch(loop: TorchLoop, points: list[torch.Tensor]) -> str | None:
         small_batches = [(map_inputs(itemgetter(span), inputs), targets[span]) for span in spans]
     for x in (point.to(problem.dtype) for point in points):
         statistics = problem.statistics(x)
-        whole, *pieces = problem.predictions(x, statistics, [(inputs, targets), *small_batches])
-        joined = torch.cat([piece.outputs.flatten() for piece in pieces])  # `squeeze` drops the axis of one sample
+        whole, *chunks = problem.predictions(x, statistics, [(inputs, targets), *small_batches])
+        joined = torch.cat([chunk.outputs.flatten() for chunk in chunks])  # `squeeze` drops the axis of one sample
         is_per_sample = whole.outputs.shape[:1] == (len(targets),) and len(joined) == whole.outputs.numel()
         if is_per_sample and not _are_close(problem, whole.outputs, joined.view(whole.outputs.shape)):
             return (
@@ -76,7 +76,7 @@ def _mismatch(loop: TorchLoop, points: list[torch.Tensor]) -> str | None:
                 "its outputs in eval mode differ from those in a plain PyTorch loop; a dropout or BatchNorm layer "
                 f"may be referenced in two places; {LAMBDA_HINT}"
             )
-        if whole.loss is not None and not _is_same_loss(problem.mean_loss([whole]), problem.mean_loss(pieces)):
+        if whole.loss is not None and not _is_same_loss(problem.mean_loss([whole]), problem.mean_loss(chunks)):
             return (
                 "the loss that it returns is not the mean over the labels of a batch, so the reported losses would "
                 "depend on the evaluation batch size; return the mean, or name a custom function in problem.loss"
@@ -91,7 +91,7 @@ def _are_close(problem: SupervisedProblem, expected: torch.Tensor, actual: torch
     return is_close(expected, actual)
 
 
-def _is_same_loss(whole: float | None, pieces: float | None) -> bool:
-    if whole is None or pieces is None or not math.isfinite(whole):
+def _is_same_loss(whole: float | None, chunked: float | None) -> bool:
+    if whole is None or chunked is None or not math.isfinite(whole):
         return True
-    return math.isclose(whole, pieces, rel_tol=LOSS_TOLERANCE, abs_tol=1e-6)
+    return math.isclose(whole, chunked, rel_tol=LOSS_TOLERANCE, abs_tol=1e-6)

@@ -265,9 +265,9 @@ def _partitioned_labels(spec: DataSpec, data: Dataset) -> np.ndarray:
 
 def _without_held_out(shares: Sequence[WorkerSamples], data: Dataset) -> list[np.ndarray]:
     """Convert shares of the samples as given to shares of the training split."""
-    places = np.full(data.given_samples, -1)
-    places[data.rows] = np.arange(len(data.train_y))
-    converted = [places[np.asarray(share)] for share in shares]
+    train_indices = np.full(data.given_samples, -1)
+    train_indices[data.rows] = np.arange(len(data.train_y))
+    converted = [train_indices[np.asarray(share)] for share in shares]
     for worker, share in enumerate(converted):
         if share.max() < 0:
             raise InputError(f"problem.data.partition: all samples of worker {worker} are held out; give a test split")

@@ -29,11 +29,11 @@ class BytesSpec(ReadSpec):
         return (self.context,)
 
 
-def windows(place: str, text: np.ndarray, context: int) -> Dataset:
+def windows(location: str, text: np.ndarray, context: int) -> Dataset:
     """Hold out the last 20% of a text, rounded up, and cut both splits into non-overlapping sequences.
 
     Args:
-        place: The source of the text, used as the prefix of error messages.
+        location: The source of the text, used as the prefix of error messages.
         text: The bytes of the text, `(n,)`, uint8.
         context: The sequence length.
 
@@ -46,7 +46,7 @@ def windows(place: str, text: np.ndarray, context: int) -> Dataset:
         count = (len(part) - 1) // context
         if count < 1:
             raise InputError(
-                f"{place}: has {len(text):,} bytes, of which {len(part):,} are in the {name} split; with "
+                f"{location}: has {len(text):,} bytes, of which {len(part):,} are in the {name} split; with "
                 f"problem.data.context = {context}, one sample needs {context + 1:,}"
             )
         used = count * context

@@ -124,7 +124,7 @@ class Batches:
                 self._note(*batch)
                 sha256.update(digest := _digest(batch))
                 if first < REPEATED_BATCHES * self.size and _digest(self.make(block)) != digest:
-                    raise InputError(f"{reader.place}: a batch {_survey.NOT_REPEATABLE}")
+                    raise InputError(f"{reader.location}: a batch {_survey.NOT_REPEATABLE}")
         report_activity(activity)
         return sha256.hexdigest()
 
@@ -167,7 +167,7 @@ class Batches:
                     return self._opened(self._functions[split](samples), len(rows))
             except Exception as error:  # user code may raise anything
                 subject = f"the batch that collate_fn makes of the samples {join_truncated(list(map(str, indices)))}"
-                raise InputError(f"{self.readers[split].place}: {subject}: {error_line(error)}") from None
+                raise InputError(f"{self.readers[split].location}: {subject}: {error_line(error)}") from None
 
     def _opened(self, batch: Any, count: int) -> Collated:
         if self.is_whole:

@@ -15,7 +15,7 @@ from ...readers.text.numerals import number_or_nan
 from ._dataset import Dataset
 
 
-def standardize_columns(place: str, data: Dataset, columns: list[str]) -> Dataset:
+def standardize_columns(location: str, data: Dataset, columns: list[str]) -> Dataset:
     """Standardize each input column with its mean and standard deviation in the training split.
 
     A constant column is only centered, as by scikit-learn's `StandardScaler`.
@@ -33,7 +33,7 @@ def standardize_columns(place: str, data: Dataset, columns: list[str]) -> Datase
     deviation[highest - lowest <= rounding] = 1
     for column, scale in zip(columns, deviation, strict=True):
         if scale == 0:
-            raise InputError(f"{place}: column '{column}' is too small to be standardized; rescale it")
+            raise InputError(f"{location}: column '{column}' is too small to be standardized; rescale it")
     train_x, test_x = ((x - mean) / deviation for x in (data.train_x, data.test_x))
     validation = data.validation and ((data.validation[0] - mean) / deviation, data.validation[1])
     return replace(data, train_x=train_x, test_x=test_x, validation=validation)
@@ -43,14 +43,14 @@ MISSING = ("", "nan", "na", "n/a", "null", "none", "-", "?")
 """Common placeholders for a missing value, in lowercase."""
 
 
-def rank_values(strings: Sequence[str], place: Callable[[int], str]) -> np.ndarray:
+def rank_values(strings: Sequence[str], location_of: Callable[[int], str]) -> np.ndarray:
     """Encode each string as the rank of its value among the sorted distinct values, `(n,)`, starting at 0.
 
     If all strings are numbers, they are sorted numerically, so that 2 comes before 10.
 
     Args:
         texts: One string per sample.
-        place: Maps a sample index to its location, for error messages.
+        location_of: Maps a sample index to its location, for error messages.
 
     Raises:
         InputError: If a value is missing, or if one number is written in two ways, such as 1 and 1.0.
@@ -60,36 +60,36 @@ def rank_values(strings: Sequence[str], place: Callable[[int], str]) -> np.ndarr
     # In a non-numeric column, "NA" may be a real value, such as the country code of Namibia.
     missing = next((text for text in values if text == "" or (numeric and text.lower() in MISSING)), None)
     if missing is not None:
-        raise InputError(f"{place(strings.index(missing))}: a value is missing ({missing!r}); fill it in")
+        raise InputError(f"{location_of(strings.index(missing))}: a value is missing ({missing!r}); fill it in")
     written: dict[Decimal, str] = {}
     for text in values if numeric else ():
         other = written.setdefault(Decimal(text), text)
         if other != text:
             raise InputError(
-                f"{place(strings.index(text))}: {text!r} is the same number as {other!r}; use one spelling"
+                f"{location_of(strings.index(text))}: {text!r} is the same number as {other!r}; use one spelling"
             )
     ordered = [written[number] for number in sorted(written)] if numeric else sorted(values)
-    places = {text: rank for rank, text in enumerate(ordered)}
-    return np.array([places[text] for text in strings])
+    rank_of = {text: rank for rank, text in enumerate(ordered)}
+    return np.array([rank_of[text] for text in strings])
 
 
-def respellings(place: str, name: str, values: np.ndarray) -> list[str]:
+def respellings(location: str, name: str, values: np.ndarray) -> list[str]:
     """Return a warning if two strings of a partition column may be spellings of the same value."""
     spellings: dict[str, str] = {}
     for text in map(str, np.unique(values)) if values.dtype.kind in "SU" else ():
         if (other := spellings.setdefault(fold_name(text), text)) != text:
-            return [f"{place}: {other!r} and {text!r} in '{name}' are two groups; if they are one, use one spelling"]
+            return [f"{location}: {other!r} and {text!r} in '{name}' are two groups; if they are one, use one spelling"]
     return []
 
 
-def column_ranks(place: str, name: str, values: np.ndarray, samples: int) -> np.ndarray:
+def column_ranks(location: str, name: str, values: np.ndarray, samples: int) -> np.ndarray:
     """Return a partition column as integers, `(samples,)`. Raises InputError."""
     if values.shape != (samples,) or values.dtype.kind not in "iubSU":
         raise InputError(
-            f"{place}: the partition column '{name}' is {values.dtype} of shape {values.shape}; it must hold an "
+            f"{location}: the partition column '{name}' is {values.dtype} of shape {values.shape}; it must hold an "
             f"integer or a string for each sample of train_x, so its shape must be ({samples},)"
         )
     if values.dtype.kind in "iub":
         return values
     strings = np.char.decode(values) if values.dtype.kind == "S" else values
-    return rank_values(strings.tolist(), lambda sample: f"{place}: sample {sample} of '{name}', counted from 0")
+    return rank_values(strings.tolist(), lambda sample: f"{location}: sample {sample} of '{name}', counted from 0")

@@ -103,7 +103,7 @@ def _restore(generator: Any, state: Any) -> None:
 
 def reachable(dataset: object, kinds: tuple[type, ...]) -> list[Any]:
     """Return the objects of these types that a Dataset reaches by attributes, closures or global variables."""
-    found: list[Any] = []
+    matches: list[Any] = []
     queue = deque([dataset])
     seen = {id(dataset): dataset}
     for _ in range(MAX_VISITED):
@@ -111,12 +111,12 @@ def reachable(dataset: object, kinds: tuple[type, ...]) -> list[Any]:
             break
         value = queue.popleft()
         if issubclass(type(value), kinds):
-            found.append(value)
+            matches.append(value)
         else:
             new = {id(referent): referent for referent in _referents(value) if id(referent) not in seen}
             seen |= new
             queue.extend(new.values())
-    return found
+    return matches
 
 
 def _referents(value: Any) -> list[Any]:

@@ -23,7 +23,7 @@ SAMPLES = 500
 """The maximum number of evenly spaced samples that are checked."""
 
 
-def require_float32_precision(place: str, data: Dataset) -> None:
+def require_float32_precision(location: str, data: Dataset) -> None:
     """Raise InputError if float32 would merge distinct values. Unix times, for example, become multiples of 128 s.
 
     Only float64 arrays are checked.
@@ -36,10 +36,10 @@ def require_float32_precision(place: str, data: Dataset) -> None:
             step = -(-len(array) // SAMPLES)
             for name, values in fields_of(role, np.asarray(array[::step])).items():
                 if values.dtype == np.float64:
-                    _reject_rounded(place, name, values)
+                    _reject_rounded(location, name, values)
 
 
-def check_float32_points(place: str, points: np.ndarray) -> str | None:
+def check_float32_points(location: str, points: np.ndarray) -> str | None:
     """Return a warning if float32 noticeably changes the distances between `points`, `(count, dim)`.
 
     Raises:
@@ -48,7 +48,7 @@ def check_float32_points(place: str, points: np.ndarray) -> str | None:
     largest = float(abs(points).max())
     if largest > FLOAT32_MAX:
         raise InputError(
-            f"{place}: {largest:.3g} exceeds {FLOAT32_MAX:.2g}, the maximum of float32; set dtype: float64"
+            f"{location}: {largest:.3g} exceeds {FLOAT32_MAX:.2g}, the maximum of float32; set dtype: float64"
         )
     if np.ptp(points, axis=0).max() <= MIN_RELATIVE_RANGE * largest:
         return None
@@ -57,8 +57,8 @@ def check_float32_points(place: str, points: np.ndarray) -> str | None:
     if share <= MAX_ROUNDING_ERROR:
         return None
     message = (
-        f"{place}: the numbers range {_resolution(points[:, errors.argmax()])}, so rounding errors are {share:.1%} of "
-        "their spread; subtract their mean, or set dtype: float64"
+        f"{location}: the numbers range {_resolution(points[:, errors.argmax()])}, so rounding errors are {share:.1%} "
+        "of their spread; subtract their mean, or set dtype: float64"
     )
     if share > MAX_POINT_ERROR:
         raise InputError(message)
@@ -71,7 +71,7 @@ def _resolution(column: np.ndarray) -> str:
     return f"from {column.min():.12g} to {column.max():.12g}, where float32 can represent only multiples of {step:g}"
 
 
-def _reject_rounded(place: str, role: str, values: np.ndarray) -> None:
+def _reject_rounded(location: str, role: str, values: np.ndarray) -> None:
     values = values.reshape(len(values), -1)
     single = values.astype(np.float32)
     largest = abs(values).max(axis=0)
@@ -80,6 +80,6 @@ def _reject_rounded(place: str, role: str, values: np.ndarray) -> None:
     affected = np.flatnonzero(lost & (np.ptp(values, axis=0) > MIN_RELATIVE_RANGE * largest))
     if len(affected):
         raise InputError(
-            f"{place}: {role} {affected[0]} of each sample, counted from 0, ranges "
+            f"{location}: {role} {affected[0]} of each sample, counted from 0, ranges "
             f"{_resolution(values[:, affected[0]])}; subtract its mean, or set dtype: float64"
         )

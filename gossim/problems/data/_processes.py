@@ -79,9 +79,9 @@ class Processes:
             self._started.popitem(last=False)
         missing = [request for request in dict.fromkeys(requests) if (split, request) not in self._started]
         for first in range(min(self.count, len(missing))):
-            piece = missing[first :: self.count]
-            future = self._pool.submit(_read, split, piece)
-            self._started.update(((split, request), (future, place)) for place, request in enumerate(piece))
+            chunk = missing[first :: self.count]
+            future = self._pool.submit(_read, split, chunk)
+            self._started.update(((split, request), (future, position)) for position, request in enumerate(chunk))
 
     def take(self, split: str, requests: Sequence[Request]) -> Read:
         """Return these samples. Raises whatever has stopped a process from reading them."""
@@ -89,9 +89,9 @@ class Processes:
         pickled = {}
         used: set[int] = set()
         for request in dict.fromkeys(requests):
-            future, place = self._started.pop((split, request))
+            future, position = self._started.pop((split, request))
             read = future.result()
-            pickled[request] = read.samples[place]
+            pickled[request] = read.samples[position]
             used |= read.used
         self._sample_bytes = sum(map(len, pickled.values())) // len(pickled)
         return Read([pickle.loads(pickled[request]) for request in requests], used, read.seconds)

@@ -36,7 +36,7 @@ class Reader:
     """Reads one split, and leaves all random number generators as they were.
 
     Args:
-        place: The name of the split in messages.
+        location: The name of the split in messages.
         split: `train`, `validation` or `test`. Each has different keys for evaluation.
         dataset: An object with `__len__` and `__getitem__`.
         processes: Those of its loader's `num_workers`.
@@ -45,10 +45,10 @@ class Reader:
         unused: The keys of dictionary samples that are not read.
     """
 
-    def __init__(self, place: str, split: str, dataset: Any, processes: Processes | None = None):
+    def __init__(self, location: str, split: str, dataset: Any, processes: Processes | None = None):
         self.processes = processes
         self._sample_s = 0.0  # the time of one sample in the latest read
-        self.place = place
+        self.location = location
         self.dataset = dataset
         self.split = split
         self._used: set[int] = set()  # the generators that reads have used so far; only these are seeded per sample
@@ -85,7 +85,9 @@ class Reader:
             self._first = self._first or (arrays[0][:1].copy(), arrays[1][:1].copy())
             _require_same_form(self._first, arrays)
         except (TypeError, ValueError) as error:
-            raise InputError(f"{self.place}: its samples cannot be converted to arrays: {error_line(error)}") from None
+            raise InputError(
+                f"{self.location}: its samples cannot be converted to arrays: {error_line(error)}"
+            ) from None
         self._require_finite(indices, arrays)
         return arrays
 
@@ -155,7 +157,7 @@ class Reader:
             raise self._unreadable(index, error) from None
 
     def _unreadable(self, index: int, error: Exception) -> InputError:
-        message = f"{self.place}: sample {index} cannot be read: {error_line(error)}"
+        message = f"{self.location}: sample {index} cannot be read: {error_line(error)}"
         if isinstance(error, AttributeError) or "NoneType" in str(error):
             message += (
                 "; gossim also reads in the main process, where `get_worker_info()` is None, and never calls "
@@ -169,8 +171,8 @@ class Reader:
                 finite = abs(values) <= min(FLOAT32_MAX, float(np.finfo(values.dtype).max))  # also False for NaN
                 if not finite.all():
                     raise InputError(
-                        f"{self.place}: '{name}' of sample {indices[np.argwhere(~finite)[0, 0]]} has a value that is "
-                        f"not finite or exceeds {FLOAT32_MAX:.2g}, the maximum of float32"
+                        f"{self.location}: '{name}' of sample {indices[np.argwhere(~finite)[0, 0]]} has a value that "
+                        f"is not finite or exceeds {FLOAT32_MAX:.2g}, the maximum of float32"
                     )
 
 

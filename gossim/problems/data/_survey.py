@@ -121,7 +121,7 @@ def arrays_of(reader: Reader, all_labels: bool = False) -> tuple[Any, Any]:
     existing = tuple(sorted(filter(os.path.isfile, files)))
     survey = Survey(len(indices), complete, size, sha256.hexdigest(), existing, declared_classes(reader))
     lazy_x, lazy_y = (
-        OnDemand(reader, field, in_order(count), values, survey, partial(_as_type, reader.place, values.dtype))
+        OnDemand(reader, field, in_order(count), values, survey, partial(_as_type, reader.location, values.dtype))
         for field, values in enumerate((x, y))
     )
     return lazy_x, lazy_y
@@ -158,7 +158,7 @@ def _require_repeatable(reader: Reader, blocks: Sequence[np.ndarray], checksums:
             break
         changed = block[_checksums(reader.read(block)) != expected]
         if len(changed):
-            raise InputError(f"{reader.place}: sample {changed[0]} {NOT_REPEATABLE}")
+            raise InputError(f"{reader.location}: sample {changed[0]} {NOT_REPEATABLE}")
 
 
 def _listed_labels(dataset: Any, indices: np.ndarray, labels: np.ndarray) -> np.ndarray | None:
@@ -197,10 +197,10 @@ def declared_classes(reader: Reader) -> int:
     return next((int(value) for value in values if isinstance(value, int | np.integer)), 0)
 
 
-def _as_type(place: str, dtype: np.dtype, values: np.ndarray) -> np.ndarray:
+def _as_type(location: str, dtype: np.dtype, values: np.ndarray) -> np.ndarray:
     """Cast values to the type of the inspected ones. Raises InputError if this would truncate them."""
     if dtype.kind in "SU":
         return values
     if not np.can_cast(values.dtype, dtype, "same_kind"):
-        raise InputError(f"{place}: some samples are {dtype}, but others are {values.dtype}; return one type")
+        raise InputError(f"{location}: some samples are {dtype}, but others are {values.dtype}; return one type")
     return values.astype(dtype, copy=False)

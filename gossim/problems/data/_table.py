@@ -33,6 +33,6 @@ class TableSpec(DataSpec):
         return (len(self.columns),)
 
     def load(self) -> Dataset:
-        place = f"problem.data = {self.name}"
-        data = self.hold_out(from_arrays(place, self.read(), None, "regression"))
-        return standardize_columns(place, data, list(self.columns)) if self.standardize else data
+        location = f"problem.data = {self.name}"
+        data = self.hold_out(from_arrays(location, self.read(), None, "regression"))
+        return standardize_columns(location, data, list(self.columns)) if self.standardize else data

@@ -92,7 +92,7 @@ def _is_one_hot(y: np.ndarray) -> bool:
     return y.ndim == 2 and y.shape[1] > 1 and bool(((y == 0) | (y == 1)).all() and (y.sum(axis=1) == 1).all())
 
 
-def labels(place: str, part: str, y: np.ndarray) -> np.ndarray:
+def labels(location: str, part: str, y: np.ndarray) -> np.ndarray:
     """Return the label of each sample, `(n,)`, as an integer, a boolean or a string. Raises InputError."""
     if y.shape[1:] == (1,):
         y = y[:, 0]
@@ -103,8 +103,8 @@ def labels(place: str, part: str, y: np.ndarray) -> np.ndarray:
         y = y.astype(str)
     if y.ndim != 1 or not (y.dtype.kind in "iubSU" or (y.dtype.kind == "f" and are_integers(y))):
         raise InputError(
-            f"{place}: {part}_y is {y.dtype} of shape {y.shape}; it must hold the labels, integers or names, of shape "
-            "(samples,); use task: regression for real values, or task: tokens for a label at each position"
+            f"{location}: {part}_y is {y.dtype} of shape {y.shape}; it must hold the labels, integers or names, of "
+            "shape (samples,); use task: regression for real values, or task: tokens for a label at each position"
         )
 
     if y.dtype.kind == "S":
@@ -114,40 +114,40 @@ def labels(place: str, part: str, y: np.ndarray) -> np.ndarray:
     return y
 
 
-def class_values(place: str, train: np.ndarray, test: np.ndarray) -> np.ndarray:
+def class_values(location: str, train: np.ndarray, test: np.ndarray) -> np.ndarray:
     """Return the distinct labels of both splits, in sorted order.
 
     Raises:
         InputError: If the splits have labels of different types, or two names may be spellings of the same class.
     """
     if train.dtype.kind != test.dtype.kind:
-        raise InputError(f"{place}: training labels are {train.dtype}, but test labels are {test.dtype}")
+        raise InputError(f"{location}: training labels are {train.dtype}, but test labels are {test.dtype}")
     values = np.unique(np.concatenate([train, test]))
     seen: dict[str, str] = {}
     for name in map(str, values):
         if len(name) > 1 and (other := seen.setdefault(fold_name(name), name)) != name:
             raise InputError(
-                f"{place}: {other!r} and {name!r} may be one class or two; use one spelling, or rename one"
+                f"{location}: {other!r} and {name!r} may be one class or two; use one spelling, or rename one"
             )
     return values
 
 
-def encode_labels(place: str, values: np.ndarray, y: np.ndarray) -> np.ndarray:
+def encode_labels(location: str, values: np.ndarray, y: np.ndarray) -> np.ndarray:
     """Return the position of each label in the sorted `values`. Raises InputError if one is not among them."""
     numbers = np.searchsorted(values, y).clip(max=len(values) - 1)
     unknown = y[values[numbers] != y]
     if unknown.size:
         raise InputError(
-            f"{place}: has the label {unknown[0].item()!r}, which no inspected sample had; number the classes from 0"
+            f"{location}: has the label {unknown[0].item()!r}, which no inspected sample had; number the classes from 0"
         )
     return numbers
 
 
-def numbered_labels(place: str, name: str, y: np.ndarray) -> np.ndarray:
+def numbered_labels(location: str, name: str, y: np.ndarray) -> np.ndarray:
     """Return labels or tokens that are used as they are. Raises InputError if one is negative, except `IGNORED`."""
     if y.dtype.kind == "i" and (lowest := label_range([y])[0]) < 0:
         raise InputError(
-            f"{place}: {name} has the {'token' if y.ndim > 1 else 'label'} {lowest}, but they are numbered from 0; use "
-            f"{IGNORED} for a label that the loss ignores, such as padding"
+            f"{location}: {name} has the {'token' if y.ndim > 1 else 'label'} {lowest}, but they are numbered from 0; "
+            f"use {IGNORED} for a label that the loss ignores, such as padding"
         )
     return y

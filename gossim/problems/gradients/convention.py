@@ -144,26 +144,26 @@ def _for_batches(convention: Convention, samples: Samples) -> Convention:
 def _of_step(network: nn.Module, samples: Samples, step: Step, inputs: Inputs, targets: torch.Tensor) -> Convention:
     convention = Convention(is_scalar=True, is_standard=False, is_opaque=True, form=samples.form)
     convention = _for_batches(convention, samples)
-    place = f"problem.step = {step.name!r}"
+    location = f"problem.step = {step.name!r}"
     try:
         with in_eval_mode(network), torch.enable_grad(), seeded(0, samples.device):
             value = Objective(step, convention).mean(network, map_inputs(torch.clone, inputs), targets)
     except InputError:
         raise
     except Exception as error:  # user code may raise anything
-        raise InputError(f"{place}: cannot be computed: {error_line(error)}") from None
+        raise InputError(f"{location}: cannot be computed: {error_line(error)}") from None
     if _parameters_of(value).isdisjoint(network.parameters()):
-        raise InputError(f"{place}: its result does not depend on its first argument, which is the worker's model")
-    _check_other_parameters(place, value, network)
+        raise InputError(f"{location}: its result does not depend on its first argument, which is the worker's model")
+    _check_other_parameters(location, value, network)
     return convention
 
 
-def _check_other_parameters(place: str, value: torch.Tensor, network: nn.Module) -> None:
+def _check_other_parameters(location: str, value: torch.Tensor, network: nn.Module) -> None:
     """Report a loss that depends on parameters which no worker trains, such as those of the script's own module."""
     if _parameters_of(value) <= set(network.parameters()):
         return
     message = (
-        f"{place}: depends on trainable parameters that are not in the worker's copy of the model, and would not be "
+        f"{location}: depends on trainable parameters that are not in the worker's copy of the model, and would not be "
         "trained; take them from the first argument of `problem.step`, or freeze them if they are constants"
     )
     if value.numel() == 1:

@@ -44,7 +44,7 @@ class Dense:
             return None
         # Each parameter must be trainable and used once, and no layer may be modified: pruning, weight normalization
         # and hooks change what a layer computes.
-        expected = [f"{place}.{name}" for place in range(1, len(network), 2) for name in ("weight", "bias")]
+        expected = [f"{index}.{name}" for index in range(1, len(network), 2) for name in ("weight", "bias")]
         if [name for name, parameter in network.named_parameters() if parameter.requires_grad] != expected or any(
             map(has_hooks_or_custom_forward, network.modules())
         ):

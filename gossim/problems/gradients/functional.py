@@ -56,16 +56,16 @@ def vmap_gradients(
             return problem.objective.mean(problem.at(parameters), inputs, labels, for_vmap=True)
 
     assert isinstance(batches.inputs, torch.Tensor)
-    for piece in np.array_split(np.arange(len(x)), -(-len(x) // at_once)):
-        span = slice(int(piece[0]), int(piece[-1]) + 1)
+    for chunk in np.array_split(np.arange(len(x)), -(-len(x) // at_once)):
+        span = slice(int(chunk[0]), int(chunk[-1]) + 1)
         arguments = [x[span], batches.inputs[span], batches.labels[span], batches.key[span]]
-        if len(piece) == 1:  # duplicate the row, because a batch of one is rounded differently
+        if len(chunk) == 1:  # duplicate the row, because a batch of one is rounded differently
             arguments = [torch.cat([part, part]) for part in arguments]
         leaves = _leaves(problem, arguments[0])
         # Each loss depends only on its row, so the gradient of their sum contains the gradient of each.
         total = vmap(row_loss)(leaves, *arguments[1:]).sum()
         grads = torch.autograd.grad(total, list(leaves.values()), allow_unused=True, materialize_grads=True)
-        yield x[span], [grad[: len(piece)] for grad in grads]
+        yield x[span], [grad[: len(chunk)] for grad in grads]
 
 
 def _leaves(problem: NetworkProblem, x: torch.Tensor) -> dict[str, torch.Tensor]:

@@ -99,15 +99,15 @@ class WithReplacement(Minibatches):
         if len(workers) == 1 and self._blocks[only := int(workers[0])] == steps[0] // BLOCK:  # fewer calls of NumPy
             return self._drawn[only, steps[0] % BLOCK, None].copy()
         worker = np.asarray(workers)
-        block, place = np.divmod(np.asarray(steps), BLOCK)
-        drawn = self._drawn[worker, place]
+        block, offset = np.divmod(np.asarray(steps), BLOCK)
+        drawn = self._drawn[worker, offset]
         for at in (self._blocks[worker] != block).nonzero()[0].tolist():
             stale_worker = int(worker[at])
             number = int(block[at])
             if self._blocks[stale_worker] != number:
                 self._drawn[stale_worker] = self._draw_block(stale_worker, number)
                 self._blocks[stale_worker] = number
-            drawn[at] = self._drawn[stale_worker, place[at]]
+            drawn[at] = self._drawn[stale_worker, offset[at]]
         return drawn
 
     def _draw_block(self, worker: int, block: int) -> np.ndarray:
@@ -162,11 +162,11 @@ class Shuffled(Minibatches):
         for row, worker, step in zip(drawn, map(int, workers), map(int, steps), strict=True):
             local = self.assigned[worker]
             epoch_size = self.every * self.batch_size if self.every else len(local)
-            epochs, places = np.divmod(step * self.batch_size + np.arange(size), epoch_size)
+            epochs, positions = np.divmod(step * self.batch_size + np.arange(size), epoch_size)
             for epoch in range(int(epochs[0]), int(epochs[-1]) + 1):
                 here = epochs == epoch
                 order, views = self._epoch(worker, epoch)
-                at = places[here]
+                at = positions[here]
                 samples = local.at(epoch, at) if isinstance(local, RedrawnShare) else local[order[at]]
                 row[here] = samples * self.views + (0 if views is None else views[at])
         return drawn

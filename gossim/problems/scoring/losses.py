@@ -148,20 +148,20 @@ class CustomLoss(Loss):
 
     def returns_scalar(self, outputs: Any, targets: torch.Tensor) -> bool:
         """Call the function once. Raises InputError unless it returns a scalar, or one loss per sample."""
-        place = f"problem.loss = {self.name!r}"
+        location = f"problem.loss = {self.name!r}"
         try:
             losses = self(outputs.clone() if isinstance(outputs, torch.Tensor) else outputs, targets.clone())
         except (Exception, SystemExit) as error:  # user code may raise anything
             given = f"the outputs are {described(outputs)}, and the targets {described(targets)}"
-            raise InputError(f"{place}: cannot be computed: {error_line(error)}; {given}") from None
+            raise InputError(f"{location}: cannot be computed: {error_line(error)}; {given}") from None
         if isinstance(losses, torch.Tensor) and losses.is_floating_point():
             if losses.shape[: 1 if self.reduction == "none" else None] == (len(targets),):
                 return False
             if losses.numel() == 1:
                 return True
         raise InputError(
-            f"{place}: returns {described(losses)} for {len(targets)} samples, but must return a scalar tensor, or one "
-            "loss per sample"
+            f"{location}: returns {described(losses)} for {len(targets)} samples, but must return a scalar tensor, or "
+            "one loss per sample"
         )
 
     def require_independent(self, outputs: torch.Tensor, targets: torch.Tensor, size: int = CHECK_BATCH_SIZE) -> None:

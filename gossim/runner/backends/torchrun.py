@@ -102,9 +102,9 @@ class Ranks(Backend):
 
     def _receive(self, key: str) -> Any:
         with _connected():
-            pieces = [f"{key}/{number}" for number in range(int(self.store.get(key)))]
-            content = b"".join(map(self.store.get, pieces))
-            for used in (key, *pieces):
+            chunk_keys = [f"{key}/{number}" for number in range(int(self.store.get(key)))]
+            content = b"".join(map(self.store.get, chunk_keys))
+            for used in (key, *chunk_keys):
                 self.store.delete_key(used)
         return pickle.loads(content)
 

@@ -36,10 +36,10 @@ def lost_model(
     arm = scenario.arms.get(entry["arm"])
     if arm is None or arm.save_models == "none" or entry["status"] != "complete":
         return None
-    place = list(scenario.arms).index(entry["arm"])
+    arm_index = list(scenario.arms).index(entry["arm"])
 
     def model_path(worker: int | None) -> Path:
-        return directory.path / relative_path(place, entry["arm"], entry["seed"], worker)
+        return directory.path / relative_path(arm_index, entry["arm"], entry["seed"], worker)
 
     if not os.path.lexists(model_path(None)):
         return model_path(None)
@@ -75,9 +75,11 @@ def _worker_rows(directory: RunDirectory, entry: TaskEntry) -> Iterator[pd.DataF
 
 def restore_parts(directory: RunDirectory, parts: Parts, tasks: Iterable[Task]) -> None:
     """Save each of these finished tasks that has no part as one, so that the run can resume with it."""
-    without_part = {(task.name, task.seed): task for task in tasks if not parts.path(task.place, task.seed).exists()}
+    without_part = {
+        (task.name, task.seed): task for task in tasks if not parts.path(task.arm_index, task.seed).exists()
+    }
     for key, part in stored_parts(directory, without_part).items():
-        parts.save(without_part[key].place, part)
+        parts.save(without_part[key].arm_index, part)
 
 
 def stored_parts(directory: RunDirectory, tasks: Collection[tuple[str, int]]) -> dict[tuple[str, int], StoredTask]:
@@ -97,12 +99,12 @@ def stored_parts(directory: RunDirectory, tasks: Collection[tuple[str, int]]) ->
     if not tables or any(digest(directory.path / name) != hashes[name] for name in tables):
         return {}
 
-    found = {}
+    recovered = {}
     for entry in stored.manifest["runs"]:
         arm = entry["arm"]
         seed = entry["seed"]
         if (arm, seed) in tasks:
             frames = {name: stored.of_run(name, arm, seed) for name in TABLES}
             frames["class_counts"] = table("class_counts", [])  # the task store derives these from the scenario
-            found[arm, seed] = StoredTask(entry, RecordedTables((), frames))
-    return found
+            recovered[arm, seed] = StoredTask(entry, RecordedTables((), frames))
+    return recovered
