@@ -31,7 +31,10 @@ ROW = re.compile(
     r"\[\s*(?P<stream>\d+|SUM)\](?:\[(?P<role>[RT]X)-(?P<end>[CS])\])?\s.*?\s(?P<rate>\d+(?:[.,]\d+)?)\s+"
     r"(?P<prefix>[KMGT]?)(?P<base>bits|Bytes)/sec(?:(?P<rest>.*?)(?P<side>sender|receiver)|.*)"
 )
-"""Matches the rate of an interval, or, with a `side`, that of the whole test."""
+"""Matches the rate of an interval, or, with a `side`, that of the whole test.
+
+An example is `[  5]   0.00-10.00  sec  1.09 GBytes   939 Mbits/sec   receiver`.
+"""
 
 
 class Connection(NamedTuple):
@@ -105,23 +108,26 @@ def read_iperf(files: Sequence[str]) -> list[tuple[list[Transfer], ReadReport]]:
         InputError: If a file has no finished test, or a rate of 0.
     """
     reports = []
-    found = []
+    measured = []
     for file in files:
         transfers, report = _read_file(file)
         reports.append(report)
-        found += [(transfer, report) for transfer in transfers]
-    kept = _with_best_method(_without_copies(found))
+        measured += [(transfer, report) for transfer in transfers]
+
+    kept = _with_best_method(_without_copies(measured))
     _warn_of_parallel_tests(kept)
     for transfer, report in kept:
         _warn_of_method(transfer, report)
     return [([transfer for transfer, source in kept if source is report], report) for report in reports]
 
 
-def _without_copies(found: list[tuple[Transfer, ReadReport]]) -> list[tuple[Transfer, ReadReport]]:
+def _without_copies(measured: list[tuple[Transfer, ReadReport]]) -> list[tuple[Transfer, ReadReport]]:
     """Leave out the server's report of each transfer that its client also reports."""
-    by_clients = Counter((one.connection, one.is_outgoing) for one, _ in found if not one.is_server)
+    by_clients = Counter(
+        (transfer.connection, transfer.is_outgoing) for transfer, _ in measured if not transfer.is_server
+    )
     kept = []
-    for transfer, report in found:
+    for transfer, report in measured:
         at_client = (transfer.connection.from_other_end(), not transfer.is_outgoing)
         if transfer.is_server and all(transfer.ends) and by_clients[at_client]:
             by_clients[at_client] -= 1
@@ -131,13 +137,14 @@ def _without_copies(found: list[tuple[Transfer, ReadReport]]) -> list[tuple[Tran
     return kept
 
 
-def _with_best_method(found: list[tuple[Transfer, ReadReport]]) -> list[tuple[Transfer, ReadReport]]:
+def _with_best_method(measured: list[tuple[Transfer, ReadReport]]) -> list[tuple[Transfer, ReadReport]]:
     """Keep only the transfers with the best method among those of each link."""
     best: dict[tuple[str, str], Method] = {}
-    for transfer, _ in found:
+    for transfer, _ in measured:
         best[transfer.ends] = min(transfer.method, best.get(transfer.ends, transfer.method))
+
     kept = []
-    for transfer, report in found:
+    for transfer, report in measured:
         sender, receiver = transfer.ends
         if not sender or transfer.method == best[transfer.ends]:
             kept.append((transfer, report))
@@ -149,10 +156,10 @@ def _with_best_method(found: list[tuple[Transfer, ReadReport]]) -> list[tuple[Tr
     return kept
 
 
-def _warn_of_parallel_tests(found: list[tuple[Transfer, ReadReport]]) -> None:
+def _warn_of_parallel_tests(measured: list[tuple[Transfer, ReadReport]]) -> None:
     """Warn of tests of one link with different servers. Parallel tests need them, as a server takes one at a time."""
     ports: dict[tuple[str, str], str] = {}
-    for transfer, report in found:
+    for transfer, report in measured:
         port = transfer.connection.local_port if transfer.is_server else transfer.connection.remote_port
         if port and ports.setdefault(transfer.ends, port) not in (port, ""):
             ports[transfer.ends] = ""  # one warning for each link
@@ -249,6 +256,7 @@ def _text_tests(text: str, report: ReadReport) -> list[_TextTest]:
     for line in text_lines(text):
         if len(line) > LONGEST_LINE:
             continue
+
         titled = TITLE.search(line) if ": " in line else None
         title = titled[1] if titled else ""
         test = by_title.get(title, tests[-1])
@@ -256,6 +264,7 @@ def _text_tests(text: str, report: ReadReport) -> list[_TextTest]:
         connection = CONNECTION.search(line)
         row = ROW.search(line)
         is_client_start = start is not None and start[0].startswith("Connecting")
+
         if "iperf Done" in line:
             test.is_done = True
             continue
@@ -264,6 +273,7 @@ def _text_tests(text: str, report: ReadReport) -> list[_TextTest]:
             if row and row["side"]:
                 report.dropped["of the server's copy of a test"] += 1
             continue
+
         if start or (connection and test.totals) or (test.is_done and (connection or row)):
             test = _TextTest(is_server=start is not None and not is_client_start)
             tests.append(test)
@@ -293,6 +303,7 @@ def _transfers_of(test: _TextTest, report: ReadReport) -> list[Transfer]:
         else:
             is_outgoing = not test.is_reverse
         is_server = test.is_server or rows[0]["end"] == "S"
+
         totals = _totals(received or sent or rows)
         hosts = {(connection.local_host, connection.remote_host) for connection in test.connections}
         # The lines of parallel tests without titles do not show which total belongs to which connection.
@@ -352,22 +363,22 @@ def _split_json(text: str, file: str) -> tuple[list[Any], str]:
     while start >= 0:
         between.append(text[position:start])
         try:
-            found, position = decoder.raw_decode(text, start)
+            decoded, position = decoder.raw_decode(text, start)
         except (ValueError, RecursionError) as error:
             raise InputError(f"{file}: is not valid JSON: {error}") from None
         if not between[-1].rstrip().endswith("Server JSON output:"):
-            objects.append(found)
+            objects.append(decoded)
         start = text.find("{", position)
     return objects, "\n".join([*between, text[position:]])
 
 
 def _with_both_directions(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     """Build an object. With --bidir, older versions of iperf3 repeat the keys of the sums for the second direction."""
-    found: dict[str, Any] = {}
+    members: dict[str, Any] = {}
     for key, value in pairs:
-        is_repeated = key in found and key.startswith("sum")
-        found[f"{key}_bidir_reverse" if is_repeated else key] = value
-    return found
+        is_repeated = key in members and key.startswith("sum")
+        members[f"{key}_bidir_reverse" if is_repeated else key] = value
+    return members
 
 
 def _json_transfers(objects: list[Any], report: ReadReport) -> Iterator[Transfer]:
@@ -390,18 +401,22 @@ def _transfers_in(start: dict[str, Any], end: dict[str, Any], is_server: bool) -
     connected = (start.get("connected") or [{}])[0]
     connection = Connection(*(str(connected.get(key, "")) for key in Connection._fields))
     is_udp = settings.get("protocol") == "UDP"
-    limit = 0 if is_udp else settings.get("target_bitrate") or 0
+    limit_bits_per_s = 0 if is_udp else (settings.get("target_bitrate") or 0)
     is_bidirectional = any(key.endswith("_bidir_reverse") for key in end)
     is_outgoing = bool(settings.get("reverse")) == is_server
-    for suffix in ("", "_bidir_reverse") if is_bidirectional else ("",):
+
+    suffixes = ("", "_bidir_reverse") if is_bidirectional else ("",)
+    for suffix in suffixes:
         keys = [key for key in (f"sum_received{suffix}", f"sum{suffix}", f"sum_sent{suffix}") if key in end]
-        key = next((key for key in keys if end[key]["bits_per_second"]), keys[0])
+        keys_with_rate = (key for key in keys if end[key]["bits_per_second"])
+        key = next(keys_with_rate, keys[0])
         method = Method(
             is_udp=is_udp,
-            is_limited=bool(limit),
+            is_limited=bool(limit_bits_per_s),
             is_bidirectional=is_bidirectional,
             streams=max(settings.get("num_streams", 1), 1),
             is_at_sender=key != f"sum_received{suffix}",
         )
-        yield Transfer(connection, is_server, is_outgoing, method, end[key]["bits_per_second"] / 8, limit / 8)
+        bytes_per_s = end[key]["bits_per_second"] / 8
+        yield Transfer(connection, is_server, is_outgoing, method, bytes_per_s, limit_bits_per_s / 8)
         is_outgoing = not is_outgoing

@@ -75,31 +75,36 @@ def read_links(
     files: Sequence[str], are_latencies: bool, format_hint: HintStyle | None = None
 ) -> tuple[Links, list[ReadReport]]:
     """Read the latencies in the output of ping, or else the rates in that of iperf3. Raises InputError."""
-    read: list[tuple[list[LinkTest], ReadReport]] = []
+    by_file: list[tuple[list[LinkTest], ReadReport]] = []
     if are_latencies:
         for file in files:
             latencies, report = read_ping(file, format_hint)
-            read.append(([LinkTest(*latency) for latency in latencies], report))
+            by_file.append(([LinkTest(*latency) for latency in latencies], report))
     else:
         for transfers, report in read_iperf(files):
-            read.append(([LinkTest(*transfer.ends, transfer.bytes_per_s) for transfer in transfers], report))
-    _warn_of_unlike_repeats(read, are_latencies)
-    for tests, report in read:
+            by_file.append(([LinkTest(*transfer.ends, transfer.bytes_per_s) for transfer in transfers], report))
+
+    _warn_of_unlike_repeats(by_file, are_latencies)
+    for tests, report in by_file:
         report.used += [_describe(test, are_latencies) for test in tests]
         if any(LOOPBACK.fullmatch(test.receiver) for test in tests):
             report.warn("measures a machine's connection to itself, not the network")
         report.warnings = [*dict.fromkeys(report.warnings)]
-    return Links.of([test for tests, _ in read for test in tests], are_latencies), [report for _, report in read]
+
+    all_tests = [test for tests, _ in by_file for test in tests]
+    reports = [report for _, report in by_file]
+    return Links.of(all_tests, are_latencies), reports
 
 
-def _warn_of_unlike_repeats(read: list[tuple[list[LinkTest], ReadReport]], are_latencies: bool) -> None:
+def _warn_of_unlike_repeats(by_file: list[tuple[list[LinkTest], ReadReport]], are_latencies: bool) -> None:
     """Warn if the tests of one link differ so much that they may have had different settings."""
     by_link: dict[tuple[str, str], list[float]] = {}
     reports: dict[tuple[str, str], ReadReport] = {}
-    for tests, report in read:
+    for tests, report in by_file:
         for sender, receiver, value in tests:
             by_link.setdefault((sender, receiver), []).append(value)
             reports[sender, receiver] = report
+
     readable = readable_time if are_latencies else readable_rate
     for (sender, receiver), values in by_link.items():
         if sender and max(values) > REPEAT_FACTOR * min(values):

@@ -54,17 +54,18 @@ def read_times(
     if Content.NCCL in contents_of(file):
         medians, (report,) = read_measurements([file], None, KEYS)
         return Reading(medians, [*report.warnings, *(f"{file}: {line}" for line in report.drops())])
+
     required = ["operation", "workers"] if complete else []
     table = Table(
         file, *required, ColumnSpec("size_bytes", ("size", "bytes")), ColumnSpec("seconds", ("time", "duration", ""))
     )
     operations = _row_operations(table, complete)
+
     to_bytes = table.factor("size_bytes", "B", size_unit, "size_unit: {}")
     to_s = table.factor("seconds", "s", unit)
-    sizes = [
-        max(1, round(size * to_bytes))
-        for size in table.numbers("size_bytes", POSITIVE_INTEGER if to_bytes == 1 else POSITIVE)
-    ]
+    size_rule = POSITIVE_INTEGER if to_bytes == 1 else POSITIVE
+    sizes = [max(1, round(size * to_bytes)) for size in table.numbers("size_bytes", size_rule)]
+
     workers_column = next(filter(table.has, WORKERS), None)
     if workers_column:
         workers = table.integers(workers_column, AT_LEAST_TWO if complete else POSITIVE_INTEGER)
@@ -75,6 +76,7 @@ def read_times(
             table.notes.append(
                 f"{file}: has no column 'workers', so all rows of one size count as the same measurement"
             )
+
     cases = [*map(MeasuredCase, operations, workers, sizes)]
     _note_mixed_rows(table, cases)
     times: dict[MeasuredCase, list[float]] = {}
@@ -102,6 +104,7 @@ def read_measurements(
             for case, seconds in medians.items():
                 times.setdefault(case, []).append(seconds)
         reports.append(report)
+
     in_tables = set(times)
     for series in comparable(nccl_series):
         cases = [MeasuredCase("allreduce", series.workers, size_bytes) for size_bytes, _ in series.all_reduces]
@@ -117,9 +120,9 @@ def read_measurements(
 
 def _note_mixed_rows(table: Table, cases: list[MeasuredCase]) -> None:
     """Add a note if rows of one case have different words, such as data types, in some column."""
-    for place, name in enumerate(table.names):
+    for column, name in enumerate(table.names):
         words: dict[MeasuredCase, set[str]] = {}
-        for case, cell in zip(cases, table.strings(place), strict=True):
+        for case, cell in zip(cases, table.strings(column), strict=True):
             if cell[:1].isalpha():
                 words.setdefault(case, set()).add(_folded(cell))
         mixed = max(words.values(), key=len, default=set())
@@ -135,6 +138,7 @@ def _row_operations(table: Table, complete: bool) -> list[str]:
     column = next(filter(table.has, ("operation", "op")), None)
     if column is None or {text.lower() for text in table.strings(column)} == {"sum"}:  # torch's `op` is the reduction
         return ["allreduce"] * len(table.rows)
+
     known = {_folded(name): name for name in OPERATIONS}
     cells = table.strings(column)
     operations = [known.get(_folded(text), text) for text in cells]
@@ -145,6 +149,7 @@ def _row_operations(table: Table, complete: bool) -> list[str]:
         table.notes.append(f"{unknown}, whose rows are left out")
     if complete:
         return operations
+
     table.rows = [row for row, name in zip(table.rows, operations, strict=True) if name == "allreduce"]
     if not table.rows:
         raise InputError(f"{table.file}: has no all-reduces")

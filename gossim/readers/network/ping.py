@@ -73,14 +73,14 @@ class Latency(NamedTuple):
 
 
 class _Reply(NamedTuple):
-    """`is_upper_bound` means that Windows printed `<1ms`."""
+    """The round-trip time of one packet. `is_upper_bound` means that Windows printed `<1ms`."""
 
     seconds: float
     is_upper_bound: bool
 
 
 @dataclass
-class _Run:
+class _PingRun:
     """One run of ping.
 
     Attributes:
@@ -128,7 +128,7 @@ def read_ping(file: str, format_hint: HintStyle | None = None) -> tuple[list[Lat
     return latencies, report
 
 
-def _latencies(run: _Run, report: ReadReport, format_hint: HintStyle | None) -> Iterator[Latency]:
+def _latencies(run: _PingRun, report: ReadReport, format_hint: HintStyle | None) -> Iterator[Latency]:
     """Yield a latency for each machine that replied. Several reply if an excerpt or parallel runs mix their lines."""
     replies_by_machine = run.replies or {"": []}
     for machine, replies in replies_by_machine.items():
@@ -140,6 +140,7 @@ def _latencies(run: _Run, report: ReadReport, format_hint: HintStyle | None) -> 
             _warn_of_slow_replies(mean_s, median(times_s), report, format_hint)
         for bound_ms in sorted({reply.seconds * 1000 for reply in replies if reply.is_upper_bound}):
             report.warn(f"'time<{bound_ms:g}ms' is read as {bound_ms:g} ms, so the latency may be much lower")
+
     if run.loss and _number(run.loss):
         report.warn(f"{run.loss}% of the packets were lost; losses are not simulated unless you set network.loss")
     if run.unreadable:
@@ -147,7 +148,7 @@ def _latencies(run: _Run, report: ReadReport, format_hint: HintStyle | None) -> 
         report.warn(f"has no time with a known unit in {run.unreadable[0]!r}, so such lines are left out")
 
 
-def _ends(run: _Run, machine: str, is_alone: bool) -> tuple[str, str]:
+def _ends(run: _PingRun, machine: str, is_alone: bool) -> tuple[str, str]:
     """Return the sender and the target of the packets to which `machine` replied."""
     if machine in run.ends:
         others = list(run.ends)
@@ -170,9 +171,9 @@ def _warn_of_slow_replies(mean_s: float, median_s: float, report: ReadReport, fo
     report.has_slow_replies = True
 
 
-def _runs(text: str, report: ReadReport) -> Iterator[_Run]:
+def _runs(text: str, report: ReadReport) -> Iterator[_PingRun]:
     """Split a text into runs, each of which ends with its summary or before the next first line."""
-    run = _Run()
+    run = _PingRun()
     packets: set[str] = set()
     for line in text_lines(text):
         if len(line) > LONGEST_LINE:
@@ -182,7 +183,7 @@ def _runs(text: str, report: ReadReport) -> Iterator[_Run]:
             if run.mean_s is None:
                 run.unreadable.append(line.strip())
             yield run
-            run = _Run()
+            run = _PingRun()
             packets = set()
         elif _is_reply(line):
             _add_reply(line, run, packets, report)
@@ -195,19 +196,21 @@ def _runs(text: str, report: ReadReport) -> Iterator[_Run]:
     yield run
 
 
-def _started_run(line: str) -> _Run | None:
+def _started_run(line: str) -> _PingRun | None:
     """Return an empty run if `line` is the first line of one."""
     if start := BSD6_START.search(line):
-        return _Run([_machine(start["target"]), _machine(start["sender"])], is_certain=True)
+        return _PingRun([_machine(start["target"]), _machine(start["sender"])], is_certain=True)
+
     start = UNIX_START.search(line)
     if start and ("PING" in line or _addresses(start["target"])):
         target = _machine(start["target"])
-        return _Run([target, *_sender_in(start["rest"])], is_certain=True)
+        return _PingRun([target, *_sender_in(start["rest"])], is_certain=True)
+
     addresses = _addresses(line)
     if start := OTHER_START.search(line):
-        return _Run(_addresses(line[start.start() :]) or [_machine(start[1])], is_certain=True)
+        return _PingRun(_addresses(line[start.start() :]) or [_machine(start[1])], is_certain=True)
     if addresses and WINDOWS_START.search(ADDRESS.sub("@", line)):
-        return _Run(addresses)
+        return _PingRun(addresses)
     return None
 
 
@@ -227,14 +230,19 @@ def _is_reply(line: str) -> bool:
     return any(":" in address for address in _addresses(line))
 
 
-def _add_reply(line: str, run: _Run, packets: set[str], report: ReadReport) -> None:
-    """Add a reply to a run. Its time is the field after the TTL, or on Windows the one before it."""
+def _add_reply(line: str, run: _PingRun, packets: set[str], report: ReadReport) -> None:
+    """Add a reply to a run. Its time is the field after the TTL, or on Windows the one before it.
+
+    Examples are `64 bytes from 10.0.0.2: icmp_seq=1 ttl=64 time=0.5 ms` and
+    `Reply from 10.0.0.2: bytes=32 time=5ms TTL=128`.
+    """
     head, *tail = TTL.split(FLAG.sub("", line), maxsplit=1)
     has_ttl = bool(tail)
     last_before = FIELD.findall(head)[-1:]
     first_after = FIELD.findall(tail[0])[:1] if has_ttl else []
     is_after = first_after and not _has_unit(last_before)
     candidates = first_after if is_after else last_before
+
     time = TIME.match(candidates[0]) if candidates else None
     seconds = None
     if time and time[0] == "<1m":  # Some translations of Windows cut the unit.
@@ -245,6 +253,7 @@ def _add_reply(line: str, run: _Run, packets: set[str], report: ReadReport) -> N
         if has_ttl:  # Without it, the line reports an error, such as an unreachable host.
             run.unreadable.append(line.strip())
         return
+
     packet = "".join(last_before).strip()
     if "DUP!" in line or (FLAG.search(line) and packet in packets):
         report.dropped["of duplicate replies"] += 1
