@@ -17,7 +17,7 @@ CHUNK_BYTES = 2**22
 
 
 class Content(StrEnum):
-    """What a file can have, by the name of the program that prints it."""
+    """A kind of measurements in a file, named after the program that prints it."""
 
     PING = "ping"
     IPERF = "iperf3"
@@ -38,15 +38,18 @@ MARKERS = {
 
 @within_memory
 def contents_of(file: str) -> set[Content]:
-    """Return what a file has. The result is empty for logs of step times and for matrices. Raises InputError."""
+    """Return the kinds of measurements in a file, or none for a log of step times or a matrix. Raises InputError."""
     if file.endswith(".json.gz") or _begins_like_a_profile(file):
         return {Content.PROFILE}
+
     require_log_size(file)
     text = decode_file(file)
-    found = {content for content, markers in MARKERS.items() if any(re.search(marker, text) for marker in markers)}
-    if Content.PROFILE in found:
+    contents = {content for content, markers in MARKERS.items() if any(re.search(marker, text) for marker in markers)}
+    if Content.PROFILE in contents:
         return {Content.PROFILE}
-    return set() if found and preset_of(text) else found  # a job may test its network before it trains
+    if contents and preset_of(text):  # a job may test its network before it trains
+        return set()
+    return contents
 
 
 def _begins_like_a_profile(file: str) -> bool:

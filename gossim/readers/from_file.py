@@ -49,7 +49,9 @@ def try_reading(section: Frozen, read: Callable[[], object]) -> None:
         except UnitError as error:
             column, rule = error.args
             key = next((key for key, value in section if value == column), None)
-            raise (broken_at((key,), column, rule) if key else rule_error(str(error))) from None
+            if key:
+                raise broken_at((key,), column, rule) from None
+            raise rule_error(str(error)) from None
         except InputError as error:
             raise rule_error(str(error)) from None
 

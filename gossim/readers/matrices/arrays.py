@@ -47,6 +47,7 @@ def require_array_size(file: str, names: list[str] | None) -> None:
         with open(file, "rb") as stream:
             ARRAY_NUMBERS.require(_stated_numbers(stream), file)
         return
+
     numbers = 0
     with zipfile.ZipFile(file) as archive:
         for name in names:

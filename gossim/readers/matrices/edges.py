@@ -74,13 +74,14 @@ def edges_of(links: Iterable[tuple[int, int, Any]], source: str, weighted: bool)
     edges: list[Edge] = []
     has_weights = False
     for i, j, weight in links:
-        place = f"{source}, link {len(edges)}"
+        location = f"{source}, link {len(edges)}"
         has_weights |= weight is not None
         if weighted and weight is None:
-            raise InputError(f"{place}: links {i} and {j}, but has no weight")
-        edges.append(Edge(place, i, j, weight_of(weight, f"{place}: ") if weighted else None))
+            raise InputError(f"{location}: links {i} and {j}, but has no weight")
+        edges.append(Edge(location, i, j, weight_of(weight, f"{location}: ") if weighted else None))
     if not edges:
         raise InputError(f"{source}: lists no links")
+
     notes = _loop_notes(edges)
     if has_weights and not weighted:
         notes.append(f"{source}: its weights {UNUSED_WEIGHTS}")
@@ -116,38 +117,55 @@ def _read_table(file: str, weighted: bool) -> Reading[Edges]:
             f"{file}: is a matrix in the Matrix Market format; give it the suffix .mtx, and use the topology "
             "`mixing_matrix`, with `weighted: false` if it only marks the links"
         )
+
     notes: list[str] = []
     start = _first_link(rows)
-    header, nodes = _read_heading(file, rows[:start], rows[-1], notes)
+    header, stated_workers = _read_heading(file, rows[:start], rows[-1], notes)
     if named_ends(header) is None:
         for first in {0, max(0, start - 1), start}:  # the labels of a matrix may have been taken for titles
             reject_adjacency_matrix(file, [row.cells for row in rows[first:]])
+
     rows = rows[start:]
     ends = endpoint_columns(header, len(rows[0].cells))
     pairs, labels = _pairs(file, rows, ends)
     highest = max(map(max, pairs))
-    if nodes is not None and nodes != highest + 1:
-        raise InputError(f"{file}: begins with the number of workers, {nodes}, but links workers 0 to {highest}")
+    if stated_workers is not None and stated_workers != highest + 1:
+        raise InputError(
+            f"{file}: begins with the number of workers, {stated_workers}, but links workers 0 to {highest}"
+        )
+
     weights: Sequence[float | None] = [None] * len(rows)
     if weighted:
         cells = [_weight_cell(file, row, header, ends, separator) for row in rows]
-        weights = weights_in(cells, separator, lambda at: f"{file}, line {rows[at].number}: ", notes)
+        weights = weights_in(cells, separator, lambda index: f"{file}, line {rows[index].number}: ", notes)
     edges = tuple(
         Edge(f"{file}, line {row.number}", *pair, weight)
         for row, pair, weight in zip(rows, pairs, weights, strict=True)
     )
-    longer = [row for row in rows if any(cell not in ("", "{}") for cell in row.cells[max(ends) + 1 :])]
-    if not longer and not weighted and weight_column(header, ends) is not None:
-        notes.append(f"{file}: its weights {UNUSED_WEIGHTS}")
-    if longer and not weighted:
-        announced = any("weight" in " ".join(line.cells).lower() for line in lines if line.is_comment)
-        if not announced and len(header) < len(longer[0].cells):
-            _reject_adjacency_list(file, rows, longer, bool(labels))
-        notes.append(f"{file}, line {longer[0].number}: columns after the two workers {UNUSED_WEIGHTS}")
+    if not weighted:
+        notes += _check_unused_columns(file, lines, header, rows, ends, has_names=bool(labels))
+
     statements = [line.cells for line in lines[:HEADER_SEARCH_LINES] if line.number < rows[0].number]
     if "type" in header:
         statements.append(rows[0].cells[header.index("type") :][:1])
     return Reading(Edges(edges, labels, _stated_direction(statements)), [*notes, *_loop_notes(edges)])
+
+
+def _check_unused_columns(
+    file: str, lines: list[Line], header: list[str], rows: list[Line], ends: tuple[int, int], has_names: bool
+) -> list[str]:
+    """Return a note if unweighted links have further columns. Raises InputError if these may list neighbours."""
+    first_extra = max(ends) + 1
+    longer = [row for row in rows if any(cell not in ("", "{}") for cell in row.cells[first_extra:])]
+    if longer:
+        mentions_weights = any("weight" in " ".join(line.cells).lower() for line in lines if line.is_comment)
+        if not mentions_weights and len(header) < len(longer[0].cells):
+            _reject_adjacency_list(file, rows, longer, has_names)
+        return [f"{file}, line {longer[0].number}: columns after the two workers {UNUSED_WEIGHTS}"]
+
+    if weight_column(header, ends) is not None:
+        return [f"{file}: its weights {UNUSED_WEIGHTS}"]
+    return []
 
 
 def _stated_direction(lines: list[list[str]]) -> bool | None:
@@ -160,15 +178,15 @@ def _stated_direction(lines: list[list[str]]) -> bool | None:
 
 def _first_link(rows: list[Line]) -> int:
     """Return the index of the first line below the titles, the header and the number of workers."""
-    numbered = next((at for at, row in enumerate(rows) if _begins_with_numbers(row.cells)), None)
+    has_names = not any(_begins_with_numbers(row.cells) for row in rows)
     has_count = False
-    for at, row in enumerate(rows[:-1]):
+    for index, row in enumerate(rows[:-1]):
         if _is_count(row.cells) and not has_count:
             has_count = True
-        elif _is_link(at, rows, numbered is None):
-            return at
+        elif _is_link(index, rows, has_names):
+            return index
         elif named_ends(row.cells):
-            return at + 1
+            return index + 1
     return len(rows) - 1
 
 
@@ -178,22 +196,22 @@ def _begins_with_numbers(cells: list[str]) -> bool:
     return cells[:3] != ["", "0", "1"] and len(first) == 2 and not any(math.isnan(number_or_nan(c)) for c in first)
 
 
-def _is_link(at: int, rows: list[Line], has_names: bool) -> bool:
-    """Return whether a line, above which there is no link, is one.
+def _is_link(index: int, rows: list[Line], has_names: bool) -> bool:
+    """Return whether the row at `index` is a link, given that no row above it is.
 
     A line of names is a link if a later line has one of them, because the graph is otherwise not connected.
     """
-    cells = [cell for cell in rows[at].cells if cell]
-    if rows[at].cells[:3] == ["", "0", "1"] or not cells:
+    cells = [cell for cell in rows[index].cells if cell]
+    if rows[index].cells[:3] == ["", "0", "1"] or not cells:
         return False
     if readings(cells[0]):
         return True
     if not has_names or len(cells) < 2 or _is_header(cells):
         return False
-    if at > HEADER_SEARCH_LINES or not NODE_NAME.fullmatch(cells[0]):
+    if index > HEADER_SEARCH_LINES or not NODE_NAME.fullmatch(cells[0]):
         return True
     names = {cell for cell in cells if NODE_NAME.fullmatch(cell) and not readings(cell)}
-    return any(names.intersection(row.cells[:3]) for row in rows[at + 1 :] if not _is_header(row.cells))
+    return any(names.intersection(row.cells[:3]) for row in rows[index + 1 :] if not _is_header(row.cells))
 
 
 def _is_header(cells: list[str]) -> bool:
@@ -204,10 +222,10 @@ def _is_header(cells: list[str]) -> bool:
 def _read_heading(file: str, lines: list[Line], last_link: Line, notes: list[str]) -> tuple[list[str], int | None]:
     """Return the folded names in the last line of text above the links, and the stated number of workers, if any."""
     header: list[str] = []
-    nodes = None
+    stated_workers = None
     for number, cells in lines:
         if _is_count(cells):
-            nodes = int(cells[0])
+            stated_workers = int(cells[0])
             continue
         header = [fold_name(cell) for cell in cells]
         if _begins_with_numbers(last_link.cells):
@@ -216,7 +234,7 @@ def _read_heading(file: str, lines: list[Line], last_link: Line, notes: list[str
             could_be_link = any(cells[1:])
         if could_be_link and cells[0] and not named_ends(header):
             notes.append(f"{file}, line {number}: is read as a title, not as a link")
-    return header, nodes
+    return header, stated_workers
 
 
 def _is_count(cells: list[str]) -> bool:
@@ -232,18 +250,19 @@ def _weight_cell(file: str, row: Line, header: list[str], ends: tuple[int, int],
     column = weight_column(header, ends)
     if column is not None and any(row.cells[len(header) :]):  # the header does not describe this line
         column = None
-    place = _quoted(file, row)
+
+    location = _quoted(file, row)
     if column is None and any(rest[1:]) and (header or separator == ","):
-        raise InputError(f"{place}: has several columns that may be the weight; name one `weight` in a header")
+        raise InputError(f"{location}: has several columns that may be the weight; name one `weight` in a header")
     candidates = rest if column is None else row.cells[column:]
     if not candidates or not candidates[0]:
-        raise InputError(f"{place}: has no weight after the two workers")
+        raise InputError(f"{location}: has no weight after the two workers")
     return candidates[0]
 
 
 def weight_column(header: list[str], ends: tuple[int, int]) -> int | None:
     """Return the index of the column whose folded name says that it has the weights, or None."""
-    return next((at for at, name in enumerate(header) if name in WEIGHTS and at not in ends), None)
+    return next((column for column, name in enumerate(header) if name in WEIGHTS and column not in ends), None)
 
 
 def _split_line(line: Line) -> Line:
@@ -258,10 +277,11 @@ def endpoint_columns(header: list[str], width: int) -> tuple[int, int]:
     ends = named_ends(header)
     if ends is not None and len(header) >= width > max(ends):
         return ends
+
     if len(header) != width or width <= 2:
         return 0, 1
     first = 1 if header[0] in NUMBERING else 0
-    candidates = [at for at in range(first, width) if header[at] not in ("weight", "weights")]
+    candidates = [column for column in range(first, width) if header[column] not in ("weight", "weights")]
     if len(candidates) < 2:
         return first, first + 1
     return candidates[0], candidates[1]
@@ -269,9 +289,10 @@ def endpoint_columns(header: list[str], width: int) -> tuple[int, int]:
 
 def _pairs(file: str, rows: list[Line], ends: tuple[int, int]) -> Labelled[list[tuple[int, int]]]:
     """Return the two workers of each row. If no row has two numbers there, the nodes have names."""
-    nodes = [[row.cells[at] for at in ends if at < len(row.cells)] for row in rows]
+    nodes = [[row.cells[column] for column in ends if column < len(row.cells)] for row in rows]
     if any(map(_begins_with_numbers, nodes)):
         return Labelled([_parse_pair(file, row, pair) for row, pair in zip(rows, nodes, strict=True)])
+
     for row, pair in zip(rows, nodes, strict=True):
         if len(pair) < 2 or not all(map(NODE_NAME.fullmatch, pair)) or _is_header(pair):
             raise InputError(f"{_quoted(file, row)}: must be the numbers or the names of two workers, as in 0,1")
@@ -294,6 +315,7 @@ def reject_adjacency_matrix(source: str, rows: Sequence[Sequence[str]]) -> None:
     """Raise InputError if the rows are those of a matrix, with or without labels, and not one link each."""
     if len(rows) < 3 or not len(rows) - 1 <= len(rows[-1]) <= len(rows) + 1:
         return
+
     side = [row[0] for row in rows]
     top = [cell for cell in rows[0] if cell][1 - len(rows) :]
     is_labelled = not readings(side[0]) and len(set(top)) == len(rows) - 1 and have_same_labels(top, side[1:])
@@ -304,6 +326,7 @@ def reject_adjacency_matrix(source: str, rows: Sequence[Sequence[str]]) -> None:
         squares.append(rows[1:])
     if is_numbering(side) or not any(map(readings, side)):
         squares.append([row[1:] for row in rows])
+
     has_fractions = _is_square(rows) and not as_integers(cell for row in rows for cell in row[:2])
     has_names = is_labelled and not as_integers(top) and all(map(is_weight, rows[-1][1:]))
     if has_fractions or has_names or any(map(_is_adjacency_matrix, squares)):
@@ -325,7 +348,7 @@ def _is_adjacency_matrix(rows: Sequence[Sequence[str]]) -> bool:
     if not _is_square(rows):
         return False
     is_binary = all(as_integer(cell) in (0, 1) for cell in {cell for row in rows for cell in row})
-    return is_binary or all(as_integer(row[at]) == 0 for at, row in enumerate(rows))
+    return is_binary or all(as_integer(row[index]) == 0 for index, row in enumerate(rows))
 
 
 def _reject_adjacency_list(file: str, rows: list[Line], longer: list[Line], has_names: bool) -> None:
@@ -334,7 +357,11 @@ def _reject_adjacency_list(file: str, rows: list[Line], longer: list[Line], has_
     In an adjacency list, no two lines begin with the same worker.
     """
     thirds = {row.cells[2] for row in longer}
-    are_weights = len(longer) == len(rows) > 1 and (len(thirds) == 1 or len({row.cells[0] for row in rows}) < len(rows))
+    are_weights = False
+    if len(longer) == len(rows) > 1:
+        sources_repeat = len({row.cells[0] for row in rows}) < len(rows)
+        are_weights = len(thirds) == 1 or sources_repeat
+
     if has_names:
         is_doubtful = any(not readings(third) and not third.startswith("{") for third in thirds)
     else:

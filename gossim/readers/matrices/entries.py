@@ -39,12 +39,12 @@ class SparseMatrix:
 
     @classmethod
     def of(cls, matrix: AnyMatrix) -> SparseMatrix:
-        """Return the entries of a matrix in any form."""
+        """Convert a matrix in any form."""
         if isinstance(matrix, SparseMatrix):
             return matrix
         if hasattr(matrix, "tocoo"):
-            listed = matrix.tocoo()
-            return cls.summed(matrix.shape[0], listed.row, listed.col, listed.data.astype(np.float64))
+            coo = matrix.tocoo()
+            return cls.summed(matrix.shape[0], coo.row, coo.col, coo.data.astype(np.float64))
         rows, columns = np.nonzero(matrix)
         return cls(len(matrix), rows, columns, np.asarray(matrix)[rows, columns].astype(np.float64))
 

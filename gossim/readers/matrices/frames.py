@@ -40,6 +40,7 @@ def frame_matrix(frame: pd.DataFrame, source: str, notes: list[str]) -> Labelled
     """Return the mixing matrix in a frame. Raises InputError."""
     if frame.shape[1] == len(frame) + 1 and have_same_labels(_strings(frame.iloc[:, 0]), _strings(frame.columns[1:])):
         frame = frame.iloc[:, 1:].set_axis(frame.iloc[:, 0])  # as pandas.read_csv returns it without `index_col`
+
     rows = _strings(frame.index)
     columns = _strings(frame.columns)
     default = [str(number) for number in range(len(rows))]
@@ -55,15 +56,17 @@ def frame_values(table: pd.DataFrame | pd.Series, source: str, notes: list[str])
     frame = table.to_frame("value") if is_series(table) else table
     if frame.empty:
         raise InputError(f"{source}: has no numbers")
+
     levels = range(frame.index.nlevels)
     header = [*(_index_name(name) for name in frame.index.names), *_strings(frame.columns)]
     columns = [_strings(frame.index.get_level_values(level)) for level in levels]
-    columns += [_strings(frame.iloc[:, at]) for at in range(frame.shape[1])]
-    used = arrange_values(source, header, columns, None, notes, index_columns=len(levels))
+    columns += [_strings(frame.iloc[:, column]) for column in range(frame.shape[1])]
+
+    arrangement = arrange_values(source, header, columns, None, notes, index_columns=len(levels))
     if is_series(table):  # its items may be vectors
-        return Labelled(table.iloc[used.rows].tolist(), used.labels)
-    numbers = _numbers(frame.iloc[used.rows, [at - len(levels) for at in used.columns]], source)
-    return Labelled(numbers.reshape(used.shape).tolist(), used.labels)
+        return Labelled(table.iloc[arrangement.rows].tolist(), arrangement.labels)
+    numbers = _numbers(frame.iloc[arrangement.rows, [column - len(levels) for column in arrangement.columns]], source)
+    return Labelled(numbers.reshape(arrangement.shape).tolist(), arrangement.labels)
 
 
 def frame_links(frame: pd.DataFrame, source: str) -> Labelled[list[tuple[Any, Any, Any]]]:
@@ -76,17 +79,20 @@ def frame_links(frame: pd.DataFrame, source: str) -> Labelled[list[tuple[Any, An
     rows = frame.astype(object).where(frame.notna(), None).to_numpy().tolist()
     if not lists_links(frame):
         reject_adjacency_matrix(source, [_strings(row) for row in rows])
+
     ends = endpoint_columns(header, len(header))
     pairs = [(row[ends[0]], row[ends[1]]) for row in rows]
     nodes = [node for pair in pairs for node in pair]
     if None in nodes:
         raise InputError(f"{source}, link {nodes.index(None) // 2}: lacks one of its two workers")
+
     labels: tuple[str, ...] = ()
     if integers := as_integers(_strings(nodes)):
         pairs = list(zip(integers[::2], integers[1::2], strict=True))
     elif not any(isinstance(node, int | float) for node in nodes):
         workers, labels = worker_numbers(nodes)
         pairs = [(workers[i], workers[j]) for i, j in pairs]
+
     column = weight_column(header, ends)
     if column is None and len(header) == max(ends) + 2 and any(is_weight(str(row[-1])) for row in rows):
         column = len(header) - 1

@@ -45,6 +45,7 @@ def read_graph(file: str) -> nx.Graph:
         raise InputError(f"{file}: cannot be read: {error.strerror}") from None
     except (nx.NetworkXError, SyntaxError, ValueError, LookupError, TypeError, AttributeError) as error:
         raise InputError(f"{file}: is not valid {kind}: {' '.join(str(error).split())}") from None
+
     default = graph.graph.get("edge_default")
     if isinstance(default, dict) and default.get("weight") is not None:
         for *_, attributes in graph.edges(data=True):
@@ -68,6 +69,7 @@ def _read_graphml(file: str) -> nx.Graph:
         _require_nesting(file, depth)
         if not element.tag.startswith("{"):
             element.tag = GRAPHML_NAMESPACE + element.tag
+
     root = element  # the last element to end
     count = len(root.findall(f"{GRAPHML_NAMESPACE}graph"))
     if count != 1:
@@ -80,7 +82,7 @@ def _read_gml(file: str) -> nx.Graph:
     """Read GML. Nodes are named by their labels if these are distinct, and otherwise by their ids."""
     import networkx as nx
 
-    text = _with_whole_numbers(file, decode_file(file))
+    text = _with_decimal_points(file, decode_file(file))
     # Real networks list parallel links without declaring a multigraph, which networkx rejects.
     if not re.search(r"\bmultigraph\s+\d", text):
         text = re.sub(r"\bgraph\s*\[", "graph [ multigraph 1", text, count=1)
@@ -89,8 +91,8 @@ def _read_gml(file: str) -> nx.Graph:
     return nx.relabel_nodes(graph, labels) if len(set(labels.values())) == len(graph) else graph
 
 
-def _with_whole_numbers(file: str, text: str) -> str:
-    """Return GML whose numbers networkx reads whole. It would read `1e-05` as 1, followed by the key `e`.
+def _with_decimal_points(file: str, text: str) -> str:
+    """Return GML with `1e-05` written as `1.0e-05`. networkx would read the former as 1, followed by the key `e`.
 
     Raises:
         InputError: If a value only begins like a number, or the lists are nested too deeply.
@@ -105,6 +107,7 @@ def _with_whole_numbers(file: str, text: str) -> str:
             _require_nesting(file, depth)
         elif token == "]":
             depth -= 1
+
         if token[0] not in "+-.0123456789":
             return token
         number = GML_NUMBER.fullmatch(token)
@@ -119,13 +122,13 @@ def _with_whole_numbers(file: str, text: str) -> str:
 def worker_numbers(nodes: Iterable[Any]) -> Labelled[dict[Any, int]]:
     """Return the worker of each node, and the label of each worker. A node may be listed several times."""
     distinct = list(dict.fromkeys(nodes))
-    ordered = [distinct[at] for at in worker_order([str(node) for node in distinct])]
+    ordered = [distinct[index] for index in worker_order([str(node) for node in distinct])]
     return Labelled({node: worker for worker, node in enumerate(ordered)}, tuple(map(str, ordered)))
 
 
-def numbered_links(graph: nx.Graph, place: str) -> Labelled[list[tuple[int, int, Any]]]:
+def numbered_links(graph: nx.Graph, source: str) -> Labelled[list[tuple[int, int, Any]]]:
     """Return the two workers of each link, and its attribute `weight` or None. Raises InputError for a lone node."""
     if lone := [node for node, degree in graph.degree if not degree]:
-        raise InputError(f"{place}: the node {lone[0]!r} has no link")
+        raise InputError(f"{source}: the node {lone[0]!r} has no link")
     workers, labels = worker_numbers(graph)
     return Labelled([(workers[u], workers[v], weight) for u, v, weight in graph.edges(data="weight")], labels)

@@ -133,6 +133,7 @@ def matching_order(wanted: Sequence[str], given: Sequence[str], subject: str, no
     if are_distinct(wanted_keys) and set(wanted_keys) == set(given_keys):
         positions = {key: position for position, key in enumerate(given_keys)}
         return [positions[key] for key in wanted_keys]
+
     if misplaced_label(wanted, given):
         raise InputError(
             f"{subject} must have the same labels, each once, but have {join_truncated(wanted)} and "
@@ -191,8 +192,8 @@ def named_ends(header: Sequence[str]) -> tuple[int, int] | None:
     """Return the columns of the source and the target of a link, or None unless the header names both."""
     names = [fold_name(name) for name in header]
     for candidates in (names, [END_SUFFIX.sub("", name) for name in names]):
-        sources = [at for at, name in enumerate(candidates) if name in ENDS[0]]
-        targets = [at for at, name in enumerate(candidates) if name in ENDS[1]]
+        sources = [column for column, name in enumerate(candidates) if name in ENDS[0]]
+        targets = [column for column, name in enumerate(candidates) if name in ENDS[1]]
         if sources and targets:
             return sources[0], targets[0]
     return None

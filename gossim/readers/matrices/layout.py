@@ -17,8 +17,9 @@ def titles_and_rows(file: str, lines: list[Line]) -> tuple[list[Line], list[Line
     rows[1:] = [row for row in rows[1:] if any(row.cells[1:]) or readings(row.cells[0])]  # a footer, or pandas' index
     if not rows:
         raise InputError(f"{file}: is empty")
-    used = [at for row in rows for at, cell in enumerate(row.cells) if cell]
-    kept = slice(min(used), max(used) + 1)
+
+    filled_columns = [column for row in rows for column, cell in enumerate(row.cells) if cell]
+    kept = slice(min(filled_columns), max(filled_columns) + 1)
     return lines[: lines.index(rows[0])], [Line(row.number, row.cells[kept]) for row in rows]
 
 
@@ -38,6 +39,7 @@ def without_summaries(file: str, above: list[Line], rows: list[Line], notes: lis
     while len(rows) > 1 and SUMMARY.fullmatch(rows[-1].cells[0]):
         summary = rows.pop()
         notes.append(f"{file}, line {summary.number}: the row '{summary.cells[0]}' is a summary and is left out")
+
     while above and len(rows[0].cells) >= len(above[-1].cells) > len(rows) and SUMMARY.fullmatch(above[-1].cells[-1]):
         label = above[-1].cells.pop()
         notes.append(f"{file}: the column '{label}' is a summary and is left out")
@@ -55,6 +57,7 @@ def without_labels(file: str, above: list[Line], rows: list[Line]) -> tuple[list
     if (len(rows) > len(first) and is_numbering(first)) or _has_numeric_labels(file, rows):
         above.append(rows[0])
         rows = rows[1:]
+
     first_column = [row.cells[0] for row in rows]
     top = column_labels(above, first_column, len(rows))
     is_labelled = (
@@ -63,6 +66,7 @@ def without_labels(file: str, above: list[Line], rows: list[Line]) -> tuple[list
     side = first_column if is_labelled and len(rows[0].cells) > len(rows) else []
     if side:
         rows = [Line(row.number, row.cells[1:]) for row in rows]
+
     for row in rows:
         if len(row.cells) != len(rows):
             raise InputError(
@@ -77,6 +81,7 @@ def column_labels(above: list[Line], first_column: list[str], size: int) -> list
     for labels in tops:
         if len(labels) == size and have_same_labels(labels, first_column):
             return labels
+
     candidates = [labels for labels, line in zip(tops, above, strict=True) if not line.is_comment]
     if len(candidates) > 1 and len(candidates[-1]) == 1:  # pandas writes the name of the index below the header
         return candidates[-2]
@@ -91,6 +96,7 @@ def reject_pairs(file: str, above: list[Line], rows: list[Line], row_role: str, 
     ends = named_ends(header)
     if ends is None or have_same_labels(header[-len(rows) :], [row.cells[0] for row in rows]):
         return
+
     # A title such as "latency from sender to receiver" has these words too.
     is_square = len(rows[0].cells) in (len(rows), len(rows) + 1)
     is_aligned = len(header) == len(rows[0].cells) and abs(ends[0] - ends[1]) == 1
@@ -117,7 +123,8 @@ def _has_numeric_labels(file: str, rows: list[Line]) -> bool:
         return True
     if readings(corner):
         return False
-    like_the_diagonal = all(row.cells[at : at + 1] == [corner] for at, row in enumerate(rows))
+
+    like_the_diagonal = all(row.cells[index : index + 1] == [corner] for index, row in enumerate(rows))
     may_be_a_value = like_the_diagonal or is_failed_number(corner)
     if may_be_a_value and is_numbering(top):
         raise InputError(

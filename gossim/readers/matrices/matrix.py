@@ -73,7 +73,7 @@ class Matrix(NamedTuple):
         """Return the matrix of the machines in these rows."""
 
         def chosen(items: Sequence[T]) -> tuple[T, ...]:
-            return tuple(items[at] for at in order) if items else ()
+            return tuple(items[index] for index in order) if items else ()
 
         return self._replace(
             values=tuple(map(chosen, chosen(self.values))),
@@ -92,44 +92,44 @@ class MatrixChoices(NamedTuple):
     format_hint: HintStyle = KEYS
 
 
-def packed_matrix(text: str, place: str) -> str:
+def packed_matrix(text: str, source: str) -> str:
     """Return a table as a string that `read_matrix` accepts instead of a file. Raises InputError if it is too large."""
-    LINK_MATRIX_CELLS.require(text.count(",") + text.count("\n"), place)
+    LINK_MATRIX_CELLS.require(text.count(",") + text.count("\n"), source)
     packed = pack_bytes(text.encode())
     if len(packed) > 0.4 * YAML_CHARACTERS.maximum:  # a network has two matrices
         raise InputError(
-            f"{place}: takes {len(packed):,} characters, too many to store in the scenario; save it with to_csv, and "
+            f"{source}: takes {len(packed):,} characters, too many to store in the scenario; save it with to_csv, and "
             "give the name of the file as `matrix`"
         )
     return packed
 
 
-def matrix_name(file: str, usual: str) -> str:
+def matrix_name(file: str, base_unit: str) -> str:
     """Return what messages call a matrix: the name of its file, unless it is packed."""
     if not file.startswith(PACKED):
         return file
-    return "the data frame of latencies" if usual == "s" else "the data frame of bandwidths"
+    return "the data frame of latencies" if base_unit == "s" else "the data frame of bandwidths"
 
 
 @cache_by_file
-def read_matrix(file: str, usual: str, choices: MatrixChoices) -> Reading[Matrix]:
+def read_matrix(file: str, base_unit: str, choices: MatrixChoices) -> Reading[Matrix]:
     """Read a matrix, or the output of ping or iperf3, and convert it to the base unit.
 
     Args:
         file: The file to read, or a table from `packed_matrix`.
-        usual: The base unit, `s` or `B/s`. It is assumed if no unit is stated.
+        base_unit: `s` or `B/s`. It is assumed if no unit is stated.
         choices: How to read the file.
 
     Raises:
         InputError: If the file is not such a matrix. The message names the file, line and column.
     """
     if file.startswith(PACKED):
-        return _of_table(_unpacked_table(file, matrix_name(file, usual)), usual, choices)
+        return _matrix_from_table(_unpacked_table(file, matrix_name(file, base_unit)), base_unit, choices)
     require_table_size(file, LINK_MATRIX_CELLS)
     contents = contents_of(file)
     if contents:
-        return _of_tests(file, contents, usual, choices)
-    return _of_table(TableText(file), usual, choices)
+        return _matrix_from_link_tests(file, contents, base_unit, choices)
+    return _matrix_from_table(TableText(file), base_unit, choices)
 
 
 def _unpacked_table(packed: str, name: str) -> TableText:
@@ -140,7 +140,7 @@ def _unpacked_table(packed: str, name: str) -> TableText:
     return table
 
 
-def _of_table(text: TableText, usual: str, choices: MatrixChoices) -> Reading[Matrix]:
+def _matrix_from_table(text: TableText, base_unit: str, choices: MatrixChoices) -> Reading[Matrix]:
     file = text.file
     notes: list[str] = []
     separator = text.likely_separator()
@@ -150,52 +150,58 @@ def _of_table(text: TableText, usual: str, choices: MatrixChoices) -> Reading[Ma
         lines = filled
         if choices.mirror is None:
             notes.append(f"{file}: is blank on one side of the diagonal, and is read as symmetric")
+
     above, rows = titles_and_rows(file, lines)
-    top, side, rows = without_labels(file, above, without_summaries(file, above, rows, notes))
+    rows = without_summaries(file, above, rows, notes)
+    top, side, rows = without_labels(file, above, rows)
     size = len(rows)
     if as_integers(side) and not is_numbering(side):
         notes.append(f"{file}: workers are numbered in the order of the rows, so worker 0 has the label {side[0]}")
-    order = column_order(file, side, top, size, notes)
-    places = [(i, order[j]) for i in range(size) for j in range(size) if i != j]
-    cells, in_cells = without_unit([rows[i].cells[j] for i, j in places])
 
-    def where(at: int) -> str:
-        row, column = places[at]
+    order = column_order(file, side, top, size, notes)
+    off_diagonal = [(i, order[j]) for i in range(size) for j in range(size) if i != j]
+    cells, cell_unit = without_unit([rows[i].cells[j] for i, j in off_diagonal])
+
+    def where(index: int) -> str:
+        row, column = off_diagonal[index]
         first_column = 2 if side else 1
         return f"{file}, line {rows[row].number}, column {first_column + column}: "
 
     numbers = numbers_in(cells, separator, where, notes)
     half = zero_half(numbers, size)
-    if half and _mirrors_zeros(file, half, usual, choices, notes):
+    if half and _mirrors_zeros(file, half, base_unit, choices, notes):
         numbers = mirrored(numbers, size)
-    require(SECONDS if usual == "s" else POSITIVE, numbers, cells, where)
-    heading = " ".join(cell for line in above for cell in line.cells if cell not in side) + f" ({in_cells})"
-    stated = _stated_unit(file, heading, usual, choices)
-    unit = stated or _assumed_unit(file, heading, top, numbers, usual, notes, choices.format_hint)
-    notes += _notes_on_heading(file, heading, unit, usual, choices)
+    require(SECONDS if base_unit == "s" else POSITIVE, numbers, cells, where)
+
+    heading = " ".join(cell for line in above for cell in line.cells if cell not in side) + f" ({cell_unit})"
+    stated_unit = _stated_unit(file, heading, base_unit, choices)
+    unit = stated_unit or _assumed_unit(file, heading, top, numbers, base_unit, notes, choices.format_hint)
+    notes += _notes_on_heading(file, heading, unit, base_unit, choices)
+
     factor = UNITS[unit].factor
     rest = iter(numbers)
     values = tuple(tuple(0.0 if i == j else next(rest) * factor for j in range(size)) for i in range(size))
     if _calls_rows_receivers(above, top) and values != tuple(zip(*values, strict=True)):
         notes.append(f"{file}: its header calls the rows receivers, but they are read as senders; transpose the matrix")
+
     machines = tuple(map(fold_name, side or top))
-    own = [rows[i].cells[order[i]].removesuffix(in_cells).strip() for i in range(size)]
+    diagonal_cells = [rows[i].cells[order[i]].removesuffix(cell_unit).strip() for i in range(size)]
     matrix = Matrix(
-        values,
-        [row.number for row in rows],
-        machines if len(machines) == size else (),
-        stated,
+        values=values,
+        lines=[row.number for row in rows],
+        machines=machines if len(machines) == size else (),
+        unit=stated_unit,
         is_triangle=bool(half),
-        diagonal=tuple(_positive_or_zero(cell) * factor for cell in own),
+        diagonal=tuple(_positive_or_zero(cell) * factor for cell in diagonal_cells),
     )
     return Reading(matrix, notes)
 
 
-def _mirrors_zeros(file: str, half: str, usual: str, choices: MatrixChoices, notes: list[str]) -> bool:
+def _mirrors_zeros(file: str, half: str, base_unit: str, choices: MatrixChoices, notes: list[str]) -> bool:
     """Return whether the zeros in this half of a matrix stand for the other half. A default adds a note."""
     if choices.mirror is not None:
         return choices.mirror
-    if usual == "s":
+    if base_unit == "s":
         notes.append(
             f"{file}: has only zeros {half} the diagonal, which are read as links without latency; "
             f"{choices.format_hint('mirror', True)} copies the other triangle"
@@ -205,15 +211,15 @@ def _mirrors_zeros(file: str, half: str, usual: str, choices: MatrixChoices, not
     return True
 
 
-def _notes_on_heading(file: str, heading: str, unit: str, usual: str, choices: MatrixChoices) -> list[str]:
+def _notes_on_heading(file: str, heading: str, unit: str, base_unit: str, choices: MatrixChoices) -> list[str]:
     """Return the notes on a `unit` that only the text states, and on words that suggest values of both directions."""
     format_hint = choices.format_hint
     notes = []
-    if choices.unit is None and unit != usual and format_hint.style == "key":
+    if choices.unit is None and unit != base_unit and format_hint.style == "key":
         notes.append(
             f"{file}: is read as {UNITS[unit].words}, as its text states; {format_hint('unit', unit)} confirms it"
         )
-    words, meaning = TWO_WAY[usual]
+    words, meaning = TWO_WAY[base_unit]
     if not choices.has_factor and re.search(words, f"{heading} {Path(file).stem}".lower()):
         notes.append(f"{file}: seems to hold {meaning}; if so, {format_hint('factor', 0.5)} halves its numbers")
     return notes
@@ -234,26 +240,32 @@ def _positive_or_zero(cell: str) -> float:
     return number if is_clear and POSITIVE.holds(number) else 0.0
 
 
-def _of_tests(file: str, contents: set[Content], usual: str, choices: MatrixChoices) -> Reading[Matrix]:
+def _matrix_from_link_tests(
+    file: str, contents: set[Content], base_unit: str, choices: MatrixChoices
+) -> Reading[Matrix]:
     """Return the matrix of the links that ping or iperf3 tested. Unless all pairs were, the slowest stands for all."""
-    are_latencies = usual == "s"
-    wanted = Content.PING if are_latencies else Content.IPERF
-    if wanted not in contents:
+    are_latencies = base_unit == "s"
+    program = Content.PING if are_latencies else Content.IPERF
+    if program not in contents:
         quantity = "latencies" if are_latencies else "bandwidths"
-        message = f"{file}: is the output of {min(contents)}, but {quantity} need a matrix or {wanted}"
+        message = f"{file}: is the output of {min(contents)}, but {quantity} need a matrix or {program}"
         if contents & {Content.NCCL, Content.MEASURE}:
             message += "; `gossim calibrate` fits a network to it"
         raise InputError(message)
     if choices.unit:
-        raise InputError(f"{file}: is the output of {wanted}, which states its units; remove `unit`")
+        raise InputError(f"{file}: is the output of {program}, which states its units; remove `unit`")
+
     links, (report,) = read_links([file], are_latencies)
     if machines := natural_order(links.complete()):
         values = tuple(tuple(0.0 if a == b else links.between(a, b) for b in machines) for a in machines)
         note = f"{file}: the workers are numbered in this order: {join_truncated(machines)}"
-        return Reading(Matrix(values, [1] * len(machines), tuple(machines), usual), [note, *report.warnings])
+        matrix = Matrix(values, lines=[1] * len(machines), machines=tuple(machines), unit=base_unit)
+        return Reading(matrix, [note, *report.warnings])
+
     which = f"the slowest of {len(links.values)} links" if len(links.values) > 1 else "the link"
-    note = f"{file}: {which} that {wanted} tested stands for all, with {links.readable(links.slowest)} one way"
-    return Reading(Matrix((), [], (), usual, links.slowest), [note, *report.warnings])
+    note = f"{file}: {which} that {program} tested stands for all, with {links.readable(links.slowest)} one way"
+    matrix = Matrix(values=(), lines=[], unit=base_unit, uniform=links.slowest)
+    return Reading(matrix, [note, *report.warnings])
 
 
 def align_matrix(matrix: Matrix, file: str, machines: Sequence[str], other_file: str) -> Reading[Matrix]:
@@ -268,11 +280,13 @@ def align_matrix(matrix: Matrix, file: str, machines: Sequence[str], other_file:
     differing = [(name, other) for name, other in zip(names, machines, strict=False) if name != other]
     if not differing:
         return Reading(matrix, [])
+
     leading = machines[: len(names)]
     if set(leading) <= set(names) and are_distinct(names) and are_distinct(leading):
         order = [names.index(name) for name in dict.fromkeys([*leading, *names])]
         aligned = matrix.reordered(order)
         return Reading(aligned, [f"{file}: is matched by its labels; workers are in the order of {other_file}"])
+
     if misplaced_label(names, machines):
         raise InputError(
             f"{file}: has the machines {', '.join(names)}, and {other_file} has {', '.join(machines)}; "
@@ -284,7 +298,7 @@ def align_matrix(matrix: Matrix, file: str, machines: Sequence[str], other_file:
     )
 
 
-def _stated_unit(file: str, heading: str, usual: str, choices: MatrixChoices) -> str | None:
+def _stated_unit(file: str, heading: str, base_unit: str, choices: MatrixChoices) -> str | None:
     """Return the unit that the scenario or the text above the matrix states, or None.
 
     `us` and `s` are recognized only in brackets or after "in", and `min` and `h` never, because they often mean
@@ -300,31 +314,37 @@ def _stated_unit(file: str, heading: str, usual: str, choices: MatrixChoices) ->
     ]
     words_and_marked = [*words, *filter(str.islower, marked)]
     units = set(filter(None, map(unit_key, words_and_marked))) - {"min", "h"}
-    stated = sorted(name for name in units if UNITS[name].quantity == UNITS[usual].quantity)
-    if unit is not None and stated and unit not in stated:
-        raise InputError(f"{file}: says {' and '.join(stated)}, which contradicts {format_hint('unit', unit)}")
-    if unit is None and len(stated) > 1:
+    stated = sorted(name for name in units if UNITS[name].quantity == UNITS[base_unit].quantity)
+
+    if unit is not None:
+        if stated and unit not in stated:
+            raise InputError(f"{file}: says {' and '.join(stated)}, which contradicts {format_hint('unit', unit)}")
+        return unit or None
+    if len(stated) > 1:
         hints = " or ".join(format_hint("unit", name) for name in stated)
         raise InputError(f"{file}: may be in {' or '.join(stated)}; state it with {hints}")
+    if stated:
+        return stated[0]
+
     ambiguous = [word for word in words if re.fullmatch(r"([kmgt]i?b(it|yte)?|bit)s?(/\w+|ps)?", word.lower())]
-    if unit is None and usual != "s" and ambiguous and not stated:
+    if base_unit != "s" and ambiguous:
         prefix = re.sub("(?i)b.*", "", ambiguous[0])
         hints = " or ".join(format_hint("unit", unit_key(f"{prefix}{base}/s")) for base in ("bit", "B"))
         raise InputError(f"{file}: '{ambiguous[0]}' is not a clear unit of rate; state one, such as {hints}")
-    return unit or next(iter(stated), None)
+    return None
 
 
-def _unclear_unit(heading: str, labels: list[str], usual: str, is_implausible: bool) -> str | None:
-    """Return the phrase in a heading that seems to state another unit than the `usual` one, or None.
+def _unclear_unit(heading: str, labels: list[str], base_unit: str, is_implausible: bool) -> str | None:
+    """Return the phrase in a heading that seems to state another unit than the base unit, or None.
 
     A phrase that may mean something else, such as `every 100 ms` or `(ticks)`, counts only if the numbers are
-    implausible in the usual unit.
+    implausible in the base unit.
     """
     for phrase in UNIT_PHRASE.finditer(normalise_unit(heading)):
         unit = unit_key(phrase["word"])
-        if phrase["word"] == "US" or (unit == usual and not phrase["scale"]):
+        if phrase["word"] == "US" or (unit == base_unit and not phrase["scale"]):
             continue
-        is_unit = unit is not None and UNITS[unit].quantity == UNITS[usual].quantity
+        is_unit = unit is not None and UNITS[unit].quantity == UNITS[base_unit].quantity
         is_enclosed = phrase["opening"] and phrase["closing"]
         is_stated = is_unit and (is_enclosed or phrase["lead"])
         is_possible = is_enclosed or (is_unit and phrase[0] not in labels)
@@ -338,30 +358,31 @@ def _assumed_unit(
     heading: str,
     labels: list[str],
     numbers: list[float],
-    usual: str,
+    base_unit: str,
     notes: list[str],
     format_hint: HintStyle,
 ) -> str:
-    """Return the `usual` unit, with a note. In a scenario, it needs one only if the numbers are implausible in it.
+    """Return the base unit, with a note. In a scenario, it needs one only if the numbers are implausible in it.
 
     Raises:
         InputError: If the heading seems to state another unit.
     """
     largest = max(numbers, default=0)
-    if usual == "s":
+    if base_unit == "s":
         is_implausible = largest >= LONG_S
         other = "ms"
     else:
         is_implausible = largest <= SLOW_BYTES_PER_S
         other = "Mbit/s" if is_implausible else "bit/s"
-    if phrase := _unclear_unit(heading, labels, usual, is_implausible):
+
+    if phrase := _unclear_unit(heading, labels, base_unit, is_implausible):
         raise InputError(
             f"{file}: '{phrase}' is not a clear unit; state the unit, as with {format_hint('unit', other)}, and a "
             f"multiple of it as with {format_hint('factor', 100)}"
         )
     if largest and (is_implausible or format_hint.style != "key"):
         notes.append(
-            f"{file}: states no unit, so {largest:g} is read as {UNITS[usual].words}; "
-            f"write {format_hint('unit', other)} or {format_hint('unit', usual)}"
+            f"{file}: states no unit, so {largest:g} is read as {UNITS[base_unit].words}; "
+            f"write {format_hint('unit', other)} or {format_hint('unit', base_unit)}"
         )
-    return usual
+    return base_unit

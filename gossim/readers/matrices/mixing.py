@@ -39,17 +39,17 @@ def fraction_or_nan(text: str) -> float:
     return number_or_nan(numerator) / (number_or_nan(denominator) or math.nan)
 
 
-def weights_in(cells: Sequence[str], separator: str, place: Callable[[int], str], notes: list[str]) -> list[float]:
-    """Parse cells as numbers or fractions. Raises InputError, which begins with the `place` of the bad cell."""
-    numbers = numbers_in(["0" if "/" in cell else cell for cell in cells], separator, place, notes)
+def weights_in(cells: Sequence[str], separator: str, where: Callable[[int], str], notes: list[str]) -> list[float]:
+    """Parse cells as numbers or fractions. Raises InputError, which begins with `where(index)` of the bad cell."""
+    numbers = numbers_in(["0" if "/" in cell else cell for cell in cells], separator, where, notes)
     numbers = [fraction_or_nan(cell) if "/" in cell else number for cell, number in zip(cells, numbers, strict=True)]
-    require(WEIGHT, numbers, cells, place)
+    require(WEIGHT, numbers, cells, where)
     return numbers
 
 
-def weight_of(value: Any, place: str) -> float:
+def weight_of(value: Any, prefix: str) -> float:
     """Return a number, or the text of a number or fraction, as a float. Raises InputError."""
-    return weights_in([str(value)], ",", lambda _: place, [])[0]
+    return weights_in([str(value)], ",", lambda _: prefix, [])[0]
 
 
 @cache_by_file
@@ -87,20 +87,21 @@ def labelled_matrix(
         return Labelled(matrix)
     if as_integers(labels) and not are_distinct(labels):
         raise InputError(f"{source}: its rows and its columns must have the same labels, each once")
+
     order = worker_order(labels)
-    labels = tuple(labels[at] for at in order)
+    labels = tuple(labels[index] for index in order)
     if order != sorted(order):
         notes.append(order_note(source, labels, "rows"))
-    return Labelled(_permuted(matrix, order, [matched[at] for at in order]), labels)
+    return Labelled(_permuted(matrix, order, [matched[index] for index in order]), labels)
 
 
 def in_one_order(source: str, matrices: Sequence[Labelled[SparseMatrix]], notes: list[str]) -> list[SparseMatrix]:
     """Return a sequence of matrices in the order of the first one that has labels. Raises InputError."""
-    wanted = next((labels for _, labels in matrices if labels), ())
+    first_labels = next((labels for _, labels in matrices if labels), ())
     ordered = []
     for matrix, labels in matrices:
-        if labels != wanted and len(labels) == len(wanted):
-            order = matching_order(wanted, labels, f"{source}: the matrices of the sequence", notes)
+        if labels != first_labels and len(labels) == len(first_labels):
+            order = matching_order(first_labels, labels, f"{source}: the matrices of the sequence", notes)
             ordered.append(_permuted(matrix, order, order))
         else:
             ordered.append(matrix)
@@ -114,21 +115,24 @@ def _permuted(matrix: SparseMatrix, rows: list[int], columns: list[int]) -> Spar
     )
 
 
-def square_matrix(array: Any, place: str = "") -> SparseMatrix:
+def square_matrix(array: Any, prefix: str = "") -> SparseMatrix:
     """Return a dense or sparse array as a float64 matrix without stored zeros. Raises InputError."""
-
     if array.ndim != 2 or array.shape[0] != array.shape[1] or not array.shape[0]:
-        raise InputError(f"{place}has the shape {tuple(array.shape)}, but must be square")
+        raise InputError(f"{prefix}has the shape {tuple(array.shape)}, but must be square")
     if array.dtype.kind not in "iufb":
-        raise InputError(f"{place}has the type {array.dtype}, but must hold real numbers")
-    source = place.removesuffix(": ") or "matrix"
+        raise InputError(f"{prefix}has the type {array.dtype}, but must hold real numbers")
+
+    source = prefix.removesuffix(": ") or "matrix"
     MIXING_ROWS.require(array.shape[0], source)
     is_sparse = hasattr(array, "nnz")
     MIXING_WEIGHTS.require(array.nnz if is_sparse else int(np.count_nonzero(array)), source)
+
     matrix = SparseMatrix.of(array).without_zeros()
-    for at in np.flatnonzero(~(np.abs(matrix.values) <= LARGEST_NUMBER))[:1]:
-        where = f"row {matrix.rows[at]}, column {matrix.columns[at]}"
-        raise InputError(f"{place}{where} is {matrix.values[at]}, but must be {WEIGHT.words}")
+    invalid = np.flatnonzero(~(np.abs(matrix.values) <= LARGEST_NUMBER))
+    if len(invalid):
+        index = invalid[0]
+        where = f"row {matrix.rows[index]}, column {matrix.columns[index]}"
+        raise InputError(f"{prefix}{where} is {matrix.values[index]}, but must be {WEIGHT.words}")
     return matrix
 
 
@@ -143,6 +147,7 @@ def _read_arrays(file: str) -> list[Any]:
             MIXING_ROWS.require(max(rows, columns), file)
             MIXING_WEIGHTS.require(rows * columns if layout == "array" else entries, file)
             return [scipy.io.mmread(file, spmatrix=False)]
+
         names = array_names(file)
         if names is not None and {"format", "shape", "data"} <= set(names):
             require_array_size(file, names)
@@ -151,6 +156,7 @@ def _read_arrays(file: str) -> list[Any]:
                 sparse.check_format(full_check=True)
             return [sparse]
         arrays = load_arrays(file, names)
+
     MIXING_SEQUENCE.require(sum(len(array) if array.ndim == 3 else 1 for array in arrays), file)
     matrices: list[Any] = []
     for array in arrays:
@@ -168,10 +174,13 @@ def _read_table(file: str, notes: list[str]) -> list[Labelled[SparseMatrix]]:
     lines = [_unbracketed(line) for line in text.lines(separator)]
     above, rows = _titles_and_rows(file, [line for line in lines if any(line.cells)])
     reject_pairs(file, above, rows, "receiver", "sender")
-    first = min(at for row in rows for at, cell in enumerate(row.cells) if cell)
-    width = max(at for row in rows for at, cell in enumerate(row.cells) if cell) + 1 - first
+
+    first = min(index for row in rows for index, cell in enumerate(row.cells) if cell)
+    width = max(index for row in rows for index, cell in enumerate(row.cells) if cell) + 1 - first
     rows = [Line(row.number, (row.cells[first:] + [""] * width)[:width]) for row in rows]
-    top, side, rows = _without_labels(above, without_summaries(file, above, rows, notes))
+    rows = without_summaries(file, above, rows, notes)
+    top, side, rows = _without_labels(above, rows)
+
     size = len(rows[0].cells)
     if not size or len(rows) % size:
         hint = ""
@@ -183,12 +192,12 @@ def _read_table(file: str, notes: list[str]) -> list[Labelled[SparseMatrix]]:
     if len(rows) > size:
         notes.append(f"{file}: is read as {len(rows) // size} matrices of {size} rows, one for each round in turn")
 
-    def place(at: int) -> str:
-        row, column = divmod(at, size)
+    def where(index: int) -> str:
+        row, column = divmod(index, size)
         first_column = first + (2 if side else 1)
         return f"{file}, line {rows[row].number}, column {first_column + column}: "
 
-    numbers = weights_in([cell for row in rows for cell in row.cells], separator, place, notes)
+    numbers = weights_in([cell for row in rows for cell in row.cells], separator, where, notes)
     return [
         labelled_matrix(file, array, side[number * size : (number + 1) * size], top, notes)
         for number, array in enumerate(np.reshape(numbers, (-1, size, size)))
@@ -200,7 +209,7 @@ def _titles_and_rows(file: str, lines: list[Line]) -> tuple[list[Line], list[Lin
     rows = [without_trailing_comment(line) for line in lines if not line.is_comment]
     counts = [sum(is_weight(cell) or is_failed_number(cell) for cell in row.cells) for row in rows]
     most = max(counts, default=0)
-    numeric = [at for at, count in enumerate(counts) if count and 2 * count >= most]
+    numeric = [index for index, count in enumerate(counts) if count and 2 * count >= most]
     if not numeric:
         raise InputError(f"{file}: has no numbers")
     rows = rows[numeric[0] : numeric[-1] + 1]
@@ -240,6 +249,7 @@ def _without_labels(above: list[Line], rows: list[Line]) -> tuple[list[str], lis
         return first[:-1], below, _without_first_column(rows[1:])
     if len(rows) == width + 1 and width > 1 and is_numbering(first):
         return first, [], rows[1:]
+
     side = [first[0], *below]
     top = column_labels(above, side, width - 1)
     is_named = not any(is_weight(label) or is_failed_number(label) for label in side)

@@ -13,20 +13,33 @@ BLANKS = ("", "-", "–", "—", "x", "nan", "na", "n/a")
 
 def with_blank_half_mirrored(lines: list[Line]) -> list[Line] | None:
     """Return the lines with the blank half of a labelled matrix copied from the other, or None if it has none."""
-    for first, header in enumerate(lines[:-2]):
+    for header_index, header in enumerate(lines[:-2]):
         labels = [fold_name(cell) for cell in header.cells if cell]
-        rows = lines[first + 1 : first + 1 + len(labels)]
+        start = header_index + 1
         for size in (len(labels), len(labels) - 1):  # without or with a corner
-            if size > 1 and [fold_name(row.cells[0]) for row in rows[:size]] == labels[-size:]:
-                cells = [[*row.cells[1:], *[""] * size][:size] for row in rows[:size]]
-                if any(any(row.cells[size + 1 :]) for row in rows[:size]) or not _has_one_half(cells):
+            rows = lines[start : start + size]
+            if size > 1 and [fold_name(row.cells[0]) for row in rows] == labels[-size:]:
+                filled = _mirrored_rows(rows)
+                if filled is None:
                     return None
-                filled = [
-                    Line(row.number, [row.cells[0], *(_either(cells[i][j], cells[j][i]) for j in range(size))])
-                    for i, row in enumerate(rows[:size])
-                ]
-                return [*lines[: first + 1], *filled, *lines[first + 1 + size :]]
+                return [*lines[:start], *filled, *lines[start + size :]]
     return None
+
+
+def _mirrored_rows(rows: list[Line]) -> list[Line] | None:
+    """Fill the blank half of rows that each begin with a label. Return None unless they are a triangle."""
+    size = len(rows)
+    padding = [""] * size
+    cells = [(row.cells[1:] + padding)[:size] for row in rows]
+    is_too_wide = any(any(row.cells[size + 1 :]) for row in rows)
+    if is_too_wide or not _has_one_half(cells):
+        return None
+
+    filled = []
+    for i, row in enumerate(rows):
+        values = [_first_not_blank(cells[i][j], cells[j][i]) for j in range(size)]
+        filled.append(Line(row.number, [row.cells[0], *values]))
+    return filled
 
 
 def _has_one_half(cells: list[list[str]]) -> bool:
@@ -40,16 +53,19 @@ def _only_first_is_blank(cell: str, opposite: str) -> bool:
     if cell.lower() not in BLANKS:
         return False
     has_unit = bool(without_unit([opposite])[1])
-    return has_unit or _is_positive(opposite)
+    return has_unit or _is_nonzero(opposite)
 
 
-def _is_positive(cell: str) -> bool:
+def _is_nonzero(cell: str) -> bool:
     """Return whether a cell is a number other than 0, which would be a diagonal that has shifted."""
     return bool(readings(cell)) and number_or_nan(cell) != 0
 
 
-def _either(cell: str, opposite: str) -> str:
-    return next((text for text in (cell, opposite) if text.lower() not in BLANKS), "0")
+def _first_not_blank(cell: str, opposite: str) -> str:
+    for text in (cell, opposite):
+        if text.lower() not in BLANKS:
+            return text
+    return "0"
 
 
 def zero_half(numbers: Sequence[float], size: int) -> str | None:

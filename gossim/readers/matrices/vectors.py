@@ -81,24 +81,27 @@ def read_vectors(file: str, column: str | None) -> Reading[Labelled[np.ndarray]]
     """
     if Path(file).suffix.lower() in (".npy", ".npz"):
         return Reading(Labelled(_read_array(file, column)), [])
+
     require_table_size(file, VALUE_CELLS)
     text = TableText(file)
     separator = text.likely_separator()
     notes: list[str] = []
     header, rows, margin = _header_and_rows(file, list(text.lines(separator)), separator, column, notes)
+
     chosen = None
     if column is not None:
-        places = ColumnSpec(column).places(header)
-        if len(places) != 1:
+        matches = ColumnSpec(column).indices_in(header)
+        if len(matches) != 1:
             raise InputError(f"{file}: must have exactly one column '{column}'{did_you_mean(column, header)}")
-        chosen = places[0]
+        chosen = matches[0]
+
     columns = list(zip(*(row.cells for row in rows), strict=True))
     used = arrange_values(file, header, columns, chosen, notes)
-    cells = [rows[row].cells[place] for row in used.rows for place in used.columns]
+    cells = [rows[row].cells[position] for row in used.rows for position in used.columns]
 
-    def where(at: int) -> str:
-        row, place = divmod(at, len(used.columns))
-        return f"{file}, line {rows[used.rows[row]].number}, column {margin + used.columns[place] + 1}: "
+    def where(index: int) -> str:
+        row, position = divmod(index, len(used.columns))
+        return f"{file}, line {rows[used.rows[row]].number}, column {margin + used.columns[position] + 1}: "
 
     numbers = numbers_in(cells, separator, where, notes)
     require(FINITE, numbers, cells, where)
@@ -138,48 +141,66 @@ def arrange_values(
         notes: The list to which assumptions are appended.
         index_columns: The number of leading columns that are known to hold labels.
     """
-    height = len(columns[0])
-    labelling = [at for at in _label_columns(header, columns, index_columns) if at != chosen]
-    places = [at for at in range(len(columns)) if at not in labelling] if chosen is None else [chosen]
-    if not places:  # the only numbers are in a column with a name such as `rank`
-        places = [max(labelling)]
-        labelling.remove(places[0])
+    label_columns = [column for column in _label_columns(header, columns, index_columns) if column != chosen]
+    if chosen is None:
+        value_columns = [column for column in range(len(columns)) if column not in label_columns]
+    else:
+        value_columns = [chosen]
+    if not value_columns:  # the only numbers are in a column with a name such as `rank`
+        value_columns = [max(label_columns)]
+        label_columns.remove(value_columns[0])
 
     # If there is only text, it stays, so that the error names a cell.
-    texts = [at for at in places if _is_text_column(columns[at])]
-    if len(texts) < len(places):
-        places = [at for at in places if at not in texts]
-        notes += [f"{source}: {_ordinal(at - index_columns)} holds text, and is skipped" for at in texts]
+    text_columns = [column for column in value_columns if _is_text_column(columns[column])]
+    if len(text_columns) < len(value_columns):
+        value_columns = [column for column in value_columns if column not in text_columns]
+        notes += [f"{source}: {_ordinal(column - index_columns)} holds text, and is skipped" for column in text_columns]
 
     if chosen is None:
-        for at in labelling:
-            if at >= index_columns:
-                which = _ordinal(at - index_columns)
+        for column in label_columns:
+            if column >= index_columns:
+                which = _ordinal(column - index_columns)
                 notes.append(f"{source}: {which} is read as the names of the workers, not as values")
-    unused = _unused_numbering(header, columns, labelling, chosen)
+    unused = _unused_numbering(header, columns, label_columns, chosen)
     if unused is not None:
         notes.append(
             f"{source}: {_ordinal(unused - index_columns)} is not read as labels; if it numbers the workers, name it "
             "`worker` in a header line"
         )
-    names = [header[at] for at in places] if header else []
+
+    return _in_worker_order(source, header, columns, label_columns, value_columns, notes)
+
+
+def _in_worker_order(
+    source: str,
+    header: Sequence[str],
+    columns: Sequence[Sequence[str]],
+    label_columns: list[int],
+    value_columns: list[int],
+    notes: list[str],
+) -> Arrangement:
+    """Order the rows by the first column of labels, or the values of a single row by the header."""
+    height = len(columns[0])
+    names = [header[column] for column in value_columns] if header else []
     if height == 1 and len(names) > 1:  # one column for each worker
         order = worker_order(names)
-        return Arrangement([0], [places[at] for at in order], tuple(names[at] for at in order))
+        return Arrangement([0], [value_columns[index] for index in order], tuple(names[index] for index in order))
+
     rows = list(range(height))
-    if not labelling:
-        return Arrangement(rows, places, ())
-    labels = list(columns[labelling[0]])
+    if not label_columns:
+        return Arrangement(rows, value_columns, ())
+    labels = list(columns[label_columns[0]])
     if not are_distinct(labels):
         notes.append(f"{source}: its labels repeat, so the workers are numbered in the order of the rows")
-        return Arrangement(rows, places, ())
+        return Arrangement(rows, value_columns, ())
+
     order = worker_order(labels)
-    labels = [labels[at] for at in order]
+    labels = [labels[row] for row in order]
     if order != rows:
         notes.append(order_note(source, labels, "rows"))
     if len(names) == height and have_same_labels(labels, names):  # a square matrix, such as a Hessian
-        places = [places[at] for at in matching_order(labels, names, source, notes)]
-    return Arrangement(order, places, tuple(labels))
+        value_columns = [value_columns[index] for index in matching_order(labels, names, source, notes)]
+    return Arrangement(order, value_columns, tuple(labels))
 
 
 def _is_text_column(cells: Sequence[str]) -> bool:
@@ -195,19 +216,21 @@ def _ordinal(column: int) -> str:
 
 
 def _unused_numbering(
-    header: Sequence[str], columns: Sequence[Sequence[str]], labelling: list[int], chosen: int | None
+    header: Sequence[str], columns: Sequence[Sequence[str]], label_columns: list[int], chosen: int | None
 ) -> int | None:
     """Return a column that may number the workers although it is not read as labels, or None."""
-    others = [at for at in range(len(columns)) if at not in labelling]
-    only_counts_rows = all(header and _is_index(header[at]) and is_numbering(columns[at]) for at in labelling)
+    others = [column for column in range(len(columns)) if column not in label_columns]
+    only_counts_rows = all(
+        header and _is_index(header[column]) and is_numbering(columns[column]) for column in label_columns
+    )
     if len(others) < 2 or not only_counts_rows:
         return None
-    for at in others if header else others[:1]:
-        if at == chosen or not _may_number_workers(columns[at]):
+    for column in others if header else others[:1]:
+        if column == chosen or not _may_number_workers(columns[column]):
             continue
-        changes_the_order = not is_numbering(columns[at])
-        if changes_the_order or (at == 0 and chosen is None):
-            return at
+        changes_the_order = not is_numbering(columns[column])
+        if changes_the_order or (column == 0 and chosen is None):
+            return column
     return None
 
 
@@ -220,23 +243,24 @@ def _label_columns(header: Sequence[str], columns: Sequence[Sequence[str]], inde
     if len(columns) == 1:
         return []
     kinds: dict[int, LabelKind] = {}
-    for at, cells in enumerate(columns):
-        name = fold_name(header[at]) if header else None
-        is_leading = len(kinds) == at and len(cells) > 1
-        is_index = at < index_columns or (at == 0 and name == "")
+    for column, cells in enumerate(columns):
+        name = fold_name(header[column]) if header else None
+        is_leading = len(kinds) == column and len(cells) > 1
+        is_index = column < index_columns or (column == 0 and name == "")
         is_worker = name is not None and WORKER_COLUMN.fullmatch(name) is not None
         is_id = name is not None and ID_COLUMN.fullmatch(name) is not None
         is_index |= name is not None and INDEX_COLUMN.fullmatch(name) is not None
+
         if not as_integers(cells):
             are_names = any(cells) and not any(map(_is_value, cells))
             if is_index or (are_names and (is_leading or is_worker or is_id)):
-                kinds[at] = LabelKind.NAME
+                kinds[column] = LabelKind.NAME
         elif is_worker:
-            kinds[at] = LabelKind.WORKER
+            kinds[column] = LabelKind.WORKER
         elif is_id:
-            kinds[at] = LabelKind.ID
-        elif is_index or (at == 0 and is_leading and header and _first_counts_rows(columns)):
-            kinds[at] = LabelKind.INDEX
+            kinds[column] = LabelKind.ID
+        elif is_index or (column == 0 and is_leading and header and _first_counts_rows(columns)):
+            kinds[column] = LabelKind.INDEX
     return sorted(kinds, key=kinds.__getitem__)
 
 
@@ -247,7 +271,7 @@ def _first_counts_rows(columns: Sequence[Sequence[str]]) -> bool:
 
 
 def _may_number_workers(cells: Sequence[str]) -> bool:
-    return len(cells) > 2 and is_numbering([cells[at] for at in worker_order(cells)])
+    return len(cells) > 2 and is_numbering([cells[index] for index in worker_order(cells)])
 
 
 def _is_value(cell: str) -> bool:
@@ -265,18 +289,21 @@ def _header_and_rows(
     rows = rows[start:]
     if not rows:
         raise InputError(f"{file}: has no numbers")
+
     for line in lines:
         if line.is_comment and line.number > rows[0].number and readings(line.cells[0].lstrip("#%/ ")):
             notes.append(f"{file}, line {line.number}: rows that begin like this are read as comments, not as values")
             break
-    margin = min(_used(row).start for row in rows)
-    width = max(_used(row).stop for row in rows)
+
+    margin = min(_filled_range(row).start for row in rows)
+    width = max(_filled_range(row).stop for row in rows)
     header = _header(file, above, rows, separator, column, notes) or _commented_header(lines, rows[0], column)
     if header:
-        margin = min(margin, _used(Line(0, header)).start)
+        margin = min(margin, _filled_range(Line(0, header)).start)
         width = len(header)
-    elif _used(rows[0]).stop != width:
+    elif _filled_range(rows[0]).stop != width:
         width = len(rows[0].cells)
+
     for row in rows:
         if any(row.cells[width:]) or len(row.cells) < width:
             first = "the header" if header else "the first line"
@@ -287,9 +314,9 @@ def _header_and_rows(
     return header[margin:], without_summary_rows(file, rows, notes), margin
 
 
-def _used(line: Line) -> range:
+def _filled_range(line: Line) -> range:
     """Return the columns from the first to the last cell that is not empty."""
-    filled = [at for at, cell in enumerate(line.cells) if cell]
+    filled = [column for column, cell in enumerate(line.cells) if cell]
     return range(filled[0], filled[-1] + 1)
 
 
@@ -299,10 +326,11 @@ def _first_row(lines: list[Line], column: str | None) -> int:
     start = 0
     while start < len(leading) and _is_text(leading[start], lines[-1]):
         start += 1
-    if column is not None:  # the header may consist of numbers
-        for at, line in enumerate(leading[: start + 1]):
-            if at == start and ColumnSpec(column).places(line.cells) and (not start or readings(column)):
-                return start + 1
+
+    if column is not None and start < len(leading):  # the header may consist of numbers
+        names_the_column = bool(ColumnSpec(column).indices_in(leading[start].cells))
+        if names_the_column and (start == 0 or readings(column)):
+            return start + 1
     return start
 
 
@@ -310,11 +338,11 @@ def _is_text(line: Line, last: Line) -> bool:
     """Return whether a line is a title or a header. pandas leaves the first name empty, and may number the others."""
     if not any(map(_is_value, line.cells)):
         return True
-    first = line.cells[min(_used(last).start, len(line.cells) - 1)]
+    first = line.cells[min(_filled_range(last).start, len(line.cells) - 1)]
     if not first or WORKER_COLUMN.fullmatch(fold_name(first)):
         return True
     words = sum(bool(cell) and not _is_value(cell) for cell in line.cells)
-    return first[0].isalpha() and not _is_value(first) and words > len(_used(last))
+    return first[0].isalpha() and not _is_value(first) and words > len(_filled_range(last))
 
 
 def _header(
@@ -325,14 +353,17 @@ def _header(
         above = above[:-1]
     if not above:
         return []
+
     line = above[-1]
-    names = line.cells[: _used(line).stop]
-    width = _used(rows[0]).stop
-    if len(above) > 1 and len(_used(above[-2])) == len(_used(rows[0])) and not _has_known_name(line, column):
-        is_narrower = len(_used(line)) < len(_used(rows[0])) and separator != " "
+    names = line.cells[: _filled_range(line).stop]
+    width = _filled_range(rows[0]).stop
+    has_full_line_above = len(above) > 1 and len(_filled_range(above[-2])) == len(_filled_range(rows[0]))
+    if has_full_line_above and not _has_known_name(line, column):
+        is_narrower = len(_filled_range(line)) < len(_filled_range(rows[0])) and separator != " "
         if _has_known_name(above[-2], column) or (is_narrower and names[0]):
             raise InputError(f"{file}, line {line.number}: {' '.join(names)!r}: must have a number in each column")
         notes.append(f"{file}, line {line.number}: is read as the header, and the line above it as a title")
+
     if len(names) == width or column is not None or (len(names) > width and separator != " "):
         return names
     if separator == "," and width == 2 and all(re.fullmatch(r"-?\d+(,\d+)?,*", ",".join(row.cells)) for row in rows):
@@ -353,7 +384,7 @@ def _has_units(line: Line) -> bool:
 
 def _has_known_name(line: Line, column: str | None) -> bool:
     """Return whether a line names the column of the workers, or the one that the scenario selects."""
-    if column is not None and ColumnSpec(column).places(line.cells):
+    if column is not None and ColumnSpec(column).indices_in(line.cells):
         return True
     return any(WORKER_COLUMN.fullmatch(fold_name(cell)) for cell in line.cells)
 

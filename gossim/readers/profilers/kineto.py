@@ -55,17 +55,43 @@ def read_kineto(file: str) -> Profile:
     if not isinstance(raw_events, list):
         raise InputError(f"{file}: is not a trace of PyTorch's profiler: it has no list `traceEvents`")
     events = [event for event in raw_events if isinstance(event, dict) and isinstance(event.get("name"), str)]
-    marks = [event for event in events if _is_step(event)]
-    if not marks:
+    step_events = [event for event in events if _is_step(event)]
+    if not step_events:
         raise InputError(
             f"{file}: has no ProfilerStep# event: give torch.profiler.profile a schedule, call its step() "
             "after each step, and write the file in on_trace_ready, because events are dropped after each cycle"
         )
+
     rank, world_size = _rank_and_world_size(data, file)
-    origin_us = _parse_number(marks[0], "ts", INSTANT, file)  # seconds since 1970 would be rounded to 0.2 µs
-    steps = in_order([_parse_step(mark, origin_us, file) for mark in marks], file)
+    origin_us = _parse_number(step_events[0], "ts", INSTANT, file)  # seconds since 1970 would be rounded to 0.2 µs
+    steps = in_order([_parse_step(event, origin_us, file) for event in step_events], file)
+    timed = _timed_events(events, origin_us)
+
     warnings = []
-    timed = [
+    if _ends_with_a_stub(steps, timed):
+        stub = steps.pop()
+        warnings.append(f"{file}: step {stub.number} is left out, because the profiler was closed as it began")
+
+    collectives = [
+        event["name"] for event in timed if event["name"].startswith(COLLECTIVES) and _step_containing(steps, event)
+    ]
+    if collectives:
+        warnings.append(f"{file}: {WITH_COMMUNICATION} ({collectives[0]}); compute.time_s should exclude it")
+
+    if device_steps := on_device(steps, _device_spans(steps, timed)):
+        steps = device_steps
+    elif data.get("deviceProperties") or any(event["cat"] in (*LAUNCHES, *DEVICE_WORK) for event in timed):
+        warnings.append(
+            f"{file}: does not show each step on the device, so CPU times are used, and the CPU may run ahead"
+        )
+
+    process = f"{data.get('host_name')}:{step_events[0]['pid']}" if "pid" in step_events[0] else None
+    return Profile(file, rank, world_size, steps, tuple(warnings), process)
+
+
+def _timed_events(events: list[Event], origin_us: float) -> list[Event]:
+    """Return the events that have valid times, in seconds since `origin_us`, with their category in lower case."""
+    return [
         {
             **event,
             "cat": str(event.get("cat")).lower(),
@@ -75,22 +101,6 @@ def read_kineto(file: str) -> Profile:
         for event in events
         if _is_time(event.get("ts")) and _is_time(event.get("dur", 0))
     ]
-    if _ends_with_a_stub(steps, timed):
-        stub = steps.pop()
-        warnings.append(f"{file}: step {stub.number} is left out, because the profiler was closed as it began")
-    collectives = [
-        event["name"] for event in timed if event["name"].startswith(COLLECTIVES) and _step_containing(steps, event)
-    ]
-    if collectives:
-        warnings.append(f"{file}: {WITH_COMMUNICATION} ({collectives[0]}); compute.time_s should exclude it")
-    if exact := on_device(steps, _device_spans(steps, timed)):
-        steps = exact
-    elif data.get("deviceProperties") or any(event["cat"] in (*LAUNCHES, *DEVICE_WORK) for event in timed):
-        warnings.append(
-            f"{file}: does not show each step on the device, so CPU times are used, and the CPU may run ahead"
-        )
-    process = f"{data.get('host_name')}:{marks[0]['pid']}" if "pid" in marks[0] else None
-    return Profile(file, rank, world_size, steps, tuple(warnings), process)
 
 
 def _read_json(file: str) -> Any:
@@ -213,6 +223,7 @@ def _device_spans(steps: list[ProfiledStep], events: list[Event]) -> dict[int, t
         for event in events
         if event["cat"] in LAUNCHES and correlation(event)
     }
+
     spans: dict[int, tuple[float, float]] = {}
     for event in events:
         step = launched.get(correlation(event)) if event["cat"] in DEVICE_WORK else None

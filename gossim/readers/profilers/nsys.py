@@ -39,27 +39,31 @@ def read_nsys(file: str, name: str) -> Profile:
     threads = len({*zip(table.strings("PID"), table.strings("TID"), strict=True)})
     if threads > 1:
         raise InputError(f"{file}: has ranges '{name}' of {threads} threads: each rank needs a separate file")
+
     ranges = _ranges_s(table, *ON_CPU)
     numbers = [int(match[1]) for match in matches if match and match[1]]
     if 0 < len(numbers) < len(ranges):
         raise InputError(f"{file}: some of its ranges '{name}' are numbered and some are not")
-    chronological = {span: index for index, span in enumerate(sorted(ranges))}
-    numbers = numbers or [chronological[span] for span in ranges]
+    if not numbers:
+        chronological = {span: index for index, span in enumerate(sorted(ranges))}
+        numbers = [chronological[span] for span in ranges]
     steps = in_order([ProfiledStep(number, *span) for number, span in zip(numbers, ranges, strict=True)], file)
-    projected = _ranges_s(table, *ON_DEVICE) if all(column.places(table.names) for column in ON_DEVICE) else []
-    exact = on_device(
-        steps, {number: (at_s, at_s + lasts_s) for number, (at_s, lasts_s) in zip(numbers, projected, strict=False)}
-    )
-    if exact is None:
+
+    device_spans_s = {}
+    if all(spec.indices_in(table.names) for spec in ON_DEVICE):
+        for number, (start_s, duration_s) in zip(numbers, _ranges_s(table, *ON_DEVICE), strict=False):
+            device_spans_s[number] = (start_s, start_s + duration_s)
+    device_steps = on_device(steps, device_spans_s)
+    if device_steps is None:
         table.notes.append(f"{file}: CPU times are used, and the CPU may run ahead; nvtx_gpu_proj_trace has GPU times")
-    return Profile(file, None, None, exact or steps, tuple(table.notes))
+    return Profile(file, rank=None, world_size=None, steps=device_steps or steps, warnings=tuple(table.notes))
 
 
 def _ranges_s(table: Table, start: ColumnSpec, duration: ColumnSpec) -> list[tuple[float, float]]:
     """Return the start and the duration of each row, in seconds."""
     columns = []
-    for column, rule in ((start, INSTANT), (duration, DURATION)):
-        name = table.names[column.places(table.names)[0]]
+    for spec, rule in ((start, INSTANT), (duration, DURATION)):
+        name = table.names[spec.indices_in(table.names)[0]]
         factor = table.factor(name, "ns", None)
         columns.append([number * factor for number in table.numbers(name, rule)])
     return list(zip(*columns, strict=True))

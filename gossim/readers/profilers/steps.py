@@ -70,8 +70,12 @@ def on_device(steps: Sequence[ProfiledStep], spans_s: Mapping[int, tuple[float, 
         if step.number not in spans_s:
             return None
         begins_s, ends_s = spans_s[step.number]
-        before = spans_s.get(step.number - 1)
-        timed.append(step._replace(seconds=ends_s - before[1] if before else max(step.seconds, ends_s - begins_s)))
+        if step.number - 1 in spans_s:
+            _, previous_ends_s = spans_s[step.number - 1]
+            seconds = ends_s - previous_ends_s
+        else:
+            seconds = max(step.seconds, ends_s - begins_s)
+        timed.append(step._replace(seconds=seconds))
     return timed if all(step.seconds > 0 for step in timed) else None
 
 
@@ -90,6 +94,7 @@ def by_rank(profiles: Sequence[Profile]) -> list[Profile]:
             raise InputError(
                 f"{profile.file}: has {profile.world_size} ranks, but {ranked[0].file} has {ranked[0].world_size}"
             )
+
     merged: dict[object, Profile] = {}
     for profile in profiles:
         key = profile.rank if ranked else profile.process or profile.file
@@ -105,6 +110,7 @@ def by_rank(profiles: Sequence[Profile]) -> list[Profile]:
         else:  # processes in containers often have the same id
             warning = f"{profile.file}: has the same process id and steps as {other.file}; read as another worker"
             merged[profile.file] = profile._replace(warnings=(*profile.warnings, warning))
+
     if ranked:
         return sorted(merged.values(), key=lambda profile: profile.rank or 0)
     return [profile._replace(rank=index) for index, profile in enumerate(merged.values())]

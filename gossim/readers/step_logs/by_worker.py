@@ -47,13 +47,14 @@ class Steps(NamedTuple):
     @classmethod
     def consecutive(cls, seconds: np.ndarray) -> Steps:
         """Return steps that each have their own time."""
-        return cls(seconds, np.ones(len(seconds)), 1, 0, np.full(len(seconds), np.nan))
+        count = len(seconds)
+        return cls(seconds, spans=np.ones(count), stride=1, line=0, numbers=np.full(count, np.nan))
 
 
 class Source(NamedTuple):
     """A column from which step times can be taken, by its index, and whether it is a clock."""
 
-    place: int
+    column: int
     role: Role
     is_clock: bool
 
@@ -76,80 +77,90 @@ class StepRows:
         self.choices = choices
         self.report = report
         self.format_hint = choices.format_hint
+
         self._evaluation = table.rows_where([])
         if not keeps_evaluation(choices):
             self._evaluation.rows = evaluation_rows(table)
         self.used = select_rows(table, choices, report)
+
         self.workers, self.worker_columns = workers_of_rows(table, owner, choices)
         rows: dict[Worker, list[int]] = {}
         for row, worker in enumerate(self.workers):
             rows.setdefault(worker, []).append(row)
         self.groups = {worker: np.array(indices) for worker, indices in rows.items()}
         self.lines = np.array([row.number for row in table.rows])
+
         tag = tensorboard_tag(table.file, table.names)
         self.counts_instead = tag.axis if tag else ""
         self.step = None if self.counts_instead else step_column(table.names)
         self.numbers = self._step_numbers(table)
+
         self.is_clock = False
         self._values: dict[tuple[int, bool], Values] = {}
         self._evaluations: dict[int | None, Evaluations] = {}
 
-    def column(self, source: Source) -> Values:
+    def values_of(self, source: Source) -> Values:
         """Return a column in seconds. A stated unit applies to a clock only if that is the source of the times."""
-        key = source.place, source.is_clock
-        is_apart = source.role == Role.CLOCK and not (self.is_clock or self.choices.clock) and self.choices.unit
-        if is_apart:
-            return seconds_of(self.table, source.place, self.choices._replace(unit=None), source.is_clock)
+        is_secondary_clock = source.role == Role.CLOCK and not (self.is_clock or self.choices.clock)
+        if is_secondary_clock and self.choices.unit:
+            return seconds_of(self.table, source.column, self.choices._replace(unit=None), source.is_clock)
+
+        key = source.column, source.is_clock
         if key not in self._values:
-            self._values[key] = seconds_of(self.table, source.place, self.choices, source.is_clock)
+            self._values[key] = seconds_of(self.table, source.column, self.choices, source.is_clock)
         return self._values[key]
 
     def steps(self, source: Source, report: ReadReport) -> dict[Worker, Steps]:
         """Return the step times of each worker in a source, and record in `report` what is dropped or doubtful."""
-        seconds = self.column(source).seconds
+        seconds = self.values_of(source).seconds
         steps = {}
         for worker, rows in self.groups.items():
             rows = rows[np.isfinite(seconds[rows])]
             if source.is_clock:
-                found = self._between_timestamps(source, seconds, rows, report)
+                worker_steps = self._between_timestamps(source, seconds, rows, report)
             else:
-                found = self._stated(source, seconds, rows)
-            if found:
-                steps[worker] = found
+                worker_steps = self._stated(source, seconds, rows)
+            if worker_steps:
+                steps[worker] = worker_steps
         return steps
 
-    def label(self, place: int) -> str:
+    def label(self, column: int) -> str:
         """Return the name by which a setting selects a column in all runs."""
-        return owner_and_metric(self.table.names[place])[1] or self.table.names[place]
+        return owner_and_metric(self.table.names[column])[1] or self.table.names[column]
 
     def communication(self) -> int | None:
         """Return the index of the first column with communication times, or None."""
-        meanings = [meaning_of(name) if name else None for name in self.table.header]
-        return next((at for at, meaning in enumerate(meanings) if meaning and meaning.role == Role.COMMUNICATION), None)
+        for column, name in enumerate(self.table.header):
+            meaning = meaning_of(name) if name else None
+            if meaning and meaning.role == Role.COMMUNICATION:
+                return column
+        return None
 
     def evaluations(self, clock: Source | None) -> Evaluations:
         """Return the evaluations by a column of timestamps, or with None, by the timestamps in a text log's lines."""
-        place = clock.place if clock else None
-        if place not in self._evaluations:
-            self._evaluations[place] = self._find_evaluations(place)
-        return self._evaluations[place]
+        column = clock.column if clock else None
+        if column not in self._evaluations:
+            self._evaluations[column] = self._find_evaluations(column)
+        return self._evaluations[column]
 
-    def _find_evaluations(self, place: int | None) -> Evaluations:
+    def _find_evaluations(self, column: int | None) -> Evaluations:
         table = self.table
         if keeps_evaluation(self.choices):
             return NO_EVALUATIONS
-        if place is not None and "train" in self.label(place).lower():  # this clock stops during evaluation
+        if column is not None and "train" in self.label(column).lower():  # this clock stops during evaluation
             return NO_EVALUATIONS
+
         if isinstance(table, MatchedTable):
             lines = [table.lines[number - 1] for number in table.evaluations]
             ends_s = [clock_in(line) if RESULT.search(line) else np.nan for line in lines]
             return Evaluations(np.array(table.evaluations), np.array(ends_s), np.array([*map(step_in, lines)]))
-        if place is None or not self._evaluation.rows:
+
+        if column is None or not self._evaluation.rows:
             return NO_EVALUATIONS
         choices = self.choices if self.is_clock else self.choices._replace(unit=None)
         return Evaluations(
             np.array([row.number for row in self._evaluation.rows]),
-            seconds_of(self._evaluation, place, choices, is_clock=True).seconds,
+            seconds_of(self._evaluation, column, choices, is_clock=True).seconds,
             self._step_numbers(self._evaluation),
         )
 
@@ -172,8 +183,13 @@ class StepRows:
         stride = self.choices.steps_per_row or _stride(self.numbers[rows])
         covers_gap = source.role == Role.ELAPSED and not self.choices.literal
         steps_per_time = stride if self.choices.steps_per_row or covers_gap else 1
-        times = seconds[rows] / steps_per_time
-        return Steps(times, np.ones(len(rows)), stride, self.table.line_number(rows[0]), self.numbers[rows])
+        return Steps(
+            seconds=seconds[rows] / steps_per_time,
+            spans=np.ones(len(rows)),
+            stride=stride,
+            line=self.table.line_number(rows[0]),
+            numbers=self.numbers[rows],
+        )
 
     def _between_timestamps(
         self, source: Source, clock_s: np.ndarray, rows: np.ndarray, report: ReadReport
@@ -183,6 +199,7 @@ class StepRows:
         is_evaluation = np.isin(self.lines[rows], evaluations.lines)
         report.dropped["of evaluation"] += int(is_evaluation.sum())
         rows = rows[~is_evaluation]
+
         is_counted = np.isfinite(self.numbers[rows])
         uses_numbers = not self.choices.steps_per_row and bool(is_counted.any())
         if uses_numbers:
@@ -191,24 +208,27 @@ class StepRows:
             counts = self.numbers[rows]
         else:
             counts = np.arange(len(rows)) * float(self.choices.steps_per_row or 1)
+
         readings = Readings(self.lines[rows], clock_s[rows], counts, self.numbers[rows])
         is_first = readings.first_of_each_step()
         report.dropped["of a step that the row before has too"] += int((~is_first).sum())
+
         intervals = intervals_of(at_ticks(readings.at(is_first)), evaluations)
         advances = (intervals.elapsed_s > 0) & (intervals.spans > 0)
         self._check_intervals(source, intervals, advances, uses_numbers, report)
         if not advances.any():
             return None
+
         spans = intervals.spans[advances]
         stride = self.choices.steps_per_row or _stride(counts)
         line = self.table.line_number(rows[0])
-        return Steps(intervals.elapsed_s[advances] / spans, spans, stride, line, np.full(len(spans), np.nan))
+        return Steps(intervals.elapsed_s[advances] / spans, spans, stride, line, numbers=np.full(len(spans), np.nan))
 
     def _check_intervals(
         self, source: Source, intervals: Intervals, advances: np.ndarray, uses_numbers: bool, report: ReadReport
     ) -> None:
         """Record the intervals that are dropped. Raises InputError if evaluation leaves none."""
-        label = self.label(source.place)
+        label = self.label(source.column)
         interrupted = np.isnan(intervals.elapsed_s)
         if interrupted.any() and not advances.any():
             raise InputError(
@@ -216,9 +236,11 @@ class StepRows:
                 f"{self.evaluations(source).lines[-1]}, so {label} does not give the time of training alone; log the "
                 f"step time, or {self.format_hint.by_hand()}"
             )
+
         report.dropped["whose time since the row before includes an evaluation"] += int(interrupted.sum())
         if intervals.follow_evaluation.any():
             report.used.append("the end of each validation, from which the next steps are timed")
+
         restarts = ~advances & ~interrupted
         report.dropped["at which the steps or the clock start again"] += int(restarts.sum())
         if uses_numbers:

@@ -46,6 +46,7 @@ def step_log_warnings(
     if workers is None:
         worker = next(filter(table.has, WORKERS), None)
         workers = table.strings(worker) if worker else [""] * len(table.rows)
+
     if rises_like_a_clock(workers, times):
         yield (
             f"{table.file}: {column} grows from row to row, like a timestamp, but is read as the "
@@ -54,6 +55,7 @@ def step_log_warnings(
     elif len(times) > 3 and math.isclose(times[-1], sum(times[:-1]), rel_tol=1e-3):
         cell = table.rows[-1].cells[table.place(column)]
         yield f"{table.where(column, -1)}{cell}: is the sum of the rows above it, but is read as a step"
+
     for index, name in enumerate(table.names):
         if table.rows[0].cells[index][:1].isdecimal():
             continue
@@ -72,10 +74,10 @@ def mixed_batch_sizes(table: Table, used: Collection[str] = (), format_hint: Hin
         used: The names of the columns that already select or separate the rows.
         format_hint: How the setting `where` is written, or None if the reader does not have it.
     """
-    for place, name in enumerate(table.names):
+    for column, name in enumerate(table.names):
         if name in used or not BATCH_SIZE.search(fold_name(name)):
             continue
-        sizes = [size for size in dict.fromkeys(table.strings(place)) if readings(size)]
+        sizes = [size for size in dict.fromkeys(table.strings(column)) if readings(size)]
         if len(sizes) < 2:
             continue
         remedy = f"add {format_hint('where', f'{name}={sizes[0]}')}" if format_hint else "remove the other rows"
@@ -98,6 +100,7 @@ def _repeated_step(table: Table, worker_ids: Sequence[Hashable]) -> Iterator[str
     step = next(filter(table.has, STEPS), None)
     if step is None:
         return
+
     seen: dict[tuple[Hashable, ...], int] = {}
     epochs = table.strings("epoch") if table.has("epoch") else worker_ids
     for row, key in enumerate(zip(table.strings(step), worker_ids, epochs, strict=True)):

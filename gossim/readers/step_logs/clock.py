@@ -111,16 +111,30 @@ def compare(seconds: np.ndarray, rows: Readings, evaluations: Evaluations) -> Co
     usable = (elapsed_s >= 0) & (spans > 0)
     if usable.sum() < max(2, 3 * (elapsed_s < 0).sum()) or not elapsed_s[usable].any():
         return None
+
     elapsed_s = elapsed_s[usable]
     spans = spans[usable]
     stated_s = seconds[is_first][1:][usable] * spans
-    tick_s = next((tick_s for tick_s in (60, 1) if not np.any(rows.clock_s % tick_s)), 1e-3)
+
+    tick_s = _tick_s(rows.clock_s)
     blocks = min(len(spans), max(1, int(elapsed_s.sum() / (TICKS_PER_BLOCK * tick_s))))
     starts = np.arange(blocks) * len(spans) // blocks
     typical = np.median(_log_ratio(np.add.reduceat(stated_s, starts), np.add.reduceat(elapsed_s, starts), tick_s))
     total = _log_ratio(stated_s.sum(), elapsed_s.sum(), tick_s)
     difference = min(abs(typical), abs(total)) if typical * total > 0 else 0
-    return Comparison(float(stated_s.sum() / spans.sum()), float(elapsed_s.sum() / spans.sum()), math.exp(difference))
+    return Comparison(
+        stated_s=float(stated_s.sum() / spans.sum()),
+        clock_s=float(elapsed_s.sum() / spans.sum()),
+        factor=math.exp(difference),
+    )
+
+
+def _tick_s(clock_s: np.ndarray) -> float:
+    """Return the resolution of timestamps: a minute, a second, or else a millisecond."""
+    for tick_s in (60, 1):
+        if not np.any(clock_s % tick_s):
+            return tick_s
+    return 1e-3
 
 
 def _log_ratio(stated_s: np.ndarray, elapsed_s: np.ndarray, tick_s: float) -> np.ndarray:

@@ -10,7 +10,7 @@ from ..read_report import ReadReport
 from ..text.column_units import stem
 from .by_worker import Source, StepRows
 from .checks import RISING
-from .column_names import Role, meaning_of, named, tensorboard_tag
+from .column_names import Role, columns_named, meaning_of, tensorboard_tag
 from .units import DATES, UNIX_S
 
 TOLERANCE = 1.05
@@ -21,19 +21,23 @@ def choose_source(log: StepRows) -> Source:
     """Return the source of the step times, and warn about others of its kind that give a different result."""
     table = log.table
     if chosen := log.choices.column or log.choices.clock:
-        places = named(table.names, chosen) or [0]  # of a list of columns, this table has the first
-        if len(places) > 1:
-            raise InputError(f"{table.file}: has {len(places)} columns '{chosen}'; which one do you mean?")
-        meaning = meaning_of(table.header[places[0]])
-        return Source(places[0], meaning.role if meaning else Role.STEP, not log.choices.column)
+        columns = columns_named(table.names, chosen) or [0]  # of a list of columns, this table has the first
+        if len(columns) > 1:
+            raise InputError(f"{table.file}: has {len(columns)} columns '{chosen}'; which one do you mean?")
+        meaning = meaning_of(table.header[columns[0]])
+        role = meaning.role if meaning else Role.STEP
+        return Source(columns[0], role, is_clock=not log.choices.column)
+
     sources = sorted(_sources(log), key=lambda source: (source.is_clock, _preference(log, source)))
-    sources = [one for one in sources if sum(map(bool, table.strings(one.place))) > 1] or sources  # not a summary
+    without_summaries = [source for source in sources if sum(map(bool, table.strings(source.column))) > 1]
+    sources = without_summaries or sources
     if not sources:
         raise InputError(f"{table.file}: has no numbers in its columns of times")
+
     best, *others = sources
     if best.is_clock and not _is_surely_clock(log, best):
-        name = table.names[best.place]
-        as_steps = log.format_hint("column", log.label(best.place))
+        name = table.names[best.column]
+        as_steps = log.format_hint("column", log.label(best.column))
         if best.role != Role.ELAPSED and min(map(len, log.groups.values())) > 10:
             raise InputError(
                 f"{table.file}: the times in {name} only increase, apart from any restarts; if they are timestamps, "
@@ -42,13 +46,14 @@ def choose_source(log: StepRows) -> Source:
         if best.role != Role.ELAPSED:
             return best._replace(is_clock=False)
         log.report.warn(f"{name} grows from row to row, and is read as a clock; for durations, add {as_steps}")
+
     _compare(log, best, [other for other in others if other.is_clock == best.is_clock])
     return best
 
 
 def clock_beside(log: StepRows, source: Source) -> Source | None:
     """Return the column of timestamps against which the durations in `source` can be checked, or None."""
-    clocks = [other for other in _named_sources(log, source.place) if other.is_clock and _has_times(log, other)]
+    clocks = [other for other in _named_sources(log, source.column) if other.is_clock and _has_times(log, other)]
     return min(clocks, key=lambda clock: _preference(log, clock), default=None)
 
 
@@ -59,8 +64,9 @@ def _compare(log: StepRows, best: Source, others: list[Source]) -> None:
         other_s = _median(log, other)
         if not (chosen_s and other_s) or max(chosen_s / other_s, other_s / chosen_s) <= TOLERANCE:
             continue
+
         readings = (
-            f"{log.label(best.place)} gives steps of {readable_time(chosen_s)}, and {log.label(other.place)} "
+            f"{log.label(best.column)} gives steps of {readable_time(chosen_s)}, and {log.label(other.column)} "
             f"gives {readable_time(other_s)}"
         )
         if _preference(log, other) == _preference(log, best) and not other.is_clock:
@@ -77,17 +83,19 @@ def _sources(log: StepRows) -> list[Source]:
 def _named_sources(log: StepRows, without: int | None = None) -> list[Source]:
     """Return the columns whose names say that they have times, except those of communication."""
     sources = []
-    for place, name in enumerate(log.table.header):
-        meaning = meaning_of(name) if name and place != without else None
+    for column, name in enumerate(log.table.header):
+        meaning = meaning_of(name) if name and column != without else None
         if meaning and meaning.role != Role.COMMUNICATION:
-            source = Source(place, meaning.role, meaning.role >= Role.DURATION)
-            sources.append(source._replace(is_clock=source.is_clock and _is_clock(log, source)))
+            source = Source(column, meaning.role, is_clock=meaning.role >= Role.DURATION)
+            if source.is_clock and not _is_clock(log, source):
+                source = source._replace(is_clock=False)
+            sources.append(source)
     return sources
 
 
 def _has_times(log: StepRows, source: Source) -> bool:
     try:
-        return bool(np.isfinite(log.column(source).seconds).any())
+        return bool(np.isfinite(log.values_of(source).seconds).any())
     except InputError:  # reported if the column is chosen
         return True
 
@@ -97,14 +105,14 @@ def _tensorboard_value(log: StepRows) -> list[Source]:
     tag = tensorboard_tag(log.table.file, log.table.names)
     if tag is None:
         return []
-    place = log.table.place("value")
+    column = log.table.place("value")
     meaning = meaning_of(tag.metric)
     if meaning and meaning.role <= Role.DURATION:
-        log.table.header[place] = tag.metric
-        return [Source(place, meaning.role, False)]
+        log.table.header[column] = tag.metric
+        return [Source(column, meaning.role, is_clock=False)]
     log.report.warn(
         "the file does not say what Value is, so the steps are timed by Wall time; if Value is the step time, add "
-        f"{log.format_hint('column', log.table.names[place])}"
+        f"{log.format_hint('column', log.table.names[column])}"
     )
     return []
 
@@ -113,9 +121,10 @@ def _preference(log: StepRows, source: Source) -> float:
     """Return the rank of a source, lowest first. The compute time wins if communication is logged too."""
     if source.role == Role.COMPUTE and log.communication() is not None:
         return -1
-    meaning = meaning_of(log.table.header[source.place])
+
+    meaning = meaning_of(log.table.header[source.column])
     rank: float = Role.CLOCK - source.role if source.is_clock else source.role
-    if stem(log.label(source.place)) == "step time":  # the documented name
+    if stem(log.label(source.column)) == "step time":  # the documented name
         rank -= 0.25
     if meaning is not None and meaning.unit == "min":  # which may be a minimum
         rank += 0.5
@@ -126,7 +135,7 @@ def _is_surely_clock(log: StepRows, source: Source) -> bool:
     """Return whether a column has the name of a clock, dates, or Unix times."""
     if source.role == Role.CLOCK:
         return True
-    values = log.column(source)
+    values = log.values_of(source)
     if UNIX_S <= np.nanmin(values.seconds, initial=np.inf) < np.inf:
         return True
     if values.unit != DATES or source.role == Role.DURATION:
@@ -144,13 +153,15 @@ def _is_clock(log: StepRows, source: Source) -> bool:
             return True
     except InputError:
         return False
-    seconds = log.column(source).seconds
+
+    seconds = log.values_of(source).seconds
     times = [seconds[rows][np.isfinite(seconds[rows])] for rows in log.groups.values()]
-    before = np.concatenate([one[:-1] for one in times])
-    after = np.concatenate([one[1:] for one in times])
+    before = np.concatenate([worker_times[:-1] for worker_times in times])
+    after = np.concatenate([worker_times[1:] for worker_times in times])
     rises = (after - before)[after > before]
     falls = (after < before).sum()
     restarts = (after < before / 2).sum()
+
     is_steady = len(rises) == len(after) >= 2 and rises.min() > 0.2 * before.min()
     is_long = max(map(len, times)) > RISING <= len(rises) and 10 * falls - 7 * restarts <= len(rises)
     return bool(is_long or (is_steady and source.role == Role.ELAPSED))
@@ -166,4 +177,4 @@ def _median(log: StepRows, source: Source) -> float | None:
 
 
 def _hint(log: StepRows, source: Source) -> str:
-    return log.format_hint("clock" if source.is_clock else "column", log.label(source.place))
+    return log.format_hint("clock" if source.is_clock else "column", log.label(source.column))

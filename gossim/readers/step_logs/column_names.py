@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from ...schema.quantities import STEPS_PER_S
 from ...schema.unit_names import normalise_unit, time_unit_key
-from ..text.header import fold_name
+from ..text.header import ColumnSpec, fold_name
 from ..text.numerals import readings
 
 
@@ -84,10 +84,12 @@ def meaning_of(name: str) -> Meaning | None:
     owner, metric = owner_and_metric(name)
     if metric.endswith(("__MIN", "__MAX")):
         return None
+
     text = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", normalise_unit(metric)).lower()
     text = re.sub(r"(end)\W?_?(to)\W?_?(end)|(all)[ _-](reduce)|(fwd|forward)[ _+-](bwd|backward)", _joined, text)
     text = re.sub("wall[ _-]clock", "wallclock", text)
     text, rates = re.subn(rf"(?<![a-z])(?<!time/)({STEP_WORDS})/(s|secs?|seconds?)(?![a-z])", " ", text)
+
     words = [word for word in re.findall(r"[^\W_]+|[/%]", text) if not _FILLERS.fullmatch(word)]
     units = set(filter(None, map(time_unit_key, words)))
     others = [word for word in words if not time_unit_key(word)]
@@ -96,6 +98,7 @@ def meaning_of(name: str) -> Meaning | None:
         return None
     if rates:
         return None if units else Meaning(Role.RATE, STEPS_PER_S)
+
     unit = next(iter(units), None)
     if unit in ("min", "h") and len(words) == 1 and words[0] == unit:  # a minimum, or a letter
         return None
@@ -117,22 +120,30 @@ def time_columns(names: Sequence[str]) -> list[int]:
     """Return the indices of the names that may hold times. A line with a number is a row, and has none."""
     if any(map(readings, names)):
         return []
-    return [at for at, name in enumerate(names) if name and meaning_of(name)]
+    return [column for column, name in enumerate(names) if name and meaning_of(name)]
 
 
-def named(names: Sequence[str], wanted: str) -> list[int]:
+def columns_named(names: Sequence[str], wanted: str) -> list[int]:
     """Return the indices of the columns with this name or, failing that, with this metric."""
-    return (
-        [at for at, name in enumerate(names) if name == wanted]
-        or [at for at, name in enumerate(names) if name and fold_name(name) == fold_name(wanted)]
-        or [at for at, name in enumerate(names) if name and fold_name(owner_and_metric(name)[1]) == fold_name(wanted)]
-    )
+    matches = ColumnSpec(wanted).indices_in(names)
+    if matches:
+        return matches
+
+    for column, name in enumerate(names):
+        _, metric = owner_and_metric(name)
+        if name and fold_name(metric) == fold_name(wanted):
+            matches.append(column)
+    return matches
 
 
 def step_column(names: Sequence[str]) -> int | None:
     """Return the index of the column that counts steps, or None."""
     folded = [fold_name(owner_and_metric(name)[1]) for name in names]
-    return next((at for form in STEP_NUMBERS for at, name in enumerate(folded) if re.fullmatch(form, name)), None)
+    for pattern in STEP_NUMBERS:
+        for column, name in enumerate(folded):
+            if re.fullmatch(pattern, name):
+                return column
+    return None
 
 
 class Tag(NamedTuple):

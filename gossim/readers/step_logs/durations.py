@@ -14,7 +14,7 @@ from .by_worker import Source, StepRows, Steps, clock_in
 from .checks import mixed_batch_sizes, rises_like_a_clock, step_log_warnings
 from .clock import Comparison, Readings, compare
 from .column_choice import TOLERANCE, choose_source, clock_beside
-from .column_names import TIMED, Role, meaning_of, named, owner_and_metric, tensorboard_tag
+from .column_names import TIMED, Role, columns_named, meaning_of, owner_and_metric, tensorboard_tag
 from .outliers import STILL_SLOW
 from .row_filter import hidden_groups
 from .text_logs import MatchedTable
@@ -46,22 +46,24 @@ def read_steps(log: StepRows) -> dict[Worker, Steps]:
     table = log.table
     source = choose_source(log)
     log.is_clock = source.is_clock
-    values = log.column(source)
+    values = log.values_of(source)
     may_be_empty = len(table.names) > 2 or not log.choices.literal
-    require_valid(table, source.place, values, source.is_clock, may_be_empty, log.choices)
+    require_valid(table, source.column, values, source.is_clock, may_be_empty, log.choices)
     if source.is_clock and not log.choices.steps_per_row:
         _require_step_numbers(log)
+
     _record_columns(log, source, values)
     steps = log.steps(source, log.report)
     if not steps:
         reason = ", as it never advances" if source.is_clock else ""
-        raise InputError(f"{table.file}: has no step times in {table.names[source.place]}{reason}")
+        raise InputError(f"{table.file}: has no step times in {table.names[source.column]}{reason}")
     for worker, rows in log.groups.items():
-        if log.worker_columns and not worker.name and values.given[rows].any():
+        if log.worker_columns and not worker.name and values.is_filled[rows].any():
             raise InputError(f"{table.where(log.worker_columns[-1], rows[0])}'': must name a machine")
         if worker not in steps and worker.name:
             log.report.warn(f"{worker.name} has no step times, and is left out")
-    _check(log, source, values, steps)
+
+    _check_rows(log, source, values, steps)
     steps = _without_communication(log, source, steps)
     return _without_evaluation(log, source, steps)
 
@@ -76,25 +78,23 @@ def _require_step_numbers(log: StepRows) -> None:
         )
     if log.step is None:
         return
+
     cells = log.table.strings(log.step)
     is_number = np.array([COUNT.fullmatch(cell) is not None for cell in cells])
     is_integer = log.numbers == log.numbers.round()
-    for row in np.flatnonzero(is_number & ~is_integer)[:1]:
-        raise invalid_cell(
-            log.table,
-            log.step,
-            row,
-            "an integer that counts the steps, written out and without separators",
-            log.choices,
-        )
+    invalid_rows = np.flatnonzero(is_number & ~is_integer)
+    if len(invalid_rows):
+        rule = "an integer that counts the steps, written out and without separators"
+        raise invalid_cell(log.table, log.step, invalid_rows[0], rule, log.choices)
 
 
 def _record_columns(log: StepRows, source: Source, values: Values) -> None:
     report = log.report
-    name = log.table.names[source.place]
-    report.dropped[f"without a value in {log.label(source.place)}"] += int((~values.given).sum())
+    name = log.table.names[source.column]
+    report.dropped[f"without a value in {log.label(source.column)}"] += int((~values.is_filled).sum())
     if values.doubt:
         report.warnings.append(values.doubt)
+
     kind = "timestamps" if source.is_clock else "step times"
     report.used.append(f"{name} ({kind}, in {values.unit})")
     report.used += [f"{column} (worker)" for column in log.worker_columns]
@@ -107,21 +107,22 @@ def _record_columns(log: StepRows, source: Source, values: Values) -> None:
         report.used.append(f"{log.table.names[log.step]} (step number)")
 
 
-def _check(log: StepRows, source: Source, values: Values, steps: dict[Worker, Steps]) -> None:
+def _check_rows(log: StepRows, source: Source, values: Values, steps: dict[Worker, Steps]) -> None:
     """Warn about rows that may not be single steps of one worker."""
-    stride = max(one.stride for one in steps.values())
-    median_s = float(np.median(np.concatenate([one.seconds for one in steps.values()])))
+    stride = max(times.stride for times in steps.values())
+    median_s = float(np.median(np.concatenate([times.seconds for times in steps.values()])))
     if source.is_clock:
         _check_clock(log, source, values, stride, median_s)
     elif not _agrees_with_timestamps(log, source, steps) and log.choices.steps_per_row is None:
         _check_steps_per_row(log, source, stride, median_s)
+
     if not log.choices.literal:
         _check_ignored_times(log, source)
     if stride > 1 and not log.choices.literal:
         log.report.warn(
             f"has one row for {stride:g} steps, so it may hide slow steps, which delay synchronous training most"
         )
-    log.report.warnings += mixed_batch_sizes(log.table.rows_where(values.given), log.used, log.format_hint)
+    log.report.warnings += mixed_batch_sizes(log.table.rows_where(values.is_filled), log.used, log.format_hint)
     if not source.is_clock:
         _check_durations(log, source, values)
 
@@ -132,6 +133,7 @@ def _check_clock(log: StepRows, source: Source, values: Values, stride: float, m
     counter = None
     if log.step is not None and np.isfinite(log.numbers).any():
         counter = owner_and_metric(log.table.names[log.step])[1]
+
     if log.choices.steps_per_row is None:
         if counter is None or (counter == "_step" and stride == 1):
             warn(
@@ -145,8 +147,9 @@ def _check_clock(log: StepRows, source: Source, values: Values, stride: float, m
                 f"{counter} goes by {stride:g}, and is read as the training step; if it counts samples or tokens, set "
                 f"{log.format_hint.name('steps_per_row')} to the number of steps between two rows"
             )
-    if median_s * stride < COARSE_S and not np.any(values.seconds[values.given] % 1):
-        warn(f"{log.label(source.place)} has only whole seconds, so the differences between steps are unreliable")
+
+    if median_s * stride < COARSE_S and not np.any(values.seconds[values.is_filled] % 1):
+        warn(f"{log.label(source.column)} has only whole seconds, so the differences between steps are unreliable")
 
 
 def _agrees_with_timestamps(log: StepRows, source: Source, steps: dict[Worker, Steps]) -> bool:
@@ -158,12 +161,14 @@ def _agrees_with_timestamps(log: StepRows, source: Source, steps: dict[Worker, S
     clock = clock_beside(log, source)
     if clock is None and not isinstance(log.table, MatchedTable):
         return False
-    seconds = log.column(source).seconds
+
+    seconds = log.values_of(source).seconds
     try:
-        clock_s = log.column(clock).seconds if clock else None
+        clock_s = log.values_of(clock).seconds if clock else None
         evaluations = log.evaluations(clock)
     except InputError:  # of a column that is not used
         return False
+
     comparisons: list[tuple[Comparison, bool]] = []
     for worker, stated in steps.items():
         rows = log.groups[worker]
@@ -177,6 +182,7 @@ def _agrees_with_timestamps(log: StepRows, source: Source, steps: dict[Worker, S
             comparisons.append((comparison, is_counted))
     if not comparisons:
         return False
+
     worst, is_counted = max(comparisons, key=lambda pair: pair[0].factor)
     if worst.factor <= TOLERANCE:
         return is_counted
@@ -191,10 +197,11 @@ def _readings(log: StepRows, source: Source, rows: np.ndarray, clock_s: np.ndarr
     times_s = np.full(len(rows), np.nan) if clock_s is None else clock_s[rows]
     if isinstance(table, MatchedTable):
         lines = [table.text_of(row) for row in rows]
-        if clock_s is None and timestamp_in(lines[0]) != table.rows[rows[0]].cells[source.place]:
+        if clock_s is None and timestamp_in(lines[0]) != table.rows[rows[0]].cells[source.column]:
             times_s = np.array([*map(clock_in, lines)])
         if log.step is None and np.isfinite(times_s).any():
             numbers = np.array([*map(progress_in, lines)])
+
     is_counted = bool(np.any(np.diff(numbers) > 0))
     counts = numbers if is_counted else np.arange(len(rows)) * float(log.choices.steps_per_row or 1)
     return Readings(log.lines[rows], times_s, counts, numbers), is_counted
@@ -205,13 +212,14 @@ def _report_disagreement(
 ) -> None:
     per = "step" if is_counted or log.choices.steps_per_row else "row"
     finding = (
-        f"{log.label(source.place)} gives steps of {readable_time(comparison.stated_s)}, which disagrees with the "
+        f"{log.label(source.column)} gives steps of {readable_time(comparison.stated_s)}, which disagrees with the "
         f"timestamps: they advance by {readable_time(comparison.clock_s)} per {per}"
     )
     if clock:
-        advice = f"the first is used, and {log.format_hint('clock', log.label(clock.place))} chooses the second"
+        advice = f"the first is used, and {log.format_hint('clock', log.label(clock.column))} chooses the second"
     else:
         advice = "the first is used; check its unit and whether it is the time of one whole step"
+
     may_skip_steps = per == "row" and comparison.clock_s > comparison.stated_s
     if comparison.factor > GROSS_TOLERANCE and not may_skip_steps:
         log.report.fail(finding, advice)
@@ -222,7 +230,7 @@ def _report_disagreement(
 def _check_steps_per_row(log: StepRows, source: Source, stride: float, median_s: float) -> None:
     """Warn if a time with a name such as `elapsed` may cover another number of steps than is assumed."""
     table = log.table
-    label = log.label(source.place)
+    label = log.label(source.column)
     if stride > 1 and (source.role >= Role.DURATION or source.role == Role.SECONDS):
         if source.role == Role.ELAPSED and not log.choices.literal:
             reading = f"the time of {stride:g} steps"
@@ -244,12 +252,13 @@ def _check_steps_per_row(log: StepRows, source: Source, stride: float, median_s:
 
 def _check_durations(log: StepRows, source: Source, values: Values) -> None:
     """Warn if the rows of a column of durations look like timestamps, parts of steps or several workers."""
-    kept = log.table.rows_where(values.given)
-    seconds = values.seconds[values.given]
-    workers = list(compress(log.workers, values.given))
-    name = log.table.names[source.place]
-    as_clock = f"add {log.format_hint('clock', log.label(source.place))}"
+    kept = log.table.rows_where(values.is_filled)
+    seconds = values.seconds[values.is_filled]
+    workers = list(compress(log.workers, values.is_filled))
+    name = log.table.names[source.column]
+    as_clock = f"add {log.format_hint('clock', log.label(source.column))}"
     log.report.warnings += step_log_warnings(kept, name, workers, seconds, as_clock)
+
     grows = len(seconds) > 1 and np.all(np.diff(seconds) > 0) and seconds[-1] > 1.5 * seconds[0]  # a short log
     if source.role >= Role.DURATION and (grows or rises_like_a_clock(workers, seconds.tolist())):
         log.report.failed_checks.append(f"{name} grows from row to row, like a running total")
@@ -260,21 +269,23 @@ def _check_durations(log: StepRows, source: Source, values: Values) -> None:
 def _check_ignored_times(log: StepRows, source: Source) -> None:
     """Warn about columns with unknown names that may be the step time, or the communication within it."""
     table = log.table
-    label = log.label(source.place)
+    label = log.label(source.column)
     choices = log.choices
-    for place, name in enumerate(table.header):
+    for column, name in enumerate(table.header):
         words = owner_and_metric(name)[1].lower()
-        if place == source.place or meaning_of(name) or not TIMED.search(words) or name.endswith(("__MIN", "__MAX")):
+        if column == source.column or meaning_of(name) or not TIMED.search(words) or name.endswith(("__MIN", "__MAX")):
             continue
-        other = log.label(place)
+
+        other = log.label(column)
         if WAITING.search(words) and not PARTS.search(words) and not choices.subtract and source.role != Role.COMPUTE:
             hint = log.format_hint("subtract", other)
             log.report.warn(f"if {other} is communication within {label}, it counts twice; {hint} removes it")
         elif source.role >= Role.DURATION and not (PARTS.search(words) or choices.column or choices.clock):
             hint = log.format_hint("column", other)
             log.report.warn(f"{label} is used, and {other} is ignored; if that is the step time, add {hint}")
-    highest = table.names[source.place] + "__MAX"
-    if highest in table.names and table.strings(table.names.index(highest)) != table.strings(source.place):
+
+    highest = table.names[source.column] + "__MAX"
+    if highest in table.names and table.strings(table.names.index(highest)) != table.strings(source.column):
         log.report.warn(f"{label} is a mean over several runs or steps, as it differs from {label}__MAX")
 
 
@@ -284,73 +295,92 @@ def _without_evaluation(log: StepRows, source: Source, steps: dict[Worker, Steps
         return steps
     if log.table.preset:  # Megatron stops its timer
         return steps
+
     evaluations = log.evaluations(None).lines
-    is_timed = np.isfinite(log.column(source).seconds)
+    is_timed = np.isfinite(log.values_of(source).seconds)
     kept = {}
-    for worker, one in steps.items():
+    for worker, times in steps.items():
         rows = log.groups[worker]
         earlier = np.searchsorted(evaluations, log.lines[rows[is_timed[rows]]])
         follows = np.diff(earlier, prepend=earlier[0]) > 0
-        keep = ~follows | (one.seconds <= STILL_SLOW * np.median(one.seconds[~follows]))
+        keep = ~follows | (times.seconds <= STILL_SLOW * np.median(times.seconds[~follows]))
         log.report.dropped["whose slow step directly follows an evaluation"] += int((~keep).sum())
-        kept[worker] = one._replace(seconds=one.seconds[keep], spans=one.spans[keep], numbers=one.numbers[keep])
+        kept[worker] = times._replace(seconds=times.seconds[keep], spans=times.spans[keep], numbers=times.numbers[keep])
     return kept
 
 
 def _without_communication(log: StepRows, source: Source, steps: dict[Worker, Steps]) -> dict[Worker, Steps]:
     """Subtract the communication that the step times include, because the simulation adds its own."""
+    subtract = log.choices.subtract
+    if subtract is None:
+        return _without_detected_communication(log, source, steps)
+
     table = log.table
-    stated = log.choices.subtract
-    place = log.communication()
-    if stated is None and (place is None or source.role == Role.COMPUTE):
-        return steps
-    label = log.label(source.place)
-    setting = f"{log.format_hint.name('subtract')} {stated}"
-    if stated is None:
-        assert place is not None
-        logged = log.label(place)
-        if log.choices.column or source.is_clock:
-            hint = log.format_hint("subtract", logged)
-            log.report.warn(f"if {label} includes {logged}, communication counts twice; {hint} removes it")
-            return steps
-        hint = log.format_hint("subtract", "0s")
-        setting = f"{label} minus {logged}"
-        log.report.warn(f"{logged} is subtracted from {label}, because communication is simulated; {hint} keeps it")
-    elif places := named(table.names, stated):
-        place = places[0]
-    elif re.match(WITH_UNIT, stated):
-        place = None
-    else:
-        hint = did_you_mean(stated, filter(None, table.names))
-        raise InputError(f"{setting}: must be a time such as 30ms, or a column of {table.file}{hint}")
-    if place is None:
-        constant_s = step_seconds(str(stated), setting)
-        less = dict.fromkeys(steps, np.array(constant_s))
+    setting = f"{log.format_hint.name('subtract')} {subtract}"
+    columns = columns_named(table.names, subtract)
+    if columns:
+        communication_s = _logged_communication(log, source, columns[0], steps)
+    elif re.match(WITH_UNIT, subtract):
+        constant_s = step_seconds(subtract, setting)
+        communication_s = dict.fromkeys(steps, np.array(constant_s))
         log.report.used.append(f"{readable_time(constant_s)} of communication, subtracted from each step")
     else:
-        less = _logged(log, source, place, steps)
-    steps = {worker: one._replace(seconds=one.seconds - less[worker]) for worker, one in steps.items()}
-    shortest_s = min(one.seconds.min() for one in steps.values())
+        hint = did_you_mean(subtract, filter(None, table.names))
+        raise InputError(f"{setting}: must be a time such as 30ms, or a column of {table.file}{hint}")
+    return _subtract(log, steps, communication_s, setting)
+
+
+def _without_detected_communication(log: StepRows, source: Source, steps: dict[Worker, Steps]) -> dict[Worker, Steps]:
+    """Subtract a column with a name such as `comm_time`. For a clock or a column that the user chose, only warn."""
+    column = log.communication()
+    if column is None or source.role == Role.COMPUTE:
+        return steps
+
+    label = log.label(source.column)
+    logged = log.label(column)
+    if log.choices.column or source.is_clock:
+        hint = log.format_hint("subtract", logged)
+        log.report.warn(f"if {label} includes {logged}, communication counts twice; {hint} removes it")
+        return steps
+
+    hint = log.format_hint("subtract", "0s")
+    log.report.warn(f"{logged} is subtracted from {label}, because communication is simulated; {hint} keeps it")
+    communication_s = _logged_communication(log, source, column, steps)
+    return _subtract(log, steps, communication_s, f"{label} minus {logged}")
+
+
+def _subtract(
+    log: StepRows, steps: dict[Worker, Steps], communication_s: dict[Worker, np.ndarray], setting: str
+) -> dict[Worker, Steps]:
+    """Subtract each worker's communication. Raises InputError, which names the `setting`, if a step becomes <= 0."""
+    steps = {worker: times._replace(seconds=times.seconds - communication_s[worker]) for worker, times in steps.items()}
+    shortest_s = min(times.seconds.min() for times in steps.values())
     if shortest_s <= 0:
         raise InputError(
-            f"{table.file}: {setting} leaves a step of {shortest_s:.3g} s, but it must be > 0; "
+            f"{log.table.file}: {setting} leaves a step of {shortest_s:.3g} s, but it must be > 0; "
             f"{log.format_hint('subtract', '0s')} subtracts nothing"
         )
     return steps
 
 
-def _logged(log: StepRows, source: Source, place: int, steps: dict[Worker, Steps]) -> dict[Worker, np.ndarray]:
+def _logged_communication(
+    log: StepRows, source: Source, column: int, steps: dict[Worker, Steps]
+) -> dict[Worker, np.ndarray]:
     """Return each worker's times in a column: by step, or their mean if the steps come from a clock."""
     table = log.table
-    meaning = meaning_of(table.header[place])
-    values = seconds_of(table, place, log.choices._replace(unit=None) if meaning and meaning.unit else log.choices)
-    for row in np.flatnonzero(values.given & ~(values.seconds >= 0))[:1]:
-        raise invalid_cell(table, place, row, "a number >= 0", log.choices)
+    meaning = meaning_of(table.header[column])
+    choices = log.choices._replace(unit=None) if meaning and meaning.unit else log.choices
+    values = seconds_of(table, column, choices)
+    invalid_rows = np.flatnonzero(values.is_filled & ~(values.seconds >= 0))
+    if len(invalid_rows):
+        raise invalid_cell(table, column, invalid_rows[0], "a number >= 0", log.choices)
+
     if values.doubt:
         log.report.warnings.append(values.doubt)
-    log.report.used.append(f"{table.names[place]} (communication, in {values.unit}, subtracted)")
-    log.used.append(table.names[place])
-    timed = log.column(source).given
+    log.report.used.append(f"{table.names[column]} (communication, in {values.unit}, subtracted)")
+    log.used.append(table.names[column])
+
+    timed = log.values_of(source).is_filled
     seconds = np.nan_to_num(values.seconds) / (log.choices.steps_per_row or 1)
     logged = {worker: seconds[rows[timed[rows]]] for worker, rows in log.groups.items() if worker in steps}
     return {worker: times.mean() for worker, times in logged.items()} if source.is_clock else logged

@@ -47,6 +47,7 @@ def search_lines(pattern: str, lines: list[str], limit_s: float) -> Iterator[Spa
     done = subprocess.run([sys.executable, "-I", "-S", __file__], input=request, capture_output=True, check=False)
     if done.returncode not in (0, STOPPED):
         raise ChildProcessError(done.stderr.decode(errors="replace").strip() or f"exit status {done.returncode}")
+
     answers = io.BytesIO(done.stdout)
     searched = 0
     while searched < len(lines):
@@ -65,6 +66,7 @@ def _serve() -> None:
     size = len(lines) // BATCHES + 1
     allowed_s = time.process_time() + limit_s
     rearm_at = 0.0
+
     for first in range(0, len(lines), size):
         batch = []
         for line in lines[first : first + size]:

@@ -14,7 +14,7 @@ from ..read_report import ReadReport
 from ..text.cells import SEPARATORS, TableText, decode_file, text_lines
 from ..text.header import HEADER_SEARCH_LINES, ColumnError, ColumnSpec, likely_header
 from ..text.table import Table
-from .column_names import RUN, TIMED, named, owner_and_metric, time_columns
+from .column_names import RUN, TIMED, columns_named, owner_and_metric, time_columns
 from .options import LogChoices
 from .patterns import Trial, advice_for_text, advice_without_pattern, is_text
 from .text_logs import PRESETS, MatchedTable, pattern_of_bar, preset_of
@@ -42,12 +42,13 @@ def open_log(file: str, choices: LogChoices, trial: Trial) -> tuple[Table, ReadR
         pattern = preset_of(text)
     if pattern:
         return open_text(file, list(text_lines(text)), pattern, choices)
+
     try:
         table = _open_table(file, text, choices)
     except InputError as error:
         if choices.literal:
             raise
-        raise _explained(error, file, text, choices, trial) from None
+        raise _error_with_advice(error, file, text, choices, trial) from None
     return table, ReadReport(file, f"{_format_of(table.names)} with {len(table.rows):,} rows")
 
 
@@ -55,10 +56,11 @@ def open_text(file: str, lines: list[str], pattern: str, choices: LogChoices) ->
     """Return the table of the lines that match a pattern or a preset, and its report. Raises InputError."""
     matched = MatchedTable(file, lines, pattern, choices)
     chosen = choices.column or choices.clock
-    if chosen and not named(matched.names, chosen):
+    if chosen and not columns_named(matched.names, chosen):
         raise InputError(f"{file}: the pattern has no group '{chosen}', only {join_truncated(matched.names)}")
     if not (chosen or matched.time or time_columns(matched.names)):
         raise InputError(f"{file}: the pattern has no group for the time; name one (?P<time>…)")
+
     preset = PRESETS.get(pattern.lower())
     report = ReadReport(file, f"{preset.title if preset else 'text'} log with {len(matched.rows):,} matching lines")
     report.dropped["of other text"] = matched.skipped
@@ -78,6 +80,7 @@ def warn_of_mixed_lines(matched: MatchedTable, report: ReadReport, choices: LogC
             f"the rates of {len(bars)} progress bars are mixed, such as those of training and evaluation",
             f"choose one with {hints}",
         )
+
     lines_per_step = matched.lines_per_step()
     if lines_per_step > 1:
         report.warn(
@@ -91,7 +94,9 @@ def _require_table_size(file: str, text: str) -> None:
     width = 0
     for line in islice(text_lines(text), HEADER_SEARCH_LINES):
         separators = max(map(line.count, SEPARATORS.strip(" ")))
-        width = max(width, separators + 1 if separators else len(line.split(maxsplit=LOG_COLUMNS.maximum)))
+        cells = separators + 1 if separators else len(line.split(maxsplit=LOG_COLUMNS.maximum))
+        width = max(width, cells)
+
     if width > LOG_COLUMNS.maximum:
         raise InputError(f"{file}: is too wide: {LOG_COLUMNS.exceeded()}")
     if width * max(text.count("\n"), text.count("\r")) > LOG_CELLS.maximum:
@@ -103,16 +108,17 @@ def _open_table(file: str, text: str, choices: LogChoices) -> Table:
     chosen = choices.column or choices.clock
 
     def with_chosen(names: Sequence[str]) -> list[int]:
-        parts = [ColumnSpec(part.strip()).places(names) for part in str(chosen).split(",")]
+        parts = [ColumnSpec(part.strip()).indices_in(names) for part in str(chosen).split(",")]
         first_of_list = parts[0] if all(parts) else []
-        return named(names, str(chosen))[:1] or first_of_list
+        return columns_named(names, str(chosen))[:1] or first_of_list
 
     if chosen:
-        wanted = ColumnSpec(chosen, finds=with_chosen)
+        time_spec = ColumnSpec(chosen, finds=with_chosen)
     else:
-        wanted = ColumnSpec("step times", finds=lambda names: time_columns(names)[:1])
+        time_spec = ColumnSpec("step times", finds=lambda names: time_columns(names)[:1])
     workers = [choices.worker] if choices.worker and re.fullmatch(r"(?!file$|none$)[^,]+", choices.worker) else []
-    table = Table(TableText(file, text), *workers, wanted)
+
+    table = Table(TableText(file, text), *workers, time_spec)
     if table.separator == " " and not choices.literal and any(name[0].isdecimal() for name in table.names if name):
         raise InputError(
             f"{file}: is not a table with a header; for a text log, set {choices.format_hint.name('pattern')}"
@@ -126,7 +132,7 @@ def _format_of(names: Sequence[str]) -> str:
     return "TensorBoard export" if list(names[-3:]) == ["Wall time", "Step", "Value"] else "table"
 
 
-def _explained(error: InputError, file: str, text: str, choices: LogChoices, trial: Trial) -> InputError:
+def _error_with_advice(error: InputError, file: str, text: str, choices: LogChoices, trial: Trial) -> InputError:
     """Return the error of a file that is not a table of step times, with the settings that may read it."""
     format_hint = choices.format_hint
     lines = list(text_lines(text))
@@ -135,6 +141,7 @@ def _explained(error: InputError, file: str, text: str, choices: LogChoices, tri
         advice = advice_without_pattern(lines, format_hint)
     if advice:
         return InputError(f"{file}: is not a table with a header; {advice}")
+
     if not isinstance(error, ColumnError) or choices.column or choices.clock:
         return error
     names = [name for name in likely_header(TableText(file, text)) if name and not name.endswith(("__MIN", "__MAX"))]
@@ -143,6 +150,7 @@ def _explained(error: InputError, file: str, text: str, choices: LogChoices, tri
     is_sentence = len(names) < 2 and " " in "".join(names)
     if is_sentence or all(name[0].isdecimal() for name in names):
         return InputError(f"{file}: is not a table with a header; {advice_without_pattern(lines, format_hint)}")
+
     timed = [name for name in names if TIMED.search(owner_and_metric(name)[1].lower())]
     if timed:
         _, metric = owner_and_metric(timed[0])

@@ -110,29 +110,30 @@ def is_unitless_name(column: str) -> bool:
 
 
 def unit_mismatch(
-    column: str, file: str, wanted: str, unit: str | None, key: str, per: re.Pattern[str] = SAMPLES
+    column: str, file: str, target_unit: str, unit: str | None, key: str, per: re.Pattern[str] = SAMPLES
 ) -> str | None:
-    """Explain why a column cannot be converted to the unit `wanted`, or return None if it can.
+    """Explain why a column cannot be converted to `target_unit`, or return None if it can.
 
     Args:
         column: The column name. The result is a phrase that follows this name in a message.
         file: The file that has the column.
-        wanted: The unit to convert to.
+        target_unit: The unit to convert to.
         unit: The unit that the scenario specifies for the column, or None.
         key: How the scenario specifies a unit, with `{}` as the placeholder, such as `unit: {}`.
         per: The words that may follow a unit of time and "per".
     """
-    stated = stated_units(column, per, UNITS[wanted].quantity == SIZE)
-    words = UNITS[wanted].words
+    stated = stated_units(column, per, UNITS[target_unit].quantity == SIZE)
+    words = UNITS[target_unit].words
     if unit is not None:
         contradicts = stated.units and unit not in stated.units and not (stated.units == ("min",) and stated.unknown)
         if not contradicts:
             return None
         return f"says {' and '.join(stated.units)} in {file}, which contradicts `{key.format(unit)}`"
-    if not stated.unknown and [UNITS[name].quantity for name in stated.units] == [UNITS[wanted].quantity]:
+    if not stated.unknown and [UNITS[name].quantity for name in stated.units] == [UNITS[target_unit].quantity]:
         return None
-    others = [name for name in stated.units if name != wanted]
-    if UNITS[wanted].quantity == TIME and any(time_unit_key(word.partition("/")[2]) for word in stated.unknown):
+
+    others = [name for name in stated.units if name != target_unit]
+    if UNITS[target_unit].quantity == TIME and any(time_unit_key(word.partition("/")[2]) for word in stated.unknown):
         return f"is a rate in {file}, but must be in {words}: write the reciprocals"
     if stated.unknown:
         rule = f"states an unknown unit '{stated.unknown[0]}' in {file}, and must be in {words}"
@@ -140,10 +141,11 @@ def unit_mismatch(
         rule = f"states a unit other than {words}: {' and '.join(others)} in {file}"
     else:
         rule = f"states no unit in {file}, and must be in {words}"
-    compatible = [name for name in others if UNITS[name].quantity == UNITS[wanted].quantity]
+
+    compatible = [name for name in others if UNITS[name].quantity == UNITS[target_unit].quantity]
     if others and not compatible:
-        return f"{rule}, which is not a {UNITS[wanted].quantity}"
-    likely = next((name for name in compatible if name != "min"), wanted)  # as in `min_time`
+        return f"{rule}, which is not a {UNITS[target_unit].quantity}"
+    likely = next((name for name in compatible if name != "min"), target_unit)  # as in `min_time`
     return f"{rule}; state it with `{key.format(likely)}` to convert the numbers"
 
 

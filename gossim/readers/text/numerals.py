@@ -45,7 +45,10 @@ def number_or_nan(text: str) -> float:
 
 
 def readings(text: str) -> dict[str, float]:
-    """Return the value of `text` under each decimal mark with which it is a valid number."""
+    """Return the value of `text` under each decimal mark with which it is a valid number.
+
+    `0,5` gives `{",": 0.5}`, and `1,500` gives `{".": 1500.0, ",": 1.5}`. Text that is not a number gives `{}`.
+    """
     values = {}
     for mark, form in FORMS.items():
         match = form.fullmatch(text.replace("−", "-"))
@@ -66,7 +69,7 @@ def decimal_marks(strings: Iterable[str]) -> set[str]:
 
 
 def numbers_in(
-    strings: Sequence[str], separator: str, place: Callable[[int], str], notes: list[str], others: Iterable[str] = ()
+    strings: Sequence[str], separator: str, where: Callable[[int], str], notes: list[str], others: Iterable[str] = ()
 ) -> list[float]:
     """Parse the cells of a column or matrix as numbers, with NaN for a cell that is not a number.
 
@@ -75,7 +78,7 @@ def numbers_in(
     Args:
         strings: The cells.
         separator: The cell separator of the file.
-        place: Returns the location of the cell at an index, for messages.
+        where: Returns the location of the cell at an index, for messages.
         notes: A note is appended to this list if the decimal mark was inferred from the separator alone.
         others: The other cells of the file.
 
@@ -85,42 +88,54 @@ def numbers_in(
     plain = [number_or_nan(text) for text in strings]
     if separator == "," and not any(map(math.isnan, plain)):
         return plain
+
     distinct = {text: readings(text) for text in set(strings)}
-    read = [distinct[text] for text in strings]
-    marks = {mark for values in read if len(values) == 1 for mark in values}
-    ambiguous = next((at for at, values in enumerate(read) if len(set(values.values())) > 1), None)
+    by_cell = [distinct[text] for text in strings]
+    marks = {mark for values in by_cell if len(values) == 1 for mark in values}
+
+    ambiguous_cells = (index for index, values in enumerate(by_cell) if len(set(values.values())) > 1)
+    ambiguous = next(ambiguous_cells, None)
     if ambiguous is not None and len(marks) != 1:
         text = strings[ambiguous]
         written = {mark for mark in FORMS if any(mark in cell for cell in strings)}
         present = "." if "." in text else ","
         other = "," if present == "." else "."
-        likely = f"{read[ambiguous][present]:g}"
-        unlikely = f"{read[ambiguous][other]:g}"
+        likely = f"{by_cell[ambiguous][present]:g}"
+        unlikely = f"{by_cell[ambiguous][other]:g}"
+
         marks = marks or decimal_marks(others)
         if other in marks | written or (not marks and present == "," and separator != ";"):
             raise InputError(
-                f"{place(ambiguous)}{text!r}: may be {likely} or {unlikely}; "
+                f"{where(ambiguous)}{text!r}: may be {likely} or {unlikely}; "
                 "write the numbers with a decimal point, and without thousands separators"
             )
         if not marks and separator == ";":
-            notes.append(f"{place(ambiguous)}{text!r} is read as {likely}, not as {unlikely}")
+            notes.append(f"{where(ambiguous)}{text!r} is read as {likely}, not as {unlikely}")
         marks = {present}
+
     mark = min(marks, default=".")
-    return [values.get(mark, min(values.values(), default=number)) for values, number in zip(read, plain, strict=True)]
+    return [
+        values.get(mark, min(values.values(), default=number)) for values, number in zip(by_cell, plain, strict=True)
+    ]
 
 
 def without_unit(strings: Sequence[str]) -> tuple[Sequence[str], str]:
     """Split cells such as `5 ms` into numbers and their common unit. Without one, return the cells and ""."""
-    first = re.match(WITH_UNIT, next(filter(None, strings), ""))
-    if first and (unit_key(first[2]) or size_unit_key(first[2])):
-        bare = [text.removesuffix(first[2]).rstrip() for text in strings]
+    first_cell = next(filter(None, strings), "")
+    match = re.match(WITH_UNIT, first_cell)
+    if match is None:
+        return strings, ""
+
+    unit = match[2]
+    if unit_key(unit) or size_unit_key(unit):
+        bare = [text.removesuffix(unit).rstrip() for text in strings]
         if all(number != text and readings(number) for number, text in zip(bare, strings, strict=True) if text):
-            return bare, first[2]
+            return bare, unit
     return strings, ""
 
 
-def require(rule: Rule, numbers: Sequence[float], strings: Sequence[str], place: Callable[[int], str]) -> None:
+def require(rule: Rule, numbers: Sequence[float], strings: Sequence[str], where: Callable[[int], str]) -> None:
     """Raise InputError for the first number that violates the rule."""
-    for at, number in enumerate(numbers):
+    for index, number in enumerate(numbers):
         if not rule.holds(number):
-            raise InputError(f"{place(at)}{strings[at]!r}: must be {rule.words}")
+            raise InputError(f"{where(index)}{strings[index]!r}: must be {rule.words}")

@@ -33,17 +33,19 @@ class PlainTable(Table):
     def __init__(self, file: str, *columns: str):
         self.file = file
         self.notes = []
-        self._wanted = {}
+        self._specs = {}
         self.separator = ","
+
         with open(file, encoding="utf-8-sig") as lines:
             header = lines.readline(LINE_CHARACTERS.maximum)
             self.names = header[:-1].split(",") if header.endswith("\n") else []
             self.header = self.names
             self._strings: dict[int, list[str]] = {self.names.index(column): [] for column in columns}
-            converters: Any = {place: partial(_collect_string, strings) for place, strings in self._strings.items()}
+            converters: Any = {index: partial(_collect_string, strings) for index, strings in self._strings.items()}
             self._numbers = np.loadtxt(
                 _without_gaps(lines), delimiter=",", comments=None, converters=converters, ndmin=2
             )
+
         words = {word for strings in self._strings.values() for word in strings}
         is_plain = (
             len(self._strings) < len(self.names) == self._numbers.shape[1]
@@ -60,14 +62,14 @@ class PlainTable(Table):
         return row + 2
 
     def strings(self, column: str | int) -> list[str]:
-        place = self.place(column)
-        return self._strings.get(place) or list(map(str, self._numbers[:, place]))
+        index = self.place(column)
+        return self._strings.get(index) or list(map(str, self._numbers[:, index]))
 
     def numbers(self, column: str | int, rule: Rule | None = None) -> Any:
-        place = self.place(column)
-        if place in self._strings:
-            return numbers_in(self._strings[place], ",", partial(self.where, column), self.notes)
-        return self._numbers[:, place]
+        index = self.place(column)
+        if index in self._strings:
+            return numbers_in(self._strings[index], ",", partial(self.where, column), self.notes)
+        return self._numbers[:, index]
 
 
 def _collect_string(strings: list[str], text: str) -> float:

@@ -46,15 +46,18 @@ class Table:
     """
 
     def __init__(self, source: str | TableText, *columns: str | ColumnSpec):
-        wanted = [ColumnSpec(column) if isinstance(column, str) else column for column in columns]
+        specs = [ColumnSpec(column) if isinstance(column, str) else column for column in columns]
         text = TableText(source) if isinstance(source, str) else source
         file = text.file
         self.file = file
         self.notes: list[str] = []
-        self._wanted = {column.name: column for column in wanted}
-        self.separator, header = find_header(text, wanted)
-        self.names = header.cells[: max(at for at, name in enumerate(header.cells) if name) + 1]
+        self._specs = {spec.name: spec for spec in specs}
+
+        self.separator, header = find_header(text, specs)
+        last_named = max(index for index, name in enumerate(header.cells) if name)
+        self.names = header.cells[: last_named + 1]
         self.header = list(self.names)
+
         self.rows: list[Line] = []
         for line in text.lines(self.separator):
             if line.number > header.number and (not line.is_comment or self._looks_like_a_row(line)):
@@ -63,21 +66,22 @@ class Table:
                 self.notes.append(
                     f"{file}, line {line.number}: is left out, because the header is line {header.number}"
                 )
+
         self._leave_out_comments()
         self._take_units()
         self.rows = without_summary_rows(file, self.rows, self.notes)
         if not self.rows:
             raise InputError(f"{file}: has no rows under its header")
 
-    def part(self, own: Sequence[int], shared: Sequence[int]) -> Table:
-        """Return a table of the columns `own` and `shared`, with the rows that have a value in one of `own`."""
+    def part(self, owned: Sequence[int], shared: Sequence[int]) -> Table:
+        """Return a table of the columns `owned` and `shared`, with the rows that have a value in one of `owned`."""
         part = copy.copy(self)
-        places = [*own, *shared]
-        part.names = [self.names[at] for at in places]
-        part.header = [self.header[at] for at in places]
-        part._wanted = {}
-        rows = (row for row in self.rows if any(row.cells[at] for at in own))
-        part.rows = [Line(row.number, [row.cells[at] for at in places]) for row in rows]
+        columns = [*owned, *shared]
+        part.names = [self.names[column] for column in columns]
+        part.header = [self.header[column] for column in columns]
+        part._specs = {}
+        rows = (row for row in self.rows if any(row.cells[column] for column in owned))
+        part.rows = [Line(row.number, [row.cells[column] for column in columns]) for row in rows]
         return part
 
     def rows_where(self, flags: Iterable[bool]) -> Table:
@@ -87,16 +91,16 @@ class Table:
         return part
 
     def has(self, column: str) -> bool:
-        return bool(ColumnSpec(column).places(self.names))
+        return bool(ColumnSpec(column).indices_in(self.names))
 
     def place(self, column: str | int) -> int:
         """Return the zero-based index of a column, given its name or its index."""
         if isinstance(column, int):
             return column
-        places = self._wanted.get(column, ColumnSpec(column)).places(self.names)
-        if len(places) > 1:
-            raise ColumnError(f"{self.file}: has {len(places)} columns '{column}'; which one do you mean?")
-        return places[0]
+        matches = self._specs.get(column, ColumnSpec(column)).indices_in(self.names)
+        if len(matches) > 1:
+            raise ColumnError(f"{self.file}: has {len(matches)} columns '{column}'; which one do you mean?")
+        return matches[0]
 
     def line_number(self, row: int) -> int:
         return self.rows[row].number
@@ -106,22 +110,26 @@ class Table:
         return f"{self.file}, line {self.line_number(row)}: {self.names[self.place(column)]} = "
 
     def strings(self, column: str | int) -> list[str]:
-        place = self.place(column)
-        return [row.cells[place] for row in self.rows]
+        index = self.place(column)
+        return [row.cells[index] for row in self.rows]
 
     def numbers(self, column: str | int, rule: Rule | None = None) -> list[float]:
-        """Parse a column as numbers that satisfy `rule`. Missing values are NaN if there is no rule or they are
-        allowed.
+        """Parse a column as numbers that satisfy `rule`.
+
+        A missing value is NaN if there is no rule, or if the column may be empty.
         """
         strings = self.strings(column)
         where = partial(self.where, column)
-        values = numbers_in(
-            strings, self.separator, where, self.notes, (cell for row in self.rows for cell in row.cells)
-        )
-        if rule is not None:
-            optional = any(wanted.name == column and wanted.may_be_empty for wanted in self._wanted.values())
-            given = [at for at, text in enumerate(strings) if not (optional and text.lower() in ("", "inf"))]
-            require(rule, [values[at] for at in given], [strings[at] for at in given], lambda at: where(given[at]))
+        all_cells = (cell for row in self.rows for cell in row.cells)
+        values = numbers_in(strings, self.separator, where, self.notes, all_cells)
+        if rule is None:
+            return values
+
+        may_be_empty = any(spec.name == column and spec.may_be_empty for spec in self._specs.values())
+        checked_rows = [row for row, text in enumerate(strings) if not (may_be_empty and text.lower() in ("", "inf"))]
+        checked_values = [values[row] for row in checked_rows]
+        checked_strings = [strings[row] for row in checked_rows]
+        require(rule, checked_values, checked_strings, lambda index: where(checked_rows[index]))
         return values
 
     def integers(self, column: str, rule: Rule) -> list[int]:
@@ -157,6 +165,7 @@ class Table:
                 f"column {name}: states no unit in {self.file}, and is read as {UNITS[usual].words}; {advice}"
             )
             return UNITS[usual].factor
+
         if mismatch := unit_mismatch(name, self.file, usual, unit, key, per):
             raise UnitError(name, mismatch)
         column_unit = unit or stated_units(name, per, UNITS[usual].quantity == SIZE).units[0]
@@ -188,18 +197,28 @@ class Table:
             raise InputError(
                 f"{self.file}, line {line.number}: is the header again; each run or table needs a separate file"
             )
+
         if len(cells) == width:
-            number, mark, _ = cells[-1].partition(" #")
-            return Line(line.number, [*cells[:-1], number.strip()]) if mark and readings(number.strip()) else line
+            number, comment_mark, _ = cells[-1].partition(" #")
+            if comment_mark and readings(number.strip()):
+                return Line(line.number, [*cells[:-1], number.strip()])
+            return line
+
         message = f"{self.file}, line {line.number}: has {len(cells)} cells, but the header has {width}"
-        optional = {self.place(name): wanted.may_be_empty for name, wanted in self._wanted.items()}
-        halves = _split_decimal(cells) if self.separator == "," and len(cells) > width else None
-        if halves and (any(cells[width:]) or (len(cells) > fields and optional.get(width - 1, True))):
-            raise InputError(f"{message}; {','.join(halves)} may be the number {'.'.join(halves)}, or two cells")
+        may_be_empty = {self.place(name): spec.may_be_empty for name, spec in self._specs.items()}
+        has_extra_cells = any(cells[width:])
+        if self.separator == "," and len(cells) > width:
+            halves = _split_decimal(cells)
+            last_cell_may_be_shifted = len(cells) > fields and may_be_empty.get(width - 1, True)
+            if halves and (has_extra_cells or last_cell_may_be_shifted):
+                raise InputError(f"{message}; {','.join(halves)} may be the number {'.'.join(halves)}, or two cells")
+
+        lacks_optional_cell = any(is_optional and column >= len(cells) for column, is_optional in may_be_empty.items())
         # With spaces as separators, it is unknown which cell is missing.
-        if any(cells[width:]) or self.separator == " " or any(may and at >= len(cells) for at, may in optional.items()):
+        if has_extra_cells or self.separator == " " or lacks_optional_cell:
             raise InputError(message)
-        return Line(line.number, [*cells, *[""] * width][:width])
+        padded = cells + [""] * width
+        return Line(line.number, padded[:width])
 
     def _take_units(self) -> None:
         """Move units into the header, from a first row without numbers or from each cell of a column."""
@@ -207,12 +226,13 @@ class Table:
             units = [cell.strip("()[] ") for cell in self.rows[0].cells]
             self.header = [f"{name} ({unit})" for name, unit in zip(self.names, units, strict=True)]
             del self.rows[0]
-        for place in range(len(self.names)):
-            numbers, unit = without_unit(self.strings(place))
+
+        for column in range(len(self.names)):
+            numbers, unit = without_unit(self.strings(column))
             if unit:
-                self.header[place] += f" ({unit})"
+                self.header[column] += f" ({unit})"
                 for row, number in zip(self.rows, numbers, strict=True):
-                    row.cells[place] = number
+                    row.cells[column] = number
 
 
 def is_row_of_units(cells: Sequence[str]) -> bool:
@@ -223,24 +243,38 @@ def is_row_of_units(cells: Sequence[str]) -> bool:
 
 def without_summary_rows(file: str, rows: list[Line], notes: list[str]) -> list[Line]:
     """Drop rows with a label such as `Total`, if it is in a numeric column or occurs only once, at the end."""
-    for place in range(len(rows[0].cells) if rows else 0):
-        strings = [row.cells[place] for row in rows]
-        words = {text for text in set(strings) if text[:1].isalpha() and SUMMARY.fullmatch(text)}
-        others = [text for text in strings if text not in words] if words else []
-        at_the_end = len(strings) == len(others) + len(words) and words == set(strings[len(others) :])
-        may_be_names = {word.lower() for word in words} <= {"min", "max"}
-        if others and ((at_the_end and not may_be_names) or all(map(readings, others))):
-            for row in rows:
-                if row.cells[place] in words:
-                    notes.append(
-                        f"{file}, line {row.number}: the row '{row.cells[place]}' is a summary and is left out"
-                    )
-            rows = [row for row in rows if row.cells[place] not in words]
+    width = len(rows[0].cells) if rows else 0
+    for column in range(width):
+        labels = _summary_labels([row.cells[column] for row in rows])
+        if not labels:
+            continue
+
+        for row in rows:
+            if row.cells[column] in labels:
+                notes.append(f"{file}, line {row.number}: the row '{row.cells[column]}' is a summary and is left out")
+        rows = [row for row in rows if row.cells[column] not in labels]
     return rows
+
+
+def _summary_labels(cells: list[str]) -> set[str]:
+    """Return the cells of a column that mark their rows as summaries."""
+    labels = {cell for cell in set(cells) if cell[:1].isalpha() and SUMMARY.fullmatch(cell)}
+    if not labels:
+        return set()
+
+    others = [cell for cell in cells if cell not in labels]
+    once_at_the_end = len(cells) == len(others) + len(labels) and labels == set(cells[len(others) :])
+    may_be_names = {label.lower() for label in labels} <= {"min", "max"}
+    if others and ((once_at_the_end and not may_be_names) or all(map(readings, others))):
+        return labels
+    return set()
 
 
 def _split_decimal(cells: Sequence[str]) -> tuple[str, str] | None:
     """Return two adjacent cells that could be one number with a decimal comma, or None."""
     if any("." in cell and readings(cell) for cell in cells):
         return None
-    return next((pair for pair in reversed([*pairwise(cells)]) if re.fullmatch(r"-?\d+,\d+", ",".join(pair))), None)
+    for pair in reversed(list(pairwise(cells))):
+        if re.fullmatch(r"-?\d+,\d+", ",".join(pair)):
+            return pair
+    return None
