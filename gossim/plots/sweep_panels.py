@@ -16,7 +16,7 @@ from ..analysis.comparisons.sweeps import time_column
 from ..analysis.measures.records import SweepData
 from ..analysis.measures.summary import TIME_TO_MODEL, TIME_TO_TARGET
 from ..scenario.key_labels import key_label, key_words, needs_prefix, value_label
-from ..scenario.vary import abbreviated
+from ..scenario.variant_names import abbreviated
 from ..schema.violations import truncated_yaml
 from .names import as_text
 from .style import points

@@ -8,7 +8,7 @@ from typing import Any
 from ...formatting import column_words, joined, joined_names
 from ...scenario.key_labels import short_key_words, value_label
 from ...scenario.scenario import Scenario
-from ...scenario.vary import MAX_VALUE_LENGTH, abbreviated
+from ...scenario.variant_names import MAX_VALUE_LENGTH, abbreviated
 from ..comparisons.ranked_arms import ArmResult, ArmVariant, RankedArms
 from ..measures.averaging import AVERAGING_TIME, REMAINING
 from ..measures.mixing_weights import ALPHA_IN_FLIGHT, LARGEST_ALPHA, SMALLEST_ALPHA

@@ -8,7 +8,7 @@ from ...formatting import join_truncated, joined, joined_names
 from ...scenario.default_probes import EVERY, PROBE_KEYS, THIN_AFTER
 from ...scenario.defaults import derived_values
 from ...scenario.scenario import Scenario
-from ...scenario.vary import short_names
+from ...scenario.variant_names import short_names
 from ...settings import Settings
 from ..comparisons.coarse_probes import SUGGESTED_PROBES, CoarseProbes
 from ..measures.run import MeasuredRun

@@ -18,7 +18,7 @@ from ...formatting import format_3_digits
 from ...plots.figure_files import save
 from ...report.page import asset
 from ...scenario.overrides import LEARNING_RATE, ScenarioDict, get_path
-from ...scenario.vary import format_values
+from ...scenario.variant_names import format_values
 from ...settings import Target
 from ..study.score import SCORE, SCREENING, Score, Scores, order, search_order
 from .chart import draw_chart

@@ -14,7 +14,7 @@ from matplotlib.colors import to_rgb
 from ...analysis.measures.records import SweepData
 from ...scenario.arm import Arm
 from ...scenario.sources import reject_as_results
-from ...scenario.vary import varied_values
+from ...scenario.variant_names import varied_values
 from ...settings.probe_grid import GOLDEN
 from ...tables.run_data import RunData
 from ..style import points

@@ -19,7 +19,7 @@ from ...files.guards import path_errors
 from ...files.json_files import damaged
 from ...files.trust import Trust, trusting
 from ...scenario.edits import Edits
-from ...scenario.vary import folder_name
+from ...scenario.variant_names import folder_name
 from ...scenario.yaml_file import read_scenario
 from ...tables.run_directory import TRIALS_TABLE, RunDirectory
 from ..grid_edges import choices
