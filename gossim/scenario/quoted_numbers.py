@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, TypeGuard
 
 from ..files import yaml12
-from ..schema.violations import NOT_A_NUMBER, Violation
+from ..schema.violations import NEEDS_NUMBER, Violation
 from .compared import Compared
 from .overrides import get_path, plain_copy, set_path
 
@@ -22,7 +22,7 @@ def with_numbers(data: Mapping[str, Any], violations: Iterable[tuple[Violation, 
     """Return a copy of a scenario with numbers where these violations ask for them, or None if none does."""
     quoted = {}
     for error, kind in violations:
-        if kind == NOT_A_NUMBER or error.rule.startswith("must be an integer"):
+        if kind in NEEDS_NUMBER:
             path = ".".join(error.path)
             value = get_path(data, path)
             if is_quoted_number(value):

@@ -12,7 +12,7 @@ from pydantic import BaseModel, GetCoreSchemaHandler, GetJsonSchemaHandler
 from pydantic_core import core_schema
 
 from .fields import Count
-from .violations import broken_at, rule_error, truncated_yaml
+from .violations import NOT_AN_INTEGER, broken_at, rule_error, truncated_yaml
 
 EPOCHS = r"^\s*(\d{1,18}(?:\.\d{0,18})?|\.\d{1,18})\s*epochs?\s*$"
 
@@ -39,7 +39,7 @@ class OrEpochs:
         if not isinstance(value, str):
             return as_count(value)
         if not _epochs(value):
-            raise rule_error("must be an integer, or a positive number of epochs, as in `2 epochs`")
+            raise rule_error("must be an integer, or a positive number of epochs, as in `2 epochs`", NOT_AN_INTEGER)
         return value
 
 

@@ -18,14 +18,17 @@ from .quantities import nearest_key
 MISSING = "missing"
 UNKNOWN_KEY = "unknown key"
 NOT_A_NUMBER = "not a number"
+NOT_AN_INTEGER = "not an integer"
 NOT_A_LIST = "not a list"
 RULE = "rule"
 """The kinds of errors. Those without a kind of their own have the kind RULE."""
 
+NEEDS_NUMBER = (NOT_A_NUMBER, NOT_AN_INTEGER)
+
 _KINDS = {
-    **{kind: kind for kind in (MISSING, UNKNOWN_KEY, NOT_A_NUMBER, NOT_A_LIST)},
+    **{kind: kind for kind in (MISSING, UNKNOWN_KEY, *NEEDS_NUMBER, NOT_A_LIST)},
     "extra_forbidden": UNKNOWN_KEY,
-    "int_type": NOT_A_NUMBER,
+    "int_type": NOT_AN_INTEGER,
     "float_type": NOT_A_NUMBER,
     "list_type": NOT_A_LIST,
     "tuple_type": NOT_A_LIST,
