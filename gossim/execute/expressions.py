@@ -134,13 +134,13 @@ def _call(function: MapFunction, arguments: list[torch.Tensor]) -> torch.Tensor:
         if is_out_of_memory(error):
             raise
         cause = str(error) if isinstance(error, RunError) else located_error(error)
-        raise RunError(f"{callback.place}: the function that is passed here failed: {cause}") from error
+        raise RunError(f"{callback.location}: the function that is passed here failed: {cause}") from error
 
     try:
         values = torch.as_tensor(result, dtype=like.dtype, device=like.device).detach()
     except (TypeError, ValueError, RuntimeError) as error:
         got = type(result).__name__
-        raise RunError(f"{callback.place}: the function must return a tensor, but returns {got}") from error
+        raise RunError(f"{callback.location}: the function must return a tensor, but returns {got}") from error
 
     if function.reduces and values.numel() == 1:
         return values.reshape(())
@@ -149,7 +149,7 @@ def _call(function: MapFunction, arguments: list[torch.Tensor]) -> torch.Tensor:
 
     wanted = "one number" if function.reduces else f"a tensor of shape {tuple(shape)}"
     hint = "; for one number, use `v.reduce(function)`" if values.numel() == 1 and not function.shapes else ""
-    raise RunError(f"{callback.place}: the function must return {wanted}, but returns {tuple(values.shape)}{hint}")
+    raise RunError(f"{callback.location}: the function must return {wanted}, but returns {tuple(values.shape)}{hint}")
 
 
 def selected_gradients(problem: Problem, functions: Sequence[GradientFunction], x: torch.Tensor) -> torch.Tensor:

@@ -60,12 +60,12 @@ class Callback:
 
     Attributes:
         function: The function, with the values that it captured when it was passed.
-        place: The file and line at which it was passed.
+        location: The file and line at which it was passed.
         check: Raises ValueError if a captured tensor has been modified since, or if the function has kept state.
     """
 
     function: Callable[..., Any]
-    place: str
+    location: str
     check: Callable[[], None]
 
     def __hash__(self) -> int:

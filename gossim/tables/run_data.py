@@ -18,7 +18,7 @@ from .stored_table import StoredTable
 class Origin(NamedTuple):
     """Where an arm comes from: the index of its run (0, or 1 for the second of two) and its name in that run."""
 
-    place: int
+    run_index: int
     arm: str
 
 

@@ -110,11 +110,11 @@ class Pace(Blocks):
 
     Calling it with the start time of a gradient returns that gradient's duration in seconds, and raises RunError if the
     sampled value is not a valid duration. If no straggler rule depends on the start time (`time_independent`), the next
-    durations are known in advance (see `ahead`): `sums` holds the cumulative ticks of the current block, and `place` is
-    the index of the next gradient in it.
+    durations are known in advance (see `ahead`): `sums` holds the cumulative ticks of the current block, and `cursor`
+    is the index of the next gradient in it.
     """
 
-    __slots__ = ("_uneven", "distribution", "place", "rules", "sums", "time_independent")
+    __slots__ = ("_uneven", "cursor", "distribution", "rules", "sums", "time_independent")
 
     accumulating = 0
     """The ticks that the last gradient took before its last minibatch began."""
@@ -128,19 +128,19 @@ class Pace(Blocks):
         self.time_independent = time_independent
         self._uneven: Uneven | None = None
         self.sums = _no_ticks()
-        self.place = 0
+        self.cursor = 0
 
     def __call__(self, now_s: float) -> float:
         self._load()
-        place = self.place
-        self.place = self.place + 1
+        cursor = self.cursor
+        self.cursor = self.cursor + 1
         if self._uneven is None:
-            return int(self.sums.item(place) - (self.sums.item(place - 1) if place else 0)) / PER_SECOND
-        work_s = float(self._uneven.work_s[place])
+            return int(self.sums.item(cursor) - (self.sums.item(cursor - 1) if cursor else 0)) / PER_SECOND
+        work_s = float(self._uneven.work_s[cursor])
         if isinstance(self.distribution, Distribution):
             self.distribution.duration(work_s)
         return (
-            float(self._uneven.seconds[place]) if self.time_independent else self._apply_straggler_rules(work_s, now_s)
+            float(self._uneven.seconds[cursor]) if self.time_independent else self._apply_straggler_rules(work_s, now_s)
         )
 
     def ahead(self) -> int:
@@ -151,19 +151,19 @@ class Pace(Blocks):
         end = len(self.sums)
         if self._uneven is not None:
             unplanned = self._uneven.unplanned
-            following = int(unplanned.searchsorted(self.place))
+            following = int(unplanned.searchsorted(self.cursor))
             end = int(unplanned[following]) if following < len(unplanned) else end
-        return end - self.place
+        return end - self.cursor
 
     def skip(self, count: int) -> None:
         """Consume `count` of the gradients that `ahead` reported."""
-        self.place += count
+        self.cursor += count
 
     def _load(self) -> None:
         """Sample the next block if the current one is exhausted."""
-        if self.place < len(self.sums):
+        if self.cursor < len(self.sums):
             return
-        self.place = 0
+        self.cursor = 0
         if not (isinstance(self.distribution, Distribution) or self.rules):
             self.sums, self._uneven = _constant_block(self.distribution)
             return
@@ -228,18 +228,18 @@ class ReplayedPace(Pace):
 
     def __call__(self, now_s: float) -> float:
         self._load()
-        if self.place == len(self.sums):
+        if self.cursor == len(self.sums):
             raise RecordingExhausted
         return super().__call__(now_s)
 
     def _load(self) -> None:
         seconds, wraps = self.recorded
-        if self.place < len(self.sums) or (self.read == len(seconds) and not wraps):
+        if self.cursor < len(self.sums) or (self.read == len(seconds) and not wraps):
             return
         end = self.read + LARGEST_BLOCK if wraps else min(self.read + LARGEST_BLOCK, len(seconds))
         block = np.take(seconds, np.arange(self.read, end), mode="wrap")
         self.read = end % len(seconds) if wraps else end
-        self.place = 0
+        self.cursor = 0
         self._set_block_with_stragglers(block)
 
 

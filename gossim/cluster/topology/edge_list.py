@@ -122,7 +122,7 @@ class EdgeList(MaybeDirected, FromFile):
                 if before.weight != link.weight:
                     hint = "" if before.i == link.i else "; for a weight in each direction, write `directed: true`"
                     raise InputError(
-                        f"{link.place}: gives the link of {link.i} and {link.j} the weight {link.weight:g}, but it "
+                        f"{link.location}: gives the link of {link.i} and {link.j} the weight {link.weight:g}, but it "
                         f"already has {before.weight:g}{hint}"
                     )
         rows, columns = np.array(list(listed), dtype=np.int64).reshape(-1, 2).T
@@ -139,7 +139,7 @@ class EdgeList(MaybeDirected, FromFile):
             degrees = Counter(labels[node] for edge in self.read().content for node in (edge.i, edge.j))
             rarest = truncated_yaml(sorted(degrees, key=degrees.__getitem__))
             return f"has {len(labels)} nodes (rarest first: {rarest}), so {labels[workers]!r} is worker {workers}"
-        return None if link is None else f"{link.place}: links {link.i} and {link.j}{self._one_based_hint(workers)}"
+        return None if link is None else f"{link.location}: links {link.i} and {link.j}{self._one_based_hint(workers)}"
 
     def _one_based_hint(self, workers: int) -> str:
         return one_based_hint({worker for link in self.read().content for worker in (link.i, link.j)}, workers)

@@ -82,7 +82,7 @@ def _mapped(f: MapFunction, *rows: np.ndarray) -> Any:
     """Call a user's function on copies of its arguments. These problems have one tensor, so `shapes` has no effect."""
     values = [row[0] if is_scalar else row for row, is_scalar in zip(rows, f.scalars, strict=True)]
     arguments = [np.array(value).view(_Argument) for value in values]
-    location = f.callback.place
+    location = f.callback.location
     try:
         f.callback.check()
         with seeded(f.key):

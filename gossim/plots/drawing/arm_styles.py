@@ -99,7 +99,7 @@ def arm_colours(results: RunData | SweepData) -> dict[str, Colour]:
             colours |= dict(zip(names, _shades(hues[family], len(names)), strict=True))
         else:
             for name in names:
-                brightness = DARKER ** origins[name].place
+                brightness = DARKER ** origins[name].run_index
                 colours[name] = tuple(channel * brightness for channel in hues[family])
     return {name: colours[name] for name in origins}
 
@@ -164,8 +164,8 @@ def arm_dashes(results: RunData | SweepData) -> dict[str, Any]:
     In a comparison of two runs, the arms of the second run are dashed. In a single run with more arms than markers,
     arms that share a marker have different patterns. So do the variants of an arm.
     """
-    if any(origin.place for origin in results.origins.values()):
-        return {arm: SECOND_RUN if origin.place else "" for arm, origin in results.origins.items()}
+    if any(origin.run_index for origin in results.origins.values()):
+        return {arm: SECOND_RUN if origin.run_index else "" for arm, origin in results.origins.items()}
 
     index_in_family = {arm: index for arms in _families(results).values() for index, arm in enumerate(arms)}
     positions = _positions(results)

@@ -65,6 +65,7 @@ def finish_figure(figure: Figure, entries: Mapping[str, Any], heading: str | Non
     """
     _prepare_layout(figure, entries)
     label_marks(figure)
+
     legend_height = 0.0
     last = figure.axes[-1]
     if entries:
@@ -74,6 +75,7 @@ def finish_figure(figure: Figure, entries: Mapping[str, Any], heading: str | Non
             legend.set_visible(False)
         else:
             legend_height = legend.get_window_extent().y1 / figure.dpi
+
     _freeze_layout(figure, legend_height)
     if entries:
         legend.set_in_layout(True)  # or `bbox_inches="tight"`, which notebooks use, would crop it
@@ -89,19 +91,22 @@ def finish_sections(figure: Figure, sections: Mapping[SubFigure, tuple[Mapping[s
     """
     _prepare_layout(figure, {label: None for entries, _ in sections.values() for label in entries})
     label_marks(figure)
+
     grid = next(iter(sections))._subplotspec.get_gridspec()  # type: ignore[attr-defined]
     ratios = np.array(grid.get_height_ratios())
     heights = figure.get_figheight() * ratios / ratios.sum()
     room = 72 * figure.get_figwidth() - 2 * points(MARGIN)
+
     for index, (section, (entries, note)) in enumerate(sections.items()):
         heights[index] += _wrap_label(section._suptitle, room / BOLD_WIDTH) / 72  # type: ignore[attr-defined]
         if entries:
             labels, columns = _legend_columns(figure, entries)
-            place: dict[str, Any] = {"loc": "outside lower center", "borderaxespad": 0, "columnspacing": 1}
-            legend = section.legend(list(entries.values()), labels, ncols=columns, frameon=False, **place)
+            options: dict[str, Any] = {"loc": "outside lower center", "borderaxespad": 0, "columnspacing": 1}
+            legend = section.legend(list(entries.values()), labels, ncols=columns, frameon=False, **options)
             legend.set_title(note)
             _wrap_label(legend.get_title(), room - 2 * points(MARGIN))
             heights[index] += legend.get_window_extent().height / figure.dpi
+
     grid.set_height_ratios(heights)
     figure.set_figheight(heights.sum())
     _freeze_layout(figure, 0.0)
@@ -110,15 +115,20 @@ def finish_sections(figure: Figure, sections: Mapping[SubFigure, tuple[Mapping[s
 
 def _freeze_layout(figure: Figure, legend_height: float) -> None:
     """Wrap long labels, hide overlapping ones, and fix the panels above a legend of this height, in inches."""
-    _arrange_panels(figure, legend_height, legend_height + _wrap_long_labels(figure, legend_height) / 72)
-    added_height = _wrap_long_labels(figure, legend_height) / 72  # the panels have moved
+    added_height = _wrap_long_labels(figure, legend_height) / 72
+    _arrange_panels(figure, legend_height, legend_height + added_height)
+
+    # The panels have moved, so other labels may no longer fit.
+    added_height = _wrap_long_labels(figure, legend_height) / 72
     hidden = [_hide_overlapping_ticks(axis) for axes in _with_children(figure) for axis in (axes.xaxis, axes.yaxis)]
     if added_height or any(hidden):
         _arrange_panels(figure, legend_height, added_height)
+
     if label := getattr(figure, "_supxlabel", None):
         label.set_y(label.get_position()[1] + legend_height / figure.get_figheight())
     if label := getattr(figure, "_supylabel", None):  # centred beside the panels, not beside the legend
         label.set_y((1 + legend_height / figure.get_figheight()) / 2)
+
     with mpl.rc_context(NO_LAYOUT):
         figure.set_layout_engine(None)  # the layout is final and need not be computed for each file
     _round_positions(figure)
@@ -140,12 +150,14 @@ def _prepare_layout(figure: Figure, entries: Mapping[str, Any]) -> None:
     """Store the figure's names, and disable matplotlib layout searches that take longer than drawing the curves."""
     for text in figure.findobj(Text):
         text.set_text(drawable(text.get_text()))
+
     for axes in _with_children(figure):  # the ticks must not depend on the style that is active at render time
         axes.tick_params(labelsize=mpl.rcParams["xtick.labelsize"])
         for spine in axes.spines.values():
             spine.set_in_layout(False)
         if axes in figure.axes and not axes.child_axes:
             axes.set_title(axes.get_title(), y=1.0)
+
     titles = [text for text in (figure.get_suptitle(), *(axes.get_title() for axes in figure.axes)) if text]
     headline, *names = [text.replace(r"\$", "$") for text in [*(titles or [""]), *map(from_label, entries)]]
     _named[figure] = (headline, list(dict.fromkeys(name for name in names if name)))
@@ -170,17 +182,21 @@ def _wrap_long_labels(figure: Figure, legend_height: float) -> float:
     to_points = 72 / figure.dpi
     margin = points(MARGIN)
     width, height = (72 * inches for inches in figure.get_size_inches())
+
     for axes in _with_children(figure):
         owner = axes if axes in figure.axes else next(parent for parent in figure.axes if axes in parent.child_axes)
         box = owner.get_window_extent()
         spec = owner.get_subplotspec()
         rows, columns = spec.get_gridspec().get_geometry() if spec else (1, 1)
-        middle = to_points * (box.x0 + box.x1) / 2
-        across = min(2 * min(middle, width - middle), width / columns) - 2 * margin
-        middle = to_points * (box.y0 + box.y1) / 2
-        along = min(2 * min(middle, height - middle), height / rows) - 2 * margin
-        for text, length in ((axes.title, across), (axes.xaxis.label, across), (axes.yaxis.label, along)):
+
+        # A label is centred on its panel, so it reaches the nearer edge of the figure first.
+        centre_x = to_points * (box.x0 + box.x1) / 2
+        centre_y = to_points * (box.y0 + box.y1) / 2
+        max_width = min(2 * min(centre_x, width - centre_x), width / columns) - 2 * margin
+        max_height = min(2 * min(centre_y, height - centre_y), height / rows) - 2 * margin
+        for text, length in ((axes.title, max_width), (axes.xaxis.label, max_width), (axes.yaxis.label, max_height)):
             added_height += _wrap_label(text, length)
+
     for name, length in (("_suptitle", width), ("_supxlabel", width), ("_supylabel", height - 72 * legend_height)):
         added_height += _wrap_label(getattr(figure, name), length - 2 * margin)
     return added_height
@@ -201,6 +217,7 @@ def _hide_overlapping_ticks(axis: Any) -> bool:
     kept: list[Any] = []
     low, high = sorted(axis.get_view_interval())
     slack = 1e-9 * (high - low)
+
     axis.get_majorticklabels()  # computes the final positions of ticks and labels
     for tick in itertools.chain(axis.get_major_ticks(), axis.get_minor_ticks()):
         if not low - slack <= tick.get_loc() <= high + slack:
@@ -245,6 +262,7 @@ def label_ends(figure: Figure, axes: Axes, entries: Mapping[str, Any]) -> bool:
         colour = to_rgb(drawn[label].get_color())
         leader = {"arrowstyle": "-", "color": colour, "linewidth": points(1), "shrinkB": 0}
         axes.annotate("", ends[label], (1.035, y), axes.transAxes, arrowprops=leader).set_in_layout(False)
+
         darker = [0.7 * part for part in colour]
         mark = Line2D([1.035], [y], color=colour, marker=drawn[label].get_marker(), transform=axes.transAxes)
         figure.add_artist(mark)
@@ -279,10 +297,12 @@ def _legend_columns(figure: Figure, entries: Mapping[str, Any]) -> tuple[list[st
     labels = [shorten_text(from_label(label)) for label in entries]
     if len(set(labels)) < len(labels):
         labels = [f"{number}: {label}" for number, label in enumerate(labels, 1)]
+
     size = _legend_font_size()
     room = 72 * figure.get_figwidth() - 2 * points(MARGIN)
     handle = 4 * size  # the width of a legend handle and its padding
     labels = [wrap_text(label, room - handle, size) for label in labels]
+
     widths = [max(text_width(line, size) for line in label.split("\n")) + handle for label in labels]
     if sum(widths) <= room:
         return labels, len(labels)

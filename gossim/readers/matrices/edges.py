@@ -33,9 +33,9 @@ NODE_NAME = re.compile(r"(?![(\[{])(?=.*\w).*(?<![:,\]}])")
 
 
 class Edge(NamedTuple):
-    """A link from worker i to worker j, with its `place` for messages. It has a weight only if weights are used."""
+    """A link from worker i to worker j, with its `location` for messages. It has a weight only if weights are used."""
 
-    place: str
+    location: str
     i: int
     j: int
     weight: float | None = None
@@ -94,7 +94,7 @@ def _loop_notes(edges: Sequence[Edge]) -> list[str]:
     if not loops:
         return []
     others = f", as are {len(loops) - 1:,} more such links" if len(loops) > 1 else ""
-    return [f"{loops[0].place}: links worker {loops[0].i} to itself, and is ignored{others}"]
+    return [f"{loops[0].location}: links worker {loops[0].i} to itself, and is ignored{others}"]
 
 
 def _read_graph_file(file: str, weighted: bool) -> Reading[Edges]:

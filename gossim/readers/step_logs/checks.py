@@ -53,7 +53,7 @@ def step_log_warnings(
             f"duration of each step; if it is not, {remedy}"
         )
     elif len(times) > 3 and math.isclose(times[-1], sum(times[:-1]), rel_tol=1e-3):
-        cell = table.rows[-1].cells[table.place(column)]
+        cell = table.rows[-1].cells[table.column_index(column)]
         yield f"{table.where(column, -1)}{cell}: is the sum of the rows above it, but is read as a step"
 
     for index, name in enumerate(table.names):

@@ -105,7 +105,7 @@ def _tensorboard_value(log: StepRows) -> list[Source]:
     tag = tensorboard_tag(log.table.file, log.table.names)
     if tag is None:
         return []
-    column = log.table.place("value")
+    column = log.table.column_index("value")
     meaning = meaning_of(tag.metric)
     if meaning and meaning.role <= Role.DURATION:
         log.table.header[column] = tag.metric

@@ -35,8 +35,8 @@ def select_rows(table: Table, choices: LogChoices, report: ReadReport) -> list[s
     for column, accepted in _conditions(choices):
         if not table.has(column):
             raise InputError(f"{table.file}: has no column '{column}'{did_you_mean(column, filter(None, table.names))}")
-        _keep(table, table.place(column), accepted, report)
-        used.append(table.names[table.place(column)])
+        _keep(table, table.column_index(column), accepted, report)
+        used.append(table.names[table.column_index(column)])
 
     for index, name in enumerate(table.names):
         if name in used:

@@ -75,7 +75,7 @@ def split_by_owner(table: Table, choices: LogChoices, report: ReadReport) -> dic
 
 def _split_by_listed_columns(table: Table, names: str) -> dict[str, Table]:
     """Return one table for each column in a list such as `node0_ms,node1_ms`."""
-    listed = {name: table.place(name) for name in map(str.strip, names.split(","))}
+    listed = {name: table.column_index(name) for name in map(str.strip, names.split(","))}
     shared = [column for column in range(len(table.names)) if column not in listed.values()]
 
     tables = {}

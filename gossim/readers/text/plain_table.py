@@ -62,11 +62,11 @@ class PlainTable(Table):
         return row + 2
 
     def strings(self, column: str | int) -> list[str]:
-        index = self.place(column)
+        index = self.column_index(column)
         return self._strings.get(index) or list(map(str, self._numbers[:, index]))
 
     def numbers(self, column: str | int, rule: Rule | None = None) -> Any:
-        index = self.place(column)
+        index = self.column_index(column)
         if index in self._strings:
             return numbers_in(self._strings[index], ",", partial(self.where, column), self.notes)
         return self._numbers[:, index]

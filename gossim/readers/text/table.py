@@ -93,7 +93,7 @@ class Table:
     def has(self, column: str) -> bool:
         return bool(ColumnSpec(column).indices_in(self.names))
 
-    def place(self, column: str | int) -> int:
+    def column_index(self, column: str | int) -> int:
         """Return the zero-based index of a column, given its name or its index."""
         if isinstance(column, int):
             return column
@@ -107,10 +107,10 @@ class Table:
 
     def where(self, column: str | int, row: int) -> str:
         """Return the prefix of a message about a cell: its file, line and column."""
-        return f"{self.file}, line {self.line_number(row)}: {self.names[self.place(column)]} = "
+        return f"{self.file}, line {self.line_number(row)}: {self.names[self.column_index(column)]} = "
 
     def strings(self, column: str | int) -> list[str]:
-        index = self.place(column)
+        index = self.column_index(column)
         return [row.cells[index] for row in self.rows]
 
     def numbers(self, column: str | int, rule: Rule | None = None) -> list[float]:
@@ -159,7 +159,7 @@ class Table:
         Raises:
             UnitError: If the unit is unknown, or the scenario and the column name contradict each other.
         """
-        name = self.header[self.place(column)]
+        name = self.header[self.column_index(column)]
         if assume and unit is None and is_unitless_name(name):
             self.notes.append(
                 f"column {name}: states no unit in {self.file}, and is read as {UNITS[usual].words}; {advice}"
@@ -205,7 +205,7 @@ class Table:
             return line
 
         message = f"{self.file}, line {line.number}: has {len(cells)} cells, but the header has {width}"
-        may_be_empty = {self.place(name): spec.may_be_empty for name, spec in self._specs.items()}
+        may_be_empty = {self.column_index(name): spec.may_be_empty for name, spec in self._specs.items()}
         has_extra_cells = any(cells[width:])
         if self.separator == "," and len(cells) > width:
             halves = _split_decimal(cells)

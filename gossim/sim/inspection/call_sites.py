@@ -17,7 +17,7 @@ from types import CodeType
 from typing import NamedTuple, Protocol
 from weakref import WeakKeyDictionary, ref
 
-from ...errors import user_place
+from ...errors import user_location
 from ..vectors.values import Scalar, Value, Vector
 
 Position = tuple[int | None, ...]
@@ -127,7 +127,7 @@ class CallSites:
         if call.crashed_at != NEVER_CRASHED:
             self._after_recovery.add(location)
         if location in self._ambiguous and location in self._after_recovery:
-            self._mistakes[f"{user_place()}: {UNDECIDED}"] = None
+            self._mistakes[f"{user_location()}: {UNDECIDED}"] = None
         return call
 
     def _call(self, worker: Caller, scalars: tuple[bool, ...]) -> Call:
@@ -181,7 +181,7 @@ class CallSites:
         if call.crashed_at == first.crashed_at == NEVER_CRASHED:
             self._partners.add(frozenset((call.site, first.site)))
         elif frozenset((call.site, first.site)) not in self._partners:
-            self._mistakes[f"{user_place()}: {MISMATCHED}"] = None
+            self._mistakes[f"{user_location()}: {MISMATCHED}"] = None
 
     def match(self, call: Call, other: Call) -> bool:
         """Return whether two calls in the same round belong together."""

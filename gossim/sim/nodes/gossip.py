@@ -8,7 +8,7 @@ from typing import Any, NamedTuple, cast
 
 import simpy
 
-from ...errors import AlgorithmError, user_place
+from ...errors import AlgorithmError, user_location
 from ..inspection.call_sites import Call
 from ..network.message import Message
 from ..state.protocols import Aggregate, Compression, CoordinateSelection
@@ -124,7 +124,7 @@ class Gossiping(WithGradients):
         pending = PendingAverage(gossiping)
         self._unanswered = self.crashed_at, self._round
         if self._first_pending is None:
-            self._first_pending = user_place(), self._round, self.taken
+            self._first_pending = user_location(), self._round, self.taken
         return pending
 
     def _uncollected_gossip(self) -> list[str]:

@@ -72,8 +72,8 @@ class PlannedSteps(Completion):
         self.gradient: int | None = None  # the row of the last step's gradient, after `give_up_row`
         self.first = worker.gradients
         self.origin = context.clock.now
-        if pace.place:
-            self.origin -= int(pace.sums[pace.place - 1])
+        if pace.cursor:
+            self.origin -= int(pace.sums[pace.cursor - 1])
         super().__init__(context.clock, self._end_tick(count - 1), worker.index)
 
         worker.gradients += 1  # the first gradient starts now
@@ -85,9 +85,9 @@ class PlannedSteps(Completion):
         """Add the steps that have finished by now to the program and to the step count."""
         clock = self.worker.context.clock
         pace = self.worker.pace
-        begin = pace.place + self.done
-        end = pace.place + self.planned
-        finished = bisect_right(pace.sums, clock.now - self.origin, begin, end) - pace.place
+        begin = pace.cursor + self.done
+        end = pace.cursor + self.planned
+        finished = bisect_right(pace.sums, clock.now - self.origin, begin, end) - pace.cursor
         if finished > self.done and not clock.over(self._end_tick(finished - 1), self.worker.index):
             finished -= 1
         if finished > self.done:
@@ -122,7 +122,7 @@ class PlannedSteps(Completion):
     def _end_tick(self, step: int) -> int:
         """Return the tick at which a step ends."""
         pace = self.worker.pace
-        return self.origin + int(pace.sums[pace.place + step])
+        return self.origin + int(pace.sums[pace.cursor + step])
 
     def on_complete(self) -> None:
         if self.worker.step_plan is not self:
@@ -152,7 +152,7 @@ class PlannedSteps(Completion):
         if finished < self.planned:  # the next gradient has started
             worker.gradients += 1
 
-        ends = pace.sums[pace.place + begin : pace.place + finished]
+        ends = pace.sums[pace.cursor + begin : pace.cursor + finished]
         followed = count
         if finished == self.planned:  # the worker's next activity closes the last step's interval
             followed -= 1

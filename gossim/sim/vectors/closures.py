@@ -19,7 +19,7 @@ from typing import Any
 
 import numpy as np
 
-from ...errors import AlgorithmError, user_place
+from ...errors import AlgorithmError, user_location
 from ...process.user_code import global_value
 from ...program.expressions import Callback
 
@@ -50,7 +50,7 @@ def callback_of(function: Callable[..., Any]) -> Callback:
     """Return a callback that behaves as `function` would if it were called now."""
     snapshot = _Snapshot()
     copied = snapshot.of(function, frozenset(), 0)
-    return Callback(copied, user_place(), partial(_check, snapshot.versions, snapshot.contents))
+    return Callback(copied, user_location(), partial(_check, snapshot.versions, snapshot.contents))
 
 
 def _check(versions: list[tuple[Any, int]], contents: list[tuple[Callable[[], Iterable[Any]], list[Any]]]) -> None:

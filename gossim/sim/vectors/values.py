@@ -16,7 +16,7 @@ from collections.abc import Callable
 from numbers import Real
 from typing import Any, NoReturn, Self, TypeAlias
 
-from ...errors import AlgorithmError, user_place
+from ...errors import AlgorithmError, user_location
 from ...program import MANY_TERMS, Row
 from ...program.expressions import Code, Expression, MapFunction, Request
 from .closures import callback_of
@@ -193,7 +193,7 @@ class Value:
             hint = "it is immutable; assign the result instead, as in `v = v + u`"
         else:
             hint = HINTS.get(name, f"for a method of a tensor, write `v.map(lambda t: t.{name}())`")
-        raise AttributeError(f"{user_place()}: a {type(self).__name__.lower()} has no attribute '{name}': {hint}")
+        raise AttributeError(f"{user_location()}: a {type(self).__name__.lower()} has no attribute '{name}': {hint}")
 
     def __copy__(self) -> Self:
         return self
