@@ -26,6 +26,8 @@ grid = {"arms.push.algorithm.push_probability": [0.25, 1]}
 options = {"jobs": 1, "quiet": True}
 results = [gossim.run(scenario, **options), gossim.run(scenario, vary=grid, **options)]
 results += [gossim.sweep(scenario, grid, **options), gossim.tune(scenario, grid, seeds=1, **options)]
+cluster = {"step_time": 0.1, "workers": 2, "latency": "1ms", "bandwidth": "1Gbit/s", "model_size": "1MB"}
+results.append(gossim.advise(**cluster, out="advice", **options))
 with open("results.pickle", "wb") as file:
     pickle.dump((gossim.__version__, results), file)
 """
@@ -42,8 +44,9 @@ def test_pickled_results_print(version, commit, tmp_path):
     done = ran([sys.executable, "-c", SCRIPT], tmp_path, ENVIRONMENT)
     assert done.returncode == 0, done.stderr
 
-    written_by, (run, varied, sweep, tuned) = pickle.loads((tmp_path / "results.pickle").read_bytes())
+    written_by, (run, varied, sweep, tuned, advice) = pickle.loads((tmp_path / "results.pickle").read_bytes())
     assert written_by == version
+    assert advice.choice in advice.results.scenario.arms
     error = run.summary().loc["pairs", "mean_error"]
     for results in (run, varied, sweep, tuned.results, pickle.loads(pickle.dumps(sweep))):
         assert f"{error:.3g}" in str(results)
