@@ -217,6 +217,7 @@ def test_a_speedup_and_its_factors_are_recomputed(ratio, rng):
     assert pair.interval == pytest.approx(log_interval(arms[loser], arms[winner], 0.02), rel=1e-3)
 
 
+RING = {"name": "allreduce", "reduction_s_per_byte": 1e-3}
 CLUSTER = {
     "workers": 4,
     "problem": {"model": {"name": "quadratic", "dim": 2, "condition_number": 2, "gradient_noise": 0.1}},
@@ -226,13 +227,13 @@ CLUSTER = {
     "heartbeat_timeout_s": 0.2,
     "until": {"steps": 20},
     "probe": {"every_s": 0.5},
-    "arms": {"push": {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}}, "sync": "allreduce"},
+    "arms": {"push": {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}}, "sync": {"algorithm": RING}},
 }
 OUTER = {"name": "crash", "workers": [1], "at_s": 0.55, "back_after_s": 1, "parameters": "kept"}
 INNER = OUTER | {"at_s": 0.75, "back_after_s": 0.3}
-BY_EVENTS = {"sync": {"algorithm": {"name": "allreduce", "collective": "ring_events"}}}
+BY_EVENTS = {"sync": {"algorithm": RING | {"collective": "ring_events"}}}
 SPELLINGS = {
-    "earlier_steps": ({}, {"until": {"steps": 20, "time_s": 50}}),
+    "earlier_steps": ({}, {"until": {"steps": 20, "gradient_steps": 120, "time_s": 50}}),
     "earlier_time": ({"until": {"time_s": 2}}, {"until": {"steps": 500, "time_s": 2}}),
     "nested_outages": ({"faults": [OUTER]}, {"faults": [OUTER, INNER]}),
     "ring_events": ({}, {"arms": CLUSTER["arms"] | BY_EVENTS}),

@@ -78,7 +78,10 @@ def iperf_json(bits_per_s, **settings):
 
 
 def nccl_tests(hosts="abcd", latency_s=5e-6, bytes_per_s=1e10, share=2, is_old=False, listed=True):
-    """Return the output for a ring with one rank per letter of `hosts`. An all-reduce has `share` 2, a gather 1."""
+    """Return the output for a ring with one rank per letter of `hosts`. An all-reduce has `share` 2, a gather 1.
+
+    The links give the in-place times. The out-of-place times, which come first in a row, are 25% longer.
+    """
     ranks, root, group = len(hosts), "" if is_old else "      -1", "" if is_old else "Group  0 "
     columns = f"     time   algbw   busbw  {'error' if is_old else '#wrong'}" * 2
     lines = ["# nThread 1 nGpus 1 minBytes 8 maxBytes 1073741824 step: 8(factor) warmup iters: 5 iters: 20", "#"]
@@ -88,9 +91,11 @@ def nccl_tests(hosts="abcd", latency_s=5e-6, bytes_per_s=1e10, share=2, is_old=F
     lines += [f"#       size         count      type   redop{'' if is_old else '    root'}{columns}"]
     lines += ["#        (B)    (elements)" + "     (us)  (GB/s)  (GB/s)" * 2]
     for size in (8**power for power in range(1, 11)):
-        seconds = share * (ranks - 1) * (latency_s + size / ranks / bytes_per_s)
-        rate = size / seconds / 1e9
-        bus, wrong = rate * share * (ranks - 1) / ranks, "0e+00" if is_old else "0"
-        half = f"  {seconds * 1e6:7.1f}  {rate:6.2f}  {bus:6.2f}  {wrong:>6}"
-        lines.append(f"{size:12}  {size // 4:12}     float     sum{root}{half * 2}")
+        in_place_s = share * (ranks - 1) * (latency_s + size / ranks / bytes_per_s)
+        cells = ""
+        for seconds in (1.25 * in_place_s, in_place_s):
+            rate = size / seconds / 1e9
+            bus, wrong = rate * share * (ranks - 1) / ranks, "0e+00" if is_old else "0"
+            cells += f"  {seconds * 1e6:7.1f}  {rate:6.2f}  {bus:6.2f}  {wrong:>6}"
+        lines.append(f"{size:12}  {size // 4:12}     float     sum{root}{cells}")
     return "\n".join([*lines, "# Out of bounds values : 0 OK", "# Avg bus bandwidth    : 3.7", ""])

@@ -38,11 +38,16 @@ def test_the_overview_and_the_report_show_the_winner_of_a_timing_only_run(tmp_pa
         ("time_shares", {"name": "ringmaster", "delay_bound": 6}, 20 / 140),
     ],
 )
-def test_a_title_gives_the_share_of_discarded_gradients(figure, algorithm, share):
-    """The fast workers take 120 steps. The slow one begins a gradient after every first, fourth or second of theirs."""
-    arms = {"plain": "allreduce", "quick": algorithm}
+def test_a_title_gives_the_goodput_or_the_share_of_discarded_gradients(figure, algorithm, share):
+    """The fast workers take 120 steps. The slow one begins a gradient after every first, fourth or second of theirs.
+
+    The goodput of "saving" is 100% until its only checkpoint, which takes 0.5 s of the 4 s.
+    """
+    restart = {"checkpoint_every_s": 2.5, "save_s": 0.5, "load_s": 0}
+    arms = {"saving": {"algorithm": "allreduce", "restart": restart}, "quick": algorithm}
+    goodput = ": goodput 87.5%; computing includes discarded work" if figure == "time_shares" else ""
     titles = [axes.get_title() for axes in gossim.run(TIMING | {"arms": arms, "repeats": 2}).plot(figure).axes]
-    assert titles == ["plain", f"quick\n{share:.0%} of gradients discarded"]
+    assert titles == [f"saving{goodput}", f"quick\n{share:.0%} of gradients discarded"]
 
 
 def test_the_legend_names_an_arm_without_theory_beside_one_with_it():

@@ -121,10 +121,10 @@ def _fluid(rates: np.ndarray, flows: list[tuple[int, int, float, float]]) -> lis
     return ended
 
 
-def rounds(section: dict[str, Any], collective: Any, until_s: float, **more: Any) -> int:
-    """How many rounds of two workers, whose gradients take a second, are over by then."""
+def rounds(section: dict[str, Any], collective: Any, until_s: float, workers: int = 2, **more: Any) -> int:
+    """How many rounds, whose gradients take a second, are over by then."""
     arm = only_arm(
-        algorithm={"name": "allreduce", "collective": collective}, workers=2,
+        algorithm={"name": "allreduce", "collective": collective}, workers=workers,
         compute={"time_s": 1.0}, until={"time_s": until_s}, network=section | {"message_bytes": 100}, problem="none",
         **more,
     )  # fmt: skip
@@ -141,12 +141,15 @@ def test_a_collective_carries_its_bytes_piecewise(collective: Any, tmp_path: Pat
 
 
 @pytest.mark.parametrize("collective", ["ring", "ring_events"])
-def test_state_transfer_to_a_recovering_worker_uses_the_current_bandwidth(collective: str, tmp_path: Path) -> None:
-    """100 bytes at 1000 a second, and at 1 from 2 to 5 s. Worker 1 is down from 1.5 to 1.9 s. The ring of two ends soon
-    after 5 s, and the parameters follow at the new rate: not in 100 s, as at the time when the round closes."""
+def test_state_transfer_to_recovering_workers_uses_the_current_bandwidth(collective: str, tmp_path: Path) -> None:
+    """100 bytes at 1000 a second, and at 1 from 2 to 5 s. Workers 1 and 2 are down from 1.5 to 1.9 s.
+
+    In the ring of three, each sends 133 bytes: about 3 by 5 s, and the rest by 5.13 s. The parameters follow to one
+    worker after the other, in 0.1 s each: not in 100 s, as at the time when the round closes.
+    """
     rates = measured(tmp_path, "time_s,bytes_per_s\n0,1000\n2,1\n5,1000\n")
-    faults = [{"name": "crash", "workers": [1], "at_s": 1.5, "back_after_s": 0.4, "parameters": "kept"}]
-    assert [rounds(network(rates), collective, until_s, faults=faults) for until_s in (5.1, 5.35)] == [1, 2]
+    faults = [{"name": "crash", "workers": [1, 2], "at_s": 1.5, "back_after_s": 0.4, "parameters": "kept"}]
+    assert [rounds(network(rates), collective, until_s, workers=3, faults=faults) for until_s in (5.32, 5.34)] == [1, 2]
 
 
 def test_a_formula_progresses_piecewise_when_the_network_changes(tmp_path: Path) -> None:

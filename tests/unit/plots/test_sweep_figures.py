@@ -300,27 +300,36 @@ def test_a_run_that_diverged_after_it_met_the_target_has_no_speedup() -> None:
 
 
 def test_lines_of_a_sweep_are_interrupted_at_points_without_a_value() -> None:
+    """Five misses of five seeds show that an arm is slower. Three misses and two ties do not."""
+    misses = {(0.1, "together"): 5, (0.5, "together"): 3}
+    latencies = [0.0, 0.1, 0.2, 0.3, 0.4, 0.5]
+
     def told_at(values: Any, arm: str, seed: int) -> dict[str, Any]:
-        late, lost = (values[LATENCY], arm) == (0.1, "together"), (values[LATENCY], arm, seed) == (0.3, "push", 1)
+        late = seed < misses.get((values[LATENCY], arm), 0)
+        lost = (values[LATENCY], arm) == (0.3, "push") and seed < 3
         return {"time_to_target_s": math.nan if late else 2.0, "status": "diverged" if lost else "complete"}
 
-    results, nan = results_of({LATENCY: [0.0, 0.1, 0.2, 0.3, 0.4]}, told_at), math.nan
+    results, nan = results_of({LATENCY: latencies}, told_at, repeats=5), math.nan
     for name, expected, label in (
-        ("sweep", [[2, 2, 2, nan, 2], [2, nan, 2, 2, 2]], "a seed diverged"),
-        ("speedup", [[1, nan, 1, nan, 1]], "not comparable"),
+        ("sweep", [[2, 2, 2, nan, 2, 2], [2, nan, 2, 2, 2, nan]], "a seed diverged"),
+        ("speedup", [[1, nan, 1, nan, 1, nan]], "not comparable"),
     ):
         figure: Any = figure_of(results, name)
         (axes,) = figure.axes
         drawn = [line.get_ydata() for line in axes.lines if line.get_marker() in ("o", "s") and len(line.get_xdata())]
         assert drawn == [pytest.approx(heights, nan_ok=True) for heights in expected]
-        assert list(axes.get_xticks()) == [0.0, 0.1, 0.2, 0.3, 0.4]
+        assert list(axes.get_xticks()) == latencies
         assert label in legend_labels(figure)
         blended = axes.get_xaxis_transform()
         crosses = [marks for marks in axes.collections if marks.get_offset_transform() == blended]
         worst = 1 if name == "sweep" else 0
         assert [marks.get_offsets().tolist() for marks in crosses if len(marks.get_offsets())] == [[[0.3, worst]]]
-        if name == "sweep":  # both seeds have missed the target when their runs end
-            assert [[0.1, 9.0]] in [marks.get_offsets().tolist() for marks in axes.collections]
+
+        bound = 9 if name == "sweep" else 9 / 2  # the runs end after 9 s
+        (bounds,) = [marks for marks in axes.collections if [0.1, bound] in marks.get_offsets().tolist()]
+        assert bounds.get_offsets().tolist() == [[0.1, bound], [0.5, bound]]
+        if name == "speedup":
+            assert [face == [1, 1, 1, 1] for face in bounds.get_facecolor().tolist()] == [False, True]
 
 
 def test_a_diverged_seed_counts_as_the_lowest_accuracy():
