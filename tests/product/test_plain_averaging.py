@@ -195,15 +195,17 @@ def test_the_command_does_not_import_torch(folder):
 
 
 @pytest.mark.parametrize("metric", ["mean_consensus_distance", "consensus_distance"])
-@pytest.mark.parametrize(("noise", "is_rounding"), [(0, True), (1e-3, False)])
-def test_rounding_orders_no_distances_on_a_quadratic(metric, noise, is_rounding):
+@pytest.mark.parametrize(("noise", "optimum"), [(0, 1), (0, 0), (1e-3, 1)])
+def test_rounding_orders_no_distances_on_a_quadratic(metric, noise, optimum):
     """Without noise, all workers take the same steps, so only the rounding of their averages can part them."""
-    problem = {"model": {"name": "quadratic", "gradient_noise": noise}}
+    problem = {"model": {"name": "quadratic", "gradient_noise": noise, "optimum": optimum, "start": 1 - optimum}}
     scenario = {"workers": 16, "problem": problem, "optimizer": {"learning_rate": 0.05}, "until": {"steps": 30}}
     results = run(scenario | {"arms": ["dpsgd"]}, vary={"topology": ["ring", "star"]})
     assert results.probes[metric].max() > 0
 
     text = screen(results.with_metric(metric))
+    is_rounding = noise == 0
+    assert ("float64" in text) == is_rounding
     assert ("in consensus up to rounding errors" in text) == is_rounding
     assert ("higher" in text) != is_rounding
 
@@ -222,3 +224,4 @@ def test_seeds_that_failed_have_no_bias_and_are_no_misses():
     results = gossim.sweep(scenario | {"arms": ["gosgd_push"]}, {"topology.edge_probability": [0.2, 0.8]}, quiet=True)
     assert list(results.table["status"][:3]).count("failed") == 2
     assert "0.2 failed or missed – " in screen(results)
+    assert "gosgd_push fails, or misses that accuracy" in screen(results)

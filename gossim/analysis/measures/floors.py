@@ -81,21 +81,28 @@ def _floors_of_task(arm: Arm, probes: pd.DataFrame, solution: Mapping[str, float
     elif solution.get("distance"):  # the loss of a quadratic grows with the squared distance from the optimum
         reach = losses[0] * (ROUNDING_STEPS * epsilon * solution.get("magnitude", 0) / solution["distance"]) ** 2
         floors = dict.fromkeys(["train_loss", "test_loss", SUBOPTIMALITY], _floor(times_s, losses, reach))
-        floors |= _floors_of_distances(probes, SUBTRACTED_STEPS * epsilon * solution.get("magnitude", 0))
+        floors |= _floors_of_distances(probes, solution, epsilon)
     elif arm.probe.suboptimality:
         reach = SUBTRACTED_STEPS * epsilon * abs(losses[0])
         floors[SUBOPTIMALITY] = _floor(times_s, probes[SUBOPTIMALITY].clip(lower=0).to_numpy(), reach)
     return floors
 
 
-def _floors_of_distances(probes: pd.DataFrame, reach: float) -> dict[str, Floor]:
-    """Judge the distances between workers that train. They need not fall, because such workers may start equal."""
-    agrees_at_end = bool(probes["consensus_max"].iloc[-1] <= reach)
-    agrees_throughout = bool(probes[MEAN_DISTANCE].max() <= reach)
+def _floors_of_distances(probes: pd.DataFrame, solution: Mapping[str, float], epsilon: float) -> dict[str, Floor]:
+    """Judge the distances between workers on a quadratic. They need not fall, because the workers may start equal."""
+    # The parameters are at most as large as the optimum and their distance from it together.
+    losses = probes["train_loss"].to_numpy()
+    remaining_share = np.fmin(1, np.sqrt(losses[-1] / losses[0]))
+    magnitude = solution.get("magnitude", 0)
+    initial_reach = SUBTRACTED_STEPS * epsilon * (magnitude + solution["distance"])
+    final_reach = SUBTRACTED_STEPS * epsilon * (magnitude + solution["distance"] * remaining_share)
+
+    agrees_at_end = bool(probes["consensus_max"].iloc[-1] <= final_reach)
+    agrees_throughout = bool(probes[MEAN_DISTANCE].max() <= initial_reach)
     return {
-        "consensus_distance": Floor(reach, stalls=False, is_reached=agrees_at_end),
-        "consensus_variance": Floor(reach**2, stalls=False, is_reached=agrees_at_end),
-        MEAN_DISTANCE: Floor(reach, stalls=False, is_reached=agrees_throughout),
+        "consensus_distance": Floor(final_reach, stalls=agrees_at_end, is_reached=agrees_at_end),
+        "consensus_variance": Floor(final_reach**2, stalls=agrees_at_end, is_reached=agrees_at_end),
+        MEAN_DISTANCE: Floor(initial_reach, stalls=agrees_throughout, is_reached=agrees_throughout),
     }
 
 
