@@ -126,8 +126,8 @@ class ShortRuns:
         source = cluster.compute.time_s
         self.log = StepLog(source, cluster.workers) if isinstance(source, Replay) else None
         # Step times with a heavy tail need more exchanges, because a barrier waits for the slowest worker.
-        self.barriers = 0.0 if self.log else (_barrier_variation(cluster) / STANDARD_ERROR) ** 2
-        self.exchanges = max(EXCHANGES / self.workers, GOSSIP_SHARE * self.barriers)
+        self.barriers_needed = 0.0 if self.log else (_barrier_variation(cluster) / STANDARD_ERROR) ** 2
+        self.exchanges = max(EXCHANGES / self.workers, GOSSIP_SHARE * self.barriers_needed)
         """The budget of exchanges per worker, over all seeds."""
 
     def seeds(self, at_most: int) -> int:
@@ -141,8 +141,10 @@ class ShortRuns:
 
         exchanges = max(MIN_EXCHANGES, self.exchanges / seeds)
         if isinstance(algorithm.get("collective"), str):  # its time has a formula, so more barriers cost little
-            exchanges = max(exchanges, self.barriers / seeds)
-        if period > 1 and "local_steps" not in algorithm:  # accumulation, local SGD, DiLoCo and push gossip
+            exchanges = max(exchanges, self.barriers_needed / seeds)
+
+        # This holds for accumulation, local SGD, DiLoCo and push gossip, whose intervals have other names.
+        if period > 1 and "local_steps" not in algorithm:
             # Equal rounds give about the error of all-reduce. Twice as many make the last, partial period negligible.
             exchanges = min(exchanges, max(MIN_LONG_PERIODS, 2 * exchanges / period))
 

@@ -119,9 +119,13 @@ def _has_numeric_labels(file: str, rows: list[Line]) -> bool:
         return is_numbering(top)
     if sorted(top) != sorted(side) or len(set(top)) < len(top) or not all(number_or_nan(t).is_integer() for t in top):
         return False
-    if number_or_nan(top[0]) == 0 and is_numbering(top) and (len(top) > 2 or not readings(corner)):
+
+    # After a number in the corner, `0 1` may also be the values in the first row of a 3 × 3 matrix.
+    corner_is_number = bool(readings(corner))
+    counts_from_zero = number_or_nan(top[0]) == 0 and is_numbering(top)
+    if counts_from_zero and (len(top) > 2 or not corner_is_number):
         return True
-    if readings(corner):
+    if corner_is_number:
         return False
 
     like_the_diagonal = all(row.cells[index : index + 1] == [corner] for index, row in enumerate(rows))

@@ -545,7 +545,7 @@ def _not_a_value(thing: object, need: str) -> str:
         return f"{need}, but got a generator: `yield from` is missing before the call of `{thing.__name__.lstrip('_')}`"
     if hasattr(type(thing), "vectors"):
         return f"{need}, but got a message: write `message.vectors[0]`"
-    if isinstance(thing, Scalar | Real):
+    if isinstance(thing, Scalar | Real):  # a `Row` is an integer, so arithmetic on it gives a plain number
         return f"{need}, but got one number; a row is a handle, so `0.5 * row` is a number and not a vector"
     if isinstance(thing, tuple | list) and any(isinstance(item, Value) for item in thing):
         return (
