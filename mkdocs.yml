@@ -100,6 +100,7 @@ nav:
       - Performance: findings/performance.md
   - Internals:
       - Statistics and baselines: internals/statistics.md
+      - How the advice is computed: internals/advice.md
       - Architecture: internals/architecture.md
       - Contributing: internals/contributing.md
 
