@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import string
 import tomllib
 from pathlib import Path
 
@@ -13,17 +14,40 @@ from support.commands import ROOT, gossim_command
 
 WRITTEN = tomllib.loads((ROOT / "tools" / "gallery.toml").read_text(encoding="utf-8"))
 ENTRIES = WRITTEN["lessons"] | WRITTEN["results"]
+PAGE = (ROOT / "docs" / "findings" / "gallery.md").read_text(encoding="utf-8")
 
 
 def test_the_gallery_has_every_scenario_once() -> None:
-    page = (ROOT / "docs" / "findings" / "gallery.md").read_text(encoding="utf-8")
     scenarios = sorted(path.stem for path in (ROOT / "scenarios").glob("*.yaml"))
     assert sorted([*ENTRIES, *WRITTEN["recipes"]]) == scenarios
-    assert re.findall(r"^### (.*)", page, re.MULTILINE) == list(ENTRIES)
-    assert all(f"| `{name}` |" in page for name in WRITTEN["recipes"])
+    assert re.findall(r"^### (.*)", PAGE, re.MULTILINE) == list(ENTRIES)
     assert not [
         name for name in WRITTEN["recipes"] if (ROOT / "docs" / "findings" / "gallery" / f"{name}.png").exists()
     ]
+
+
+def pattern_of(template: str, placeholder: str) -> str:
+    """Return a regular expression for a filled template on one line, given that for a placeholder."""
+    parts = string.Formatter().parse(one_line(template))
+    return "".join(re.escape(text) + (placeholder if field else "") for text, field, _, _ in parts)
+
+
+def one_line(text: str) -> str:
+    return " ".join(text.split())
+
+
+@pytest.mark.parametrize("name", ENTRIES)
+def test_a_section_has_the_text_of_its_template(name: str) -> None:
+    section = PAGE.partition(f"### {name}\n")[2].partition("\n#")[0]
+    *paragraphs, _commands = section.strip().split("\n\n")
+    text = " ".join(paragraph for paragraph in paragraphs if not paragraph.startswith("!["))
+    assert re.fullmatch(pattern_of(ENTRIES[name]["result"], r"[\d.]+(%| s)?"), one_line(text))
+
+
+def test_the_rest_of_the_page_has_the_text_of_its_template() -> None:
+    assert re.fullmatch(pattern_of(WRITTEN["page"], ".+?"), one_line(PAGE))
+    rows = re.findall(r"^\| `(\w+)` \| (.*) \|$", PAGE.partition("## Templates")[2], re.MULTILINE)
+    assert dict(rows) == WRITTEN["recipes"]
 
 
 @pytest.mark.slow
