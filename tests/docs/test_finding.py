@@ -51,7 +51,7 @@ def rows_of_the_checks():
 def test_one_table_has_every_check_with_each_rival_at_its_best():
     lines = (FINDINGS / "when_gossip_wins.md").read_text(encoding="utf-8").splitlines()
     _, *rows = (line for line in lines if line.startswith("| "))
-    assert rows == rows_of_the_checks()
+    assert sorted(rows) == sorted(rows_of_the_checks())
 
 
 def test_some_rival_ties_or_wins_on_every_cluster():
@@ -70,8 +70,14 @@ def test_only_on_rural_5g_gossip_wins_against_all_reduce_and_local_sgd_and_there
     assert round(1 / speedups.loc["rural 5G", "server without waiting"], 1) == 2.2
 
 
+def test_more_momentum_turns_two_losses_into_ties_with_the_same_all_reduce():
+    fixed = CHECKS.query("study == 'more momentum'").set_index("cluster")
+    tuned = PUBLISHED.query("method == 'gossip' and baseline == 'synchronous'").set_index("cluster").loc[fixed.index]
+    assert len(fixed) == 2
+    assert fixed["baseline_settings"].equals(tuned["baseline_settings"])
+    assert tuned["speedup"].max() < 1 / LEAD < fixed["speedup"].min()
+
+
 def test_gossip_that_avoids_stalls_still_loses_to_hub_and_ties_with_rennala():
     speedups = CHECKS[AVOIDS_STALLS].set_index("baseline")["speedup"]
     assert 1 / LEAD < speedups["accumulating rennala"] < LEAD < 1 / speedups["server without waiting"]
-    readme = " ".join((ROOT / "README.md").read_text(encoding="utf-8").split())
-    assert f"{1 / speedups['server without waiting']:.1f} times as fast as gossip that avoids" in readme

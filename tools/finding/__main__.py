@@ -8,19 +8,21 @@ from typing import Any, NamedTuple
 import pandas as pd
 import typer
 
-from gossim.controls.names import NO_COMMUNICATION, WITHOUT_COMMUNICATION
+from gossim.controls.names import NO_COMMUNICATION, SYNC_BEST, WITHOUT_COMMUNICATION
 from gossim.decide.map.entrants import GOSSIP, LOCAL, SYNC
+from gossim.decide.study.axes import MOMENTUM, NESTEROV
 from gossim.decide.study.score import SCORE
 from gossim.files.atomic import write_text
 from gossim.plots.figure_files import write_figures
 from gossim.scenario.key_labels import PARTITION
-from gossim.scenario.overrides import ScenarioDict
+from gossim.scenario.overrides import LEARNING_RATE, ScenarioDict
 
 from .figure import draw_finding
-from .measured import MEASURED, MOBILE, measured_cluster
-from .study import ACCUMULATING, ACCUMULATING_RENNALA, EAGER, HANDSHAKE, HUB, PLAIN, RENNALA, Cluster, compared
+from .measured import DATA_CENTRE, MEASURED, MOBILE, measured_cluster
+from .study import ACCUMULATING, ACCUMULATING_RENNALA, EAGER, HANDSHAKE, HUB, PLAIN, RENNALA, Cluster, Setting, compared
 from .summary import PUBLISHED
 
+EQUAL = "equal workers"
 ERRATIC = "erratic step times"
 BANDWIDTH = "low bandwidth"
 LATENCY = "high latency"
@@ -35,7 +37,7 @@ def clusters(workers: int) -> dict[str, ScenarioDict]:
     """Return how each invented cluster differs from equal workers on fast links, by dotted key."""
     speeds = [{"workers": list(range(factor - 1, workers, 8)), "factor": factor} for factor in range(2, 9)]
     return {
-        "equal workers": {},
+        EQUAL: {},
         "one slow worker": {"compute.stragglers": [{"workers": [-1], "factor": 5}]},
         "many speeds": {"compute.stragglers": speeds},
         ERRATIC: {"compute.time_s.s": 1.0},
@@ -53,7 +55,7 @@ def clusters(workers: int) -> dict[str, ScenarioDict]:
 class Study(NamedTuple):
     """The `changes` of the task, the `rows` to run, and the families or entrants on each side of the comparison.
 
-    Studies with the same `name` share their searches.
+    Studies with the same `name` share their searches. A study with `settings`, by family, runs those without a search.
     """
 
     name: str
@@ -61,6 +63,7 @@ class Study(NamedTuple):
     rows: tuple[str, ...]
     baselines: tuple[str, ...] = (SYNC,)
     methods: tuple[str, ...] = (GOSSIP,)
+    settings: dict[str, Setting] | None = None
 
 
 ALL = (*MEASURED, *clusters(8))
@@ -83,6 +86,14 @@ MNIST = {
 STRICTER = {"target.averaged_test_accuracy": 0.84}
 MILDER_JITTER = {"network.jitter_s": {"distribution": "lognorm", "s": 1, "scale": 0.02}}
 SERVERS = (RENNALA, ACCUMULATING_RENNALA, HUB)
+
+FIXED = {
+    GOSSIP: Setting("adpsgd", {LEARNING_RATE: 0.006, MOMENTUM: 0.97, NESTEROV: True}),
+    LOCAL: Setting("local_sgd", {LEARNING_RATE: 0.00643, MOMENTUM: 0.97, NESTEROV: True}),
+    SYNC: Setting(SYNC_BEST, {LEARNING_RATE: 0.0214, MOMENTUM: 0.9, NESTEROV: True}),
+}
+"""Settings from `finding.csv`: those of gossip and local SGD under churn, and that of all-reduce with equal workers."""
+
 CHECKS = [
     Study("finding", {"repeats": 12}, ("rural 5G",), (NO_COMMUNICATION,)),
     Study("finding", {"repeats": 12}, ("rural 5G",), (*BASELINES, ACCUMULATING_RENNALA, HUB), (HANDSHAKE,)),
@@ -96,7 +107,8 @@ CHECKS = [
     Study("to 84%", OTHER_SEEDS | STRICTER, (JITTER,), (SYNC, LOCAL)),
     Study("32 workers", OTHER_SEEDS | {"workers": 32}, (JITTER,), (SYNC, LOCAL)),
     Study("milder jitter", OTHER_SEEDS | MILDER_JITTER, (JITTER,), (SYNC, LOCAL)),
-    Study("detection in 0.1 s", OTHER_SEEDS | {"heartbeat_timeout_s": 0.1}, (CHURN,), (SYNC, LOCAL)),
+    Study("detection in 0.1 s", {"repeats": 12, "heartbeat_timeout_s": 0.1}, (CHURN,), (SYNC, LOCAL), settings=FIXED),
+    Study("more momentum", {"repeats": 12}, (EQUAL, DATA_CENTRE), settings=FIXED),
 ]
 
 
@@ -106,7 +118,10 @@ def rows_of(folder: Path, study: Study, row: str) -> list[dict[str, Any]]:
     cluster = Cluster(folder / row, changes | study.changes)
     scores = {}
     for family in (*study.methods, *study.baselines):
-        scores[family] = cluster.result(cluster.best_of(cluster.members(family)), SCORE)
+        if study.settings:
+            scores[family] = cluster.result_at(study.settings[family])
+        else:
+            scores[family] = cluster.result(cluster.best_of(cluster.members(family)), SCORE)
 
     rows = []
     for method in study.methods:
@@ -117,12 +132,12 @@ def rows_of(folder: Path, study: Study, row: str) -> list[dict[str, Any]]:
 
 
 def table_of(studies: list[Study], out: Path, only: list[str] | None, file: str) -> pd.DataFrame:
-    """Run the studies. If they run `only` on some clusters, the other rows are those of the published `file`."""
+    """Run the studies. If `only` names some clusters or studies, the other rows are those of the published `file`."""
     published = pd.read_csv(PUBLISHED / file)
     rows = []
     for study in studies:
         for row in study.rows:
-            if only and row not in only:
+            if only and row not in only and study.name not in only:
                 of_study = published[(published["study"] == study.name) & (published["cluster"] == row)]
                 of_study = of_study[of_study["method"].isin(study.methods)]
                 rows += of_study[of_study["baseline"].isin(study.baselines)].to_dict("records")
@@ -136,13 +151,17 @@ def write_csv(path: Path, table: pd.DataFrame) -> None:
 
 
 def main(out: Path, checks: bool = False, only: list[str] | None = None) -> None:
-    """Write the finding, or else `finding_checks.csv`, in the directory `out`. `--only` names a cluster to compute."""
-    if not set(only or ()) <= set(ALL):
-        raise typer.BadParameter(f"--only must be one of: {'; '.join(ALL)}")
+    """Write the finding, or else `finding_checks.csv`, in the directory `out`. `--only` names a cluster or a study."""
+    studies = CHECKS if checks else FINDING
+    names = [*ALL, *dict.fromkeys(study.name for study in studies)]
+    if not set(only or ()) <= set(names):
+        raise typer.BadParameter(f"--only must be one of: {'; '.join(names)}")
+
+    out.mkdir(parents=True, exist_ok=True)
     if checks:
-        write_csv(out / "finding_checks.csv", table_of(CHECKS, out, only, "finding_checks.csv"))
+        write_csv(out / "finding_checks.csv", table_of(studies, out, only, "finding_checks.csv"))
         return
-    table = table_of(FINDING, out, only, "finding.csv")
+    table = table_of(studies, out, only, "finding.csv")
     write_csv(out / "finding.csv", table)
     write_figures({"finding": draw_finding(table)}, out / "figures", home=out / "figures")
 
