@@ -129,18 +129,25 @@ def test_pull_gossip_wins_the_straggler_scenario_by_either_score_on_other_seeds(
         assert scored.standings()["median"].idxmin() == "gosgd_pull"
 
 
+def stated_lead_of_the_backup_worker():
+    """Return the gallery's times of the backup worker and of pull, the speedup, and the ends of its interval."""
+    (cells,) = re.findall(r"^\| in three consecutive [^|]*(.*)", page("findings/gallery"), re.MULTILINE)
+    return numbers_in(cells)
+
+
+def test_the_readme_quotes_the_gallery_on_the_backup_worker():
+    *_, speedup, low, high = stated_lead_of_the_backup_worker()
+    assert f"{speedup}× as fast as `gosgd_pull` (95% CI {low}–{high})" in " ".join(README.split())
+
+
 @pytest.mark.slow
-def test_thirty_seeds_give_the_backup_worker_the_lead_that_the_readme_states():
-    """The arm is the `sync_backup` of `--controls`, whose interval is wider because it covers further comparisons."""
-    claim = r"median of (\d+) s against gossip's (\d+) s: .*? \(95% CI ([\d.]+)–([\d.]+)"
-    backup_s, gossip_s, low, high = map(float, re.search(claim, " ".join(README.split())).groups())
+def test_the_command_of_the_gallery_gives_the_lead_of_the_backup_worker(tmp_path):
+    backup_s, gossip_s, _, low, high = stated_lead_of_the_backup_worker()
+    (command,) = blocks(page("findings/gallery"), "sh")
+    done = gossim_command(*shlex.split(command)[1:], "--out", tmp_path / "lead")
+    assert done.returncode == 0, done.stderr
 
-    scenario = load("straggler").override({"repeats": 30, "until.target": True}).written()
-    algorithm = {"name": "allreduce", "collective": "one_hop", "backup": 1, "stop": False}
-    backup = {"algorithm": algorithm, "optimizer": {"learning_rate": 0.56}}
-    scenario["arms"] = {"pull": scenario["arms"]["gosgd_pull"], "backup": backup}
-    standings = gossim.run(scenario).standings("backup")
-
+    standings = gossim.Results.open(tmp_path / "lead").standings("backup")
     assert standings["median"].to_dict() == pytest.approx({"backup": backup_s, "pull": gossip_s}, rel=0.1)
     assert 1 < low < standings.loc["pull", "estimate"] < high
     assert standings.loc["pull", "outcome"] == "worse"
@@ -226,7 +233,8 @@ def test_the_first_command_of_a_page_runs(name, tmp_path):
 
 
 def command_of_the_readme(name):
-    (line,) = re.findall(rf"^    gossim ({name} .*)$", README.replace("\\\n", ""), re.MULTILINE)
+    """Return the arguments of the first call of a command."""
+    line, *_ = re.findall(rf"^    gossim ({name} .*)$", README.replace("\\\n", ""), re.MULTILINE)
     return shlex.split(line)
 
 
@@ -250,6 +258,11 @@ def test_the_script_of_the_readme_runs_as_pasted(tmp_path, monkeypatch):
     results = runpy.run_path("pasted.py", run_name="__main__")["results"]
     assert (results.summary()["test_accuracy"] > 0.9).all()
     assert (tmp_path / "loss.png").exists()
+
+
+def test_the_readme_varies_the_straggler_as_the_tutorial_does():
+    (command,) = re.findall(r"^    gossim run .*--vary.*\n", README, re.MULTILINE)
+    assert command in page("tutorials/first_run")
 
 
 def test_the_readme_asks_for_the_advice_that_its_page_shows():
