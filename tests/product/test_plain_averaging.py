@@ -225,3 +225,17 @@ def test_seeds_that_failed_have_no_bias_and_are_no_misses():
     assert list(results.table["status"][:3]).count("failed") == 2
     assert "0.2 failed or missed – " in screen(results)
     assert "gosgd_push fails, or misses that accuracy" in screen(results)
+
+
+@pytest.mark.parametrize("vary", [None, {"workers": [4, 5]}])
+@pytest.mark.parametrize("steps", [2, 20], ids=["averaging_misses", "averaging_arrives"])
+def test_an_arm_that_averages_does_not_change_how_training_arms_are_judged(steps, vary):
+    training = {"workers": 4, "topology": "ring", "problem": {"model": "quadratic"}, "until": {"steps": steps}}
+    training["optimizer"] = {"learning_rate": 0.01}
+    arms = {"slow": {"algorithm": "dpsgd"}, "fast": {"algorithm": "dpsgd", "optimizer": {"learning_rate": 0.1}}}
+    averaging = {"numbers": {"algorithm": "dpsgd", "problem": {"model": "average"}, "optimizer": None}}
+
+    alone, mixed = (screen(run(training | {"arms": each}, vary=vary)) for each in (arms, averaging | arms))
+    headline = alone.partition(". ")[0]
+    assert "loss" in headline
+    assert mixed.startswith(headline)
