@@ -20,7 +20,8 @@ SMALL = {
     "optimizer": {"learning_rate": 0.05},
     "arms": ["dpsgd", "allreduce"],
 }
-COMMAND = re.compile(r"^ {4,}((?:gossim|make|pip|python3?|torchrun|ping|iperf3) (?:.*\\\n)*.*)", re.MULTILINE)
+ARGUMENTS = r"""(?:"[^"]*"|'[^']*'|\\\n|.)*"""  # a command continues after a backslash, and within quotes
+COMMAND = re.compile(rf"^ {{4,}}((?:gossim|make|pip|python3?|torchrun|ping|iperf3) {ARGUMENTS})", re.MULTILINE)
 
 
 def with_indented_blocks(page):
@@ -46,7 +47,7 @@ def test_an_interactive_zsh_passes_the_arguments_as_written(folder):
     typed = "".join(f"print -rl -- {command}\n" for command in commands)
     done = subprocess.run(["zsh", "-fi"], input=typed, capture_output=True, text=True, start_new_session=True)
     assert re.findall("zsh: .*", done.stderr) == []
-    assert done.stdout.splitlines() == [word for command in commands for word in shlex.split(command)]
+    assert done.stdout == "".join(f"{word}\n" for command in commands for word in shlex.split(command))
 
 
 @pytest.mark.parametrize("hidden", [".DS_Store", "Thumbs.db"])
