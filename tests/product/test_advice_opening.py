@@ -59,7 +59,7 @@ def test_a_long_link_gets_a_caveat_unless_it_has_a_window(advice):
 
 
 @pytest.mark.slow
-@pytest.mark.filterwarnings("ignore:`torch.jit.*is deprecated")  # torch.distributed.optim uses it
+@pytest.mark.filterwarnings("ignore:`torch.jit.*is (deprecated|not supported)")  # torch.distributed.optim uses it
 @pytest.mark.parametrize("changes", [{}, {"message_bits": 16, "workers": 8}])
 def test_the_named_calls_run_in_pytorch(advice, changes, tmp_path, monkeypatch):
     from torch.distributed.algorithms.ddp_comm_hooks import default_hooks
