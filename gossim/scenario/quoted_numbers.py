@@ -22,7 +22,8 @@ def with_numbers(data: Mapping[str, Any], violations: Iterable[tuple[Violation, 
     """Return a copy of a scenario with numbers where these violations ask for them, or None if none does."""
     quoted = {}
     for error, kind in violations:
-        if kind in NEEDS_NUMBER:
+        # The error of a user's validator has no kind, so it asks for the conversion by its wording.
+        if kind in NEEDS_NUMBER or error.rule.startswith("must be an integer"):
             path = ".".join(error.path)
             value = get_path(data, path)
             if is_quoted_number(value):

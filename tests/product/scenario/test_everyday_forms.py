@@ -11,6 +11,7 @@ import pytest
 import scipy.stats
 import torch
 import yaml
+from pydantic import field_validator
 from sklearn.model_selection import train_test_split
 from torch import nn
 from torch.nn import functional
@@ -18,6 +19,7 @@ from torch.utils.data import Subset, TensorDataset
 
 import gossim
 from gossim.algorithms import ALGORITHMS
+from gossim.schema import broken_at
 from gossim.schema.describe import described_field
 from support.commands import ROOT, gossim_command
 
@@ -234,6 +236,20 @@ def test_a_quoted_number_is_converted_only_where_a_number_belongs(tmp_path):
     grid = {"optimizer.learning_rate": ["1e-3", 0.1]}
     for table in gossim.sweep(SHORT | {"sweep": grid}, out=tmp_path).table, gossim.tune(SHORT, grid, seeds=1).trials:
         assert table["optimizer.learning_rate"].tolist() == [0.001, 0.1]
+
+
+class WithValidator(Mine):
+    @field_validator("period", mode="before")
+    @classmethod
+    def require_integer(cls, period):
+        if not isinstance(period, int):
+            raise broken_at((), period, "must be an integer number of steps")
+        return period
+
+
+def test_a_quoted_number_is_converted_for_a_custom_validator():
+    scenario = gossim.load(SHORT | {"arms": {"mine": {"name": WithValidator, "period": "3"}}})
+    assert scenario.arms["mine"].algorithm.period == 3
 
 
 @pytest.mark.parametrize("name", ALGORITHMS)
