@@ -15,11 +15,11 @@ from support import logs
 RUN = {"until": {"time_s": 1}, "probe": {"every_s": 1}, "arms": {"a": {"algorithm": {"name": "allreduce"}}}}
 
 
-def links(files=None, what_if=None, **options):
+def links(files=None, what_if=None, step_logs=(), **options):
     """Return the latency in ms and the rate in MB/s from worker 0 to each other worker."""
     for name, text in (files or {}).items():
         Path(name).write_text(text)
-    question = ask(Options(**{"step_time": 1, "model_size": 1000} | options), Path("out"), what_if)
+    question = ask(Options(step_logs, **{"step_time": 1, "model_size": 1000} | options), Path("out"), what_if)
     question.save()
     sections = changed_sections(question.sections, Scenario.parse(question.sections | RUN), what_if or {})
     arm = Scenario.parse(sections | RUN).arms["a"]
@@ -134,3 +134,12 @@ def test_ranks_that_share_a_host_have_its_links(folder, latencies, bandwidths, w
 
     assert [link(0, 1), link(0, 2), link(2, 3), link(3, 0)] == [(5, 2), within, (5, 2), (7, 3)]
     assert "between ranks on one host" in str(question.understood.general_warnings)
+
+
+@pytest.mark.parametrize("key", ["step_time", "compute.time_s"])
+def test_a_new_step_time_allows_more_workers_than_the_log_has(folder, key):
+    log = {"steps.csv": "rank,step_time_s\n" + 30 * "0,0.1\n1,0.2\n"}
+    options = {"step_time": None, "step_logs": ["steps.csv"], "latency": "1ms", "bandwidth": "1MB/s"}
+    assert len(links(log, {"workers": 4, key: 0.3}, **options)) == 3
+    with pytest.raises(InputError, match="needs 4 workers, but the log has 2"):
+        links(log, {"workers": 4}, **options)

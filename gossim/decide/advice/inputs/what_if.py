@@ -39,7 +39,7 @@ def changed_sections(sections: ScenarioDict, cluster: Scenario, changes: Mapping
     """
     changed = plain_copy(sections)
     resolved = cluster.to_data()
-    changes = {_full_key(key): value for key, value in changes.items()}
+    changes = {full_key(key): value for key, value in changes.items()}
     _require_matching_step_time(resolved["compute"]["time_s"], changes)
 
     step_time_factors = []
@@ -79,7 +79,7 @@ def _update_stragglers(sections: ScenarioDict, changed: ScenarioDict, step_time_
 
 def describe_change(request: AdviceRequest, key: str, value: Any) -> str:
     """State one change, and the machine that it concerns."""
-    key = _full_key(key)
+    key = full_key(key)
     machines = request.machines
     note = f"{key}={truncated_yaml(value)}"
     rule = re.match(r"compute\.stragglers\.\d+", key)
@@ -91,7 +91,7 @@ def describe_change(request: AdviceRequest, key: str, value: Any) -> str:
     return f"{note}."
 
 
-def _full_key(key: str) -> str:
+def full_key(key: str) -> str:
     """Expand the alias with which a key may start: `latency*` becomes `network.latency_s*`."""
     first, dot, rest = key.removesuffix("*").strip().partition(".")
     path = ALIASES.get(first.replace("-", "_"), first) + dot + rest
