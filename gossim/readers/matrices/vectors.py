@@ -303,6 +303,9 @@ def _header_and_rows(
         width = len(header)
     elif _filled_range(rows[0]).stop != width:
         width = len(rows[0].cells)
+    elif _may_have_decimal_commas(rows, separator):
+        cells = ",".join(rows[0].cells)
+        notes.append(f"{file}, line {rows[0].number}: {cells} is read as two cells; one number needs a decimal point")
 
     for row in rows:
         if any(row.cells[width:]) or len(row.cells) < width:
@@ -366,7 +369,7 @@ def _header(
 
     if len(names) == width or column is not None or (len(names) > width and separator != " "):
         return names
-    if separator == "," and width == 2 and all(re.fullmatch(r"-?\d+(,\d+)?,*", ",".join(row.cells)) for row in rows):
+    if _may_have_decimal_commas(rows, separator):
         raise InputError(
             f"{file}, line {rows[0].number}: {','.join(rows[0].cells)} may be one number or two cells; write the "
             "numbers with a decimal point, or name both columns in the header"
@@ -375,6 +378,12 @@ def _header(
         return ["", *names]  # R writes no name above its row names
     notes.append(f"{file}, line {line.number}: is read as a title, because it does not name every column")
     return []
+
+
+def _may_have_decimal_commas(rows: list[Line], separator: str) -> bool:
+    """Return whether rows of two integers could also be one column of numbers with decimal commas."""
+    has_two_columns = separator == "," and _filled_range(rows[0]).stop == 2
+    return has_two_columns and all(re.fullmatch(r"-?\d+(,\d+)?,*", ",".join(row.cells)) for row in rows)
 
 
 def _has_units(line: Line) -> bool:

@@ -56,6 +56,13 @@ def test_values_follow_the_rules_of_all_tables(folder, text, keys, said):
     assert said in str(described.warnings)
 
 
+@pytest.mark.parametrize(("header", "is_ambiguous"), [("", True), ("x,y\n", False)])
+def test_pairs_of_integers_that_may_have_decimal_commas_get_a_note(folder, header, is_ambiguous):
+    described = with_file("v.csv", f"{header}20,5\n21,25\n19,75\n")
+    assert described.problem.model.values.read().content.tolist() == [[20, 5], [21, 25], [19, 75]]
+    assert ("20,5 is read as two cells" in str(described.warnings)) == is_ambiguous
+
+
 @pytest.mark.parametrize(("text", "said"), [
     ("7.o\n8\n9\n", "line 1 ('7.o')"),
     ("a,x\nb,8\nc,9\n", "line 1 ('a,x')"),
