@@ -1,6 +1,7 @@
 """Find the errors that have fallen to the level of rounding errors, where they decide nothing.
 
-This is the only definition of a floor. It applies to plain averaging, and to the problems with a known optimum.
+This is the only definition of a floor. It applies to plain averaging, and to the problems with a known optimum. On
+other problems, only the distance between the workers has a floor.
 """
 
 from __future__ import annotations
@@ -39,17 +40,19 @@ rate."""
 def floors_of(results: RunData) -> dict[str, dict[str, Floor]]:
     """Return the floors of each arm, by measure. What holds in most of its completed tasks holds for the arm."""
     arms = results.scenario.arms
-    completed = (entry for entry in results.manifest["runs"] if entry["status"] == "complete")
+    completed = [entry for entry in results.manifest["runs"] if entry["status"] == "complete"]
     solutions = {(entry["arm"], entry["seed"]): stored_solution(results, entry) for entry in completed}
+    norms = {(entry["arm"], entry["seed"]): entry.get("final_norm") for entry in completed}
     exact = [name for name in (SUBOPTIMALITY, "mean_error") if name in results.scenario.measured]
-    if not (exact or any(solutions.values())):
+    if not (exact or any(solutions.values()) or any(norms.values())):
         return {}
 
     columns = dict.fromkeys(["arm", "seed", "time_s", "train_loss", *AGREEMENT, "consensus_max", MEAN_DISTANCE, *exact])
     by_seed: dict[str, list[dict[str, Floor]]] = {}
     for (name, seed), probes in pd.concat(results.pieces("probes", list(columns))).groupby(["arm", "seed"]):
         if (name, seed) in solutions:
-            by_seed.setdefault(name, []).append(_floors_of_task(arms[name], probes, solutions[name, seed]))
+            of_task = _floors_of_task(arms[name], probes, solutions[name, seed], norms[name, seed])
+            by_seed.setdefault(name, []).append(of_task)
 
     floors: dict[str, dict[str, Floor]] = {name: {} for name in by_seed}
     for name, tasks in by_seed.items():
@@ -60,7 +63,9 @@ def floors_of(results: RunData) -> dict[str, dict[str, Floor]]:
 
 
 @np.errstate(all="ignore")  # the errors of a diverging task overflow
-def _floors_of_task(arm: Arm, probes: pd.DataFrame, solution: Mapping[str, float]) -> dict[str, Floor]:
+def _floors_of_task(
+    arm: Arm, probes: pd.DataFrame, solution: Mapping[str, float], final_norm: float | None
+) -> dict[str, Floor]:
     epsilon = np.float64(np.finfo(f"float{arm.number_bits}").eps)
     times_s = probes["time_s"].to_numpy()
     losses = probes["train_loss"].to_numpy()
@@ -81,22 +86,29 @@ def _floors_of_task(arm: Arm, probes: pd.DataFrame, solution: Mapping[str, float
     elif solution.get("distance"):  # the loss of a quadratic grows with the squared distance from the optimum
         reach = losses[0] * (ROUNDING_STEPS * epsilon * solution.get("magnitude", 0) / solution["distance"]) ** 2
         floors = dict.fromkeys(["train_loss", "test_loss", SUBOPTIMALITY], _floor(times_s, losses, reach))
-        floors |= _floors_of_distances(probes, solution, epsilon)
+        floors |= _floors_of_distances(probes, *_reaches_on_quadratic(losses, solution, epsilon))
     elif arm.probe.suboptimality:
         reach = SUBTRACTED_STEPS * epsilon * abs(losses[0])
         floors[SUBOPTIMALITY] = _floor(times_s, probes[SUBOPTIMALITY].clip(lower=0).to_numpy(), reach)
+
+    # A wider reach would hide real distances in fine-tuning, where the steps are tiny beside the parameters.
+    if final_norm and "consensus_distance" not in floors:
+        floors |= _floors_of_distances(probes, epsilon * final_norm, epsilon * final_norm)
     return floors
 
 
-def _floors_of_distances(probes: pd.DataFrame, solution: Mapping[str, float], epsilon: float) -> dict[str, Floor]:
-    """Judge the distances between workers on a quadratic. They need not fall, because the workers may start equal."""
+def _reaches_on_quadratic(losses: np.ndarray, solution: Mapping[str, float], epsilon: float) -> tuple[float, float]:
+    """Return how far rounding can move the workers apart at the start of a task, and at its end."""
     # The parameters are at most as large as the optimum and their distance from it together.
-    losses = probes["train_loss"].to_numpy()
     remaining_share = np.fmin(1, np.sqrt(losses[-1] / losses[0]))
     magnitude = solution.get("magnitude", 0)
     initial_reach = SUBTRACTED_STEPS * epsilon * (magnitude + solution["distance"])
     final_reach = SUBTRACTED_STEPS * epsilon * (magnitude + solution["distance"] * remaining_share)
+    return initial_reach, final_reach
 
+
+def _floors_of_distances(probes: pd.DataFrame, initial_reach: float, final_reach: float) -> dict[str, Floor]:
+    """Judge the distances between workers that train. They need not fall, because the workers may start equal."""
     agrees_at_end = bool(probes["consensus_max"].iloc[-1] <= final_reach)
     agrees_throughout = bool(probes[MEAN_DISTANCE].max() <= initial_reach)
     return {
