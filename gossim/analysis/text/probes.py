@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection, Mapping, Sequence
 
-from ...formatting import join_truncated, joined, joined_names
+from ...formatting import join_truncated, joined, joined_names, round_significant
 from ...scenario.default_probes import EVERY, PROBE_KEYS, THIN_AFTER
 from ...scenario.defaults import derived_values
 from ...scenario.scenario import Scenario
 from ...scenario.variant_names import short_names
 from ...settings import Settings
+from ..comparisons.caveats import UnresolvedPeak
 from ..comparisons.coarse_probes import SUGGESTED_PROBES, CoarseProbes
 from ..measures.run import MeasuredRun
 from ..measures.sampled_distance import out_of_step_s
@@ -73,3 +75,17 @@ def about_coarse_probes(scenario: Scenario, coarse: CoarseProbes) -> str:
     remedy = probe_settings(scenario, coarse.arm, {EVERY: coarse.better_s, THIN_AFTER: SUGGESTED_PROBES})
     every = scenario.format_time(coarse.interval_s)
     return f"Times are rounded up to the next evaluation, by up to {every}. This is too coarse, so {remedy}."
+
+
+def about_unresolved_peaks(names: str, peaks: Sequence[UnresolvedPeak]) -> str:
+    """Warn that mean distances rest on few samples, and name probes that resolve a step until after the last peak."""
+    every_s = round_significant(min(peak.step_s for peak in peaks), 2)
+    even_probes = math.ceil(max(peak.time_s for peak in peaks) / every_s) + SUGGESTED_PROBES
+    row = peaks[0].row
+    scenario = row.block.scenario
+    remedy = probe_settings(scenario, scenario.arms[row.name], {EVERY: every_s, THIN_AFTER: even_probes})
+
+    return (
+        f"The mean distance of {names} is unreliable, because most of it comes from a few samples between two "
+        f"probes. To sample every step there, {remedy}."
+    )

@@ -56,6 +56,64 @@ def test_the_mean_is_weighted_by_time_if_the_probes_thin_out():
     assert row[MEAN] == pytest.approx(2 / 3 * row["consensus_distance"], rel=0.05)
 
 
+@pytest.mark.parametrize("dtype", ["float32", "float64"])
+@pytest.mark.parametrize("metric", [MEAN, "consensus_distance"])
+def test_rounding_errors_do_not_order_the_distances_of_a_classifier(metric, dtype):
+    """On a complete graph, both algorithms end each step with an exact average."""
+    arms = [{"name": "dpsgd", "order": "adapt_then_combine"}, "sgp"]
+    keys = {"workers": 6, "repeats": 4, "until": {"steps": 20}, "arms": arms, "dtype": dtype}
+    exact, ring = (screen(run(**keys, topology=graph).with_metric(metric)) for graph in ("complete", "ring"))
+    assert "rounding errors" in exact.partition(". ")[0]
+    assert "lower" not in exact
+    assert "rounding errors" not in ring
+
+
+DECAYING = {
+    "problem": {"model": {"name": "quadratic", "dim": 1, "optimum": [[worker] for worker in range(8)]}},
+    "compute": {"time_s": 0.5},
+    "arms": {"tracking": {"algorithm": "gradient_tracking"}},
+}
+
+
+@pytest.mark.parametrize("topology", ["ring", "complete"])
+def test_default_probes_resolve_a_distance_that_decays_within_steps(topology):
+    results = run(**DECAYING, topology=topology)
+    dense = run(**DECAYING, topology=topology, probe={"every_s": 0.5}).probes
+    assert results.summary()[MEAN].item() == pytest.approx(dense["consensus_distance"][:-1].mean(), rel=0.01)
+    assert "unreliable" not in str(results.with_metric(MEAN))
+
+
+@pytest.mark.parametrize("command", ["run", "varied", "sweep"])
+def test_sparse_samples_of_a_decaying_distance_get_a_remedy_that_works(command, tmp_path):
+    sparse = SCENARIO | DECAYING | {"topology": "torus", "probe": {"every_s": 10}}
+    grid = {"optimizer.learning_rate": [0.05, 0.1]}
+    if command == "sweep":
+        results = gossim.sweep(sparse, over=grid, out=tmp_path, figures=False, quiet=True, jobs=1)
+    else:
+        results = gossim.run(sparse, vary=grid if command == "varied" else None, quiet=True, jobs=1)
+    assert "unreliable" not in str(results)  # the loss decides
+
+    answer = screen(results.with_metric(MEAN))
+    remedy = re.search(r'of "tracking".* is unreliable.*every_s=([\d.]+), probe.thin_after=(\d+)', answer)
+    mended = run(**sparse | {"probe": {"every_s": float(remedy[1]), "thin_after": int(remedy[2])}})
+    dense = run(**sparse | {"probe": {"every_s": 0.5}}).probes
+    assert mended.summary()[MEAN].item() == pytest.approx(dense["consensus_distance"][:-1].mean(), rel=0.01)
+    assert "unreliable" not in str(mended.with_metric(MEAN))
+
+
+def test_a_steady_sawtooth_is_drawn_level_although_the_probes_thin_out():
+    results = run(**DECAYING | {"arms": [{"name": "local_sgd", "period": 8}]})
+    drawn = max((line.get_ydata() for line in results.plot("consensus_distance").axes[0].lines), key=len)
+
+    # The optima are 2 from their mean on average, and each step covers a tenth of the remaining way.
+    level = np.mean(2 * (1 - 0.9 ** np.arange(8)))
+    np.testing.assert_allclose(drawn[1:], level, rtol=0.15)
+
+
+def test_sparse_samples_of_a_steady_distance_get_no_warning():
+    assert "unreliable" not in str(run(arms={"local": LOCAL, "push": PUSH}).with_metric(MEAN))
+
+
 UNEQUAL_SHARES = {"name": "digits", "partition": {"name": "consecutive", "sizes": [1297, *7 * [20]]}}
 WEIGHTED = {"problem": SCENARIO["problem"] | {"data": UNEQUAL_SHARES, "weighting": "samples"}}
 POPULATIONS = {
