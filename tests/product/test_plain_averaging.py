@@ -123,7 +123,8 @@ def test_default_probes_give_the_times_of_matrix_powers(target, is_reached, stop
         ({}, 1),
         ({"workers": 1025}, 10),
         ({"target": {"mean_error": 0.1, "hold_probes": 2}}, 10),
-        ({"problem": {"model": "quadratic"}, "optimizer": {"learning_rate": 0.1}}, 10),
+        ({"problem": {"model": "quadratic"}, "optimizer": {"learning_rate": 0.1}}, 1),
+        ({"problem": {"model": {"name": "noise", "dim": 2}}, "optimizer": {"learning_rate": 0.1}}, 10),
         ({"problem": {"model": "quadratic"}, "optimizer": {"learning_rate": 0.1}, "target": {"train_loss": 1}}, 1),
     ],
 )
@@ -239,3 +240,59 @@ def test_an_arm_that_averages_does_not_change_how_training_arms_are_judged(steps
     headline = alone.partition(". ")[0]
     assert "loss" in headline
     assert mixed.startswith(headline)
+
+
+MIXED = {
+    "workers": 4,
+    "topology": "ring",
+    "problem": {"model": {"name": "quadratic", "gradient_noise": 0.1}},
+    "optimizer": {"learning_rate": 0.1},
+    "until": {"steps": 10},
+    "arms": {
+        "training": {"algorithm": "dpsgd"},
+        "numbers": {"algorithm": "dpsgd", "problem": {"model": "average"}, "optimizer": None},
+    },
+}
+
+
+def test_a_training_arm_keeps_its_mean_distance_beside_an_arm_that_averages():
+    metric = "mean_consensus_distance"
+    alone = run(MIXED | {"arms": ["dpsgd"]}).summary()[metric]
+    mixed = run(MIXED).with_metric(metric).summary()[metric]
+    assert mixed["training"] == alone["dpsgd"] > 0
+    assert np.isnan(mixed["numbers"])
+
+
+def test_tuning_gives_no_learning_rate_to_an_arm_that_averages():
+    assert set(gossim.tune(MIXED, seeds=1, jobs=1).trials["arm"]) == {"training"}
+    with pytest.raises(gossim.InputError, match="no arm has a learning rate"):
+        gossim.tune(SIX_LINES)
+
+
+def test_tuning_by_a_loss_says_that_it_cannot_choose_for_an_arm_that_averages():
+    tuned = gossim.tune(MIXED, {"topology": ["chain", "ring"]}, seeds=1, jobs=1)
+    assert "arm 'numbers': has no train_loss, so it got the first values" in " ".join(tuned.warnings)
+
+
+@pytest.mark.parametrize("dtype", ["float32", "float64"])
+def test_an_arm_that_ends_in_exact_consensus_has_the_lowest_distance(dtype):
+    """Four workers on a ring contract by 1/3 per round, which leaves a distance of 0 in float32."""
+    arms = {name: {"algorithm": "dpsgd", "topology": name} for name in ("chain", "ring", "star")}
+    results = run(SIX_LINES | {"workers": 4, "until": {"steps": 20}, "arms": arms, "dtype": dtype})
+    assert screen(results.with_metric("consensus_distance")).startswith('The arm "ring"')
+
+
+class Relaxed(gossim.Algorithm):
+    gamma: float = 1.0
+
+    def worker(self, w):
+        while True:
+            yield w.compute()
+            mixed = yield from w.gossip(w.x)
+            w.x = w.x + self.gamma * (mixed - w.x)
+
+
+def test_a_divergence_without_randomness_needs_no_more_seeds():
+    answer = screen(run(RING | {"arms": {"a": {"algorithm": Relaxed}}}, vary={"arms.a.algorithm.gamma": [0.5, 1, 9]}))
+    assert "diverged" in answer
+    assert "too few seeds" not in answer
