@@ -287,12 +287,14 @@ class Relaxed(gossim.Algorithm):
 
     def worker(self, w):
         while True:
-            yield w.compute()
+            gradient = yield from w.compute_gradient()
+            w.step(gradient)
             mixed = yield from w.gossip(w.x)
             w.x = w.x + self.gamma * (mixed - w.x)
 
 
 def test_a_divergence_without_randomness_needs_no_more_seeds():
-    answer = screen(run(RING | {"arms": {"a": {"algorithm": Relaxed}}}, vary={"arms.a.algorithm.gamma": [0.5, 1, 9]}))
+    scenario = RING | {"arms": {"a": {"algorithm": Relaxed}}}
+    answer = screen(gossim.sweep(scenario, {"arms.a.algorithm.gamma": [0.5, 1, 9]}, quiet=True, jobs=1))
     assert "diverged" in answer
     assert "too few seeds" not in answer
