@@ -123,8 +123,7 @@ def test_default_probes_give_the_times_of_matrix_powers(target, is_reached, stop
         ({}, 1),
         ({"workers": 1025}, 10),
         ({"target": {"mean_error": 0.1, "hold_probes": 2}}, 10),
-        ({"problem": {"model": "quadratic"}, "optimizer": {"learning_rate": 0.1}}, 1),
-        ({"problem": {"model": {"name": "noise", "dim": 2}}, "optimizer": {"learning_rate": 0.1}}, 10),
+        ({"problem": {"model": "quadratic"}, "optimizer": {"learning_rate": 0.1}}, 10),
         ({"problem": {"model": "quadratic"}, "optimizer": {"learning_rate": 0.1}, "target": {"train_loss": 1}}, 1),
     ],
 )

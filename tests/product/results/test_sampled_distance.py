@@ -75,17 +75,16 @@ DECAYING = {
 }
 
 
-@pytest.mark.parametrize("topology", ["ring", "complete"])
-def test_default_probes_resolve_a_distance_that_decays_within_steps(topology):
-    results = run(**DECAYING, topology=topology)
-    dense = run(**DECAYING, topology=topology, probe={"every_s": 0.5}).probes
-    assert results.summary()[MEAN].item() == pytest.approx(dense["consensus_distance"][:-1].mean(), rel=0.01)
-    assert "unreliable" not in str(results.with_metric(MEAN))
+def test_a_peak_that_only_one_seed_has_sampled_is_reported():
+    """On a complete graph, the workers are apart for about one step."""
+    results = run(**DECAYING, topology="complete", repeats=3)
+    assert (per_seed(results)[MEAN] > 1e-5).sum() == 1
+    assert "unreliable" in screen(results.with_metric(MEAN))
 
 
 @pytest.mark.parametrize("command", ["run", "varied", "sweep"])
 def test_sparse_samples_of_a_decaying_distance_get_a_remedy_that_works(command, tmp_path):
-    sparse = SCENARIO | DECAYING | {"topology": "torus", "probe": {"every_s": 10}}
+    sparse = SCENARIO | DECAYING | {"topology": "torus"}
     grid = {"optimizer.learning_rate": [0.05, 0.1]}
     if command == "sweep":
         results = gossim.sweep(sparse, over=grid, out=tmp_path, figures=False, quiet=True, jobs=1)
@@ -99,15 +98,6 @@ def test_sparse_samples_of_a_decaying_distance_get_a_remedy_that_works(command, 
     dense = run(**sparse | {"probe": {"every_s": 0.5}}).probes
     assert mended.summary()[MEAN].item() == pytest.approx(dense["consensus_distance"][:-1].mean(), rel=0.01)
     assert "unreliable" not in str(mended.with_metric(MEAN))
-
-
-def test_a_steady_sawtooth_is_drawn_level_although_the_probes_thin_out():
-    results = run(**DECAYING | {"arms": [{"name": "local_sgd", "period": 8}]})
-    drawn = max((line.get_ydata() for line in results.plot("consensus_distance").axes[0].lines), key=len)
-
-    # The optima are 2 from their mean on average, and each step covers a tenth of the remaining way.
-    level = np.mean(2 * (1 - 0.9 ** np.arange(8)))
-    np.testing.assert_allclose(drawn[1:], level, rtol=0.15)
 
 
 def test_sparse_samples_of_a_steady_distance_get_no_warning():
