@@ -37,6 +37,7 @@ COMMITS = {
     "0.13": "f200d816",
     "0.14": "572bad65",
     "0.15": "270b2d2b",
+    "0.16": "8ab88e84",
 }
 RELEASES = tuple(COMMITS)
 EXAMPLES = ("README.md", "docs/*.md", "analysis/*.ipynb", "analysis/*.py", "scenarios/**/*.py")

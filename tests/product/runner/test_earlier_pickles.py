@@ -1,4 +1,4 @@
-"""The results that gossim 0.14 and 0.15 pickled load and print. A pickle depends on pandas, so the test writes it."""
+"""The results that gossim 0.14 and later pickled still print. A pickle depends on pandas, so the test writes it."""
 
 import io
 import pickle
@@ -33,7 +33,9 @@ with open("results.pickle", "wb") as file:
 """
 
 
-@pytest.mark.parametrize(("version", "commit"), [("0.14.0", "572bad65"), ("0.15.0", "270b2d2b")])
+@pytest.mark.parametrize(
+    ("version", "commit"), [("0.14.0", "572bad65"), ("0.15.0", "270b2d2b"), ("0.16.0", "8ab88e84")]
+)
 def test_pickled_results_print(version, commit, tmp_path):
     command = ["git", "archive", "--format=zip", commit, "gossim", "scenarios"]
     archive = shutil.which("git") and subprocess.run(command, cwd=ROOT, capture_output=True, check=False).stdout
