@@ -103,8 +103,8 @@ PROBES = (
         MEAN_DISTANCE,
         "float64",
         "parameters",
-        "mean of consensus_distance at up to four irregular times since the previous probe; empty if there were none, "
-        "as in plain averaging, tuning trials and real runs",
+        "mean of consensus_distance over the time since the previous probe, from samples at irregular times; empty if "
+        "there were none, as in plain averaging, tuning trials and real runs",
         needs_parameters=True,
     ),
 )

@@ -15,6 +15,7 @@ from .comparisons.sweeps import for_comparison
 from .measures.cells import View, spent_by_arm
 from .measures.fidelity import deviations
 from .measures.metric import require_recorded
+from .measures.optional_measures import optional_measures
 from .measures.records import SweepData
 from .measures.run import measure_run
 from .measures.sampled_distance import arms_in_step
@@ -105,8 +106,14 @@ def require_metric(results: RunData | SweepData, metric: str) -> None:
     """Raise InputError unless some results can be compared by a metric."""
     if isinstance(results, SweepData):
         tasks = for_comparison(results, None).table.drop(columns=list(results.sweep.keys))
-        require_recorded(metric, [point.scenario for point in results.sweep.points], tasks)
-    elif metric in WORK_RATES:
-        require_recorded(metric, [results.scenario], paired_tasks(measure_run(results)).rows)
+        scenarios = [point.scenario for point in results.sweep.points]
+        optional = [name for point in results.diagnostics.values() for arm in point.values() for name in arm.optional]
+        require_recorded(metric, scenarios, tasks, optional)
+        return
+
+    if metric in WORK_RATES:
+        tasks = paired_tasks(measure_run(results)).rows
     else:
-        require_recorded(metric, [results.scenario], per_seed_with_notes(results)[0], results.is_real)
+        tasks, _ = per_seed_with_notes(results)
+    optional = [name for values in optional_measures(results).values() for name in values]
+    require_recorded(metric, [results.scenario], tasks, optional, results.is_real)

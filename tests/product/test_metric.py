@@ -57,7 +57,10 @@ def test_a_metric_is_checked_first_and_changes_no_table(command, tmp_path):
     tables = {path: path.read_bytes() for path in tmp_path.rglob("*.parquet")}
     simulated = tmp_path / ("out/points" if swept else "out")
     times = modification_times(simulated)
-    found('"push" has largest weight α', gossim_command(*arguments, "--metric", "largest_alpha", cwd=tmp_path).stdout)
+    found(
+        '"push" gives its heaviest worker a mean weight',
+        gossim_command(*arguments, "--metric", "largest_alpha", cwd=tmp_path).stdout,
+    )
     assert modification_times(simulated) == times
     assert all(path.read_bytes() == content for path, content in tables.items())
 
@@ -74,7 +77,7 @@ def test_a_custom_measure_keeps_its_values_and_its_name(name):
     results = run(repeats=4, probe={"every_s": 20, "measures": {name: "support.measures:spread"}}).with_metric(name)
     finals = results.probes.groupby(["arm", "seed"])[name].last()
     assert list(results.standings("allreduce").loc["push", ["median", "outcome"]]) == [finals.push.median(), "higher"]
-    assert "weight α" not in str(results)
+    assert "heaviest" not in str(results)
 
 
 @pytest.mark.parametrize("is_sweep", [False, True])
@@ -144,7 +147,7 @@ def test_the_remarks_on_weights_have_the_medians():
     assert left[0] != left.median()
     assert_shows(found(r"fell from 1 to \S+\d", results), [1, left.median()])
     shares = 100 * per_seed(results)[["largest_alpha", "mean_alpha_in_flight"]].median()
-    assert_shows(found(r"Worker 0 held .* in flight held \S+", results), [0, *shares])
+    assert_shows(found(r"On average, worker 0 held .* in flight held \S+", results), [0, *shares])
 
 
 def test_the_causes_of_waiting_have_only_measured_numbers():
@@ -196,3 +199,72 @@ def test_a_divergence_gives_all_reduce_no_weights():
 def test_a_difference_among_ratios_is_labelled():
     screen = run({"workers": [1, 2, 4]}, arms=PUSH, repeats=5).with_metric(DISTANCE)
     found(r" 2 \S+ higher \(diff\. ", screen)
+
+
+def results_of(command, grid, **changes):
+    """Return the same question as a varied run or as a sweep."""
+    if command == "sweep":
+        return gossim.sweep(SCENARIO | changes, grid, jobs=1, quiet=True)
+    return run(grid, **changes)
+
+
+@pytest.mark.parametrize("command", ["varied", "sweep"])
+def test_distances_after_unequal_steps_are_compared_at_equal_work(command):
+    changes = {"arms": ["dpsgd"], "topology": "ring", "probe": {"every_s": 4}}
+    results = results_of(command, {FACTOR: [1, 1.1, 4]}, **changes).with_metric(DISTANCE)
+    found(r"straggler factor 4 takes fewer steps per worker than dpsgd with straggler factor 1.1 .*steps per", results)
+
+    steps, *distances = map(float, re.findall(r"\d+(?:\.\d+)?", found(r"In their first .*?\d\. ", results)))
+    changes["until"] = {"gradient_steps": round(4 * steps)}
+    short = results_of("varied", {FACTOR: [4, 1.1]}, **changes).summary()[DISTANCE]
+    assert distances == pytest.approx(list(short), rel=0.1)
+
+
+def test_tuned_arms_and_controls_give_their_learning_rates():
+    local = {"algorithm": {"name": "local_sgd", "period": 4}}
+    grid = {"arms.push.optimizer.learning_rate": [0.03, 1e-4], "arms.local.optimizer.learning_rate": [0.2, 1e-4]}
+    tuned = gossim.tune(SCENARIO | {"arms": PUSH | {"local": local}}, grid, seeds=1, jobs=1, quiet=True).results
+    found('learning rates differ.*: 0.03 in "push"; 0.2 in "local"', tuned.with_metric(DISTANCE))
+    assert "rates differ" not in str(run({"optimizer.learning_rate": [0.02, 0.1]}).with_metric(DISTANCE))
+
+
+@pytest.mark.parametrize("command", ["varied", "sweep"])
+def test_a_far_worker_is_named_at_the_value_where_it_is_furthest(command):
+    results = results_of(command, {FACTOR: [1, 20]}, workers=6, arms=["gosgd_pull"], repeats=3)
+    found(r"Worker 0 is on average \S+ as far .* with straggler factor 20", results.with_metric(DISTANCE))
+    assert "as far" not in str(results.with_metric("test_loss"))
+
+
+@pytest.mark.parametrize("command", ["varied", "sweep"])
+def test_an_optional_measure_has_a_column_only_as_the_metric(command):
+    def table(results):
+        return results.table if command == "sweep" else results.summary().reset_index()
+
+    arms = PUSH | {"allreduce": "allreduce", "downpour": "downpour"}
+    results = results_of(command, {FACTOR: [1, 5]}, arms=arms, until={"time_s": 20})
+    columns = list(table(results))
+    with_values = {"alpha_sum": {"push"}, "gradient_staleness": {"downpour"}, "staleness_steps": {"push", "downpour"}}
+    for name, arms in with_values.items():
+        results = results.with_metric(name)
+        assert [column.removesuffix("_se") for column in table(results) if column not in columns][-1:] == [name]
+        assert len(table(results).columns) - len(columns) == (1 if command == "sweep" else 2)
+        assert {arm.split()[0] for arm in table(results).dropna(subset=name)["arm"]} == arms
+    assert list(table(results.with_metric("test_loss"))) == columns
+
+
+def test_a_stored_run_answers_by_the_measures_that_it_recorded():
+    results = gossim.Results.open(unpacked("0.16") / "crash")
+    left = results.probes.query("arm == 'push'")["alpha_sum"].iloc[-1]
+    assert_shows(found(r"total weight Σα \S+\d", results.with_metric("alpha_sum")), [left])
+    (staleness,) = (entry["gradient_staleness"] for entry in results.manifest["runs"] if entry["arm"] == "downpour")
+    assert_shows(found(r"gradient staleness \S+\d", results.with_metric("gradient_staleness")), [staleness])
+    with pytest.raises(gossim.InputError, match="needs an arm that has a server"):
+        gossim.Results.open(unpacked("0.16") / "varied").with_metric("gradient_staleness")
+
+
+def test_workers_that_start_equal_have_an_averaging_time_if_another_joins():
+    late = {"name": "crash", "workers": [3], "at_s": 0, "back_after_s": 5, "parameters": "kept"}
+    changes = {"faults": [late], "heartbeat_timeout_s": 0.5, "arms": ["gosgd_pull"], "optimizer": None}
+    results = run(problem={"model": {"name": "average", "values": [0, 0, 0, 100]}}, **changes)
+    assert "no averaging time" not in str(results)
+    found("start at the true mean", run(problem={"model": {"name": "average", "values": [0.1] * 4}}, **changes))

@@ -7,7 +7,7 @@ from gossim.execute.in_numpy import NumpyExecutor, problem_of
 from gossim.scenario.derived import message_bytes, steps_limit
 from gossim.sim.world import World
 
-__all__ = ["NeedsTorch", "by_numpy", "problem_of"]
+__all__ = ["NeedsTorch", "by_numpy", "numpy_events", "problem_of"]
 
 
 def by_numpy(arm, seed=0):
@@ -24,3 +24,11 @@ def by_numpy(arm, seed=0):
     for _ in world.events(executor.run, executor.read):
         pass
     return world, stats, rows
+
+
+def numpy_events(arm, seed):
+    """Like `gossim.testing.events`, with arrays. It is several times as fast, but may raise NeedsTorch."""
+    executor = NumpyExecutor(problem_of(arm, seed))
+    world = World(arm, arm.algorithm, seed, message_bytes(arm), steps_limit(arm), stepwise=True)
+    for _ in world.events(executor.run, executor.read):
+        yield world, executor.rows

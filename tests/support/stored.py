@@ -158,6 +158,8 @@ def twice(command, *arguments, **options):
 
 
 def assert_same_but_for_samples(resumed, fresh):
-    """Compare two tables of probes. A task that gossim 0.12 or earlier began has no samples of the distance."""
+    """Compare two tables of probes. A task that an earlier release began has other samples of the distance, or none."""
     column = "mean_consensus_distance"
-    pd.testing.assert_frame_equal(resumed.drop(columns=column, errors="ignore"), fresh.drop(columns=column))
+    pd.testing.assert_frame_equal(
+        resumed.drop(columns=column, errors="ignore"), fresh.drop(columns=column, errors="ignore")
+    )

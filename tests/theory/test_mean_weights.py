@@ -69,8 +69,9 @@ def event_loop(end_s, rng=None, loss=0, crash_s=math.inf):
             held[worker] = held[worker] / 2 + waiting[worker]
             waiting[worker] = 0
 
-    shares = integrals / end_s
-    return [shares.max(), shares.min(), 1 - shares.sum()]
+    up_s = np.array([end_s, end_s, end_s, min(crash_s, end_s)])
+    shares = (integrals / up_s)[up_s >= end_s / 10]
+    return [shares.max(), shares.min(), 1 - integrals.sum() / end_s]
 
 
 @pytest.mark.parametrize("every_s", [0.7, 4, 100])

@@ -10,6 +10,7 @@ from statistics import mode
 from typing import NamedTuple
 
 from ..measures.averaging import AVERAGING_TIME
+from ..measures.final_measures import DISTANCES
 from ..measures.records import SweepData
 from ..measures.run import MeasuredRun
 from ..measures.sharing import sharing
@@ -48,6 +49,8 @@ class Comparison:
             self.time_words = "steps" if measured.sweep.time_unit == "steps" else "simulated time"
             return
 
+        if metric in DISTANCES:
+            measured = measured.with_far_workers()
         self.run = measured
         self.time_words = measured.time_words
         if self.scenario.variants:

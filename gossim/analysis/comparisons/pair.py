@@ -22,6 +22,7 @@ class PairStatus(Enum):
         FAILED: A task ended with an error, which says nothing about its algorithm.
         UNTRAINED: Times are compared, but an arm learned nothing or collapsed.
         MET_AT_START: Times are compared, but the target holds before the first step.
+        UNSETTLED: Biases are compared, but one of them may still change.
         CONVERGED: Both errors are at the level of rounding errors, which decide nothing.
         TOO_SHORT: The loser ended without the target before the winner had its model.
         BOTH_MISSED: Neither arm has a median.
@@ -36,6 +37,7 @@ class PairStatus(Enum):
     FAILED = auto()
     UNTRAINED = auto()
     MET_AT_START = auto()
+    UNSETTLED = auto()
     CONVERGED = auto()
     TOO_SHORT = auto()
     BOTH_MISSED = auto()
@@ -48,6 +50,13 @@ class PairStatus(Enum):
 
 
 TIES = (PairStatus.NOT_SIGNIFICANT, PairStatus.SAME)
+WITHOUT_LEAD = (
+    PairStatus.FAILED,
+    PairStatus.UNTRAINED,
+    PairStatus.MET_AT_START,
+    PairStatus.UNSETTLED,
+    PairStatus.BOTH_MISSED,
+)
 LEADS = (PairStatus.AHEAD, PairStatus.EXACT)
 
 
@@ -148,7 +157,7 @@ def compare_pair(tasks: PairedTasks, arm: str, reference: str, measure: str) -> 
     status = _status(tasks, winner, loser, measure, tested)
     ratio, interval = _lead(tasks, winner, loser, measure, tested, comparisons, status)
 
-    has_scores = math.isfinite(signed[loser]) and status is not PairStatus.CONVERGED
+    has_scores = math.isfinite(signed[loser]) and status not in (PairStatus.CONVERGED, PairStatus.UNSETTLED)
     at_the_end = None
     if tasks.has_goal and measure == tasks.time and _lacks_times(tasks, names, tested, status):
         at_the_end = compare_pair(tasks, arm, reference, tasks.score_of(measure))
@@ -181,6 +190,8 @@ def _status(tasks: PairedTasks, winner: str, loser: str, measure: str, tested: V
         return PairStatus.UNTRAINED
     if is_timed and tasks.meet_at_start(winner, loser):
         return PairStatus.MET_AT_START
+    if tasks.unsettled(measure, winner, loser):
+        return PairStatus.UNSETTLED
     if tasks.both_converge(winner, loser, measure):
         return PairStatus.CONVERGED
     if not is_significant and tasks.ended_early(winner, loser, measure):
@@ -211,7 +222,7 @@ def _lead(
 ) -> tuple[float, tuple[float, float]]:
     """Return the `ratio` and the `interval` of a pair, given the verdict on the loser."""
     unknown = (math.nan, math.nan)
-    if status in (PairStatus.FAILED, PairStatus.UNTRAINED, PairStatus.MET_AT_START, PairStatus.BOTH_MISSED):
+    if status in WITHOUT_LEAD:
         return math.nan, unknown
 
     if measure == tasks.time:

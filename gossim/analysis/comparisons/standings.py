@@ -21,7 +21,8 @@ STANDINGS = ["arm", "measure", "median", "seeds", "reached", *Verdict._fields]
 def standings_table(tasks: PairedTasks, reference: str | None = None) -> pd.DataFrame:
     """Return the table of `Results.standings`. Raises InputError if there is no arm `reference`."""
     if reference is None and tasks.metric:
-        reference = next((arm for arm in tasks.scenario.arms if not tasks.lacking(tasks.metric, arm)), None)
+        measured = [arm for arm in tasks.scenario.arms if not tasks.lacking(tasks.metric, arm)]
+        reference = min(measured, key=tasks.always_agrees, default=None)
     reference = tasks.named_arm("reference", reference)
     rows = []
     for arm, measure in _ranked(tasks, reference).items():

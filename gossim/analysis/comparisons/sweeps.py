@@ -9,10 +9,12 @@ from typing import Any, NamedTuple
 
 import pandas as pd
 
+from ...scenario.arm import Arm
 from ...scenario.scenario import Scenario
 from ..measures.averaging import AVERAGING_TIME, BIAS
 from ..measures.censored import median
 from ..measures.final_measures import final_measures
+from ..measures.optional_measures import OPTIONAL_MEASURES, with_optional
 from ..measures.records import ArmDiagnostics, SweepData
 from ..measures.sharing import shared
 from ..measures.summary import TIME_TO_MODEL, TIME_TO_TARGET, TIMES
@@ -182,9 +184,25 @@ def medians_by_value(rows: pd.DataFrame, measure: str, key: str, sign: int) -> p
 
 def for_comparison(results: SweepData, metric: str | None) -> SweepData:
     """Return a sweep that is compared by a metric, and whose table has the column of `with_work_rate`."""
-    table = results.table.reset_index(drop=True)
+    table = table_by_metric(results, metric).reset_index(drop=True)
+    return replace(results, table=with_work_rate(table, _arm_of_each_row(results, table)), metric=metric)
+
+
+def table_by_metric(results: SweepData, metric: str | None) -> pd.DataFrame:
+    """Return the table of a sweep in which the column of an optional measure is that of this metric, if any."""
+    table = results.table
+    diagnostics = (arm for point in results.diagnostics.values() for arm in point.values())
+    if results.metric in table and any(results.metric in arm.optional for arm in diagnostics):
+        table = table.drop(columns=results.metric)
+    if metric not in OPTIONAL_MEASURES:
+        return table
+    arms = _arm_of_each_row(results, table.reset_index(drop=True))
+    return with_optional(table, metric, [each.optional for _, each in arms])
+
+
+def _arm_of_each_row(results: SweepData, table: pd.DataFrame) -> list[tuple[Arm, ArmDiagnostics]]:
     arms = {}
     for point in rows_by_point(results, table):
         for index, name in point.rows["arm"].items():
             arms[index] = point.scenario.arms[name], point.diagnostics.get(name, ArmDiagnostics())
-    return replace(results, table=with_work_rate(table, [arms[index] for index in table.index]), metric=metric)
+    return [arms[index] for index in table.index]

@@ -16,7 +16,7 @@ from ..measures.final_measures import TO_TARGET
 from ..measures.records import SweepData
 from .blocks import arms_by_key, points_by_values, setting_keys
 from .pair import Pair, compare_pair
-from .paired_tasks import PairedTasks, lacks
+from .paired_tasks import PairedTasks
 from .ranked_arms import ArmResult, ArmVariant, RankedArms
 
 MIN_POINTS = 4
@@ -53,8 +53,8 @@ class _TasksOfValues(PairedTasks):
     def meet_at_start(self, *arms: str) -> bool:
         return any((self.of(arm)[self.arrival] == 0).any() for arm in arms)
 
-    def _cannot_have(self, arm: str, column: str) -> bool:
-        return lacks(self.of(arm), column)  # a distance of 0 at some values is a result
+    def always_agrees(self, arm: str) -> bool:
+        return False  # a distance of 0 at some values is a result
 
 
 class Trend(RankedArms):
@@ -94,10 +94,14 @@ class Trend(RankedArms):
 
     @cached_property
     def can_compete(self) -> bool:
-        """Whether the arm has several values, and the measure at one of those with a completed task."""
+        """Whether the arm has several values, and a result at one of them. A distance that is always 0 is none."""
         completed = [row for row in self.results.values() if math.isfinite(row.duration_s)]
-        lacks_measure = completed and all(block.tasks.lacking(self.measure, name) for block, name in completed)
-        return len(self.results) > 1 and not lacks_measure
+        with_result = [
+            name
+            for block, name in completed
+            if not (block.tasks.lacking(self.measure, name) or block.tasks.always_agrees(name))
+        ]
+        return len(self.results) > 1 and bool(with_result or not completed)
 
     @cached_property
     def usable(self) -> list[str]:
@@ -134,6 +138,8 @@ class Trend(RankedArms):
     def best_setting(self) -> Pair | None:
         """Compare the best value with the runner-up, if a setting of the method is judged by a score or a time."""
         if not (self.is_setting and self.has_better_side and self.is_comparable and self.best_first):
+            return None
+        if self.tasks.unsettled(self.measure, *self.best_first[:2]):
             return None
         if self.tasks.has_stopped_tasks and self.measure not in TO_TARGET:  # the scores only overshoot the target
             return None

@@ -10,7 +10,7 @@ from ...cluster.topology.mixing import push_sum
 from ...cluster.topology.spectral import DENSE, second_modulus
 from ...errors import RunError
 from ...scenario.arm import Arm
-from .floors import ROUNDING_STEPS
+from .solution import rounding_reach
 
 TIMING_ONLY = {"name", "order", "local_steps", "timeout_s"}
 """The hyperparameters of `dpsgd` and `sgp` that leave the averaging of a round as it is."""
@@ -84,7 +84,7 @@ def late_factor(factors: pd.DataFrame) -> float:
 def rounding_floor(arm: Arm, spread: np.ndarray) -> float:
     """Return the level below which the root mean square distances of a run may be mostly rounding errors."""
     first = next(iter(spread[spread > 0]), 0.0)
-    return float(ROUNDING_STEPS * np.finfo(f"float{arm.number_bits}").eps * first)
+    return float(rounding_reach(arm, first))
 
 
 def _local_steps(arm: Arm) -> int:

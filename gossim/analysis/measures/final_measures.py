@@ -9,6 +9,7 @@ from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...scenario.scenario import Scenario
 from .averaging import AVERAGING_TIME, BIAS
 from .mixing_weights import ALPHA_COLUMNS
+from .optional_measures import GRADIENT_STALENESS, MESSAGE_STALENESS
 from .sampled_distance import DISTANCE
 from .summary import SPENT
 from .target import is_higher_better
@@ -21,7 +22,7 @@ RATES = ("goodput", *THROUGHPUTS)
 TO_TARGET = (*(name for names in SPENT.values() for name in names), AVERAGING_TIME)
 """The measures that a task lacks if it misses the target, or the accuracy of the averaging time."""
 
-OF_WHOLE_RUN = (*RATES, MEAN_DISTANCE, *ALPHA_COLUMNS, "idle_share", "time_s")
+OF_WHOLE_RUN = (*RATES, MEAN_DISTANCE, *ALPHA_COLUMNS, GRADIENT_STALENESS, MESSAGE_STALENESS, "idle_share", "time_s")
 """The measures that describe a whole run, and not its last probe."""
 
 DISTANCES = (MEAN_DISTANCE, DISTANCE, "consensus_variance")

@@ -21,11 +21,7 @@ from ...tables.run_data import RunData
 from .averaging import BIAS, REMAINING
 from .records import Floor
 from .sharing import shared
-from .solution import stored_solution
-
-ROUNDING_STEPS = 1000
-"""Rounding errors can add up to this many times the spacing of the numbers near the largest value."""
-
+from .solution import ROUNDING_STEPS, rounding_reach, stored_solution
 
 SUBTRACTED_STEPS = 10
 """A difference of two losses, or of two models, is uncertain by this many spacings of their size."""
@@ -74,7 +70,7 @@ def _floors_of_task(
     if arm.measures("mean_error"):
         errors = probes["mean_error"].to_numpy()
         variances = probes["consensus_variance"].to_numpy()
-        reach = ROUNDING_STEPS * epsilon * solution.get("magnitude", np.sqrt(errors[0]))
+        reach = rounding_reach(arm, solution.get("magnitude", np.sqrt(errors[0])))
         floors["mean_error"] = _floor(times_s, errors, reach**2)
         floors["consensus_variance"] = _floor(times_s, variances, reach**2)
         floors["consensus_distance"] = floors["consensus_variance"]._replace(reach=reach)
@@ -84,7 +80,7 @@ def _floors_of_task(
         is_unbiased = bool(errors[-1] - variances[-1] <= min(reach**2, REMAINING**2 * errors[0]))
         floors[BIAS] = Floor(reach, False, is_unbiased)
     elif solution.get("distance"):  # the loss of a quadratic grows with the squared distance from the optimum
-        reach = losses[0] * (ROUNDING_STEPS * epsilon * solution.get("magnitude", 0) / solution["distance"]) ** 2
+        reach = losses[0] * (rounding_reach(arm, solution.get("magnitude", 0)) / solution["distance"]) ** 2
         floors = dict.fromkeys(["train_loss", "test_loss", SUBOPTIMALITY], _floor(times_s, losses, reach))
         floors |= _floors_of_distances(probes, *_reaches_on_quadratic(losses, solution, epsilon))
     elif arm.probe.suboptimality:

@@ -25,6 +25,15 @@ MAX_WORKERS = 4096
 """Of more workers, this many are sampled, and the true mean is not given."""
 
 
+ROUNDING_STEPS = 1000
+"""Rounding errors can add up to this many times the spacing of the numbers near the largest value."""
+
+
+def rounding_reach(arm: Arm, magnitude: float) -> np.float64:
+    """Return the distance that rounding errors may explain in an arm whose vectors have this norm."""
+    return ROUNDING_STEPS * np.float64(np.finfo(f"float{arm.number_bits}").eps) * magnitude
+
+
 def solution_of(arm: Arm, seed: int) -> dict[str, float]:
     """Return the `magnitude` of the values or of the optima, or nothing for another problem.
 

@@ -9,9 +9,11 @@ from ...formatting import column_words, joined, joined_names
 from ...scenario.key_labels import short_key_words, value_label
 from ...scenario.scenario import Scenario
 from ...scenario.variant_names import MAX_VALUE_LENGTH, abbreviated
+from ..comparisons.comparison import Comparison
 from ..comparisons.ranked_arms import ArmResult, ArmVariant, RankedArms
 from ..measures.averaging import AVERAGING_TIME, REMAINING
 from ..measures.mixing_weights import ALPHA_IN_FLIGHT, LARGEST_ALPHA, SMALLEST_ALPHA
+from ..measures.optional_measures import ALPHA_SUM, MESSAGE_STALENESS
 from ..measures.throughput import THROUGHPUTS
 
 ORDINARY_WORDS = ("acid", "demo", "epidemic", "extra", "hierarchical", "hop", "scaffold", "shatter", "swift")
@@ -20,10 +22,13 @@ ORDINARY_WORDS = ("acid", "demo", "epidemic", "extra", "hierarchical", "hop", "s
 
 AVERAGING_GOAL = f"{REMAINING:.0%} of the initial RMS error"
 
+EXTREME_WORKERS = {LARGEST_ALPHA: "heaviest", SMALLEST_ALPHA: "lightest"}
+
 MEASURE_WORDS = {
     **THROUGHPUTS,
-    LARGEST_ALPHA: "largest weight α",
-    SMALLEST_ALPHA: "smallest weight α",
+    **{column: f"weight of the {extreme} worker" for column, extreme in EXTREME_WORKERS.items()},
+    ALPHA_SUM: "total weight Σα",
+    MESSAGE_STALENESS: "message staleness",
     ALPHA_IN_FLIGHT: "weight in flight",
     AVERAGING_TIME: "averaging time",
     "time_s": "duration",
@@ -108,3 +113,19 @@ def goal_words(blocks: Sequence[RankedArms]) -> str:
 def the_goal(block: RankedArms) -> str:
     """Refer to the goal, after `goal_words` has named it."""
     return "that accuracy" if block.tasks.is_averaging else "the target"
+
+
+def names_of(comparison: Comparison, rows: Iterable[ArmResult]) -> str:
+    """Name some arms, each with the conditions at which it is meant."""
+    blocks_by_name: dict[str, list[RankedArms]] = {}
+    for row in rows:
+        blocks_by_name.setdefault(quoted(*row), []).append(row.block)
+    return joined_names([with_conditions(comparison, name, blocks) for name, blocks in blocks_by_name.items()])
+
+
+def with_conditions(comparison: Comparison, text: str, blocks: Sequence[RankedArms]) -> str:
+    """Add to a sentence or a name the conditions of some blocks, unless these are all."""
+    if len(blocks) == len(comparison.blocks):
+        return text
+    where = conditions_in_words(blocks)
+    return f"{text[:-1]} (with {where})." if text.endswith(".") else f"{text} with {where}"

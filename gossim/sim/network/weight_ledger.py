@@ -2,12 +2,15 @@
 
 The share of worker m is α_m/S, where S is the weight that has not been lost. A loss changes all shares at once, so the
 ledger keeps the scaled time τ = ∫ dt/S. While α_m is constant, the integral of its share is α_m times the change of τ.
+
+A worker's mean covers only the time in which it is up. The weight in flight is what no worker holds, up or down.
 """
 
 from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from typing import NamedTuple
 
 import numpy as np
 
@@ -23,8 +26,18 @@ UNEVEN = 2
 MAX_UNEVEN = 16
 """The number of heavy workers that are recorded, and that of light ones."""
 
+MIN_UPTIME = 0.1
+"""A worker that is up for less than this share of the run counts in no extreme, unless that holds for all workers."""
+
 DECIMALS = 10
 """The weight in flight is a remainder, whose further decimals are rounding errors."""
+
+
+class _Totals(NamedTuple):
+    """The `integral` of a worker's share over some `ticks` in which there was weight."""
+
+    integral: float = 0.0
+    ticks: int = 0
 
 
 class WeightLedger:
@@ -43,6 +56,10 @@ class WeightLedger:
         self._held_since = [0.0] * workers  # in scaled time
         self._integrals = [0.0] * workers
 
+        # These have entries only for the workers that have been down.
+        self._down_since: dict[int, _Totals] = {}
+        self._while_down: dict[int, _Totals] = {}
+
         self._total = 1.0
         self._recount_below = RECOUNT_BELOW
         self._rate = 1.0  # of the scaled time, which stands still if no weight is left
@@ -56,6 +73,15 @@ class WeightLedger:
         self._integrals[worker] += self._held[worker] * (now - self._held_since[worker])
         self._held_since[worker] = now
         self._held[worker] = alpha
+
+    def went_down(self, worker: int) -> None:
+        """Record that a worker is down from now on. It may keep its weight."""
+        self._down_since.setdefault(worker, self._totals_of(worker))
+
+    def came_up(self, worker: int) -> None:
+        """Record that a worker is up again."""
+        self._while_down[worker] = self._totals_while_down(worker)
+        self._down_since.pop(worker, None)
 
     def lose(self, alpha: float) -> None:
         """Record that this weight no longer exists."""
@@ -77,23 +103,53 @@ class WeightLedger:
 
     def means(self) -> MeanWeights | None:
         """Return the shares on average over the time in which there was weight, or None if they are undefined."""
-        elapsed = self._clock.now - self._changed_at
-        now = self._scaled_time + elapsed * self._rate
-        ticks = self._ticks_with_weight + (elapsed if self._rate else 0)
+        now, ticks = self._elapsed()
         with np.errstate(all="ignore"):
-            shares = (np.multiply(self._held, now - np.array(self._held_since)) + self._integrals) / ticks
-        if not np.isfinite(shares).all():
+            integrals = np.multiply(self._held, now - np.array(self._held_since)) + self._integrals
+            of_whole_run = integrals / ticks
+        if not np.isfinite(of_whole_run).all():
             return None
 
-        heavy = np.flatnonzero(shares > UNEVEN * shares.mean())[:MAX_UNEVEN]
-        light = np.flatnonzero(shares < shares.mean() / UNEVEN)[:MAX_UNEVEN]
+        up_ticks = np.full(len(integrals), float(ticks))
+        for worker in {*self._while_down, *self._down_since}:
+            down = self._totals_while_down(worker)
+            integrals[worker] = max(0.0, integrals[worker] - down.integral)
+            up_ticks[worker] = ticks - down.ticks
+
+        counts = up_ticks >= MIN_UPTIME * ticks
+        if not counts.any():
+            counts = up_ticks > 0
+        if not counts.any():
+            return None
+
+        shares = integrals / np.where(counts, up_ticks, np.nan)
+        usual = integrals.sum() / up_ticks.sum()
+        heavy = np.flatnonzero(shares > UNEVEN * usual)[:MAX_UNEVEN]
+        light = np.flatnonzero(shares < usual / UNEVEN)[:MAX_UNEVEN]
         return MeanWeights(
-            largest=float(shares.max()),
-            smallest=float(shares.min()),
-            in_flight=max(0.0, round(1 - math.fsum(shares), DECIMALS)),
+            largest=float(shares[counts].max()),
+            smallest=float(shares[counts].min()),
+            in_flight=max(0.0, round(1 - math.fsum(of_whole_run), DECIMALS)),
             heavy={str(worker): float(shares[worker]) for worker in heavy},
             light={str(worker): float(shares[worker]) for worker in light},
         )
+
+    def _elapsed(self) -> tuple[float, int]:
+        """Return the scaled time, and the ticks so far in which there was weight."""
+        elapsed = self._clock.now - self._changed_at
+        return self._scaled_time + elapsed * self._rate, self._ticks_with_weight + (elapsed if self._rate else 0)
+
+    def _totals_of(self, worker: int) -> _Totals:
+        now, ticks = self._elapsed()
+        return _Totals(self._integrals[worker] + self._held[worker] * (now - self._held_since[worker]), ticks)
+
+    def _totals_while_down(self, worker: int) -> _Totals:
+        earlier = self._while_down.get(worker, _Totals())
+        since = self._down_since.get(worker)
+        if since is None:
+            return earlier
+        now = self._totals_of(worker)
+        return _Totals(earlier.integral + (now.integral - since.integral), earlier.ticks + now.ticks - since.ticks)
 
     def _recount(self) -> None:
         self._set_total(math.fsum(self._held) + self._in_flight())

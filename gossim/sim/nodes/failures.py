@@ -58,7 +58,7 @@ def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[si
 
         yield clock.until(ready)
         for worker in workers:
-            worker.up = True
+            worker.come_up()
             worker.takes_part = True
             _start_process(worker, _run_worker(worker))
         restarts.since = clock.now
@@ -144,7 +144,7 @@ def _run_with_outages(
             return
         if worker.context.stalls:
             worker.context.stalls.mark(worker.index, is_down=False)
-        worker.up = True
+        worker.come_up()
         worker.context.detector.recovered(worker.index, partial(worker.allreduces.failure_noticed, worker))
         worker.returns = outage.parameters
         worker.activity.enter("waiting")

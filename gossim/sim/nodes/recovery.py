@@ -46,6 +46,8 @@ class Recovering(Asking):
         context.has_had_crash = True
         context.watches.changed(self.index)
         self.activity.enter("down")
+        if context.network.weights:
+            context.network.weights.went_down(self.index)
 
         for row in sorted(self.drafts):
             context.program.rows.release(row)
@@ -68,6 +70,12 @@ class Recovering(Asking):
         context.network.crashed(self.index)
         if permanently:
             self._lose_weight()
+
+    def come_up(self) -> None:
+        """End an outage. The worker takes part again only when it has its parameters."""
+        self.up = True
+        if self.context.network.weights:
+            self.context.network.weights.came_up(self.index)
 
     def come_back(self) -> Generator[simpy.Event, Any, None]:
         """Recover, with parameters that are kept, reset, or fetched from a random active worker."""

@@ -88,7 +88,8 @@ class ProbeStats(NamedTuple):
     If `served` is true, the probe's rows are those of the workers followed by further ones, the last of which is the
     model to score: the algorithm's `output`, or else the server's parameters. With
     `problem.weighting: samples`, `counts_for` holds each worker's sample weight M n_m/n. `is_last` is true if the run
-    ends with this probe.
+    ends with this probe. `sample_shares` has the share of the time since the previous probe for which each sample of
+    the consensus distance stands.
     """
 
     time_s: float
@@ -103,6 +104,7 @@ class ProbeStats(NamedTuple):
     counts_for: Sequence[float] | None = None
     accounts: dict[str, float] | None = None
     is_last: bool = False
+    sample_shares: Sequence[float] = ()
 
     @property
     def workers(self) -> tuple[WorkerStats, ...]:

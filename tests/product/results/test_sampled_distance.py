@@ -75,13 +75,21 @@ DECAYING = {
 }
 
 
-def test_a_peak_that_only_one_seed_has_sampled_is_reported():
+def test_a_peak_at_the_start_is_resolved_and_gets_no_warning():
     """On a complete graph, the workers are apart for about one step."""
     results = run(**DECAYING, topology="complete", repeats=3)
-    assert (per_seed(results)[MEAN] > 1e-5).sum() == 1
-    assert "unreliable" in screen(results.with_metric(MEAN))
+    dense = run(**DECAYING, topology="complete", probe={"every_s": 0.5}).probes
+    np.testing.assert_allclose(per_seed(results)[MEAN], dense["consensus_distance"][:-1].mean(), rtol=0.01)
+    assert "unreliable" not in screen(results.with_metric(MEAN))
 
 
+@pytest.fixture
+def even_samples(monkeypatch):
+    """Sample as gossim 0.16 did, whose stored runs keep their warning."""
+    monkeypatch.setattr("gossim.runner.simulate.median_step_s", lambda arm: 0.0)
+
+
+@pytest.mark.usefixtures("even_samples")
 @pytest.mark.parametrize("command", ["run", "varied", "sweep"])
 def test_sparse_samples_of_a_decaying_distance_get_a_remedy_that_works(command, tmp_path):
     sparse = SCENARIO | DECAYING | {"topology": "torus"}
@@ -125,11 +133,12 @@ def test_samples_count_the_same_workers_as_probes_and_with_the_same_weights(name
 def test_seeds_sample_at_different_times():
     """Full gradients from a fixed start are the same with every seed, so only the times of the samples can differ."""
     problem = {"model": "logistic", "data": UNEQUAL_SHARES, "batch_size": "all", "start": [[0] * 650] * 8}
-    seeds = per_seed(run(problem=problem, arms=["sgd"], repeats=3, until={"time_s": 40}, probe={"every_s": 40}))
+    seeds = per_seed(run(problem=problem, arms=["sgd"], repeats=3, until={"time_s": 400}, probe={"every_s": 400}))
     assert seeds["consensus_distance"].nunique() == 1
     assert seeds[MEAN].nunique() == 3
 
 
+@pytest.mark.usefixtures("even_samples")
 def test_summaries_have_the_mean_only_if_every_task_has_it():
     alone = {"algorithm": "sgd", "workers": 1}
     assert run(problem=NOISE, arms={"local": LOCAL, "alone": alone}).summary()[MEAN]["alone"] == 0

@@ -115,7 +115,7 @@ def test_unfinished_work_ends_as_it_would_have(release, name):
     if release == "0.12" and name in COMPARISONS and len(expected):  # its collectives escaped the replayed delays
         assert gossim.Results.open(out).scenario.arms.keys() == gossim.Results.open(name).scenario.arms.keys()
         found, expected = (each[each["arm"] == "push"].reset_index(drop=True) for each in (found, expected))
-    pd.testing.assert_frame_equal(found, expected)
+    assert_same_but_for_samples(found, expected)
 
 
 @pytest.mark.parametrize("release", [*RELEASES, "idle_clients"])
@@ -123,8 +123,9 @@ def test_a_run_continues_from_its_checkpoint(release):
     progress = Stopped(NEVER)
     results = twice(gossim.run, "unfinished/scenario.yaml", "unfinished", progress=progress)
     assert progress.resumed_after
-    assert_same = assert_same_but_for_samples if release in RELEASES[:3] else pd.testing.assert_frame_equal
-    assert_same(results.probes, gossim.run(results.scenario).probes)
+    assert_same_but_for_samples(results.probes, gossim.run(results.scenario).probes)
+    if release not in RELEASES[:3]:
+        assert results.probes["mean_consensus_distance"][1:].notna().all()
 
 
 def versions_of_points(out):

@@ -1,0 +1,132 @@
+"""Find the unequal terms on which consensus distances are compared.
+
+In training, the distance grows with the learning rate, and falls as the gradients shrink. An arm that takes fewer steps
+therefore seems to be further apart.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import NamedTuple
+
+import numpy as np
+
+from ...columns import MEAN_DISTANCE
+from ...scenario.overrides import LEARNING_RATE
+from ..measures.durations import are_unequal
+from ..measures.final_measures import DISTANCES
+from ..measures.records import DistanceCurve
+from ..measures.sampled_distance import DISTANCE
+from .comparison import Comparison
+from .ranked_arms import ArmResult
+from .trends import Trend
+
+UNEQUAL_STEPS = 1.25
+"""Distances are compared at equal work too if the steps per worker differ by more than this factor."""
+
+
+class EqualSteps(NamedTuple):
+    """The distances of the arm that takes `fewer` steps and of the one that takes `more`, after the same `steps`."""
+
+    steps: float
+    fewer: float
+    more: float
+
+
+def steps_per_worker(row: ArmResult) -> float:
+    return row.median("gradient_steps") / row.block.scenario.arms[row.name].workers
+
+
+def drifting_pairs(comparison: Comparison) -> list[tuple[ArmResult, ArmResult]]:
+    """Return the table's pairs in which a distance decides between two arms that train, with fewer steps first.
+
+    An arm whose workers always agree would do so after any steps, and at any learning rate.
+    """
+    pairs = []
+    for tested in comparison.tested_rows:
+        block = tested.block
+        if block.measure not in DISTANCES or tested.pair is None:
+            continue
+
+        rows = [ArmResult(block, name) for name in tested.pair.names]
+        if isinstance(block, Trend):  # its arms stand for rows of other blocks
+            rows = [block.results[row.name] for row in rows]
+        if all(map(_drifts, rows)):
+            fewer, more = sorted(rows, key=steps_per_worker)
+            pairs.append((fewer, more))
+    return pairs
+
+
+def most_unequal_steps(comparison: Comparison) -> tuple[ArmResult, ArmResult] | None:
+    """Return the one of the `drifting_pairs` with the largest ratio of steps, if that is notable."""
+
+    def ratio(pair: tuple[ArmResult, ArmResult]) -> float:
+        fewer, more = map(steps_per_worker, pair)
+        return more / fewer if fewer else math.inf
+
+    largest = max(drifting_pairs(comparison), key=ratio, default=None)
+    return largest if largest and ratio(largest) > UNEQUAL_STEPS else None
+
+
+def has_unequal_steps(comparison: Comparison) -> bool:
+    """Return whether a distance decides between rows whose steps differ notably, even if only by small increments."""
+    steps = [steps_per_worker(row) for row in _drifting_rows(comparison)]
+    return bool(steps) and max(steps) > UNEQUAL_STEPS * min(steps)
+
+
+def at_equal_steps(fewer: DistanceCurve, more: DistanceCurve, measure: str) -> EqualSteps | None:
+    """Cut two curves at the last probe of `more` that `fewer` has reached. Returns None if no probe will do."""
+    reached = np.flatnonzero((more.steps > 0) & (more.steps <= fewer.steps[-1]))
+    if not reached.size:
+        return None
+
+    # An arm that waits has several probes with the same steps. The first is the closest to the last of these steps.
+    steps = float(more.steps[reached[-1]])
+    values = [_after(curve, steps, measure) for curve in (fewer, more)]
+    return EqualSteps(steps, *values) if all(map(math.isfinite, values)) else None
+
+
+def _after(curve: DistanceCurve, steps: float, measure: str) -> float:
+    """Return the value of a measure if a run had ended after some steps, or NaN if its curve cannot tell."""
+    counts, firsts = np.unique(curve.steps, return_index=True)
+    if measure == MEAN_DISTANCE:
+        time_s, area = (np.interp(steps, counts, column[firsts]) for column in (curve.time_s, curve.area))
+        return float(area / time_s) if time_s else math.nan
+
+    nearest = firsts[np.abs(counts - steps).argmin()]
+    is_near = curve.steps[nearest] > 0 and not are_unequal([curve.steps[nearest], steps])
+    return float(curve.distance[nearest]) if is_near and measure == DISTANCE else math.nan
+
+
+def unequal_rates(comparison: Comparison) -> dict[object, list[ArmResult]]:
+    """Return the rows with each learning rate, if a distance decides and the rates differ. Varied ones are omitted."""
+    by_rate: dict[object, list[ArmResult]] = {}
+    for row in _drifting_rows(comparison):
+        if optimizer := row.block.scenario.arms[row.name].optimizer:
+            by_rate.setdefault(optimizer.learning_rate, []).append(row)
+    if len(by_rate) < 2:
+        return {}
+
+    unlabelled = {rate: [row for row in rows if not _has_varied_rate(row)] for rate, rows in by_rate.items()}
+    return {rate: rows for rate, rows in unlabelled.items() if rows}
+
+
+def far_rows(comparison: Comparison) -> list[ArmResult]:
+    """Return each arm that has a `far_worker`, at the varied values where that is furthest out, furthest first."""
+    if comparison.metric not in DISTANCES:
+        return []
+    factors = {row: far.factor for row in comparison.rows if (far := row.diagnostics.far_worker)}
+    by_arm = {row.variant.arm: row for row in sorted(factors, key=factors.__getitem__)}
+    return sorted(by_arm.values(), key=lambda row: -factors[row])
+
+
+def _drifting_rows(comparison: Comparison) -> list[ArmResult]:
+    return [row for row in comparison.rows if row.block.measure in DISTANCES and _drifts(row)]
+
+
+def _drifts(row: ArmResult) -> bool:
+    return row.diagnostics.distance_curve is not None and math.isfinite(row.value)
+
+
+def _has_varied_rate(row: ArmResult) -> bool:
+    return any(key.endswith(LEARNING_RATE) for key in (*row.variant.settings, *row.variant.kept))

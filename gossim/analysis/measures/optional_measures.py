@@ -1,0 +1,58 @@
+"""The measures that have a column only in the tables of results whose metric they are.
+
+Most arms lack one of them, so a permanent column would make `dropna()` remove these arms.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping
+
+import pandas as pd
+
+from ...formatting import round_significant
+from ...tables.run_data import RunData
+from .mixing_weights import weight_totals
+
+ALPHA_SUM = "alpha_sum"
+GRADIENT_STALENESS = "gradient_staleness"
+MESSAGE_STALENESS = "staleness_steps"
+
+OPTIONAL_MEASURES = {
+    ALPHA_SUM: "has mixing weights",
+    GRADIENT_STALENESS: "has a server that applies the workers' gradients",
+    MESSAGE_STALENESS: "merges messages",
+}
+"""What an arm needs to have each measure."""
+
+SUM_DIGITS = 9
+"""Further digits of Σα are rounding errors, which must not order two arms."""
+
+Values = Mapping[str, Mapping[int, float]]
+"""The optional measures of one arm, by column and seed."""
+
+
+def optional_measures(results: RunData) -> dict[str, Values]:
+    """Return the values of each arm's completed tasks. A custom measure keeps its name."""
+    sums = weight_totals(results)[ALPHA_SUM].dropna().to_dict()
+    by_arm: dict[str, dict[str, dict[int, float]]] = {arm: {} for arm in results.scenario.arms}
+    for entry in results.manifest["runs"]:
+        if entry["status"] != "complete":
+            continue
+
+        task = entry["arm"], entry["seed"]
+        values = {name: entry.get(name) for name in (GRADIENT_STALENESS, MESSAGE_STALENESS)}
+        if task in sums:
+            values[ALPHA_SUM] = round_significant(sums[task], SUM_DIGITS)
+        for name, value in values.items():
+            if value is not None and name not in results.scenario.custom_measures:
+                by_arm[entry["arm"]].setdefault(name, {})[entry["seed"]] = value
+    return dict(by_arm)
+
+
+def with_optional(tasks: pd.DataFrame, metric: str | None, of_arms: Iterable[Values]) -> pd.DataFrame:
+    """Add the column of a metric to some tasks, if it is an optional measure. `of_arms` has one item per task."""
+    if metric not in OPTIONAL_MEASURES or metric in tasks:
+        return tasks
+    column = [values.get(metric, {}).get(seed, math.nan) for values, seed in zip(of_arms, tasks["seed"], strict=True)]
+    return tasks.assign(**{metric: pd.Series(column, tasks.index, dtype=float)})
