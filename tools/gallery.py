@@ -21,6 +21,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+import yaml
 from matplotlib.figure import Figure
 
 import gossim
@@ -199,7 +200,11 @@ def write_picture(figure: Figure, name: str) -> None:
 
 
 def write_front_page() -> None:
-    """Write the pictures of the first run and of its timeline, and the animation."""
+    """Write the pictures of the first run, of its timeline and of the guide to averaging, and the animation."""
+    guide = (PAGE.parents[1] / "guides" / "averaging.md").read_text(encoding="utf-8")
+    graphs = yaml.safe_load(guide.partition("# graphs.yaml")[2].partition("```")[0])
+    write_picture(gossim.run(graphs).plot("overview"), "graphs")
+
     short = {"repeats": 1, "until.time_s": 20, "probe.every_s": 0.1}
     first_run = Run("straggler_first_run", "straggler", ()).results()
     write_picture(first_run.plot()["overview"], "overview")

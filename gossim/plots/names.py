@@ -79,12 +79,11 @@ def _wrapped_line(line: str, width: float, size: float) -> str:
     if text_width(line, size) <= width:
         return line
 
-    clauses = line.replace("; ", ";\n")
-    if all(text_width(clause, size) <= width for clause in clauses.split("\n")):
-        return clauses
+    clauses = re.split("(?<=;) ", line)
+    clauses_fit = all(text_width(clause, size) <= width for clause in clauses)
 
     lines = [""]
-    for word in _split_words(line):
+    for word in clauses if clauses_fit else _split_words(line):
         longer = f"{lines[-1]} {word}" if lines[-1] else word
         if not lines[-1] or text_width(longer, size) <= width:
             lines[-1] = longer
@@ -98,9 +97,10 @@ def _wrapped_line(line: str, width: float, size: float) -> str:
 def _split_words(line: str) -> list[str]:
     """Split a line into words.
 
-    A math expression between two unescaped dollar signs counts as one word, together with adjacent characters.
+    A math expression between two unescaped dollar signs counts as one word, together with adjacent characters. A
+    number stays with the word before it.
     """
-    return re.findall(r"(?:(?<!\\)\$(?:[^$\\]|\\.)*\$|\S)+", line)
+    return re.findall(r"(?:(?<!\\)\$(?:[^$\\]|\\.)*\$|\S|(?<=[^\W\d]) (?=\d))+", line)
 
 
 def _split_word(word: str, width: float, size: float) -> list[str]:

@@ -27,6 +27,9 @@ SAME_RESULT = 0.005
 MAX_SHOWN = 12
 """The maximum number of panels per figure and lines per panel. With more values, an evenly spaced subset is shown."""
 
+KEY_MARGIN = 0.06
+"""The room on each side of the values of a key, as a share of their span."""
+
 DECADE = 10
 """Values that span at least this factor get a logarithmic axis."""
 
@@ -81,6 +84,11 @@ def format_key_axis(axes: Axes, key: str, values: Any) -> None:
     elif len(values) > 2 and values[0] == 0 and spans_decade(values[1:]):
         axes.set_xscale("symlog", linthresh=values[1], linscale=0.5)
 
+    if len(values) > 1:  # in the scale of the axis, which automatic limits ignore on a symlog axis
+        scale = axes.xaxis.get_transform()
+        first, last = scale.transform(values[[0, -1]])
+        margin = KEY_MARGIN * (last - first)
+        axes.set_xlim(*scale.inverted().transform(np.array([first - margin, last + margin])))
     if 0 < len(values) <= 8:
         axes.xaxis.set_major_locator(FixedLocator(list(values)))
     has_units = any(needs_prefix(key, value) for value in values)

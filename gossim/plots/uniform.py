@@ -11,8 +11,8 @@ def only_computes(results: RunData) -> bool:
 
 
 def has_equal_steps(results: RunData) -> bool:
-    """Return whether all recorded intervals are equally long."""
-    timeline = results.timeline
+    """Return whether all recorded steps are equally long."""
+    timeline = results.timeline[results.timeline["activity"] == "computing"]
     lengths_s = (timeline["end_s"] - timeline["start_s"]).round(9)
     is_whole = timeline["end_s"] < timeline.groupby("arm")["end_s"].transform("max")  # the end may cut a step short
     return lengths_s[is_whole].nunique() <= 1

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import math
+from collections.abc import Iterable, Mapping
+
 import numpy as np
 from matplotlib import colormaps
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from ..analysis.measures.settling import values_end_s
 from ..analysis.measures.worker_values import FirstCoordinates, first_coordinates
 from ..tables.run_data import RunData
 from .drawing.layout import entries_of, finish_figure
-from .drawing.lines import MAX_PLOTTED_VALUE
+from .drawing.lines import MAX_PLOTTED_VALUE, continuation_note
 from .drawing.marks import mark_time_axis
 from .drawing.panels import panels
 from .names import as_text
@@ -25,34 +29,50 @@ MAX_NAMED = 8
 
 def worker_values(results: RunData) -> Figure | None:
     """Draw each worker's first parameter over time, and their mean. There is one panel per arm, for the first seed."""
-    arms = {name: arm for name, arm in results.scenario.arms.items() if arm.measures("mean_error")}
-    shown = {}
-    for name in arms:
-        coordinates = first_coordinates(results, name)
-        if coordinates is not None:
-            shown[name] = coordinates
+    shown = recorded_values(results, results.scenario.arms)
     if not shown:
         return None
 
     figure, grid = panels(len(shown), 12, 5.5 if len(shown) == 1 else 3.4, sharex=False)
-    max_workers = max(arms[name].workers for name in shown)
-    problems = [arms[name].problem for name in shown]
-    is_scalar = all(problem and problem.parameters() == 1 for problem in problems)
-    for axes, (name, coordinates) in zip(grid, shown.items(), strict=True):
-        _draw_panel(axes, coordinates, max_workers)
-        mark_time_axis(results, axes, [name])
-        axes.set(title=as_text(name), ylabel="value" if is_scalar else "first coordinate")
-
+    for axes, name in zip(grid, shown, strict=True):
+        draw_values_of_arm(results, name, shown, axes)
     figure.suptitle(title(results, "Each worker's value"))
-    notes = [results.time_label, f"seed {results.scenario.seed}"]
-    if max_workers > MAX_LINES:
+    notes = [results.time_label, f"seed {results.scenario.seed}", *values_notes(results, shown)]
+    figure.supxlabel("; ".join(notes), fontsize="medium")
+    return finish_figure(figure, entries_of(grid))
+
+
+def recorded_values(results: RunData, arms: Iterable[str]) -> dict[str, FirstCoordinates]:
+    """Return the values of those of some arms that average and have recorded them, until all have settled."""
+    averaging = [name for name in arms if results.scenario.arms[name].measures("mean_error")]
+    end_s = values_end_s(results, averaging) if averaging else math.inf
+    by_arm = {name: first_coordinates(results, name, end_s) for name in averaging}
+    return {name: coordinates for name, coordinates in by_arm.items() if coordinates is not None}
+
+
+def has_one_number(results: RunData, arm: str) -> bool:
+    problem = results.scenario.arms[arm].problem
+    return problem is not None and results.scenario.arms[arm].measures("mean_error") and problem.parameters() == 1
+
+
+def draw_values_of_arm(results: RunData, arm: str, shown: Mapping[str, FirstCoordinates], axes: Axes) -> None:
+    """Draw one of the arms that a figure shows."""
+    _draw_panel(axes, shown[arm], max(coordinates.values.shape[1] for coordinates in shown.values()))
+    mark_time_axis(results, axes, [arm])
+    axes.set(title=as_text(arm), ylabel="value" if has_one_number(results, arm) else "first coordinate")
+
+
+def values_notes(results: RunData, shown: Mapping[str, FirstCoordinates]) -> list[str]:
+    """Say what the panels leave out."""
+    notes = [continuation_note(results, max(coordinates.times_s[-1] for coordinates in shown.values()))]
+    workers = max(coordinates.values.shape[1] for coordinates in shown.values())
+    if workers > MAX_LINES:
         notes.append(f"lines: {MAX_LINES} workers; grey: range of all")
-    elif max_workers > MAX_NAMED:
+    elif workers > MAX_NAMED:
         notes.append("one line per worker")
     if any(np.isnan(coordinates.values).any() for coordinates in shown.values()):
         notes.append("without workers that are down or faulty")
-    figure.supxlabel("; ".join(notes), fontsize="medium")
-    return finish_figure(figure, entries_of(grid))
+    return list(filter(None, notes))
 
 
 def _draw_panel(axes: Axes, coordinates: FirstCoordinates, max_workers: int) -> None:

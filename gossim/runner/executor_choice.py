@@ -13,10 +13,13 @@ MAX_NUMPY_STEPS = 50_000
 """The NumPy executor takes one operation at a time. With more steps in all tasks, batching outweighs the import."""
 
 
-def suits_numpy(scenario: Scenario) -> bool:
-    """Return whether the NumPy executor is certain to run a scenario, and likely to be the faster one."""
-    if scenario.own_code() or not all(map(_needs_no_torch, scenario.arms.values())):
-        return False
+def can_use_numpy(scenario: Scenario) -> bool:
+    """Return whether the NumPy executor is certain to run a scenario."""
+    return not scenario.own_code() and all(map(_needs_no_torch, scenario.arms.values()))
+
+
+def is_faster_in_numpy(scenario: Scenario) -> bool:
+    """Return whether a scenario is so small that the NumPy executor is likely to be the faster one."""
     steps = sum(run_length(arm, size_bytes=0)[0] for arm in scenario.arms.values())
     return scenario.repeats * steps <= MAX_NUMPY_STEPS
 

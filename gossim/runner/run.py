@@ -25,7 +25,7 @@ from ..scenario.sweep import changed_scenario
 from ..scenario.vary import Values, loaded_and_varied
 from ..scenario.warnings import log_warnings, real_run_warnings
 from ..tables.run_directory import RunDirectory
-from .executor_choice import suits_numpy
+from .executor_choice import can_use_numpy, is_faster_in_numpy
 from .figures import draw_run
 from .identity import REAL
 from .plan import RunOptions, RunPlan, apply_measured_times, check_run, checked_directory, plan_run
@@ -243,9 +243,14 @@ def _takes_numpy(scenario: Scenario, out: str | Path | None, options: RunOptions
     is_local = options.cluster is None and not options.real
     if not (options.may_use_numpy and is_local and options.gradients and options.stopwatch is None):
         return False
-    if not suits_numpy(scenario):
+    if not can_use_numpy(scenario):
         return False
-    return out is None or options.force or not Rerun(scenario, Path(out), is_default).continues_with_torch()
+    if out is None or options.force:
+        return is_faster_in_numpy(scenario)
+
+    if Rerun(scenario, Path(out), is_default).continues_with_torch():
+        return False
+    return is_faster_in_numpy(scenario) or Rerun(scenario, Path(out), is_default, executor=NUMPY).extends_stored_run()
 
 
 def _load(source: Source, changes: dict[str, Any], device: str | None) -> Scenario:

@@ -10,6 +10,7 @@ import pytest
 import gossim
 from support.algorithms import ALGORITHMS
 from support.commands import ENVIRONMENT
+from support.interrupted import NEVER, Stopped
 from support.processes import ran
 from support.shown import screen
 
@@ -152,7 +153,7 @@ class Mine(gossim.Algorithm):
     [
         ({}, {}, "numpy"),
         ({}, {"executor": "batched"}, "batched"),
-        ({"dtype": "float32"}, {}, "batched"),
+        ({"dtype": "float32"}, {}, "numpy"),
         ({"arms": [Mine]}, {}, "batched"),
         (
             {"arms": [ALGORITHMS["choco"]], "network": {"bandwidth_bytes_per_s": 1e6}, "compute": {"time_s": 1}},
@@ -168,15 +169,17 @@ def test_a_small_run_that_needs_no_torch_takes_numpy(changes, options, executor)
 
 
 @pytest.mark.parametrize("name", ALGORITHMS)
-def test_the_chosen_executor_runs_every_algorithm_that_averages(name):
+@pytest.mark.parametrize(("dtype", "tolerance"), [("float64", 1e-15), ("float32", 1e-7)], ids=["float64", "float32"])
+def test_the_chosen_executor_runs_every_algorithm_that_averages(name, dtype, tolerance):
     scenario = RING | {"topology": "complete", "workers": 4, "until": {"steps": 6}, "arms": [ALGORITHMS[name]]}
+    scenario["dtype"] = dtype
     try:
         expected = run(scenario, executor="reference").probes["mean_error"]
     except gossim.InputError:  # it sends only gradients
         with pytest.raises(gossim.InputError):
             run(scenario)
     else:
-        np.testing.assert_allclose(run(scenario).probes["mean_error"], expected, atol=1e-15)
+        np.testing.assert_allclose(run(scenario).probes["mean_error"], expected, atol=tolerance)
 
 
 def test_a_directory_keeps_its_executor_until_it_is_replaced(folder):
@@ -186,8 +189,27 @@ def test_a_directory_keeps_its_executor_until_it_is_replaced(folder):
     assert run(short, out=folder / "run", figures=False, force=True).manifest["executor"] == "numpy"
 
 
+def test_a_run_that_gains_seeds_keeps_its_executor_and_its_tasks(folder, monkeypatch):
+    monkeypatch.setattr("gossim.runner.executor_choice.MAX_NUMPY_STEPS", 100)
+    short = RING | {"until": {"steps": 5}, "dtype": "float32"}
+    run(short | {"repeats": 2}, out=folder / "run", figures=False)
+    for reused in (2, 3):
+        progress = Stopped(NEVER)
+        results = run(short | {"repeats": 3}, out=folder / "run", figures=False, progress=progress)
+        assert (results.manifest["executor"], len(progress.began)) == ("numpy", 3 - reused)
+    assert run(short | {"repeats": 3}).manifest["executor"] == "batched"
+
+
+@pytest.mark.parametrize("executor", ["numpy", "batched"])
+def test_both_executors_reach_the_floors_of_float32(executor):
+    arms = ["dpsgd", "gosgd_push", "sgp"]
+    results = run(RING | {"dtype": "float32", "until": {"steps": 400}, "arms": arms}, executor=executor)
+    assert set(results.standings()["estimate"].dropna()) == {0}
+    assert 0 < results.summary()["mean_error"].max() < (1000 * np.finfo("float32").eps) ** 2
+
+
 def test_the_command_does_not_import_torch(folder):
-    (folder / "s.yaml").write_text(json.dumps(RING | {"until": {"steps": 5}}))
+    (folder / "s.yaml").write_text(json.dumps(SIX_LINES | {"until": {"steps": 5}}))
     done = ran([sys.executable, "-X", "importtime", "-m", "gossim", "run", "s.yaml"], folder, ENVIRONMENT)
     assert done.returncode == 0
     assert re.search(r"(?m)\| +pandas$", done.stderr)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import numpy as np
 import pandas as pd
 
@@ -11,6 +13,9 @@ from ...cluster.topology.spectral import DENSE, second_modulus
 from ...errors import RunError
 from ...scenario.arm import Arm
 from .solution import rounding_reach
+
+SPANS = 8
+"""The factor of a single step of random gossip is mostly noise, so a figure averages over this many spans of steps."""
 
 TIMING_ONLY = {"name", "order", "local_steps", "timeout_s"}
 """The hyperparameters of `dpsgd` and `sgp` that leave the averaging of a round as it is."""
@@ -75,10 +80,28 @@ def measured_factors(arm: Arm, probes: pd.DataFrame) -> pd.DataFrame:
     return pd.DataFrame(rows, columns=["steps", "count", "factor"], dtype=float)
 
 
+def pooled_factors(by_seed: Sequence[pd.DataFrame]) -> pd.DataFrame:
+    """Combine the `measured_factors` of several seeds into at most `SPANS` rows, as far as all seeds reach.
+
+    Each row has the geometric mean of the `factor` over a span of steps, and the mean `steps` at which it was measured.
+    """
+    end = min(factors["steps"].max() for factors in by_seed)
+    rows = pd.concat(by_seed, ignore_index=True)
+    rows = rows[rows["steps"] <= end]
+
+    pooled = []
+    for _, span in rows.groupby(np.ceil(SPANS * rows["steps"] / end)):
+        pooled.append((span["steps"].mean(), _geometric_mean(span)))
+    return pd.DataFrame(pooled, columns=["steps", "factor"])
+
+
 def late_factor(factors: pd.DataFrame) -> float:
     """Return the factor per step over the second half of the rows of `measured_factors`."""
-    late = factors.iloc[len(factors) // 2 :]
-    return float((late["factor"] ** (late["count"] / late["count"].sum())).prod())
+    return _geometric_mean(factors.iloc[len(factors) // 2 :])
+
+
+def _geometric_mean(factors: pd.DataFrame) -> float:
+    return float((factors["factor"] ** (factors["count"] / factors["count"].sum())).prod())
 
 
 def rounding_floor(arm: Arm, spread: np.ndarray) -> float:

@@ -12,6 +12,7 @@ import pandas as pd
 from ...formatting import format_3_digits
 from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...scenario.scenario import Scenario
+from .even_probes import evenly_spaced
 from .summary import time_to_target
 from .target import is_higher_better, is_met
 
@@ -124,7 +125,7 @@ def target_not_held(scenario: Scenario, by_seed: Mapping[int, pd.DataFrame]) -> 
 def _is_improving(probes: pd.DataFrame, measure: str, higher: bool) -> bool:
     """Return whether a score is better in the last third of a task than in the middle third, by more than its noise."""
     probes = probes.dropna(subset=measure)
-    scores = probes[measure].to_numpy(dtype=float)[_evenly_spaced(probes["time_s"].to_numpy(dtype=float))]
+    scores = probes[measure].to_numpy(dtype=float)[evenly_spaced(probes["time_s"].to_numpy(dtype=float))]
     _, middle, last = np.array_split(scores if higher else -scores, 3)
     if len(last) < LAST_PROBES:
         return False
@@ -147,13 +148,6 @@ def _end(values: np.ndarray) -> float:
     return float(np.median(values[-count:]))
 
 
-def _evenly_spaced(times_s: np.ndarray) -> np.ndarray:
-    """Return the indices of the probes at the longest interval, because a growing grid has most probes early on."""
-    interval_s = np.diff(times_s).max(initial=0) or 1.0
-    _, firsts = np.unique(np.floor(times_s / interval_s + 1e-3), return_index=True)
-    return np.union1d(firsts, [len(times_s) - 1])
-
-
 class _Curve:
     """The loss of one task. It is the training loss, if that is measured, so that overfitting is not a collapse."""
 
@@ -166,7 +160,7 @@ class _Curve:
         self.constant = constant if column in constant else {}
         self.words = column.replace("_", " ")
         self.losses = probes[column].to_numpy(dtype=float)
-        self.even_losses = self.losses[_evenly_spaced(probes["time_s"].to_numpy(dtype=float))]
+        self.even_losses = self.losses[evenly_spaced(probes["time_s"].to_numpy(dtype=float))]
         self.accuracies = probes["test_accuracy"].to_numpy(dtype=float)  # NaN if it is not measured
         self.start = float(self.losses[0])
         self.end = _end(self.losses)

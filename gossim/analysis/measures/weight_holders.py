@@ -60,8 +60,8 @@ def _uneven_holder(results: RunData, name: str, records: Sequence[Mapping[str, A
     return None
 
 
-def misread_weight(results: RunData, arm: str) -> MisreadWeight | None:
-    """Return an uneven weight of the first seed that the probes misread, as when they are in step with its worker."""
+def misread_weight(results: RunData, arm: str, times_s: pd.Series) -> MisreadWeight | None:
+    """Return an uneven weight of the first seed that some probes misread, as when they are in step with its worker."""
     seed = results.scenario.seed
     record = recorded_weights(results).get((arm, seed))
     if not (record and (record["heavy"] or record["light"])):
@@ -72,6 +72,7 @@ def misread_weight(results: RunData, arm: str) -> MisreadWeight | None:
         means.pop(worker, None)
 
     totals = results.of_run("probes", arm, seed, ["time_s", "alpha_sum"]).iloc[1:]
+    totals = totals[totals["time_s"].isin(times_s)]
     chunks = results.pieces_of_run("workers", arm, seed, ["time_s", "worker", "alpha"])
     probed = pd.concat(chunk[chunk["worker"].isin(list(means))] for chunk in chunks).merge(totals)
     for worker, shares in (probed["alpha"] / probed["alpha_sum"]).groupby(probed["worker"]):

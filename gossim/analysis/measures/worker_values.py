@@ -81,13 +81,14 @@ class FirstCoordinates(NamedTuple):
     values: np.ndarray
 
 
-def first_coordinates(run: RunData, arm: str) -> FirstCoordinates | None:
-    """Return what a figure shows of the first seed, at evenly spaced probes, or None if it was not recorded."""
+def first_coordinates(run: RunData, arm: str, end_s: float = math.inf) -> FirstCoordinates | None:
+    """Return what a figure shows of the first seed, until about `end_s`, or None if it was not recorded."""
     seed = run.scenario.seed
     times_s = run.of_run("probes", arm, seed, ["time_s"])["time_s"].to_numpy()
     if not len(times_s):
         return None
 
+    times_s = times_s[: np.searchsorted(times_s, end_s) + 1]
     workers = run.scenario.arms[arm].workers
     count = max(2, min(MAX_SHOWN_PROBES, MAX_READ_NUMBERS // workers))
     times_s = np.union1d(times_s[:: math.ceil(len(times_s) / count)], times_s[-1:])

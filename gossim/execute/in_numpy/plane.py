@@ -21,7 +21,7 @@ from .problems import problem_of
 def require_supported(arm: Arm) -> None:
     """Raise NeedsTorch if a setting of an arm, other than its problem and its algorithm, needs PyTorch."""
     needs = {
-        "dtype": arm.dtype != "float64",
+        "dtype": arm.dtype == "tf32",
         "device": arm.device == "cuda",
         "save_models": arm.save_models != "none",
         "probe.gradient_gap": arm.probe.gradient_gap,
@@ -30,7 +30,7 @@ def require_supported(arm: Arm) -> None:
     }
     for key, is_needed in needs.items():
         if is_needed:
-            raise NeedsTorch(f"{key}: needs PyTorch; the executor 'numpy' only trains and probes, in float64")
+            raise NeedsTorch(f"{key}: needs PyTorch; the executor 'numpy' only trains and probes")
 
 
 class NumpyFactory:

@@ -125,6 +125,10 @@ class Rerun:
             return bool(executors)
         return len(executors) > 1 and any(self.edit(RunDirectory(path)).kind == "none" for path in paths)
 
+    def extends_stored_run(self) -> bool:
+        """Return whether the place holds this very run, or one to which the request only adds seeds or arms."""
+        return any(self.edit(RunDirectory(path)).kind in ("none", "addition") for path in self._existing_directories())
+
     def set_aside(self, changes: list[str]) -> bool:
         """Check the request, and move the stored run into `earlier/`. Returns False if it has to stay in place."""
         if self._check is None:
