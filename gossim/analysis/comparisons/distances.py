@@ -25,6 +25,10 @@ UNEQUAL_STEPS = 1.25
 """Distances are compared at equal work too if the steps per worker differ by more than this factor."""
 
 
+MAX_INTERPOLATED = 0.2
+"""At most this share of a mean distance may come from an interpolation between two probes."""
+
+
 class EqualSteps(NamedTuple):
     """The distances of the arm that takes `fewer` steps and of the one that takes `more`, after the same `steps`."""
 
@@ -34,7 +38,9 @@ class EqualSteps(NamedTuple):
 
 
 def steps_per_worker(row: ArmResult) -> float:
-    return row.median("gradient_steps") / row.block.scenario.arms[row.name].workers
+    """Return the median steps per worker that trains. Idle clients count in no distance either."""
+    arm = row.block.scenario.arms[row.name]
+    return row.median("gradient_steps") / arm.algorithm.training_at_once(arm.workers)
 
 
 def drifting_pairs(comparison: Comparison) -> list[tuple[ArmResult, ArmResult]]:
@@ -91,7 +97,9 @@ def _after(curve: DistanceCurve, steps: float, measure: str) -> float:
     counts, firsts = np.unique(curve.steps, return_index=True)
     if measure == MEAN_DISTANCE:
         time_s, area = (np.interp(steps, counts, column[firsts]) for column in (curve.time_s, curve.area))
-        return float(area / time_s) if time_s else math.nan
+        before = curve.area[firsts][counts <= steps][-1]
+        is_measured = time_s > 0 and area - before <= MAX_INTERPOLATED * area
+        return float(area / time_s) if is_measured else math.nan
 
     nearest = firsts[np.abs(counts - steps).argmin()]
     is_near = curve.steps[nearest] > 0 and not are_unequal([curve.steps[nearest], steps])
@@ -99,16 +107,13 @@ def _after(curve: DistanceCurve, steps: float, measure: str) -> float:
 
 
 def unequal_rates(comparison: Comparison) -> dict[object, list[ArmResult]]:
-    """Return the rows with each learning rate, if a distance decides and the rates differ. Varied ones are omitted."""
+    """Return the rows with each learning rate, if a distance decides and unvaried rates differ."""
     by_rate: dict[object, list[ArmResult]] = {}
     for row in _drifting_rows(comparison):
         if optimizer := row.block.scenario.arms[row.name].optimizer:
             by_rate.setdefault(optimizer.learning_rate, []).append(row)
-    if len(by_rate) < 2:
-        return {}
-
-    unlabelled = {rate: [row for row in rows if not _has_varied_rate(row)] for rate, rows in by_rate.items()}
-    return {rate: rows for rate, rows in unlabelled.items() if rows}
+    are_labelled = all(_has_varied_rate(row) for rows in by_rate.values() for row in rows)
+    return {} if len(by_rate) < 2 or are_labelled else by_rate
 
 
 def far_rows(comparison: Comparison) -> list[ArmResult]:
