@@ -48,6 +48,7 @@ nav:
           - 7. A small language model: tutorials/notebooks/7_a_small_language_model.md
   - Guides:
       - Installation: guides/install.md
+      - Recipes: guides/recipes.md
       - Learn and teach: guides/teaching.md
       - Your data: guides/custom_data.md
       - Compare and tune: guides/comparing.md

@@ -30,6 +30,13 @@ def format_score(value: float) -> str:
     return format_3_digits(value) if 1e-3 <= abs(value) < 1e6 else f"{value:.3g}"
 
 
+def format_scores(values: Sequence[float]) -> list[str]:
+    """Format the cells of a column like `format_score`. Millions are written out if smaller numbers stand there too."""
+    sizes = [abs(value) for value in values if math.isfinite(value)]
+    writes_out = any(1e3 <= size < 1e6 for size in sizes) and max(sizes) < 1e9
+    return [format_3_digits(value) if writes_out and 1 <= abs(value) < 1e9 else format_score(value) for value in values]
+
+
 def format_ratio(ratio: float) -> str:
     """Format a ratio with two significant digits, or with more if needed to show its difference from 1."""
     if 0.9 < ratio < 1.1:
@@ -87,10 +94,12 @@ def byte_unit(largest: float) -> tuple[str, float]:
     """Choose the unit for a column of a table whose largest value is `largest` bytes.
 
     Returns:
-        The unit, and the factor from bytes to it. The unit is MB if the largest value is less than a kB.
+        The unit, and the factor from bytes to it.
     """
-    unit = next((unit for unit, size in BYTE_UNITS.items() if largest >= size), "MB")
-    return unit, 1 / BYTE_UNITS[unit]
+    for unit, size in BYTE_UNITS.items():
+        if largest >= size:
+            return unit, 1 / size
+    return "B", 1
 
 
 def readable_bytes(size: float) -> str:

@@ -7,16 +7,18 @@ from collections.abc import Collection
 
 import pandas as pd
 
+from ..scenario.warnings import log_warnings
 from ..tables.run_data import RunData
 from .comparisons.cells import CellResult, compare_cell, includes_final_average
 from .comparisons.comparison import Comparison
 from .comparisons.paired_tasks import paired_tasks
 from .comparisons.sweeps import for_comparison
 from .measures.cells import View, spent_by_arm
+from .measures.diagnosis import ERRORS, diagnose, late_warnings
 from .measures.fidelity import deviations
 from .measures.metric import require_recorded
 from .measures.optional_measures import optional_measures
-from .measures.records import SweepData
+from .measures.records import Finding, SweepData
 from .measures.run import measure_run
 from .measures.sampled_distance import arms_in_step
 from .measures.sharing import shared, sharing
@@ -28,6 +30,7 @@ from .measures.throughput import (
     has_useful_steps,
     useful_steps,
 )
+from .text.diagnosis import finding_of
 from .text.fidelity import about_deviation
 from .text.probes import about_arms_in_step
 from .text.rendering import wrapped
@@ -117,3 +120,19 @@ def require_metric(results: RunData | SweepData, metric: str) -> None:
         tasks, _ = per_seed_with_notes(results)
     optional = [name for values in optional_measures(results).values() for name in values]
     require_recorded(metric, [results.scenario], tasks, optional, results.is_real)
+
+
+def findings_in(results: RunData) -> list[Finding]:
+    """Return the diagnosis of a run in words, in the order of the arms."""
+    return [finding_of(results.scenario, problem.arm, problem) for problem in diagnose(results)]
+
+
+def unraised(results: RunData) -> list[Finding]:
+    """Return the findings that the run has not raised as errors."""
+    return [finding for finding in findings_in(results) if finding.kind not in ERRORS]
+
+
+def log_diagnosis(results: RunData, prefix: str = "") -> None:
+    """Log the findings as warnings, except those that the run raises as errors."""
+    log_warnings([prefix + warning for warning in late_warnings(results)])
+    log_warnings([f"{prefix}arm '{finding.arm}': {finding.text}" for finding in unraised(results)])

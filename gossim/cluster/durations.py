@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import warnings
 from collections.abc import Iterator
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
 import numpy as np
 from pydantic import AfterValidator, ConfigDict, PrivateAttr, model_validator
@@ -19,12 +19,15 @@ from ..readers.text.numerals import POSITIVE
 from ..readers.text.table import Table
 from ..rng import Purpose, in_blocks
 from ..schema.chosen import ChosenBy
-from ..schema.fields import FileName, Frozen, PositiveQuantity, Quantity
+from ..schema.fields import LARGEST_NUMBER, FileName, Frozen, PositiveQuantity, Quantity
 from ..schema.unit_names import RATE, TIME, UNITS
-from ..schema.violations import broken_at, rule_error
+from ..schema.violations import broken_at, one_line, rule_error
 from .scipy_distributions import SIMPLE_DRAWS, SIMPLE_QUANTILES, SIMPLE_SHAPES, continuous_distributions, known_valid
 
 NON_NEGATIVE_EXAMPLES = "lognorm, gamma, expon, weibull_min or truncnorm"
+
+ROUNDING = 1e-12
+"""A support that is meant to begin at 0 may begin this share of `loc` below it."""
 
 
 class Distribution(Frozen):
@@ -66,6 +69,14 @@ class ScipyDistribution(Distribution):
     model_config = ConfigDict(extra="allow")
     __pydantic_extra__: dict[str, float]
 
+    @model_validator(mode="before")
+    @classmethod
+    def _with_finite_cutoff(cls, data: Any) -> Any:
+        """Accept SciPy's way to cut a normal distribution off on one side. The stored formats have no infinity."""
+        if isinstance(data, dict) and data.get("distribution") == "truncnorm" and data.get("b") == math.inf:
+            return data | {"b": LARGEST_NUMBER}
+        return data
+
     @model_validator(mode="after")
     def _check_parameters(self) -> ScipyDistribution:
         if known_valid(self.distribution, self.__pydantic_extra__):
@@ -96,9 +107,11 @@ class ScipyDistribution(Distribution):
             raise rule_error(f"scipy rejects these parameters of {self.distribution}: {error}") from None
         if math.isnan(low) or given.get("scale", 1.0) <= 0:
             raise rule_error(f"scipy rejects these parameters of {self.distribution}")
-        if low < 0:
+        if low < -ROUNDING * abs(given.get("loc", 0.0)):
             reach = "-infinity" if math.isinf(low) else f"{low:g}"
             advice = f"use {NON_NEGATIVE_EXAMPLES}, or shift it with loc"
+            if self.distribution == "norm":
+                advice = f"to cut it off at 0, write `{_truncated_normal(given)}`"
             raise rule_error(f"{self.distribution} has values down to {reach}, but a time cannot be negative; {advice}")
         return self
 
@@ -128,6 +141,14 @@ class ScipyDistribution(Distribution):
             family = continuous_distributions()[self.distribution]
             standard = family._rvs(*values, size=(count,), random_state=generator)
         return standard * given.get("scale", 1.0) + given.get("loc", 0.0)
+
+
+def _truncated_normal(given: dict[str, float]) -> str:
+    """Return the section of a normal distribution without its negative values."""
+    loc = given.get("loc", 0.0)
+    scale = given.get("scale", 1.0)
+    cutoff = math.ceil(-1000 * loc / scale) / 1000
+    return one_line({"distribution": "truncnorm", "a": cutoff, "b": math.inf, "loc": loc, "scale": scale})
 
 
 class ShiftedExponential(Distribution):

@@ -37,7 +37,7 @@ def _from_0_14(
 ) -> dict[str, ArmDiagnostics]:
     return {
         arm: ArmDiagnostics(
-            untrained=untrained.get(arm, ""),
+            untrained=arm in untrained,
             steps_with_means=arm in with_means,
             long_average_s=math.nan if arm in with_long_average else None,
         )
@@ -48,7 +48,7 @@ def _from_0_14(
 def _from_0_15(arm: str, fields: tuple[Any, ...]) -> ArmDiagnostics:
     untrained, texts, *flags, has_long_average, time_shares, weights, floors = fields
     return ArmDiagnostics(
-        untrained=untrained,
+        untrained=bool(untrained),
         findings={kind: Finding(arm, kind, (), text, text) for kind, text in texts.items()},
         long_average_s=math.nan if has_long_average else None,
         time_shares=time_shares,

@@ -10,8 +10,7 @@ from string import Template
 
 from plotly.offline import get_plotlyjs
 
-from ..analysis.answer import answer_html, compare_results
-from ..analysis.measures.diagnosis import diagnose
+from ..analysis.answer import answer_html, compare_results, findings_in
 from ..analysis.measures.sharing import sharing
 from ..analysis.measures.summary import summarise
 from ..analysis.text.next_steps import controls_advice, tune_command
@@ -127,7 +126,7 @@ def _controls_hint(results: RunData) -> str:
 
 def _diagnosis_section(results: RunData) -> str:
     """Return the section with the findings of the diagnosis, or an empty string for a healthy run."""
-    findings = diagnose(results)
+    findings = findings_in(results)
     items = "".join(f"<li>{html.escape(finding.sentence)}</li>" for finding in findings)
     if not items:
         return ""

@@ -10,7 +10,7 @@ import numpy as np
 
 from ..algorithms import ALGORITHMS, Algorithm
 from ..algorithms._preview import preview
-from ..analysis.measures.diagnosis import log_diagnosis
+from ..analysis.answer import log_diagnosis
 from ..errors import InputError, NeedsTorch, RunError, ScenarioError
 from ..execute.planes import NUMPY
 from ..readers.matrices.entries import SparseMatrix

@@ -7,8 +7,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from ..analysis.answer import log_diagnosis
 from ..analysis.export.trackers import write_logs
-from ..analysis.measures.diagnosis import log_diagnosis
 from ..analysis.measures.sharing import sharing
 from ..compat.stored_form import form_of_run, form_of_trials, with_stored_names
 from ..controls.arms import reject_with_controls

@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from ..analysis.measures.diagnosis import log_diagnosis
+from ..analysis.answer import log_diagnosis
 from ..analysis.measures.sharing import sharing
 from ..errors import InputError, RunError
 from ..estimates.limits import likely_device

@@ -38,18 +38,9 @@ from .scenario import Scenario
 from .sources import Source, content_of, scenario_of
 from .unused import unused_settings
 from .user_objects import with_names
-from .vary import with_common_probes
+from .vary import FIXED, with_common_probes
 from .warnings import partition_inputs, scenario_warnings
 from .yaml_file import read_scenario
-
-FIXED = {
-    "seed": "for more seeds use repeats",
-    "repeats": "every point has the same seeds",
-    "arms": "every point has the same arms; name a key in one",
-    "sweep": "each point is a single run",
-    "schema_version": "it belongs to the whole file",
-}
-"""Keys that cannot be swept, and why: the rows of the table would not be comparable."""
 
 
 @dataclass(frozen=True)

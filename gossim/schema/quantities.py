@@ -7,7 +7,7 @@ from contextlib import suppress
 from decimal import Decimal
 from typing import Any
 
-from ..errors import InputError, closest, did_you_mean
+from ..errors import MANY, InputError, closest, did_you_mean
 from .unit_names import UNITS, normalise_unit, size_unit_key, time_unit_key, unit_key
 
 WITH_UNIT = r"^\s*([-+]?(?:\d[\d,]*\.?\d*|\.\d+)(?:[eE][-+]?\d{1,3})?)\s*([A-Za-zµμ][A-Za-z/ ]*)$"
@@ -143,7 +143,10 @@ def nearest_key(key: object, value: Any, valid: list[str]) -> str:
     meant = with_units.get(str(key)) or with_units.get(stem) or closest(key, valid)
     wanted = unit_of_key(meant)
     if wanted is None or wanted == unit_of_key(key):
-        return did_you_mean(key, valid, most=len(valid))  # `gossim list` does not show the keys of a scenario
+        hint = did_you_mean(key, valid, most=len(valid))  # `gossim list` does not show the keys of a scenario
+        if hint.endswith("?") and 1 < len(valid) <= MANY:  # the guess may be wrong
+            hint += f" Valid here: {', '.join(sorted(valid))}"
+        return hint
     unit = unit_key(suffix) or size_unit_key(suffix)
     if unit and UNITS[unit].quantity == UNITS[wanted].quantity and type(value) in (int, float) and abs(value) < 1e100:
         return f"; write `{meant}: {value} {unit}`"

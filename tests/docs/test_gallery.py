@@ -67,7 +67,7 @@ FIRST_LINES = {
     "slow_worker_data": r'"balanced" reaches [^,]*, \S+ faster than .* Diagnosis of gosgd_pull: worker 4 is slow',
     "averaging": (
         r'"rounds" reaches 1% [^,]*, \S+ faster than "push_sum"\. '
-        r'The arm "lossy" agrees on a wrong value, .* The arm "stuck" agrees on a wrong value'
+        r'The arms "lossy" and "stuck" each agree on a wrong value'
     ),
     "when_synchronous_wins": r'allreduce reaches [^,]*, \S+ faster than "push_often"\.',
     "own_models": r"allreduce reaches [^,]*, \S+ faster than dpsgd\. The mean model of dpsgd ends",

@@ -161,6 +161,8 @@ def test_the_answer_of_a_sweep_is_recomputed(measure, seeds, ratios, rng):
     leads = factors if is_speed else medians.max(axis=1) - medians.min(axis=1)
     lines, table = shown(compared_sweep(points, measure))
 
+    assert any("too few seeds" in line for line in lines) == (seeds == 1)
+
     claims = [re.fullmatch(r'With latency (.*?), "(\w+)" (.*?) "(\w+)"(.*?)\.( This.*)?', line) for line in lines]
     claims = [claim.groups() for claim in claims if claim]
     assert [claim[1] for claim in claims] == list(winners.unique())
@@ -170,7 +172,6 @@ def test_the_answer_of_a_sweep_is_recomputed(measure, seeds, ratios, rng):
             assert count == f' This is the largest of the {len(values)} leads of "{winner}".'
             values = [leads[values].idxmax()]
         assert_printed(where, values)
-        assert ("untested" in rest) == (seeds == 1)
         assert ("in the time to test loss 0.001" in rest) == (measure == TIME and winner == winners[1])
         if is_speed:
             assert_printed(predicate, factors[values])
@@ -203,14 +204,16 @@ def test_a_speedup_and_its_factors_are_recomputed(ratio, rng):
     arms["bee"] = 5 * arms["sync"]
     steps = {"ant": 700, "sync": 400}
     comparison = compared_run(arms, TIME, {arm: {"gradient_steps": count} for arm, count in steps.items()})
-    (headline, factors), _ = shown(comparison)
+    (headline, *factors), _ = shown(comparison)
 
     winner, loser = sorted(steps, key=lambda arm: np.median(arms[arm]))
     best, other = np.median(arms[winner]), np.median(arms[loser])
     assert re.findall(r'"(\w+)"', headline) == [winner, loser]
     assert ("not significant" in headline) == (ratio == 1)
     assert_printed(headline, [0.001, best, other if ratio == 1 else other / best])
-    assert_printed(factors, [steps[winner] / best / (steps[loser] / other), steps[winner] / steps[loser]])
+    assert len(factors) == (ratio != 1)
+    for sentence in factors:
+        assert_printed(sentence, [steps[winner] / best / (steps[loser] / other), steps[winner] / steps[loser]])
 
     # Two arms are compared with the baseline, so each test has half of 4%.
     pair = comparison.all_arms.against_baseline("ant")

@@ -137,9 +137,21 @@ class Stored:
         return self.by_seed(arm, column).ffill().loc[: self.tasks[arm]["time_s"].min()]
 
     def distance_over_time(self, arm):
-        """Return the consensus distance. If all probes see 0 although the workers differ, the samples replace them."""
+        """Return the consensus distance. If all probes see 0 although the workers differ, the samples replace them.
+
+        These scenarios then have a period of one interval, so each probe gets the mean of four intervals around it.
+        """
         probed = self.over_time(arm, "consensus_distance")
-        return probed if probed.any(axis=None) else self.over_time(arm, "mean_consensus_distance").fillna(0)
+        sampled = self.over_time(arm, "mean_consensus_distance")
+        if probed.any(axis=None) or not sampled.any(axis=None):
+            return probed
+
+        means = probed.copy()
+        lengths_s = np.diff(sampled.index, prepend=0)
+        for probe in range(1, len(sampled)):
+            window = slice(max(1, probe - 1), probe + 3)
+            means.iloc[probe] = np.average(sampled.iloc[window], axis=0, weights=lengths_s[window])
+        return means
 
     def over_count(self, arm, column, count):
         """Return the seeds at the counts of the one that gets least far, by linear interpolation."""

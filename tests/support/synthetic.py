@@ -3,13 +3,13 @@
 import json
 import math
 from functools import cache
-from types import SimpleNamespace
 
 import pandas as pd
 
 from gossim import Scenario
 from gossim.analysis.comparisons.comparison import Comparison
 from gossim.analysis.measures.records import ArmDiagnostics, SweepData, Work
+from gossim.analysis.measures.run import MeasuredRun
 from gossim.analysis.text.screen import answer_sections
 from gossim.analysis.text.sentences import sentences
 from gossim.scenario.sweep import Sweep
@@ -74,10 +74,10 @@ def _diagnostics(rows, fields):
     return diagnostics
 
 
-def compared_run(arms, measure=TIME, columns=None, diagnostics=None, **sections):
+def compared_run(arms, measure=TIME, columns=None, diagnostics=None, metric=None, **sections):
     """Compare arms that have these values in their seeds. `columns` and `diagnostics` have further facts by arm."""
     scenario = _parsed(Scenario, _data(arms, measure, sections))
-    return _compared(scenario, _rows(arms, measure, columns or {}), diagnostics or {})
+    return _compared(scenario, _rows(arms, measure, columns or {}), diagnostics or {}, metric)
 
 
 def compared_variants(arms, grid, diagnostics=None):
@@ -87,20 +87,22 @@ def compared_variants(arms, grid, diagnostics=None):
     return _compared(scenario, _rows(times, TIME, {}), dict.fromkeys(times, diagnostics or {}))
 
 
-def _compared(scenario, rows, diagnostics):
-    run = SimpleNamespace(scenario=scenario, tasks=rows, time=TIME, time_words="simulated time")
-    run.whole_scenario = scenario
+def _compared(scenario, rows, diagnostics, metric=None):
+    run = MeasuredRun.__new__(MeasuredRun)
+    vars(run).update(scenario=scenario, whole_scenario=scenario, tasks=rows, time=TIME, time_words="simulated time")
+    run.with_far_workers = lambda: run
     run.diagnostics = _diagnostics(rows, diagnostics)
-    return Comparison(run)
+    return Comparison(run, metric)
 
 
-def compared_sweep(points, measure=TIME, columns=None, key=LATENCY, **sections):
+def compared_sweep(points, measure=TIME, columns=None, key=LATENCY, diagnostics=None, metric=None, **sections):
     """Like `compared_run`, for the arms at each value of a key."""
     first = next(iter(points.values()))
     sweep = _parsed(Sweep, _data(first, measure, sections | {"sweep": {key: list(points)}}))
     tables = [_rows(arms, measure, columns or {}).assign(**{key: value}) for value, arms in points.items()]
-    diagnostics = {point.name: _diagnostics(rows, {}) for point, rows in zip(sweep.points, tables, strict=True)}
-    return Comparison(SweepData(sweep, pd.concat(tables, ignore_index=True), {}, diagnostics))
+    fields = diagnostics or {}
+    diagnostics = {point.name: _diagnostics(rows, fields) for point, rows in zip(sweep.points, tables, strict=True)}
+    return Comparison(SweepData(sweep, pd.concat(tables, ignore_index=True), {}, diagnostics), metric)
 
 
 def shown(comparison):

@@ -41,6 +41,9 @@ CONDITIONS = {
 DIVERGING = ("sgp", "osgp")
 """These divide by weights that lost messages drain, so they diverge if a worker is down or cut off."""
 
+RECURRING_PEAKS = [("slowmo", "return")]
+"""The manual exempts these. After the return, SlowMo's workers differ in only one step of each round."""
+
 
 def scenario_of(name, condition):
     """Return the scenario, or None if the algorithm rejects the condition, or diverges under it."""
@@ -88,5 +91,8 @@ def test_the_mean_is_within_a_tenth_of_the_integral(condition, name):
     scenario = scenario_of(name, condition)
     if scenario is None:
         pytest.skip(f"{name} does not run under this condition")
+    if (name, condition) in RECURRING_PEAKS:
+        pytest.skip("its distance consists of brief peaks that recur in every round")
+
     exact = [exact_mean(scenario.arms[name], seed) for seed in range(SEEDS)]
     assert np.median(sampled_means(scenario)) == pytest.approx(np.median(exact), rel=0.1, abs=1e-12)

@@ -44,7 +44,7 @@ def compare_cell(tasks: PairedTasks, view: View, spent: Mapping[str, Times]) -> 
     }
     signed = {arm: tasks.sign(measure) * each for arm, each in values.items()}
 
-    untrained = tasks.untrained if is_to_target else {}  # they have only touched the target
+    untrained = tasks.untrained if is_to_target else []  # they have only touched the target
     best = min(by_median(signed), key=lambda arm: arm in untrained)
     is_ranked = median(signed[best]) < math.inf and _has_verdicts(tasks, view)
     own = scenario.arms.keys() - controls_in(scenario)

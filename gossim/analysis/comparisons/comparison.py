@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Collection
 from functools import cached_property
-from itertools import permutations
+from itertools import permutations, takewhile
 from statistics import mode
 from typing import NamedTuple
 
@@ -49,6 +49,8 @@ class Comparison:
             self.time_words = "steps" if measured.sweep.time_unit == "steps" else "simulated time"
             return
 
+        self._finished = len(measured.tasks)
+        measured = measured.in_common_seeds()
         if metric in DISTANCES:
             measured = measured.with_far_workers()
         self.run = measured
@@ -87,7 +89,10 @@ class Comparison:
 
     @cached_property
     def followed(self) -> list[BlockComparison]:
-        """The headline's pair of each block. It follows the arm that most blocks would put first alone."""
+        """The headline's pair of each block. It follows the arm that most blocks would put first alone.
+
+        Where another arm clearly beats that one, the other arm takes its place.
+        """
         if not self.grid:
             return [BlockComparison(self.all_arms, next(iter(self.all_arms.headline_pairs), None))]
 
@@ -109,7 +114,7 @@ class Comparison:
     def count_tasks(self) -> tuple[int, int]:
         """Return the number of the finished tasks, and that of all."""
         if self.run:
-            return len(self.run.tasks), len(self.scenario.arms) * self.scenario.repeats
+            return self._finished, len(self.scenario.arms) * self.scenario.repeats
         assert self.grid is not None
         scenarios = [point.scenario for point in self.grid.sweep.points]
         return len(self.grid.table), sum(len(scenario.arms) * scenario.repeats for scenario in scenarios)
@@ -149,11 +154,24 @@ def _pair_with(block: RankedArms, contender: str | None) -> Pair | None:
     names = list(dict.fromkeys([*block.order, *block.arms]))
     best = next((name for name in names if block.variants[name].arm == contender), None)
     if best and block.against_baseline(best):
-        return block.against_baseline(best)
+        return block.against_baseline(_clear_winner(block, best) or best)
 
     # Arms that have not learned are in no contest, so a block may have no pair of its own.
     candidates = [pair.names for pair in block.headline_pairs] or permutations(names, 2)
     for arm, other in candidates:
         if block.variants[arm].arm != block.variants[other].arm and block.pair(arm, other):
             return block.pair(arm, other)
+    return None
+
+
+def _clear_winner(block: RankedArms, contender: str) -> str | None:
+    """Return the best arm that clearly beats the contender, apart from their baseline."""
+    own_pair = block.against_baseline(contender)
+    assert own_pair is not None
+    baseline_arm = block.variants[own_pair.names[1]].arm
+    for rival in takewhile(lambda name: name != contender, block.rivals(own_pair)):
+        is_third = block.variants[rival].arm != baseline_arm and block.against_baseline(rival)
+        duel = block.pair(rival, contender) if is_third else None
+        if duel and duel.winner == rival and duel.has_clear_lead:
+            return rival
     return None

@@ -59,6 +59,9 @@ WITHOUT_LEAD = (
 )
 LEADS = (PairStatus.AHEAD, PairStatus.EXACT)
 
+CLEAR_LEAD = 0.25
+"""Without a test, a lead is clear if it is at least this share of the smaller median."""
+
 
 class Durations(NamedTuple):
     """The arm with the `shorter` runs, that with the `longer` ones, and the median duration of each."""
@@ -129,6 +132,14 @@ class Pair:
         """The size of the winner's lead: its ratio, or else the distance between the medians."""
         return self.ratio if self.has_ratio else abs(self.winner_median - self.loser_median)
 
+    @property
+    def has_clear_lead(self) -> bool:
+        """Whether the loser has no median, or the winner is significantly better or, without a test, by a quarter."""
+        if self.status not in (PairStatus.EXACT, PairStatus.UNTESTED):
+            return self.status in (PairStatus.AHEAD, PairStatus.MISSED)
+        smaller = min(abs(self.winner_median), abs(self.loser_median))
+        return abs(self.winner_median - self.loser_median) >= CLEAR_LEAD * smaller
+
     def median(self, arm: str) -> float:
         return self.winner_median if arm == self.winner else self.loser_median
 
@@ -186,7 +197,7 @@ def _status(tasks: PairedTasks, winner: str, loser: str, measure: str, tested: V
     is_significant = tested.outcome != "unresolved"
     if tasks.has_failed(winner) or tasks.has_failed(loser):
         return PairStatus.FAILED
-    if is_timed and tasks.untrained.keys() & {winner, loser}:
+    if is_timed and {winner, loser}.intersection(tasks.untrained):
         return PairStatus.UNTRAINED
     if is_timed and tasks.meet_at_start(winner, loser):
         return PairStatus.MET_AT_START

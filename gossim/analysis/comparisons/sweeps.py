@@ -99,11 +99,13 @@ def rows_by_point(results: SweepData, table: pd.DataFrame) -> Iterator[PointRows
     sweep = results.sweep
     cells = zip(*map(sweep.cells, sweep.keys), strict=True)
     numbers = {values: number for number, values in enumerate(cells)}
+    unit = sweep.time_unit
     for values, rows in table.groupby(list(sweep.keys), dropna=False, sort=False):
         number = numbers[tuple(None if pd.isna(value) else value for value in values)]
         point = sweep.points[number]
         diagnostics = results.diagnostics.get(point.name, {})
-        yield PointRows(dict(zip(sweep.keys, values, strict=True)), point.scenario, rows, diagnostics, number)
+        scenario = point.scenario if point.scenario.time_unit == unit else point.scenario._in_seconds()
+        yield PointRows(dict(zip(sweep.keys, values, strict=True)), scenario, rows, diagnostics, number)
 
 
 @shared

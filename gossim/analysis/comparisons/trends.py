@@ -106,7 +106,7 @@ class Trend(RankedArms):
     @cached_property
     def usable(self) -> list[str]:
         """The values that have a result, in their order. An arm that has not learned has only touched the target."""
-        excluded = self.tasks.untrained if self.measure in TO_TARGET else {}
+        excluded = self.tasks.untrained if self.measure in TO_TARGET else []
         return [name for name, row in self.results.items() if math.isfinite(row.value) and name not in excluded]
 
     @cached_property

@@ -131,6 +131,11 @@ def disturbance_table(results: RunData) -> pd.DataFrame:
     return with_types("disturbances", pd.DataFrame(rows, columns=[column.name for column in DISTURBANCES]))
 
 
+def median_effects(rows: pd.DataFrame, columns: list[str]) -> pd.DataFrame:
+    """Return the medians of some rows of `disturbance_table` by arm. One is NaN if a seed does not resolve it."""
+    return rows.groupby("arm")[columns].agg(lambda values: values.median(skipna=False))
+
+
 def _effects(probes: pd.DataFrame, disturbance: Disturbance, others: Sequence[Disturbance]) -> dict[str, float]:
     """Return the columns that the probes of one task resolve."""
     task_end_s = probes.index[-1]

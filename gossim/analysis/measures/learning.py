@@ -9,10 +9,10 @@ from typing import Literal, NamedTuple
 import numpy as np
 import pandas as pd
 
-from ...formatting import format_3_digits
 from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...scenario.scenario import Scenario
 from .even_probes import evenly_spaced
+from .records import Symptom
 from .summary import time_to_target
 from .target import is_higher_better, is_met
 
@@ -47,12 +47,13 @@ MIN_MISSES = 3
 State = Literal["learned", "slow", "learned_nothing", "collapsed"]
 
 
-class Trouble(NamedTuple):
-    """How the training of a task went wrong. `label` says it in a few words, and `text` in full."""
+class Course(NamedTuple):
+    """The loss in a `column` of one task at its `start` and near its `end`, and the final `accuracy`, or NaN."""
 
-    kind: Literal["learned_nothing", "collapsed", "target_not_held", "too_short"]
-    label: str
-    text: str
+    column: str
+    start: float
+    end: float
+    accuracy: float
 
 
 def judged_columns(scenario: Scenario) -> list[str]:
@@ -67,7 +68,7 @@ def judged_columns(scenario: Scenario) -> list[str]:
 
 def untrained_seeds(
     scenario: Scenario, name: str, by_seed: Mapping[int, pd.DataFrame], constant: Mapping[str, float] | None = None
-) -> dict[int, Trouble]:
+) -> dict[int, Symptom]:
     """Return the seeds in which an arm learned nothing or collapsed, given the probes of its completed tasks.
 
     `constant` has the scores of a constant prediction by column, if the run has recorded them.
@@ -84,16 +85,16 @@ def untrained_seeds(
     if 2 * list(states.values()).count("slow") > len(states):  # noise can hide slow progress in the other seeds
         states = {seed: state for seed, state in states.items() if state == "collapsed"}
 
-    troubles = {}
+    symptoms = {}
     for seed, state in states.items():
         if state == "collapsed":
-            troubles[seed] = curves[seed].collapse(scenario)
+            symptoms[seed] = curves[seed].collapse()
         elif state == "learned_nothing":
-            troubles[seed] = curves[seed].lack_of_progress()
-    return troubles
+            symptoms[seed] = curves[seed].lack_of_progress()
+    return symptoms
 
 
-def target_not_held(scenario: Scenario, by_seed: Mapping[int, pd.DataFrame]) -> tuple[list[int], Trouble] | None:
+def target_not_held(scenario: Scenario, by_seed: Mapping[int, pd.DataFrame]) -> tuple[list[int], Symptom] | None:
     """If an arm does not stay at the target that it has reached, return the seeds that miss it again, and how often."""
     target = scenario.target
     if target is None or target.measure not in scenario.measured:
@@ -110,16 +111,11 @@ def target_not_held(scenario: Scenario, by_seed: Mapping[int, pd.DataFrame]) -> 
     if missed < MIN_MISSES or missed <= MISSED_SHARE * later:
         return None
 
-    text = f"does not stay at {target.goal_words}: it misses it at {missed / later:.0%} of {later:,} later probes"
     seeds = [seed for seed, count in misses.items() if count]
     improving = sum(_is_improving(by_seed[seed], target.measure, higher) for seed in seeds)
     if 2 * improving > len(seeds):
-        text = (
-            f"its runs are too short: the score wavers around {target.goal_words}, and still improves at the end; "
-            "raise `until`"
-        )
-        return seeds, Trouble("too_short", "ends too early to stay at the target", text)
-    return seeds, Trouble("target_not_held", "does not stay at the target", text)
+        return seeds, Symptom("too_short", "too_short")
+    return seeds, Symptom("target_not_held", "target_not_held", {"missed": missed, "later": later})
 
 
 def _is_improving(probes: pd.DataFrame, measure: str, higher: bool) -> bool:
@@ -158,7 +154,7 @@ class _Curve:
         if SUBOPTIMALITY in probes and probes[SUBOPTIMALITY].notna().all():
             column = SUBOPTIMALITY
         self.constant = constant if column in constant else {}
-        self.words = column.replace("_", " ")
+        self.column = column
         self.losses = probes[column].to_numpy(dtype=float)
         self.even_losses = self.losses[evenly_spaced(probes["time_s"].to_numpy(dtype=float))]
         self.accuracies = probes["test_accuracy"].to_numpy(dtype=float)  # NaN if it is not measured
@@ -229,25 +225,23 @@ class _Curve:
             return False
         return bool(np.median(middle) - self.end > RECENT_SHARE * decrease)
 
-    def collapse(self, scenario: Scenario) -> Trouble:
+    def collapse(self) -> Symptom:
+        """Describe the peak by the lowest loss or, if that is the first, by the highest accuracy."""
         best = int(self.losses.argmin())
-        peak = f"its {self.words} fell from {format_3_digits(self.start)} to {format_3_digits(self.losses[best])}"
-        end = "but ends near"
+        peak = {"lowest": float(self.losses[best])}
         if best == 0:
             best = int(self.accuracies.argmax())
-            peak = f"its test accuracy rose to {self.accuracies[best]:.1%}"
-            end = f"but its {self.words} ends near"
-        time = scenario.format_time(self.probes["time_s"].iloc[best])
-        return Trouble("collapsed", "collapsed", f"collapsed: {peak} at {time}, {end} {self._ending()}")
+            peak = {"best_accuracy": float(self.accuracies[best])}
+        time_s = float(self.probes["time_s"].iloc[best])
+        return Symptom("collapsed", "collapsed", {"course": self._course(), "time_s": time_s, **peak})
 
-    def lack_of_progress(self) -> Trouble:
-        label = "did not lower its loss" if self.gains_accuracy else "learned nothing"
-        if self._fell_only_to_constant():
-            label = "did not beat a constant prediction"
-        text = f"{label}: its {self.words} starts at {format_3_digits(self.start)} and ends near {self._ending()}"
-        return Trouble("learned_nothing", label, text)
+    def lack_of_progress(self) -> Symptom:
+        facts = {
+            "course": self._course(),
+            "gains_accuracy": bool(self.gains_accuracy),
+            "is_constant": self._fell_only_to_constant(),
+        }
+        return Symptom("learned_nothing", "learned_nothing", facts)
 
-    def _ending(self) -> str:
-        accuracy = _end(self.accuracies)
-        loss = format_3_digits(self.end)
-        return loss if math.isnan(accuracy) else f"{loss}, with {accuracy:.1%} test accuracy"
+    def _course(self) -> Course:
+        return Course(self.column, self.start, self.end, _end(self.accuracies))

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 import numpy as np
+import pandas as pd
 
 from ...scenario.scenario import Scenario
 from ...sim.core.summary import Observed
@@ -14,6 +15,7 @@ from ...tables.manifest import TaskEntry
 from ...tables.run_data import RunData
 from .censored import median
 from .final_measures import sign_of
+from .samples import rows_at
 
 
 def arms_with_output(results: RunData) -> list[str]:
@@ -27,6 +29,19 @@ def arms_with_output(results: RunData) -> list[str]:
 def scored_model(results: RunData) -> str:
     """Return the name of the scored model, for the label of an axis."""
     return "mean or server model" if any(map(arms_with_output, results.runs)) else "mean model"
+
+
+def active_workers(results: RunData, tasks: pd.DataFrame) -> dict[str, float]:
+    """Return the median number of each arm's workers that take part at the end: those that are up and sound."""
+    arms = results.scenario.arms
+    counts: dict[str, float] = {name: arm.workers for name, arm in arms.items()}
+    reduced = [name for name, arm in arms.items() if arm.faults or arm.byzantine]
+    ends = tasks[tasks["arm"].isin(reduced)].dropna(subset="time_s")
+    if ends.empty:
+        return counts
+
+    by_task = rows_at(results, "workers", ends, ["distance"]).groupby(["arm", "seed"])["distance"].count()
+    return counts | by_task.groupby("arm").median().to_dict()
 
 
 def own_scores(

@@ -84,7 +84,7 @@ def _floor_time_s(probes: pd.DataFrame, floor: Floor | None) -> float:
 
 
 def _disturbed_until_s(results: RunData, arms: Collection[str]) -> float:
-    """Return a time shortly after the last disturbance, or 0 if there is none."""
+    """Return a time shortly after the last disturbance, or 0 if nothing disturbs the run."""
     disturbances = [each for arm in arms for each in disturbances_of(results.scenario.arms[arm])]
     times_s = [time_s for each in disturbances for time_s in each.times_s]
     return MARGIN * max(times_s, default=0.0)

@@ -28,22 +28,23 @@ MANY_STEPS = 50
 
 @shared
 def time_shares(results: RunData) -> dict[str, dict[str, float]]:
-    """Return the share of each activity in the time of the workers, over all seeds, for each arm that has stored it."""
+    """Return the median share of each activity in the time of the workers, for each arm that has stored it."""
     columns = [f"{activity}_s" for activity in ACTIVITIES]
-    parts = [chunk.groupby("arm")[columns].sum() for chunk in results.pieces("activities", ["arm", *columns])]
-    shares = {}
-    for arm, seconds in pd.concat(parts).groupby("arm").sum().iterrows():
-        if seconds.sum():
-            shares[str(arm)] = dict(zip(ACTIVITIES, seconds / seconds.sum(), strict=True))
-    return shares
+    task = ["arm", "seed"]
+    parts = [chunk.groupby(task)[columns].sum() for chunk in results.pieces("activities", [*task, *columns])]
+    seconds = pd.concat(parts).groupby(task).sum()
+
+    by_task = seconds.div(seconds.sum(axis="columns"), axis="index").dropna()
+    medians = by_task.groupby("arm").median()
+    return {str(arm): dict(zip(ACTIVITIES, shares, strict=True)) for arm, shares in medians.iterrows()}
 
 
 def computing_times(results: RunData, tasks: pd.DataFrame) -> tuple[dict[str, float], dict[str, StepTimes]]:
-    """Return each arm's share of the time spent computing, and its step times. Both count only until the target."""
+    """Return each arm's median share of the time spent computing, and its step times, both until the target."""
     columns = ["worker", "steps", "busy_s"]
     at_target = rows_at(results, "workers", counted_until(tasks), columns)
-    totals = at_target.groupby("arm")[["busy_s", "time_s"]].sum()
-    shares = (totals["busy_s"] / totals["time_s"]).to_dict()
+    totals = at_target.groupby(["arm", "seed"])[["busy_s", "time_s"]].sum()
+    shares = (totals["busy_s"] / totals["time_s"]).groupby("arm").median().to_dict()
 
     # Step times explain waiting, or the speed of a single worker. They are costly in a large cluster.
     arms = results.scenario.arms

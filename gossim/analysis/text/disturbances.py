@@ -12,7 +12,7 @@ import pandas as pd
 from ...formatting import counted, format_score, format_workers, joined
 from ..comparisons.comparison import Comparison
 from ..comparisons.ranked_arms import RankedArms
-from ..measures.disturbances import DIGITS, Disturbance, arms_by_disturbance, disturbances_of
+from ..measures.disturbances import DIGITS, Disturbance, arms_by_disturbance, disturbances_of, median_effects
 from .names import named
 from .rendering import ShownTable
 
@@ -51,7 +51,7 @@ def first_effects(comparison: Comparison) -> Effects | None:
     sentence = " ".join(_sentence(block, each, happened[each]) for each in leading)
     rows = table[table["arm"].isin(shown)].drop_duplicates(["arm", "seed"])
     columns = _columns(block, rows)
-    medians = rows.groupby("arm")[list(columns)].agg(lambda values: values.median(skipna=False))
+    medians = median_effects(rows, list(columns))
     cells = [(arm, [format_score(value) for value in medians.loc[arm]]) for arm in shown]
 
     further = {each: arms for each, arms in happened.items() if each not in leading}

@@ -13,7 +13,7 @@ from ...formatting import shell_line
 from ...process.copies import SUFFIX
 from ...scenario.scenario import Scenario
 from ..comparisons.comparison import Comparison
-from ..measures.records import Finding
+from ..measures.records import Finding, Problem
 
 ABOUT_THE_RATE = ("target_not_held", "collapsed", "learned_nothing", "diverged")
 """The kinds of findings that another learning rate may cure."""
@@ -22,7 +22,7 @@ LONG_WAITING = 1 / 3
 """From this share of its time on, the waiting of synchronous SGD is named as the reason for controls."""
 
 
-def tune_command(scenario: Scenario, findings: Sequence[Finding], directory: str) -> str | None:
+def tune_command(scenario: Scenario, findings: Sequence[Problem | Finding], directory: str) -> str | None:
     """Return the command that tunes the run in `directory`, if an arm without Byzantine workers has a bad loss."""
     diagnosed = [scenario.arms[finding.arm] for finding in findings if finding.kind in ABOUT_THE_RATE]
     if all(arm.has_byzantine_workers for arm in diagnosed):
@@ -37,6 +37,8 @@ def controls_advice(comparison: Comparison) -> str | None:
     """Return the sentence before the command that adds controls, or None if the run has no use for them."""
     scenario = comparison.scenario
     if len(scenario.arms) == 1 or set(CONTROLS) & set(scenario.arms) or not comparison.run or comparison.run.is_real:
+        return None
+    if not comparison.all_arms.has_better_side:
         return None
     try:
         ControlRules.require_applicable(scenario)

@@ -10,11 +10,12 @@ from ..comparisons.caveats import have_same_results, have_same_times
 from ..comparisons.comparison import Comparison
 from ..comparisons.pair import Pair, compare_pair
 from ..comparisons.paired_tasks import PairedTasks
-from ..comparisons.ranked_arms import RankedArms
+from ..comparisons.ranked_arms import ArmResult, RankedArms
 from ..comparisons.speedups import notable_speedup
 from ..measures.diagnosis import ABOUT_THE_TARGET, ERRORS, UNTRAINED
 from ..measures.records import Finding
 from .causes import about_factors, slow_single_worker, where_time_went
+from .diagnosis import findings_of
 from .equal_work import about_durations, about_equal_time, omitted_averages
 from .headline import why_untimed
 from .names import AVERAGING_GOAL
@@ -35,7 +36,7 @@ def sentences(comparison: Comparison) -> list[str]:
         lines += _unmeasured(block.tasks)
 
     tasks = comparison.all_arms.tasks
-    diagnosis = [finding.sentence for finding in _findings(tasks, tasks.scenario.arms)]
+    diagnosis = [finding.sentence for finding in _findings(comparison.all_arms, tasks.scenario.arms)]
     return [*dict.fromkeys(lines), *why_untimed(tasks), *closing_remarks(comparison), *diagnosis]
 
 
@@ -90,7 +91,7 @@ def _paragraph(block: RankedArms, pair: Pair, with_time: bool) -> Iterator[str]:
         yield f"They differ in {settings}."
 
     cautions = []
-    for finding in _findings(tasks, pair.names):
+    for finding in _findings(block, pair.names):
         if finding.kind in UNTRAINED and pair.is_timed:  # the verdict has it
             continue
         is_predicate = finding.kind in (*UNTRAINED, *ABOUT_THE_TARGET)
@@ -107,9 +108,10 @@ def _verdict(block: RankedArms, pair: Pair) -> Iterator[str]:
         yield from omitted_averages(block.tasks, pair.names)
 
 
-def _findings(tasks: PairedTasks, arms: Iterable[str]) -> list[Finding]:
+def _findings(block: RankedArms, arms: Iterable[str]) -> list[Finding]:
     """Return the diagnosis of some arms, except for the errors that the run has raised."""
-    return [each for arm in arms for each in tasks.diagnostics[arm].findings.values() if each.kind not in ERRORS]
+    findings = [finding for arm in arms for finding in findings_of(ArmResult(block, arm)).values()]
+    return [finding for finding in findings if finding.kind not in ERRORS]
 
 
 def _same_as(tasks: PairedTasks, arm: str, others: Iterable[str]) -> str | None:

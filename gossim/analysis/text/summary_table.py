@@ -72,6 +72,8 @@ def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
     if averages(scenario) and not scenario.target:
         heading = f"averaging\ntime\n[{scenario.time_unit}]"
         measures = measures | {AVERAGING_TIME: (heading, "{:.4g}", 1), BIAS: (BIAS, "{:.3g}", 1)}
+    if scenario.target and scenario.target.measure == "consensus_variance":
+        measures = measures | {"consensus_variance": ("consens.\nvariance", "{:.3g}", 1)}
     for name in scenario.metric_columns:
         if of_mean_model(name) == name or name.startswith(("own_test_", "averaged_test_")) or name == "worst_test_loss":
             measures = {**measures, name: _optional_measure(name, summary[name])}

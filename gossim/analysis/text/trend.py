@@ -110,7 +110,7 @@ def _best_setting(trend: Trend) -> Iterator[str]:
     wording = wording_of(trend, pair)
     best, runner_up = (_values(trend, [name]) for name in (pair.winner, pair.loser))
     basis = " after its longer runs" if pair.durations and pair.durations.longer == pair.winner else ""
-    yield f"The best median{basis} is that of {best}, before {runner_up}{wording.doubt or wording.mark}."
+    yield f"The best median{basis} is that of {best}, before {runner_up}{wording.doubt}."
 
 
 def _subject(trend: Trend) -> str:

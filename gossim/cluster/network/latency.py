@@ -10,10 +10,11 @@ from pydantic import Discriminator, Tag, model_validator
 
 from ...readers.from_file import FromFile, Reading
 from ...readers.matrices.labels import as_integers
-from ...readers.matrices.matrix import Matrix, MatrixChoices, matrix_name, read_matrix
+from ...readers.matrices.matrix import Matrix, MatrixChoices
+from ...readers.matrices.rows import MatrixSource, read_source, source_name
 from ...readers.text.column_units import unit_validator
 from ...rng import Purpose
-from ...schema.fields import AS_TUPLE, FileName, Frozen, Indices, PositiveQuantity, Quantity
+from ...schema.fields import AS_TUPLE, Frozen, Indices, PositiveQuantity, Quantity
 from ...schema.unit_names import TIME
 from ...schema.violations import rule_error
 from ..durations import Distribution, DurationDistribution
@@ -22,13 +23,12 @@ from .places import PlaceLatency
 
 
 class LatencyMatrix(FromFile):
-    """A matrix of one-way latencies in a CSV file, with a row for each sender and a column for each receiver.
+    """A matrix of one-way latencies, with a row for each sender and a column for each receiver.
 
-    The diagonal is ignored. If one arm has fewer workers than the others, it uses the first rows and columns. Instead
-    of a matrix, the file may hold the output of ping for your links.
+    The diagonal is ignored. If one arm has fewer workers than the others, it uses the first rows and columns.
 
     Attributes:
-        matrix: The path of the file, which holds either a matrix or the output of ping.
+        matrix: A list of rows, or the path of a file that holds a matrix as CSV or the output of ping for your links.
         unit: The unit of the latencies, such as `ms`. If neither this key nor the file gives a unit, seconds are
             assumed.
         factor: The factor by which all latencies are multiplied. Use 0.5 if the file holds round-trip times. Null
@@ -38,7 +38,7 @@ class LatencyMatrix(FromFile):
             nothing.
     """
 
-    matrix: FileName
+    matrix: MatrixSource
     unit: Annotated[str, unit_validator(TIME)] | None = None
     factor: PositiveQuantity | None = None
     mirror: bool | None = None
@@ -46,10 +46,10 @@ class LatencyMatrix(FromFile):
     @property
     def source(self) -> str:
         """The name of the matrix in messages."""
-        return matrix_name(self.matrix, "s")
+        return source_name(self.matrix, "s")
 
     def read(self) -> Reading[Matrix]:
-        return read_matrix(self.matrix, "s", MatrixChoices(self.unit, self.mirror, self.factor is not None))
+        return read_source(self.matrix, "s", MatrixChoices(self.unit, self.mirror, self.factor is not None))
 
     def labelled_inputs(self) -> dict[str, tuple[str, ...]]:
         return {self.source: self.read().content.machines}

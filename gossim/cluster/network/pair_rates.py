@@ -8,8 +8,9 @@ from pydantic import Discriminator, PrivateAttr, Tag, model_validator
 
 from ...readers.from_file import FromFile, Reading, cache_by_file, try_reading
 from ...readers.matrices.matrix import Matrix, MatrixChoices, align_matrix, matrix_name, read_matrix
+from ...readers.matrices.rows import MatrixSource, read_source, source_name
 from ...readers.text.column_units import unit_validator
-from ...schema.fields import AS_TUPLE, FileName, Frozen, Indices, PositiveQuantity
+from ...schema.fields import AS_TUPLE, Frozen, Indices, PositiveQuantity
 from ...schema.unit_names import RATE
 from ...schema.violations import broken_at
 from ..durations import Distribution, RateDistribution
@@ -45,15 +46,14 @@ Uplink = Annotated[
 
 
 class BandwidthMatrix(FromFile):
-    """A matrix of bandwidths in a CSV file, with a row for each sender and a column for each receiver.
+    """A matrix of bandwidths, with a row for each sender and a column for each receiver.
 
     The diagonal is ignored. If the latencies also come from a matrix, gossim matches the two matrices by the machine
     names in their headers. The latency matrix determines the order of the workers. If one arm has fewer workers than
-    the others, it uses the first rows and columns. Instead of a matrix, the file may hold the output of iperf3 for your
-    links.
+    the others, it uses the first rows and columns.
 
     Attributes:
-        matrix: The path of the file, which holds either a matrix or the output of iperf3.
+        matrix: A list of rows, or the path of a file that holds a matrix as CSV or the output of iperf3 for your links.
         unit: The unit of the bandwidths, such as `Mbit/s`. If neither this key nor the file gives a unit, bytes per
             second are assumed.
         factor: The factor by which all bandwidths in the file are multiplied. Null leaves them unchanged.
@@ -65,7 +65,7 @@ class BandwidthMatrix(FromFile):
             distribution, or null for no limit. `fastest` is the highest rate in the worker's column.
     """
 
-    matrix: FileName
+    matrix: MatrixSource
     unit: Annotated[str, unit_validator(RATE)] | None = None
     factor: PositiveQuantity | None = None
     mirror: bool | None = None
@@ -76,13 +76,13 @@ class BandwidthMatrix(FromFile):
     @property
     def source(self) -> str:
         """The name of the matrix in messages."""
-        return matrix_name(self.matrix, "B/s")
+        return source_name(self.matrix, "B/s")
 
     def read(self) -> Reading[Matrix]:
         choices = MatrixChoices(self.unit, self.mirror, self.factor is not None)
         latency = self._latency
-        if latency is None:
-            return read_matrix(self.matrix, "B/s", choices)
+        if latency is None or not isinstance(self.matrix, str):  # rows have no labels
+            return read_source(self.matrix, "B/s", choices)
         return _read_aligned(self.matrix, choices, latency.read().content.machines, latency.source)
 
     def labelled_inputs(self) -> dict[str, tuple[str, ...]]:

@@ -169,13 +169,13 @@ def _matrix_from_table(text: TableText, base_unit: str, choices: MatrixChoices) 
 
     numbers = numbers_in(cells, separator, where, notes)
     half = zero_half(numbers, size)
-    if half and _mirrors_zeros(file, half, base_unit, choices, notes):
+    if half and mirrors_zeros(file, half, base_unit, choices, notes):
         numbers = mirrored(numbers, size)
     require(SECONDS if base_unit == "s" else POSITIVE, numbers, cells, where)
 
     heading = " ".join(cell for line in above for cell in line.cells if cell not in side) + f" ({cell_unit})"
     stated_unit = _stated_unit(file, heading, base_unit, choices)
-    unit = stated_unit or _assumed_unit(file, heading, top, numbers, base_unit, notes, choices.format_hint)
+    unit = stated_unit or assumed_unit(file, heading, top, numbers, base_unit, notes, choices.format_hint)
     notes += _notes_on_heading(file, heading, unit, base_unit, choices)
 
     factor = UNITS[unit].factor
@@ -197,7 +197,7 @@ def _matrix_from_table(text: TableText, base_unit: str, choices: MatrixChoices) 
     return Reading(matrix, notes)
 
 
-def _mirrors_zeros(file: str, half: str, base_unit: str, choices: MatrixChoices, notes: list[str]) -> bool:
+def mirrors_zeros(file: str, half: str, base_unit: str, choices: MatrixChoices, notes: list[str]) -> bool:
     """Return whether the zeros in this half of a matrix stand for the other half. A default adds a note."""
     if choices.mirror is not None:
         return choices.mirror
@@ -353,7 +353,7 @@ def _unclear_unit(heading: str, labels: list[str], base_unit: str, is_implausibl
     return None
 
 
-def _assumed_unit(
+def assumed_unit(
     file: str,
     heading: str,
     labels: list[str],

@@ -38,7 +38,7 @@ def test_the_axes_end_soon_after_the_values_and_the_errors_have_settled(tmp_path
 
 @pytest.mark.parametrize("figure", ["values", "mean_error"])
 def test_a_miss_and_a_late_disturbance_keep_their_part_of_the_axis(figure):
-    with_miss = run(RING | {"arms": ["dpsgd", "sgd"]}).plot(figure)
+    with_miss = run(RING | {"arms": ["dpsgd", {"name": "gosgd_push", "push_probability": 0.001}]}).plot(figure)
     assert end_of(with_miss) == 600
     assert "continues" not in drawn_text(with_miss)
 

@@ -156,6 +156,9 @@ def check_time_shares(run, axes):
 
 def check_distance_map(run, axes):
     distances = run.rows("workers", axes.get_title()).pivot(index="worker", columns="time_s", values="distance")
+    intervals_s = np.diff(distances.columns)
+    if intervals_s[-1] < 0.999 * intervals_s.max():  # the run has ended between two probes, and time must run evenly
+        distances = distances.iloc[:, :-1]
     (cells,) = axes.collections
     assert isinstance(cells, QuadMesh)
     assert_close(cells.get_array().filled(np.nan), distances)

@@ -103,7 +103,7 @@ MEANS = {
 
 
 def time_spent(run, arm, text):
-    shares = 100 * run.time_shares(arm).iloc[0]
+    shares = 100 * run.time_shares(arm, "seed").median()
     shown = shares[shares >= 1].sort_values(ascending=False)
     assert re.findall("|".join(shares.index), text) == list(shown.index)
     return list(shown)
@@ -150,7 +150,7 @@ def lost_weight(run, arm, other, text):
 def kept_weight(run, arm, other, text):
     error = (run.probes["alpha_sum"] - 1).abs().max()
     assert error < 1e-12
-    return [1, error]
+    return [1]
 
 
 def wrong_weight(run, arm, other, text):
@@ -186,9 +186,9 @@ CLAUSES = {
     "@: the total mixing weight Σα fell .*? seeds": lost_weight,
     "in @, #% of the weight lost": lambda run, arm, other, text: [100 * run.median(arm, "alpha_lost")],
     "@: Σα, including .*? seeds": wrong_weight,
-    "Σα stayed #, up to a rounding error of #": kept_weight,
+    "Σα stayed #(?=[.])": kept_weight,
     "in flight held #% of .*?Σα in @": lambda run, arm, *_: [100 * run.median(arm, "mean_alpha_in_flight")],
-    "Worker # held #% of .*?Σα in @": lambda run, arm, *_: [*run.stragglers, 100 * run.median(arm, "largest_alpha")],
+    "[Ww]orker # held #% of .*?Σα in @": lambda run, arm, *_: [*run.stragglers, 100 * run.median(arm, "largest_alpha")],
     r"@ vs @, final \w+: no significant difference \(.*?\)": difference_sentence,
     r"@ ends at suboptimality #(?:, against # for @)?": lambda run, arm, other, text: [
         run.median(name, run.loss) for name in (arm, other) if name

@@ -54,7 +54,7 @@ def test_a_target_is_not_held_if_over_a_third_of_the_later_probes_of_all_seeds_m
     assert target_not_held(task, {0: unsteady, 1: probes([3] + [1] * 6)}) is None  # 3 of 9
     seeds, trouble = target_not_held(task, {0: unsteady, 1: probes([3] + [1] * 5)})
     assert seeds == [0]
-    assert trouble.text == "does not stay at test loss 1: it misses it at 38% of 8 later probes"
+    assert (trouble.kind, trouble.facts) == ("target_not_held", {"missed": 3, "later": 8})
     assert target_not_held(task, {0: probes([3, 1, 2, 2])}) is None  # too few misses
 
 

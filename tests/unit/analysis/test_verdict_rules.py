@@ -96,7 +96,7 @@ def test_work_is_called_equal_if_both_its_limit_and_its_amount_are(limit, steps)
     for comparison in (run, sweep):
         text = headline_of(comparison)
         assert text.startswith("After 100" if (limit, steps) == (100, 400) else "At the end of the runs")
-        assert ("untested" in text) == (comparison is sweep)
+        assert text.endswith("There are too few seeds to test every difference: that needs repeats=3.")
     assert with_longer_runs(run.all_arms.tasks, "ant", "sync").ratio == 3
     assert with_longer_runs(run.all_arms.tasks, "sync", "ant") is None
 
@@ -161,7 +161,7 @@ def test_another_number_of_workers_has_its_own_baseline_only_if_that_is_synchron
     assert run.all_arms.baselines.of("bee") == baseline
 
 
-@pytest.mark.parametrize("untrained", ["", "learned nothing"])
+@pytest.mark.parametrize("untrained", [False, True])
 @pytest.mark.parametrize("key", [LATENCY, "arms.ant.optimizer.learning_rate"])
 def test_conditions_form_blocks_and_settings_compete_within_one(key, untrained):
     run = compared_variants(around(ant=10, sync=30), {key: [0.1, 0.2]}, {"untrained": untrained})
@@ -176,11 +176,26 @@ def test_a_key_names_the_same_setting_for_one_arm_as_for_all(key):
     assert path_within_arm(sweep, key) == path_within_arm(sweep, f"arms.ant.{key}") == key.split(".")
 
 
-@pytest.mark.parametrize("times_s", [(10, 10, 30), (10, 30, 30)])
-def test_a_sweep_follows_the_arm_that_is_most_often_first(times_s):
-    points = {value: around(ant=time_s, bee=20, sync=50) for value, time_s in enumerate(times_s, 1)}
-    leader = "ant" if np.median(times_s) < 20 else "bee"
-    assert {pair.names for _, pair in compared_sweep(points).followed} == {(leader, "sync")}
+@pytest.mark.parametrize(
+    ("ant_s", "bee_s", "followed"),
+    [
+        ([18, 18, 24], [20, 20, 20], ["ant", "ant", "ant"]),
+        ([18, 18, 25], [20, 20, 20], ["ant", "ant", "bee"]),
+        ([17, 24, 24], [20, 20, 20], ["bee", "bee", "bee"]),
+        ([18, 18, np.nan], [20, 20, 900], ["ant", "ant", "bee"]),
+    ],
+)
+def test_a_sweep_follows_the_arm_that_is_most_often_first_unless_another_leads_by_a_quarter(ant_s, bee_s, followed):
+    points = {n: {"ant": [ant_s[n - 1]], "bee": [bee_s[n - 1]], "sync": [950]} for n in (1, 2, 3)}
+    assert [pair.names for _, pair in compared_sweep(points).followed] == [(arm, "sync") for arm in followed]
+
+
+@pytest.mark.parametrize(("bee_s", "followed"), [([9, 19, 10, 20, 11], "ant"), ([17, 18, 18.5, 17.5, 19], "bee")])
+def test_with_a_test_only_a_significant_lead_replaces_the_followed_arm(bee_s, followed):
+    ant_s = [19, 20, 20.5, 19.5, 21]
+    usual = {"ant": ant_s, "bee": [30, 31, 32, 33, 34], "sync": [50, 52, 54, 56, 58]}
+    points = {1: usual, 2: usual, 3: usual | {"bee": bee_s}}
+    assert compared_sweep(points).followed[2].pair.names == (followed, "sync")
 
 
 @pytest.mark.parametrize("count", [5, 6])
