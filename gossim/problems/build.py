@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-import numpy as np
 import torch
 
 from ..errors import InputError
 from .checks.check import check_gradients as check_gradients
 from .closed_form import AverageProblem, NoiseProblem, QuadraticProblem
 from .data import load_data, worker_indices
-from .data._precision import check_float32_points, require_float32_precision
+from .data._precision import require_float32_precision
 from .data._targets import IGNORED
 from .device import device_named as device_named
 from .device import repeatable
@@ -24,18 +23,16 @@ from .models.noise import Noise
 from .models.objective import Objective
 from .models.quadratic import Quadratic
 from .objective_problem import ObjectiveProblem
+from .point_precision import float32_warnings
 from .points import Points
 from .problem import Problem
 from .sampling.minibatches import Reshuffled, Sampling
-from .sampling.samples import Samples, evenly_spaced
+from .sampling.samples import Samples
 from .settings import ProblemSettings
 from .starts import require_start_size
 
 DTYPES = {"float32": torch.float32, "float64": torch.float64, "tf32": torch.float32}
 """The storage dtype for each `dtype` of a scenario. TF32 arithmetic is enabled by `device.repeatable`."""
-
-COMPARED_NUMBERS = 2**18
-"""The number of coordinates, over evenly spaced workers, whose rounding to float32 is checked."""
 
 
 def check_partitions(settings: ProblemSettings, workers: int, seeds: Iterable[int]) -> None:
@@ -159,32 +156,8 @@ def cautions(settings: ProblemSettings, problem: Problem, workers: int, seed: in
                 "with `problem.autocast: bfloat16`"
             )
     if problem.dtype == torch.float32:
-        for location, points in _given_points(settings, problem.dim, workers, seed).items():
-            warning = check_float32_points(location, points)
-            if warning is not None:
-                warnings.append(warning)
+        warnings += float32_warnings(settings, problem.dim, workers, seed)
     return warnings
-
-
-def _given_points(settings: ProblemSettings, dim: int, workers: int, seed: int) -> dict[str, np.ndarray]:
-    """Return the sets of points `(count, dim)` whose distances a run measures, by their keys in the scenario."""
-    given = {}
-    if isinstance(settings.model, Formula):
-        own = settings.model.points()
-        given = {f"problem.model.{key}": own.get(key) for key in (settings.model.start_key, "optimum")}
-    if not isinstance(settings.start, str):
-        given["problem.start"] = settings.given_start(dim)
-    chosen = evenly_spaced(workers, min(workers, max(2, COMPARED_NUMBERS // dim))).tolist()
-    sets = {}
-    for location, points in given.items():
-        if points is not None:
-            sets[location] = np.stack(
-                [points.of(worker, workers, seed) for worker in (chosen if points.differ else [0])]
-            )
-    if len(sets) > 1:  # the loss depends on the distance between a start and an optimum
-        together = np.concatenate(list(sets.values()))
-        sets[" and ".join(sets)] = together
-    return sets
 
 
 def _formula_problem(

@@ -7,7 +7,8 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from ...errors import NeedsTorch
+from ...errors import InputError, NeedsTorch
+from ...problems.point_precision import float32_warnings
 from ...process.gc_control import gc_paused
 from ...program import Op
 from ...scenario.arm import Arm
@@ -21,7 +22,7 @@ from .problems import problem_of
 def require_supported(arm: Arm) -> None:
     """Raise NeedsTorch if a setting of an arm, other than its problem and its algorithm, needs PyTorch."""
     needs = {
-        "dtype": arm.dtype == "tf32",
+        "dtype": arm.dtype == "tf32" or _has_rounded_points(arm),
         "device": arm.device == "cuda",
         "save_models": arm.save_models != "none",
         "probe.gradient_gap": arm.probe.gradient_gap,
@@ -31,6 +32,16 @@ def require_supported(arm: Arm) -> None:
     for key, is_needed in needs.items():
         if is_needed:
             raise NeedsTorch(f"{key}: needs PyTorch; the executor 'numpy' only trains and probes")
+
+
+def _has_rounded_points(arm: Arm) -> bool:
+    """Return whether float32 changes the workers' points. Only a run with PyTorch warns of that, or rejects it."""
+    if arm.dtype != "float32" or arm.problem is None:
+        return False
+    try:
+        return bool(float32_warnings(arm.problem, arm.problem.parameters() or 1, arm.workers, seed=0))
+    except InputError:
+        return True
 
 
 class NumpyFactory:
