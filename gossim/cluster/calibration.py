@@ -135,10 +135,12 @@ def network_section(fitted: Fit, nominal_bytes_per_s: float | None = None) -> di
         raise InputError(
             f"the measured rate, {rate:.4g} bytes/s, exceeds the link's nominal {nominal_bytes_per_s:.4g} bytes/s"
         )
+
     section: dict[str, object] = {"latency_s": _round_to_four_digits(fitted.latency_s)}
     section["bandwidth_bytes_per_s"] = _round_to_four_digits(
         rate if nominal_bytes_per_s is None else nominal_bytes_per_s
     )
+
     if nominal_bytes_per_s is not None:
         section["efficiency"] = _round_to_four_digits(rate / nominal_bytes_per_s)
     if fitted.overhead_s is not None:

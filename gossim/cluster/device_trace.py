@@ -99,8 +99,10 @@ def _read(file: str, columns: tuple[str, ...], units: TraceUnits) -> Reading[tup
     for column, (key, usual) in zip(columns, COLUMNS.items(), strict=True):
         factor = table.factor(column, usual, getattr(units, key), f"units: {{{{{key}: {{}}}}}}", SAMPLES)
         values.append([number * factor for number in table.numbers(column, POSITIVE)])
+
     if columns[0] in STEMS and not SAMPLES.search((name := table.header[table.column_index(columns[0])]).lower()):
         table.notes.append(f"column {name}: is read as the time of one sample, in {file}")
+
     for column in filter(table.has, WORKER_COLUMNS):
         for worker, number in enumerate(table.numbers(column)):
             if number != worker:

@@ -234,6 +234,7 @@ def measured_in(wanted: str | None) -> AfterValidator:
     def check(distribution: Distribution) -> Distribution:
         if not isinstance(distribution, Empirical):
             return distribution
+
         if wanted is None and (
             stated := distribution.unit or next(iter(stated_units(distribution.column).units), None)
         ):
@@ -244,6 +245,7 @@ def measured_in(wanted: str | None) -> AfterValidator:
             )
         if wanted and distribution.unit and UNITS[distribution.unit].quantity != UNITS[wanted].quantity:
             raise broken_at(("unit",), distribution.unit, f"is not a unit of {UNITS[wanted].quantity}")
+
         distribution._usual = wanted
         try_reading(distribution, distribution.read)
         return distribution

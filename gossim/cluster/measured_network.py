@@ -48,8 +48,10 @@ def measured_network(
         if all(Content.NCCL in kinds for kinds in contents.values()):
             fitted = through_largest(fitted, times, collective)
         return MeasuredNetwork(fitted, times, reports)
+
     if other := next((file for file, kinds in contents.items() if not kinds & LINK_TESTS), None):
         raise InputError(f"{other}: cannot be combined with the output of ping or iperf3; give one or the other")
+
     values: list[float] = []
     reports = []
     for content, quantity in ((Content.PING, "latency"), (Content.IPERF, "bandwidth")):

@@ -60,6 +60,7 @@ class TimesOf(FromFile):
         by_kind = seeds.get(seed) or list(seeds.values())[seed % len(seeds)]
         if kind in by_kind:
             return by_kind[kind]
+
         same_activity = [
             pair for of_seed in seeds.values() for pair in of_seed.items() if pair[0].activity == kind.activity
         ]
@@ -68,6 +69,7 @@ class TimesOf(FromFile):
         for other, times in sorted(same_activity, key=lambda pair: pair[0].size_bytes):
             if abs(other.members - kind.members) == nearest:
                 by_size.setdefault(other.size_bytes, []).extend(times)
+
         if not by_size or not min(by_size) / SIZE_TOLERANCE <= kind.size_bytes <= max(by_size) * SIZE_TOLERANCE:
             raise RunError(f"times_of: the real run measured no {kind.activity} of about {kind.size_bytes:,} bytes")
         return np.interp([kind.size_bytes], list(by_size), [np.mean(times) for times in by_size.values()])

@@ -155,6 +155,7 @@ def cautions(settings: ProblemSettings, problem: Problem, workers: int, seed: in
                 "problem: computes in float16 without loss scaling, so small gradients become 0; use bfloat16, as "
                 "with `problem.autocast: bfloat16`"
             )
+
     if problem.dtype == torch.float32:
         warnings += float32_warnings(settings, problem.dim, workers, seed)
     return warnings

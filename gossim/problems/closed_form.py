@@ -108,6 +108,7 @@ class QuadraticProblem(FormulaProblem):
         self.dim = spec.dim
         self.dtype = dtype
         self.device = device
+
         points = spec.points()
         self.gradient_norm = spec.gradient_norm
         if spec.hessian is not None:
@@ -117,13 +118,16 @@ class QuadraticProblem(FormulaProblem):
         else:
             curvatures = torch.logspace(0, 1, spec.dim, spec.condition_number, dtype=dtype, device=device)[None]
         optima = torch.from_numpy((points["optimum"] or Points(1.0, spec.dim)).rows(workers, seed))
+
         self.own_curvatures = curvatures.to(device, dtype)
         self.own_optima = optima.to(device, dtype)
         self.curvatures = self.own_curvatures.mean(dim=0)
         self.optimum = _minimizer(curvatures, optima).to(device, dtype)
+
         self.deviation = [spec.gradient_noise / size**0.5 for size in batch_sizes]
         self.equal_batch_sizes = len(set(batch_sizes)) == 1
         self.keys = StepKeys(seed, Purpose.GRADIENT_NOISE, workers, device)
+
         self.by_worker = [
             key for key, rows in (("own_curvatures", curvatures), ("own_optima", optima)) if len(rows) > 1
         ]

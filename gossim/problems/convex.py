@@ -66,12 +66,14 @@ class _Objective:
         assert isinstance(settings.model, Logistic)
         if data.views or data.in_files:
             raise InputError("probe.suboptimality: needs fixed samples in memory, without augmentation")
+
         self.model = settings.model
         self.l2 = settings.l2
         self.weights = weights
         self.is_regression = data.task == "regression"
         self.targets = data.train_y.astype(float) if self.is_regression else np.eye(data.classes)[data.train_y]
         self.width = 1 if self.model.binary else data.outputs
+
         stored = data.train_x.reshape(len(weights), -1)
         self.inputs = np.asarray(stored, float)
         is_direct = self.is_regression and stored.shape[1] <= DIRECT_FEATURES

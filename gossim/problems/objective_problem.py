@@ -42,6 +42,7 @@ class ObjectiveProblem(FormulaProblem):
         self.keys = StepKeys(seed, Purpose.OBJECTIVE, workers, torch.device("cpu"))
         self.identities = [(worker, workers, seed) for worker in range(workers)]
         self.measured: Sequence[int] = range(workers)
+
         self.function = spec.imported()
         self.arguments = copy.deepcopy(spec.model_extra or {})
         try:

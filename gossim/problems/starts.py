@@ -65,6 +65,7 @@ def check_points(problem: ProblemSettings, workers: int) -> None:
     if isinstance(model, Formula) and (conflict := model.unfit_workers(workers)):
         key, rule = conflict
         raise broken_at(("problem", "model", key), model.model_dump(mode="json")[key], rule)
+
     if problem.start == "shared":
         return
     if problem.start_from is not None:
@@ -74,6 +75,7 @@ def check_points(problem: ProblemSettings, workers: int) -> None:
     if isinstance(model, Formula) and problem.start == "independent":
         rule = f"the model '{model.name}' has no random initial weights; use a mapping such as {{distribution: norm}}"
         raise broken_at(path, shown, rule)
+
     points = problem.given_start()
     if points and points.dim and (reason := points.unfit(workers)):
         raise broken_at(path, shown, reason)

@@ -103,6 +103,7 @@ def check(data: RunData) -> None:
             counts[name] = (
                 piece_counts[0] if len(piece_counts) == 1 else pd.concat(piece_counts).groupby(level=RUN).sum()
             )
+
     probe_counts = counts["probes"]
     row_counts = counts["workers"]
     for arm, seed in probe_counts.index.union(row_counts.index):
@@ -111,6 +112,7 @@ def check(data: RunData) -> None:
         if row_counts.get((arm, seed), 0) != probes * workers:
             details = f"arm {arm!r} with seed {seed}, and probes.parquet has {probes} probes of {workers} workers"
             raise InputError(f"workers.parquet does not have one row per worker and probe for {details}")
+
     if not _is_in_order(data, "probes", ["time_s"]) and data.probes.duplicated([*RUN, "time_s"]).any():
         raise InputError("probes.parquet has two rows for the same time")
     keys = ["time_s", "worker"]
@@ -130,6 +132,7 @@ def _is_in_order(data: RunData, table: str, by: Sequence[str]) -> bool:
         rows = piece if last is None else pd.concat([last, piece], ignore_index=True)
         if rows.empty:
             continue
+
         arms, seeds = (rows[name].to_numpy() for name in RUN)
         task_changes = (arms[1:] != arms[:-1]) | (seeds[1:] != seeds[:-1])
         increases = np.zeros(len(rows) - 1, dtype=bool)
@@ -138,6 +141,7 @@ def _is_in_order(data: RunData, table: str, by: Sequence[str]) -> bool:
             increases = (values[1:] > values[:-1]) | ((values[1:] == values[:-1]) & increases)
         if not (task_changes | increases).all():
             return False
+
         new = [
             (arms[index], seeds[index]) for index in (*([0] if last is None else []), *np.flatnonzero(task_changes) + 1)
         ]

@@ -170,6 +170,7 @@ class Parts:
         """
         if self.folder.is_symlink() or path.is_symlink() or not path.is_file():
             return None
+
         try:
             with zipfile.ZipFile(path) as archive:
                 about = json.loads(archive.read(ABOUT))

@@ -28,6 +28,7 @@ def cut(frames: Iterable[pd.DataFrame], rows: int | None = None) -> Iterator[pd.
     pending: list[pd.DataFrame] = []
     count = 0
     pieces = 0
+
     for frame in frames:
         while count + len(frame) >= max_rows:
             yield concat_tables("", [*pending, frame.iloc[: max_rows - count]])
@@ -37,6 +38,7 @@ def cut(frames: Iterable[pd.DataFrame], rows: int | None = None) -> Iterator[pd.
             pieces += 1
         pending.append(frame)
         count += len(frame)
+
     if count or not pieces:
         yield concat_tables("", pending)
 

@@ -148,6 +148,7 @@ def _invalid_values(name: str, frame: pd.DataFrame) -> Iterator[str]:
             yield f"{column.name} is infinite in some rows"
         elif column.name in MEASURED and (values < 0).any():
             yield f"{column.name} is negative in some rows"
+
     if name == "timeline":
         if (frame["end_s"] < frame["start_s"]).any():
             yield "end_s is before start_s in some rows"

@@ -112,7 +112,8 @@ def about_factors(tasks: PairedTasks, pair: Pair, arm: str, subject: str) -> lis
         needs = "needs " + _as_many(speedup.samples_ratio, f"{speedup.unit} to reach the target")
         is_trade_off = (speedup.throughput_ratio - 1) * (speedup.samples_ratio - 1) > 0
         if _format_near_one(speedup.throughput_ratio) != "1.00":
-            sentences.append(f"{subject} {throughput}, {'but' if is_trade_off else 'and'} {needs}.")
+            conjunction = "but" if is_trade_off else "and"
+            sentences.append(f"{subject} {throughput}, {conjunction} {needs}.")
         elif _format_near_one(speedup.samples_ratio) != "1.00":
             sentences.append(f"{subject} {needs}.")
 

@@ -29,7 +29,8 @@ def about_communication(tasks: PairedTasks) -> str | None:
 
     # The momentum of sync_nesterov, which the two controls lack, may be the cause of its lead.
     fair = [arm for arm in against.winners if not unequal.get(arm) and arm != SYNC_NESTEROV]
-    beat = f"{joined(fair)} {'beat' if len(fair) > 1 else 'beats'}"
+    verb = "beat" if len(fair) > 1 else "beats"
+    beat = f"{joined(fair)} {verb}"
     prices = (_takes_longer(tasks, arm, control) for arm in fair for control in against.controls)
     price = next((f" However, {sentence}" for sentence in prices if sentence), "")
     if set(fair) & set(own):

@@ -73,14 +73,16 @@ def disturbance_label(disturbance: Disturbance) -> str:
 
 def _clause(disturbance: Disturbance) -> str:
     if disturbance.kind == "partition":
-        return f"the network was split into {'two' if disturbance.size == 2 else disturbance.size} groups"
+        count = "two" if disturbance.size == 2 else disturbance.size
+        return f"the network was split into {count} groups"
     return _state_of_workers(disturbance, "was", "were")
 
 
 def _state_of_workers(disturbance: Disturbance, singular: str, plural: str) -> str:
     subject = format_workers(disturbance.workers) if disturbance.workers else counted(disturbance.size, "random worker")
     factor = "" if disturbance.factor == 1 else f"{disturbance.factor:g}× "
-    return f"{subject} {singular if disturbance.size == 1 else plural} {factor}{disturbance.state}"
+    verb = singular if disturbance.size == 1 else plural
+    return f"{subject} {verb} {factor}{disturbance.state}"
 
 
 def _sentence(block: RankedArms, disturbance: Disturbance, arms: list[str]) -> str:

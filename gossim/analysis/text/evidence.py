@@ -13,7 +13,7 @@ from ..comparisons.speedups import visible_charge_s
 from ..measures.final_measures import OF_WHOLE_RUN, TO_TARGET
 from ..measures.throughput import THROUGHPUTS
 from .names import AVERAGING_GOAL, measure_words
-from .results import format_speedup
+from .results import format_range, format_speedup
 
 
 class Evidence:
@@ -110,14 +110,15 @@ class Evidence:
             return f"95% CI up to {formatter(high)}, {seeds} paired seeds"
         if high == math.inf:
             return f"95% CI {formatter(low)} or more, {seeds} paired seeds"
-        return f"95% CI {formatter(low)}{'–' if low >= 0 else ' to '}{formatter(high)}, {seeds} paired seeds"
+        return f"95% CI {format_range(low, high, formatter)}, {seeds} paired seeds"
 
     def _reached(self, name: str, goal: str) -> str:
         rows = self.rows[name]
         failures = self._failures(name)
         by = f" by {self._end(name)}" if rows["time_s"].count() else ""
         count = f"{rows[self.tasks.arrival].count()} of {counted(self.pair.seeds, 'seed')}"
-        return f"{name} reached {goal} in {count}{by}{f', and {failures}' if failures else ''}"
+        reached = f"{name} reached {goal} in {count}{by}"
+        return f"{reached}, and {failures}" if failures else reached
 
     def _failures(self, name: str) -> str:
         """Describe how many of the arm's tasks diverged or failed. Returns an empty string if none did."""

@@ -98,7 +98,8 @@ def values_in_words(key: str, values: Iterable[Any], with_arm: bool = True) -> s
     """Name some values of a key, as in `latency 1 ms and 10 ms`."""
     labels = [short_label(key, value) for value in values]
     if key == "workers":
-        return f"{joined_names(labels)} {'worker' if labels == ['1'] else 'workers'}"
+        noun = "worker" if labels == ["1"] else "workers"
+        return f"{joined_names(labels)} {noun}"
     return f"{short_key_words(key, with_arm=with_arm)} {joined_names(labels)}"
 
 

@@ -54,7 +54,8 @@ def differing_settings(
     phrases = [str(each) for each in sorted(differences, key=lambda each: not each.values)]
     if len(phrases) > MAX_SETTINGS:
         phrases[MAX_SETTINGS - 1 :] = [f"{len(phrases) - MAX_SETTINGS + 1} others"]
-    return f"the {'setting' if len(phrases) == 1 else 'settings'} {joined(phrases)}"
+    noun = "setting" if len(phrases) == 1 else "settings"
+    return f"the {noun} {joined(phrases)}"
 
 
 class _Difference(NamedTuple):

@@ -57,7 +57,8 @@ def shown_table(summary: pd.DataFrame, scenario: Scenario) -> ShownTable:
     """
     with_error = " ± standard error" if (summary["seeds"] > 1).any() else ""
     seeds = format_counts(summary["seeds"])
-    caption = f"at the end of the run; mean{with_error} over {seeds} {'seed' if seeds == '1' else 'seeds'}"
+    noun = "seed" if seeds == "1" else "seeds"
+    caption = f"at the end of the run; mean{with_error} over {seeds} {noun}"
     with_gradients = summary["consensus_distance"].notna().any()
     logged = {column: name for column in summary if (name := logged_name(str(column))) is not None}
     notes = [*dict.fromkeys(_caption_notes(scenario) if with_gradients else ())]

@@ -77,11 +77,13 @@ class Overlap(NamedTuple):
                 min(size_bytes, math.ceil(self.buckets * number))
                 for number in range(1, min(count, BUCKETS.maximum) + 1)
             ]
+
         if count > min(BUCKETS.maximum, size_bytes):
             raise InputError(
                 f"algorithm.buckets = {truncated_yaml(self.buckets)}: would split {size_bytes:,} bytes into {count:,} "
                 f"buckets; the limit is {min(BUCKETS.maximum, size_bytes):,}"
             )
+
         begins = [0, *ends[:-1]]
         forward = 1 - self.backward_share
         return [

@@ -185,11 +185,13 @@ def all_to_all_s(nodes: Sequence[int], size_bytes: float, links: Links, group_of
     peers = len(nodes) - 1
     groups = grouped(nodes, group_of)
     crossing = uplink_pairs(groups, rates)
+
     latency_s, pair_rate = np.zeros((2, len(groups), len(groups)))
     for row, column, sender, receiver, _ in group_pairs(groups):
         uplinks = (rates.capacity(end) / crossing[end] for end in rates.uplinks(sender, receiver))
         pair_rate[row, column] = min([rates.pair(sender, receiver), *uplinks])
         latency_s[row, column] = links.latency_s(sender, receiver)
+
     kinds = Counter((number, *rates.worker(node)) for number, group in enumerate(groups) for node in group)
     group, up, down = map(np.array, zip(*kinds, strict=True))
     ready = np.zeros(len(kinds))

@@ -141,9 +141,11 @@ def _read(file: str, choices: LogChoices) -> Reading[dict[int, _Rows]]:
     for name, times in seconds.items():
         host = hosts[name] or name
         rows[name] = _Rows(lines[name], times, "" if host.isdecimal() else host)
+
     notes = [*report.warnings, *(f"{file}: {line}" for line in report.drops())]
     if not choices.literal:
         notes.insert(0, f"{file}: is read as a {report.format}, using {join_truncated(report.used, '; ')}")
+
     if len(rows) == 1 and not (choices.literal and "".join(rows).isdecimal()):
         if choices.worker != "none":
             notes.append(f"{file}: has the steps of one worker, which all workers replay")

@@ -157,6 +157,7 @@ def simple_base_graph(nodes: Sequence[int], degree: int) -> list[WeightedEdges]:
     """
     if _smooth_part(len(nodes), degree) == len(nodes):
         return hyper_hypercube(nodes, degree)
+
     parts = _split_by_digits(nodes, degree + 1)
     sets = [[node for part in set_parts for node in part] for set_parts in parts]
     whole = [hyper_hypercube(members, degree) for members in sets]
@@ -164,6 +165,7 @@ def simple_base_graph(nodes: Sequence[int], degree: int) -> list[WeightedEdges]:
         _merge_sequences(hyper_hypercube(part, degree) for part in set_parts) if len(set_parts[0]) > 1 else whole[index]
         for index, set_parts in enumerate(parts)
     ]
+
     rounds = [[link for cube in whole if cube for link in cube[m % len(cube)]] for m in range(len(whole[0]))]
     for m in range(1 + len(inner[0])):
         links = _links_to_later(parts, sets, m, degree) if m < len(sets) - 1 else []

@@ -125,8 +125,10 @@ class EdgeList(MaybeDirected, FromFile):
                         f"{link.location}: gives the link of {link.i} and {link.j} the weight {link.weight:g}, but it "
                         f"already has {before.weight:g}{hint}"
                     )
+
         rows, columns = np.array(list(listed), dtype=np.int64).reshape(-1, 2).T
         weights = np.array([link.weight for link in listed.values()], dtype=np.float64)
+
         rest = np.setdiff1d(np.arange(workers), rows[rows == columns])
         diagonal = 1 - np.bincount(rows, weights, minlength=workers)[rest]
         rows = np.concatenate([rows, rest])

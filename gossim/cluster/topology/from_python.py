@@ -167,10 +167,12 @@ def _matrices(value: Any, location: str, findings: Findings, count: int = 1) -> 
         value = findings.unlabelled(frame_matrix(value, location, findings.notes), location, "rows").sparse()
     elif isinstance(value, list | tuple) and any(map(is_frame, value)):
         value = _frames_in_one_order(value, location, findings)
+
     if _is_array(value) and value.ndim == 3:
         value = list(value)
     elif isinstance(value, list | tuple) and value and getattr(value[0], "ndim", 0) == 1:
         value = [row.tolist() if _is_array(row) else row for row in value]
+
     if _is_rows(value):
         is_square = all(isinstance(row, list | tuple) and len(row) == len(value) for row in value)
         if count * len(value) ** 2 <= READABLE or not is_square:
@@ -178,10 +180,12 @@ def _matrices(value: Any, location: str, findings: Findings, count: int = 1) -> 
         if not all(type(cell) in (int, float) for row in value for cell in row):
             value = [[weight_of(cell, f"{location}: row {i}: ") for cell in row] for i, row in enumerate(value)]
         value = np.array(value)
+
     if isinstance(value, list | tuple) and count < READABLE**2 and not _is_nested(value, 5):
         return [_matrices(inner, location, findings, count * len(value)) for inner in value]
     if not _is_array(value):
         return value
+
     matrix = square_matrix(_numpy(value), f"{location}: ")
     if count * matrix.size**2 <= READABLE:
         return matrix.toarray().tolist()
@@ -211,6 +215,7 @@ def _edges(value: Any, directed: Any, location: str, findings: Findings) -> dict
         value = _link_lists(findings.unlabelled(frame_links(value, location), location, "nodes"), location)
     elif _is_array(value) and not hasattr(value, "tocoo"):
         value = _numpy(value).tolist()
+
     if _is_rows(value) and 3 * len(value) > READABLE and all(map(_is_link, value)):
         value = pack(np.array([(*link, np.nan)[:3] for link in value], dtype=np.float64))
     return {"edges": value, **decided}

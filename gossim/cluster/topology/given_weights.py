@@ -75,6 +75,7 @@ class GivenWeights:
                 f"does not average by a mixing matrix, so it would ignore the given weights{entry and f' ({entry})'}; "
                 f"for the links alone, write `{self.without}` in its topology"
             )
+
         rows = _wrong_sum(matrix, "row")
         columns = _wrong_sum(matrix.transposed(), "column")
         transpose = "; if the matrix has a row for each sender, transpose it" if bool(rows) != bool(columns) else ""
@@ -85,12 +86,14 @@ class GivenWeights:
                 yield f"needs a positive diagonal, but row {empty[0]} has {matrix.diagonal()[empty[0]]:.3g} there"
         else:
             yield rows and f"needs rows that sum to 1 (row stochastic), but {rows}{transpose}"
+
         negative = None if use == "average" else _first(matrix, lambda i, j, weight: weight < -ROUNDING)
         if negative:
             yield f"needs weights that are not negative, but {negative}"
         pair = asymmetry(matrix) if undirected else None
         if pair:
             yield f"needs a symmetric matrix, but {pair}"
+
         if columns and self.must_average:
             yield (
                 f"needs columns that sum to 1 too (doubly stochastic), but {columns}, so the workers would not agree "
@@ -101,6 +104,7 @@ class GivenWeights:
         """Return a warning if sums are only close to 1, and one if the workers will not agree."""
         if self.by_rule and self.workers > DENSE:
             return []
+
         warnings = []
         for matrix in self.matrices:
             kind, summed = ("column", matrix.transposed()) if _wrong_sum(matrix, "row") else ("row", matrix)
@@ -108,6 +112,7 @@ class GivenWeights:
                 return []
             if close := _wrong_sum(summed, kind, ROUNDING):
                 warnings = [f"{close}; the diagonal takes the difference from 1"]
+
         if self.workers > DENSE:
             return warnings
         second = second_modulus(product(self.matrices))

@@ -55,12 +55,14 @@ def _mismatch(loop: TorchLoop, points: list[torch.Tensor]) -> str | None:
     problem = loop.problem
     count = 2 if is_large(problem) else max(2, min(problem.chunk, affordable_samples(problem)))
     inputs, targets = problem.samples.read(problem.samples.test, slice(count))
+
     size = PIECE if len(targets) > PIECE else 1
     spans = [slice(first, first + size) for first in range(0, len(targets), size)]
     if problem.samples.batches:  # they cannot be sliced, and are always evaluated at the loader's batch size
         small_batches = [(inputs, targets)]
     else:
         small_batches = [(map_inputs(itemgetter(span), inputs), targets[span]) for span in spans]
+
     for x in (point.to(problem.dtype) for point in points):
         statistics = problem.statistics(x)
         whole, *chunks = problem.predictions(x, statistics, [(inputs, targets), *small_batches])
@@ -71,11 +73,13 @@ def _mismatch(loop: TorchLoop, points: list[torch.Tensor]) -> str | None:
                 "in eval mode its outputs for a sample depend on the other samples that are evaluated with it, so that "
                 "the losses would depend on the evaluation batch size (use GroupNorm or BatchNorm)"
             )
+
         if not _are_close(problem, loop.predict(x, inputs, targets).outputs, whole.outputs):
             return (
                 "its outputs in eval mode differ from those in a plain PyTorch loop; a dropout or BatchNorm layer "
                 f"may be referenced in two places; {LAMBDA_HINT}"
             )
+
         if whole.loss is not None and not _is_same_loss(problem.mean_loss([whole]), problem.mean_loss(chunks)):
             return (
                 "the loss that it returns is not the mean over the labels of a batch, so the reported losses would "

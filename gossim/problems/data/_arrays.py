@@ -85,6 +85,7 @@ def from_arrays(
     train_x, train_y = _validate_split(location, "train", *train, task)
     notes = tuple(note for name, values in columns.items() for note in respellings(location, name, values))
     columns = {name: column_ranks(location, name, values, len(train_y)) for name, values in columns.items()}
+
     given_samples = len(train_y)
     kept = None
     if test is None:
@@ -98,6 +99,7 @@ def from_arrays(
         columns = {name: values[kept] for name, values in columns.items()}
     else:
         test_x, test_y = _validate_split(location, "test", *test, task)
+
     if _form(train_x) != _form(test_x):
         raise InputError(
             f"{location}: test samples are {_describe(test_x)}, but training samples are {_describe(train_x)}"
@@ -111,6 +113,7 @@ def from_arrays(
         raise InputError(
             f"{location}: training targets have {lengths[0]} positions, but test targets have {lengths[1]}"
         )
+
     if task == "classification" and ignores and train_y.dtype.kind == "i":  # the labels are PyTorch's class indices
         data = Dataset(train_x, train_y, test_x, test_y, keeps_labels=True)
     elif task == "classification":
@@ -118,6 +121,7 @@ def from_arrays(
     else:
         data = Dataset(train_x, train_y, test_x, test_y)
     data = _with_vocabulary(location, data) if task == "tokens" else data
+
     data = replace(data, rows=kept, given_samples=given_samples)
     data = replace(data, narrow_inputs=_narrow_inputs(train[0], task) & _narrow_inputs((test or train)[0], task))
     return _with_declared_classes(location, replace(data, columns=columns, notes=(*data.notes, *notes)))
@@ -172,9 +176,11 @@ def _with_classes(location: str, train: Pair, test: Pair) -> Dataset:
     if values.dtype.kind == "i" and (train_x.dtype.names or (unread and values[0] >= 0)):
         train_y = converted(train_y, partial(numbered_labels, location, "train_y"))
         return Dataset(train_x, train_y, test_x, converted(test_y, partial(numbered_labels, location, "test_y")))
+
     train_y, test_y = (converted(y, partial(encode_labels, location, values)) for y in (train_y, test_y))
     names = tuple(map(str, values))
     renamed = names != tuple(map(str, range(len(names))))
+
     note = (
         f"{location}: the targets are read as {len(names)} classes, {truncated_yaml(list(names))}, numbered from 0 in "
         "this order"
@@ -191,12 +197,14 @@ def _with_declared_classes(location: str, data: Dataset) -> Dataset:
     unread = [y.survey for y in (data.train_y, data.test_y) if has_unread_labels(y)]
     if data.task == "regression" or not unread:
         return data
+
     if declared := max(survey.classes for survey in unread):
         if declared < data.classes:
             raise InputError(
                 f"{location}: the Dataset declares {declared} classes or tokens, but has {data.classes - 1}"
             )
         return replace(data, classes=declared)
+
     what, attribute = CLASS_ATTRIBUTES[data.task]
     note = (
         f"{location}: the number of {what}, {data.classes:,}, is inferred from {unread[0].inspected:,} samples; if the "
@@ -242,6 +250,7 @@ def _validate_split(location: str, part: str, inputs: Any, targets: Any, task: T
     x = inputs if is_mapped(inputs) or isinstance(inputs, OnDemand) else np.array(inputs)
     on_disk = task == "tokens" and is_mapped(targets) and targets.size > MAPPED_TOKENS
     y = targets if on_disk or isinstance(targets, OnDemand) else np.array(targets)
+
     if (not x.dtype.names and (x.ndim < 2 or x.dtype.kind not in "fiu")) or 0 in x.shape:
         raise InputError(
             f"{location}: {part}_x is {x.dtype} of shape {x.shape}; it must hold numbers and have at least two "
@@ -250,12 +259,14 @@ def _validate_split(location: str, part: str, inputs: Any, targets: Any, task: T
     if y.ndim == 0 or len(x) != len(y):
         count = f"has {len(y)}" if y.ndim else "is a scalar"
         raise InputError(f"{location}: {part}_x has {len(x)} samples, but {part}_y {count}")
+
     for name, values in fields_of(f"{part}_x", seen(x)).items():
         _require_finite(location, name, values)
         if values.dtype == np.uint64 and values.max() > np.iinfo(np.int64).max:
             raise InputError(
                 f"{location}: {name} contains {values.max()}, but PyTorch supports integers only up to 2**63 - 1"
             )
+
     if not (is_mapped(x) or x.dtype.names):
         x = converted(x, lambda values: values.astype(torch_type(values.dtype), copy=False))
     check = {"regression": _regression_targets, "classification": labels, "tokens": _token_targets}[task]

@@ -223,8 +223,10 @@ def _read(spec: DataSpec) -> Dataset:
     data = spec.hold_out(spec.load())
     for array in (data.train_x, data.train_y, data.test_x, data.test_y, *(data.validation or ())):
         seen(array).flags.writeable = False
+
     if isinstance(spec, ReadSpec):
         return data
+
     actual = {
         "classes": data.classes,
         "shape": data.input_shape,

@@ -49,7 +49,7 @@ def rank_values(strings: Sequence[str], location_of: Callable[[int], str]) -> np
     If all strings are numbers, they are sorted numerically, so that 2 comes before 10.
 
     Args:
-        texts: One string per sample.
+        strings: One string per sample.
         location_of: Maps a sample index to its location, for error messages.
 
     Raises:
@@ -57,10 +57,12 @@ def rank_values(strings: Sequence[str], location_of: Callable[[int], str]) -> np
     """
     values = dict.fromkeys(strings)
     numeric = all(math.isfinite(number_or_nan(text)) for text in values if text.lower() not in MISSING)
+
     # In a non-numeric column, "NA" may be a real value, such as the country code of Namibia.
     missing = next((text for text in values if text == "" or (numeric and text.lower() in MISSING)), None)
     if missing is not None:
         raise InputError(f"{location_of(strings.index(missing))}: a value is missing ({missing!r}); fill it in")
+
     written: dict[Decimal, str] = {}
     for text in values if numeric else ():
         other = written.setdefault(Decimal(text), text)
@@ -68,6 +70,7 @@ def rank_values(strings: Sequence[str], location_of: Callable[[int], str]) -> np
             raise InputError(
                 f"{location_of(strings.index(text))}: {text!r} is the same number as {other!r}; use one spelling"
             )
+
     ordered = [written[number] for number in sorted(written)] if numeric else sorted(values)
     rank_of = {text: rank for rank, text in enumerate(ordered)}
     return np.array([rank_of[text] for text in strings])

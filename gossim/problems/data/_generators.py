@@ -41,6 +41,7 @@ class Generators:
             self.all.append(torch.default_generator)
             self.of_gpus += torch.cuda.default_generators if torch.cuda.is_initialized() else ()  # not after a fork
             kinds = (*kinds, torch.Generator)
+
         # A function such as `random.random` is a method of the global generator.
         known = [*self.all, random.random.__self__, np.random.random.__self__]  # type: ignore[attr-defined]
         self.all += [

@@ -52,10 +52,12 @@ def check_float32_points(location: str, points: np.ndarray) -> str | None:
         )
     if np.ptp(points, axis=0).max() <= MIN_RELATIVE_RANGE * largest:
         return None
+
     errors = ((points.astype(np.float32) - points) / largest).var(axis=0)
     share = float(np.sqrt(errors.sum() / (points / largest).var(axis=0).sum()))
     if share <= MAX_ROUNDING_ERROR:
         return None
+
     message = (
         f"{location}: the numbers range {_resolution(points[:, errors.argmax()])}, so rounding errors are {share:.1%} "
         "of their spread; subtract their mean, or set dtype: float64"

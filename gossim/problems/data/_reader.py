@@ -53,6 +53,7 @@ class Reader:
         self.split = split
         self._used: set[int] = set()  # the generators that reads have used so far; only these are seeded per sample
         self._key = zlib.crc32(split.encode())
+
         self._generators = Generators(dataset)
         with self._generators.borrowed():
             self._generators.seed(0)
@@ -60,6 +61,7 @@ class Reader:
                 self.unused = self._unused_keys(dataset[0])
             except Exception as error:  # user code may raise anything
                 raise self._unreadable(0, error) from None
+
         self._generators = Generators(dataset)  # the first read may have created a generator, or imported torch
         self._first: Arrays | None = None
 

@@ -55,6 +55,7 @@ def tasks_of(parts: list[np.ndarray], integer_inputs: bool) -> Tasks:
     """Infer the task types from the targets of each split. `integer_inputs` is True if the inputs could be tokens."""
     if len({(part.shape[1:], part.dtype.kind in "fiu") for part in parts}) > 1 or not all(part.ndim for part in parts):
         return ANY_TASK  # loading the data reports the error
+
     targets = np.concatenate([part[:HEAD] if part.ndim > 1 and part.size > MAPPED_TOKENS else part for part in parts])
     kind = targets.dtype.kind
     several = targets.ndim > 1 and targets.shape[1:] != (1,)
@@ -62,12 +63,14 @@ def tasks_of(parts: list[np.ndarray], integer_inputs: bool) -> Tasks:
         return Tasks(("regression",))
     if kind not in "fiu" or not targets.size:
         return Tasks(("classification",))
+
     if _is_one_hot(targets) and not integer_inputs:
         return Tasks(("classification", "regression"))
     if kind == "f" and (several or not are_integers(targets)):
         return Tasks(("regression",))
     if several:
         return Tasks(("tokens", "regression"), "tokens" if integer_inputs else None)
+
     values = np.unique(targets)
     are_labels = kind != "f" and (len(values) == 2 or (values[0] in (0, 1) and (np.diff(values) == 1).all()))
     return Tasks(("classification", "regression"), "classification" if are_labels else None)

@@ -267,12 +267,14 @@ def _candidates(network: nn.Module, inputs: Inputs) -> list[Convention]:
     """Return the conventions that the signature of `forward` allows, the most likely one first."""
     if not isinstance(inputs, dict):
         return [Convention()]
+
     if isinstance(network, OnOneDevice):
         network = network.module
     try:
         parameters = inspect.signature(network.forward).parameters
     except (TypeError, ValueError):  # a traced module has no signature
         return [Convention("keywords")]
+
     if "labels" in parameters:
         return [Convention("keywords", takes_labels=True)]
     if any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters.values()):
@@ -338,6 +340,7 @@ def _misfit(returned: Any, outputs: Any, samples: Samples, targets: torch.Tensor
             "the attribute or key 'logits'; set `problem.loss` to a function of the outputs and the targets, or "
             "compute the loss in `problem.step`, a function of the model and the batch"
         )
+
     count = len(targets)
     is_regression = samples.task == "regression"
     *leading, least = targets.shape if is_regression else (*targets.shape, samples.least_outputs)
@@ -405,6 +408,7 @@ def _check_alignment(samples: Samples, convention: Convention, loss: Loss) -> No
     tokens = main_input(inputs)
     if getattr(tokens, "shape", None) != labels.shape or tokens.is_floating_point():
         return
+
     if _agree(labels, tokens):
         if not (convention.has_loss or isinstance(loss, CustomLoss)):
             raise InputError(

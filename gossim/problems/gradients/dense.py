@@ -37,11 +37,13 @@ class Dense:
             return None
         if network[0].start_dim != 1 or network[0].end_dim != -1:
             return None
+
         layers = list(network)[1:]
         linear = [layer for layer in layers[::2] if type(layer) is nn.Linear and layer.bias is not None]
         between = [layer for layer in layers[1::2] if type(layer) is nn.ReLU]
         if len(linear) != len(between) + 1 or len(linear) + len(between) != len(layers):
             return None
+
         # Each parameter must be trainable and used once, and no layer may be modified: pruning, weight normalization
         # and hooks change what a layer computes.
         expected = [f"{index}.{name}" for index in range(1, len(network), 2) for name in ("weight", "bias")]
@@ -49,6 +51,7 @@ class Dense:
             map(has_hooks_or_custom_forward, network.modules())
         ):
             return None
+
         return cls([linear[0].in_features, *(layer.out_features for layer in linear)])
 
     def gradients(self, x: torch.Tensor, inputs: torch.Tensor, labels: torch.Tensor) -> torch.Tensor:
@@ -86,11 +89,13 @@ class Dense:
         """
         parts = x.split_with_sizes(self.sizes, dim=1)
         weights = [part.view(-1, *shape) for part, shape in zip(parts[::2], self.shapes, strict=True)]
+
         # (batch, width, B): a softmax over ten classes is ten times faster across columns than along rows.
         outputs = [inputs.flatten(2).transpose(1, 2)]
         for weight, bias in zip(weights, parts[1::2], strict=True):
             z = torch.baddbmm(bias.unsqueeze(2), weight, outputs[-1])
             outputs.append(z if len(outputs) == len(weights) else z.relu_())
+
         grad = self._errors(outputs.pop(), labels).div_(labels.shape[1])
         outs = iter(() if out is None else out.split_with_sizes(self.sizes, dim=1)[::-1])
         for weight, flat, bias, output in zip(weights[::-1], parts[-2::-2], parts[::-2], outputs[::-1], strict=True):

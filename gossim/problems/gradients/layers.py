@@ -149,6 +149,7 @@ def _unsupported_reason(module: nn.Module) -> str | None:
     """Return the reason why a layer is not supported, or None if it is."""
     if is_frozen(module):
         return None
+
     if isinstance(module, nn.SyncBatchNorm) or (
         getattr(module, "track_running_stats", False) and type(module) not in KINDS
     ):
@@ -156,6 +157,7 @@ def _unsupported_reason(module: nn.Module) -> str | None:
             "keeps running statistics, which are not parameters; use GroupNorm, nn.BatchNorm1d, 2d or 3d, or "
             "track_running_stats=False"
         )
+
     replaced = isinstance(module, nn.Dropout) or type(module) in KINDS
     if replaced and has_hooks_or_custom_forward(module):
         return "has hooks or a custom forward, which would be lost when gossim replaces the layer; remove them"
@@ -181,6 +183,7 @@ def _stateful_hook_reason(hook: object) -> str | None:
             instead = "multiply by the mask in a parametrization (torch.nn.utils.parametrize)"
         case _:
             return None
+
     return (
         f"{kept} for the next call (torch.nn.utils.{utility}), but layers must not keep state between calls; {instead}"
     )

@@ -30,8 +30,10 @@ def materialize_lazy_layers(network: nn.Module, shape: tuple[int, ...], tokens: 
     """
     if not _lazy_modules(network):
         return
+
     modes = {module: module.training for module in network.modules()}
     network.eval()
+
     integer_inputs = tokens()
     dtype = torch.int64 if integer_inputs else torch.float32
     device = next((tensor.device for tensor in chain(network.parameters(), network.buffers())), None)
@@ -40,6 +42,7 @@ def materialize_lazy_layers(network: nn.Module, shape: tuple[int, ...], tokens: 
             network(torch.zeros(2, *shape, dtype=dtype, device=device))
     except Exception as error:  # user code may raise anything
         raise forward_call_error(shape, integer_inputs, error) from None
+
     for module, training in modes.items():
         module.training = training
     for name, module in _lazy_modules(network):

@@ -231,12 +231,14 @@ class Objective:
             return None  # these metrics concatenate all batches
         if isinstance(self.loss, CrossEntropy) and targets.is_floating_point() and metric in METRICS:
             return outputs, targets.argmax(dim=-1)  # a collate_fn such as mixup has made probabilities of the labels
+
         if not isinstance(self.loss, CustomLoss):
             return outputs, targets
         if returned is not None and metric not in METRICS:
             return map_inputs(self._evaluated, returned), self.convention.given(targets, None)
         if self.convention.is_opaque:
             return None
+
         given = self.convention.given(targets, outputs)
         if metric not in METRICS:
             return outputs, given

@@ -37,6 +37,7 @@ def fingerprint(build: Callable[[], nn.Module]) -> str:
     projections = np.zeros(PROJECTIONS)
     random = np.random.default_rng(0)
     directions = torch.from_numpy(random.standard_normal((PROJECTIONS, BLOCK), np.float32))
+
     with (
         GLOBAL_RNG_LOCK,
         filled_memory(),
@@ -57,6 +58,7 @@ def fingerprint(build: Callable[[], nn.Module]) -> str:
             projections += projected / norm + random.standard_normal(PROJECTIONS) * (
                 np.log(norm) + tensor.requires_grad
             )
+
         return " ".join([digest.hexdigest(), _rounding_signature(), *(f"{value:.7f}" for value in projections)])
 
 

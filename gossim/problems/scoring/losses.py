@@ -154,6 +154,7 @@ class CustomLoss(Loss):
         except (Exception, SystemExit) as error:  # user code may raise anything
             given = f"the outputs are {described(outputs)}, and the targets {described(targets)}"
             raise InputError(f"{location}: cannot be computed: {error_line(error)}; {given}") from None
+
         if isinstance(losses, torch.Tensor) and losses.is_floating_point():
             if losses.shape[: 1 if self.reduction == "none" else None] == (len(targets),):
                 return False
