@@ -64,7 +64,10 @@ def draw_values_of_arm(results: RunData, arm: str, shown: Mapping[str, FirstCoor
 
 def values_notes(results: RunData, shown: Mapping[str, FirstCoordinates]) -> list[str]:
     """Say what the panels leave out."""
-    notes = [continuation_note(results, max(coordinates.times_s[-1] for coordinates in shown.values()))]
+    end_s = max(coordinates.times_s[-1] for coordinates in shown.values())
+    is_drawn = results.probes["arm"].isin(list(shown)) & (results.probes["seed"] == results.scenario.seed)
+    notes = [continuation_note(results, end_s, results.probes[is_drawn])]
+
     workers = max(coordinates.values.shape[1] for coordinates in shown.values())
     if workers > MAX_LINES:
         notes.append(f"lines: {MAX_LINES} workers; grey: range of all")

@@ -59,6 +59,10 @@ def test_one_error_gives_the_whole_crash(key):
     assert (crash.workers, crash.at_s, crash.back_after_s) == ((0,), 1, 10)
 
 
+def test_no_fix_is_offered_that_would_drop_a_value():
+    assert "write `faults" not in error_of(faults=[{"name": "crash", "worker": 0, "at_s": 2, "time_s": 3}])
+
+
 def test_the_suggested_normal_distribution_is_valid():
     fix = suggested(error_of(compute={"time_s": {"distribution": "norm", "loc": 0.3, "scale": 0.07}}))
     time_s = gossim.Scenario.parse(AVERAGING | {"compute": {"time_s": fix}}).compute.time_s

@@ -34,10 +34,12 @@ def of_blocks(comparison: Comparison, describe: Callable[[RankedArms], Iterable[
             by_words.setdefault(words, {})[block] = remark
 
     groups = list(by_words.values())
-    for remarks in groups[:MAX_SENTENCES]:
+    stated = [_listable(remarks) for remarks in groups[:MAX_SENTENCES]]
+    for remarks in stated:
         for sentences in zip(*remarks.values(), strict=True):
             yield _merged(comparison, dict(zip(remarks, sentences, strict=True)))
-    if others := [block for remarks in groups[MAX_SENTENCES:] for block in remarks]:
+
+    if others := [block for remarks in groups for block in remarks if not any(block in each for each in stated)]:
         yield f"Similar remarks apply with {conditions_in_words(others)}."
 
 
@@ -45,6 +47,14 @@ def of_pairs(comparison: Comparison, describe: Callable[[RankedArms, Pair], Iter
     """Like `of_blocks`, for a remark on the headline's pairs."""
     pairs = {block: pair for block, pair in comparison.races if pair and math.isfinite(pair.winner_median)}
     return of_blocks(comparison, lambda block: describe(block, pairs[block]) if block in pairs else ())
+
+
+def _listable(remarks: dict[RankedArms, Remark]) -> dict[RankedArms, Remark]:
+    """Keep only the first and the last of many different remarks. Ranges would not show which numbers go together."""
+    if len(remarks) <= MAX_LISTED or len(set(map(tuple, remarks.values()))) == 1:
+        return remarks
+    first, *_, last = remarks
+    return {first: remarks[first], last: remarks[last]}
 
 
 def _parts(block: RankedArms, sentence: str) -> list[str]:
@@ -73,10 +83,5 @@ def _merged(comparison: Comparison, sentences: dict[RankedArms, str]) -> str:
 
 
 def _listed(parts: Sequence[str]) -> str:
-    """Return what all blocks have at one place of a sentence, or their numbers, or the range of many."""
-    if len(set(parts)) == 1:
-        return parts[0]
-    if len(parts) <= MAX_LISTED:
-        return joined(parts)
-    lowest, *_, highest = sorted(parts, key=lambda number: float(number.replace(",", "")))
-    return f"{lowest} to {highest}"
+    """Return what all blocks have at one place of a sentence, or else their numbers."""
+    return parts[0] if len(set(parts)) == 1 else joined(parts)

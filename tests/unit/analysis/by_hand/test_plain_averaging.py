@@ -201,3 +201,11 @@ def test_the_contraction_is_a_geometric_mean_per_step():
 def test_the_spectrum_predicts_the_contraction_of_plain_rounds(algorithm, sections, factor):
     chain = AVERAGING | sections | {"topology": "chain", "arms": {"ant": {"algorithm": algorithm}}}
     assert contraction.spectral_factor(scenario_with(chain).arms["ant"], 0) == (factor and near(factor))
+
+
+@pytest.mark.parametrize(("last", "agree"), [(1e-10, True), (1e-5, False)])
+def test_all_workers_agree_on_the_true_mean_only_if_they_do_in_every_seed(last, agree):
+    seeds = [
+        averaged(seed, [*FLAT[:-1], error], consensus_distance=0) for seed, error in enumerate([1e-10, 1e-10, last])
+    ]
+    assert ("All workers agree on the true mean, 3," in str(written_run(AVERAGING, *seeds))) == agree
