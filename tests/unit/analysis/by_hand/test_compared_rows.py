@@ -247,3 +247,13 @@ def test_every_interval_of_a_column_bounds_the_ratio_that_its_cell_names():
     low, high = map(float, re.findall(r"\d+\.\d+", cells["bee"]))
     assert low < 1 < 14 / 12 < high
     assert math.sqrt(low * high) > 1
+
+
+@pytest.mark.parametrize(
+    ("time_s", "is_exact", "status"),
+    [(10.004, True, "SAME"), (10.007, True, "UNTESTED"), (10.01, True, "EXACT"), (12, False, "UNTESTED")],
+)
+def test_a_lead_needs_no_test_if_nothing_is_random_and_it_spans_a_probe(time_s, is_exact, status):
+    diagnostics = {"ant": {"is_exact": True}, "sync": {"is_exact": is_exact}}
+    pair = compared_run({"ant": [10], "sync": [time_s]}, diagnostics=diagnostics).all_arms.pair("ant", "sync")
+    assert pair.status.name == status
