@@ -154,6 +154,21 @@ def test_a_setting_has_its_best_value_and_a_runner_up():
     assert categories.best_setting() is None
 
 
+@pytest.mark.parametrize(
+    ("key", "values", "seeds"), [("workers", (2, 3, 4, 5), 4), ("topology", ("ring", "star", "chain", "complete"), 5)]
+)
+def test_numbers_are_corrected_for_three_neighbours_and_categories_for_six_pairs(key, values, seeds):
+    points = {value: {"ant": [index + 1]} for index, value in enumerate(values)}
+    (trend,) = compared_sweep(points, LOSS, key=key).trends
+    assert {pair.seeds_needed for pair in trend.listed_pairs()} == {seeds}
+
+
+def test_an_arm_without_a_measure_is_not_compared_by_it():
+    run = compared_run({"ant": [1], "sync": [2]}, LOSS, {"sync": {LOSS: NAN}}, metric=LOSS)
+    assert run.all_arms.tasks.lacking(LOSS, "ant", "sync") == ["sync"]
+    assert run.all_arms.pair("ant", "sync") is None
+
+
 def test_slowdowns_that_differ_only_in_their_factor_count_as_one():
     def slowed(factor):
         rule = {"name": "temporary", "workers": [1], "factor": factor, "from_s": 2, "until_s": 4}

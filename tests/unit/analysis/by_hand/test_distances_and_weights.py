@@ -166,6 +166,19 @@ def test_the_weights_of_an_arm_are_medians():
     }
 
 
+def test_an_arm_has_no_mean_weights_if_one_seed_breaks_the_invariant_or_lacks_them():
+    run = written_run(
+        TRAINING,
+        weighted(0, 1, 0, recorded=0.1),
+        weighted(1, [1, 1.5, 1], 0, recorded=0.2),
+        weighted(0, 1, 0, arm="bee", recorded=0.3),
+        weighted(1, 1, 0, arm="bee"),
+        weighted(0, 1, 0, arm="cat", recorded=0.4),
+    )
+    tasks = pd.DataFrame({"arm": ["ant", "bee", "cat"], "seed": 0})
+    assert alpha_columns(run, tasks)["mean_alpha_in_flight"] == near([NAN, NAN, 0.4])
+
+
 def test_without_a_record_the_probes_give_the_share_in_flight():
     flights = ([0, 0.2, 0.1], [0, 0.1, 0.05], [0, 0.5, 0.4])
     run = written_run(TRAINING, *(weighted(seed, [1, 1, 0.5], [0, 0, 0.5], each) for seed, each in enumerate(flights)))

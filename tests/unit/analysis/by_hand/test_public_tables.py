@@ -90,7 +90,7 @@ def test_a_budget_says_whether_it_includes_a_final_average():
 def test_the_range_of_a_median_reaches_to_the_end_of_a_miss(times_s, statuses, row):
     rows = pd.DataFrame({"workers": 4, "arm": "ant", TIME: times_s, "time_s": 50, "status": statuses})
     medians = medians_by_value(rows, TIME, "workers", 1)
-    assert medians[["median", "lowest", "highest"]].to_numpy().tolist() == ([row] if row else [])
+    assert medians[["arm", "median", "lowest", "highest"]].to_numpy().tolist() == ([["ant", *row]] if row else [])
 
 
 @pytest.mark.parametrize(
