@@ -94,7 +94,7 @@ def test_a_varied_run_and_a_sweep_have_the_same_headline_and_table(case):
     assert table(run) == table(sweep)
     assert cells(run) == cells(sweep)
     assert headline(run).split(". ")[0] in html.unescape(sweep._repr_html_())
-    assert not re.search(r"\w=\d|\bnan\b|\binf\b", " ".join([headline(run), *table(run)]))
+    assert not re.search(r"\w(?<!repeats)=\d|\bnan\b|\binf\b", " ".join([headline(run), *table(run)]))
     if len(changes.get("arms", "two")) <= 3 and case != "workers":
         assert max(map(len, table(run))) <= 80
         assert sum(bool(re.search(r"\barm  ", line)) for line in table(run)) == 1  # it is not split
@@ -140,8 +140,10 @@ def test_one_lucky_seed_does_not_make_the_time_decide():
 def test_an_untested_difference_has_its_ratio_and_a_mark():
     results = varied({FACTOR: [3]}, repeats=1)
     gossip_s, sync_s = results.summary()["time_to_model_s"]
-    assert cells(results)[0][3] == f"{sync_s / gossip_s:.1f}× faster (untested)"
-    assert headline(results).endswith("(untested).")
+    assert cells(results)[0][3] == f"{sync_s / gossip_s:.1f}× faster"
+    assert "(untested)" in table(results)[1]
+    assert str(results).count("untested") == 1
+    assert headline(results).endswith("that needs repeats=3.")
 
 
 def test_many_values_get_a_short_headline_and_one_row_per_point():

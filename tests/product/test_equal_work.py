@@ -103,12 +103,10 @@ def test_varied_values_keep_their_order_and_share_the_sentences_that_agree():
     assert "allreduce takes 3.2× and 7.7× as long as sgd." in text
 
     start = results.probes["test_loss"][0]
-    for factor, steps in ((4, 6), (10, 2)):  # by the probe at 2.6 s
-        final = results.summary()["test_loss"][f"sgd (factor={factor})"]
-        assert (
-            f"sgd had {final:.3g}, and allreduce {start * 0.9 ** (2 * steps):.3g} (with straggler factor {factor})"
-            in text
-        )
+    finals = (results.summary()["test_loss"][f"sgd (factor={factor})"] for factor in (4, 10))
+    final = " and ".join(dict.fromkeys(f"{loss:.3g}" for loss in finals))
+    earlier = " and ".join(f"{start * 0.9 ** (2 * steps):.3g}" for steps in (6, 2))  # by the probe at 2.6 s
+    assert f"sgd had {final}, and allreduce {earlier} (with straggler factor 4 and 10)" in text
 
     _, durations = results.plot("sweep").axes
     drawn = [line.get_ydata() for line in durations.lines if len(line.get_ydata())]

@@ -138,7 +138,7 @@ def test_unequal_steps_are_compared_by_their_work():
 
     problem = {"model": "logistic", "data": "digits", "batch_size": [64, 4, 4, 4]}
     results = run({FACTOR: [5, 9]}, problem=problem, until={"steps": 4})  # in push, the workers take 1, 5, 5 and 5
-    assert_shows(found(r"allreduce trains on \S+ as many samples", results), [4 * 76 / (64 + 15 * 4)])
+    assert_shows(found(r"allreduce trains on \S+(?= and \S+ as many samples)", results), [4 * 76 / (64 + 15 * 4)])
 
 
 def test_the_remarks_on_weights_have_the_medians():

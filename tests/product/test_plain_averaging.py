@@ -88,7 +88,8 @@ def test_an_error_that_stalls_above_the_floor_is_a_result():
     stuck = {"algorithm": "dpsgd", "byzantine": {"name": "stuck", "workers": [0]}}
     text = screen(run(SIX_LINES | {"arms": {"stuck": stuck}}))
     assert "ends at mean squared error 0.3" in text
-    assert "ounding" not in text
+    assert "up to rounding" not in text
+    assert "Rounding" not in text
 
 
 def test_a_varied_run_compares_the_averaging_times():

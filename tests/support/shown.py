@@ -44,7 +44,7 @@ def printed_column(results, heading):
     place = next(n for n, line in enumerate(lines) if line.startswith("arm  ") and f" {heading} " in f"{line} ")
     end = f"{lines[place]} ".index(f" {heading} ") + 1 + len(heading)
     rows = lines[place + 1 : place + 1 + len(results.scenario.arms)]
-    return {row.split("  ")[0]: float(row[:end].split()[-1].replace(",", "")) for row in rows}
+    return {row.split("  ")[0]: float(row[:end].split()[-1].replace(",", "").lstrip("≈")) for row in rows}
 
 
 def drawn_curves(results, name):

@@ -87,7 +87,7 @@ BAD = [
     ("run small.yaml --set 'workers=[1'", "the value is not valid YAML"),
     ("run small.yaml --device gpu", "device = gpu: unknown device"),
     ("run small.yaml --set compute.time_s.distribution=norm", "norm has no parameter 's'"),
-    ("run small.yaml --set 'compute.time_s={distribution: norm}'", "use lognorm, gamma, expon"),
+    ("run small.yaml --set 'compute.time_s={distribution: norm}'", "write `{distribution: truncnorm"),
     ("run small.yaml --set 'problem.model={name: no.such:thing}'", "cannot be imported"),
     ("run small.yaml --set workers=100000000", "error: small.yaml: arm 'arm': would take about"),
     ("run small.yaml --set compute.time_s=measured", "error: small.yaml: arm 'arm': compute.time_s = measured"),

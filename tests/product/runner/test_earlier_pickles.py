@@ -49,6 +49,7 @@ def test_pickled_results_print(version, commit, tmp_path):
     written_by, (run, varied, sweep, tuned, advice) = pickle.loads((tmp_path / "results.pickle").read_bytes())
     assert written_by == version
     assert advice.choice in advice.results.scenario.arms
-    error = run.summary().loc["pairs", "mean_error"]
+    # A sweep without an averaging time shows the error, which reads "≈0" if its floor was stored.
+    error, steps = run.summary().loc["pairs", ["mean_error", "averaging_time_s"]]
     for results in (run, varied, sweep, tuned.results, pickle.loads(pickle.dumps(sweep))):
-        assert f"{error:.3g}" in str(results)
+        assert any(cell in str(results) for cell in (f"  {steps:g} steps", f"  {error:.3g}", "  ≈0"))

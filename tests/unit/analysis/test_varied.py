@@ -125,7 +125,7 @@ def test_a_time_within_few_probes_is_marked_as_a_bound_and_claims_no_final_avera
     figure = results.plot()["sweep"]
     assert "upper bound: the probes\nare too coarse" in named_in(figure)[1]
     assert " ".join(figure.get_supylabel().split()) == "steps to mean squared error 0.01"
-    assert re.findall(r"  (≤?\d+) steps  ", str(results)) == ["6", "≤20"]
+    assert re.findall(r"  (≤?\d+) steps(?:  |\n)", str(results)) == ["6", "≤20"]
 
 
 @pytest.mark.draws
