@@ -118,7 +118,7 @@ def test_rows_give_the_run_of_the_same_matrix_in_a_file(tmp_path):
     [
         ([], "must be square"),
         ([[0, 1], [1]], "must be square"),
-        ([[0, 1], [-1, 0]], "from worker 1 to worker 0"),
+        ([[0, 1], [-1, 0]], "matrix.1.0 = -1"),
         ([[0, None], [1, 0]], "from worker 0 to worker 1: must be a number"),
         ([[0, "1 MB"], [1, 0]], "from worker 0 to worker 1"),
         ([[0]], "has 1 rows, and there are 2 workers"),

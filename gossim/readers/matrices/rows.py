@@ -9,7 +9,7 @@ from pydantic import AfterValidator, Discriminator, Tag
 
 from ...errors import InputError
 from ...limits import LINK_MATRIX_CELLS
-from ...schema.fields import AS_TUPLE, FileName
+from ...schema.fields import AS_TUPLE, FileName, Quantity
 from ...schema.quantities import in_unit
 from ...schema.unit_names import UNITS, unit_key
 from ..from_file import Reading
@@ -28,7 +28,7 @@ class Rows(tuple[tuple[float | str | None, ...], ...]):
 
 
 Cell = Annotated[
-    Annotated[float | None, Tag("a number")] | Annotated[str, Tag("a quantity")],
+    Annotated[Quantity | None, Tag("a number")] | Annotated[str, Tag("a quantity")],
     Discriminator(lambda value: "a quantity" if isinstance(value, str) else "a number"),
 ]
 Row = Annotated[tuple[Cell, ...], AS_TUPLE]
