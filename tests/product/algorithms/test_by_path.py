@@ -142,7 +142,7 @@ def test_a_class_in_a_notebook_is_in_main(monkeypatch: pytest.MonkeyPatch) -> No
         ),
         (
             {"name": "my_algorithms:Shift", "push_probability": 1.0, "push_probabilty": 1.0},
-            ".push_probabilty = 1.0: unknown key; did you mean 'push_probability'?",
+            ".push_probabilty = 1.0: unknown key; did you mean 'push_probability'? Valid here: name, push_probability",
         ),
         (
             {"name": "my_algorithms:Shfit"},

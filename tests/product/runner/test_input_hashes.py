@@ -86,7 +86,7 @@ def test_every_key_with_a_file_is_known() -> None:
     def collect(schema: Any) -> None:
         if isinstance(schema, dict):
             for key, kind in schema.get("properties", {}).items():
-                kinds = kind.get("anyOf", [kind])
+                kinds = kind.get("anyOf") or kind.get("oneOf", [kind])
                 if any(each.get("type") == "string" and not {"const", "enum"} & set(each) for each in kinds):
                     texts.add(key)
             for value in schema.values():

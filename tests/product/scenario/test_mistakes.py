@@ -56,7 +56,7 @@ def test_a_key_at_the_wrong_depth_gets_its_full_path(key, value, meant):
 def test_a_key_of_an_alternative_that_is_not_selected_is_not_suggested():
     assert "did you mean" not in problems({"period": 5})
     assert "trace" not in problems({"problem.data.file": "mine.csv"})
-    assert problems({"compute.stragglers.0.worker": 1}).endswith("unknown key; did you mean 'workers'?")
+    assert "unknown key; did you mean 'workers'? Valid here: " in problems({"compute.stragglers.0.worker": 1})
 
 
 @pytest.mark.parametrize(
