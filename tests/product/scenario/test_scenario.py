@@ -61,7 +61,7 @@ MISTAKES = [
     (
         "compute.time_s",
         {"distribution": "norm", "loc": 1, "scale": 0.1},
-        "norm has values down to -infinity, but a time cannot be negative; use lognorm, gamma",
+        "norm has values down to -infinity, but a time cannot be negative; to cut it off at 0",
     ),
     ("compute.time_s", {"distribution": "uniform", "loc": -0.5}, "uniform has values down to -0.5"),
     (
