@@ -249,6 +249,13 @@ def test_every_interval_of_a_column_bounds_the_ratio_that_its_cell_names():
     assert math.sqrt(low * high) > 1
 
 
+def test_equal_times_are_neither_faster_nor_slower():
+    _, table = shown(compared_run({"bee": [9, 11, 12, 20, 30], "sync": [10, 11, 12, 13, 14]}))
+    low, high = map(float, re.fullmatch(r"n\.s\. \((.*)–(.*)× as fast\)", table.filter(like="vs").iloc[0, 0]).groups())
+    assert low < 1 < high
+    assert low * high < 1  # its slowest seeds are much slower
+
+
 @pytest.mark.parametrize(
     ("time_s", "is_exact", "status"),
     [(10.004, True, "SAME"), (10.007, True, "UNTESTED"), (10.01, True, "EXACT"), (12, False, "UNTESTED")],
