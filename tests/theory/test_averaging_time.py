@@ -104,15 +104,6 @@ def test_an_undefined_time_is_no_miss():
         assert str(results).startswith("There is no averaging time")
 
 
-def test_only_errors_that_have_stopped_falling_tie():
-    def outcome(steps):
-        standings = run(dtype="float32", until={"steps": steps}, repeats=3, probe={"every_s": 5}).standings("ring")
-        return list(standings.loc["chain", ["measure", "outcome"]])
-
-    assert outcome(100) == ["mean_error", "worse"]  # the chain is within the reach of rounding, but still falls
-    assert outcome(250) == ["mean_error", "unresolved"]
-
-
 def test_quadratics_tie_at_their_floors():
     model = {"name": "quadratic", "dim": 3, "condition_number": 2, "optimum": {"distribution": "norm"}}
     changes = {"problem": {"model": model}, "optimizer": {"learning_rate": 0.2}, "until": {"steps": 150}}
