@@ -176,7 +176,7 @@ def test_idle_time_is_explained_from_a_median_of_five_percent_on(shares, idlest)
     assert (row and row.name) == idlest
 
 
-@pytest.mark.parametrize(("steps", "more"), [(520, None), (600, ("ant", 1.5)), (100, ("sync", 4))])
+@pytest.mark.parametrize(("steps", "more"), [(0, None), (520, None), (600, ("ant", 1.5)), (100, ("sync", 4))])
 def test_unequal_samples_have_their_factor(steps, more):
     block = compared_run({"ant": [1], "sync": [2]}, LOSS, {"ant": {"gradient_steps": steps}}).all_arms
     assert caveats.with_more_samples(block, block.pair("ant", "sync")) == more

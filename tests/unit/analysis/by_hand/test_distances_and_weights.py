@@ -12,6 +12,7 @@ from gossim.analysis.measures.far_workers import far_workers
 from gossim.analysis.measures.mixing_weights import alpha_columns, weight_in_flight, weight_totals
 from gossim.analysis.measures.optional_measures import optional_measures
 from gossim.analysis.measures.shares import Shares
+from gossim.analysis.measures.summary import per_seed
 from gossim.analysis.measures.weight_holders import misread_weight, mixing_weights
 from support.written import NAN, TRAINING, near, task, written_run
 
@@ -30,6 +31,7 @@ def test_each_interval_counts_with_its_length():
         with_samples([], 0.7, seed=2, entry=DIVERGED),
     )
     assert sampled.mean_distances(run).tolist() == near([(6 + 6 + 5) / 8, (2 + 10) / 3, 0.7])
+    assert per_seed(run)["mean_consensus_distance"].tolist() == near([17 / 8, 4, 0.7])
 
 
 @pytest.mark.parametrize(

@@ -87,6 +87,7 @@ def test_the_range_of_the_seeds_needed_follows_the_interval_of_the_spread():
     low, high = (0.3 * math.sqrt(4 / stats.chi2.ppf(share, 4)) for share in (0.975, 0.025))
     assert seeds_range(0.3, 5, 1.5, 2) == (seeds_needed(low, 1.5, 2), seeds_needed(high, 1.5, 2))
     assert seeds_needed(low, 1.5, 2) < seeds_needed(high, 1.5, 2)
+    assert seeds_needed(high) == seeds_needed(high, 1.5, 1) < seeds_needed(high, 1.5, 2)
 
 
 @pytest.mark.parametrize(

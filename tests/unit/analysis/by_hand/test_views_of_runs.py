@@ -4,17 +4,18 @@ import pandas as pd
 import pytest
 
 from gossim import InputError
-from gossim.analysis.comparisons.sweeps import judged_table, table_by_metric
+from gossim.analysis.comparisons.sweeps import judged_table, table_by_metric, tasks_by_point
 from gossim.analysis.measures.cells import Cell, View, check_view
 from gossim.analysis.measures.final_average import UnknownCharge, stored_charge
 from gossim.analysis.measures.logged import logged_name, logged_names
 from gossim.analysis.measures.metric import require_recorded
 from gossim.analysis.measures.records import Floor
+from gossim.analysis.measures.saved_models import SavedModel
 from gossim.analysis.measures.side_by_side import SideBySide, distinct_names
 from gossim.analysis.measures.some_arms import chosen_arms
 from gossim.analysis.measures.summary import per_seed
 from gossim.analysis.measures.target import final_average_entry
-from support.synthetic import TIME, compared_sweep
+from support.synthetic import LATENCY, TIME, compared_sweep
 from support.written import AVERAGING, NAN, TRAINING, near, scenario_with, task, written_run
 
 LOSS = "test_loss"
@@ -131,3 +132,28 @@ def test_a_log_has_a_column_and_a_figure_if_it_has_a_finite_value():
     assert logged_names(run) == ["drift", "gap"]
     logged = {logged_name(column): value for column, value in per_seed(run).iloc[0].items() if logged_name(column)}
     assert logged == near({"drift": 5, "gap": 3, "void": NAN})
+
+
+def test_a_task_of_a_sweep_that_has_failed_keeps_only_its_labels():
+    sweep = compared_sweep({1: {"ant": [2, 3]}}, columns={"ant": {"status": ["complete", "failed"]}}).grid
+    ((point, _),) = tasks_by_point(sweep)
+    assert point.rows.iloc[1].dropna().to_dict() == {"arm": "ant", "seed": 1, "status": "failed", LATENCY: 1}
+
+
+@pytest.mark.parametrize(
+    ("seed", "worker", "rule"),
+    [
+        (1, None, "seed 1: diverged, so it has no model"),
+        (2, None, "seed 2: has not finished"),
+        (3, None, "the run has the seeds 0 to 2"),
+        (0, 3, "has the workers 0 to 2"),
+        (0, 1, "did not take part in the last probe"),
+    ],
+)
+def test_only_a_completed_task_has_the_models_of_its_active_workers(seed, worker, rule):
+    workers = {"distance": [[0, 0, 0], [1, NAN, 2]]}
+    others = [task(seed=1, entry={"status": "diverged"}), task(seed=2, entry={"status": "interrupted"})]
+    run = written_run(TRAINING | {"save_models": "all"}, task(workers=workers), *others)
+    assert SavedModel.of(run, "ant", None, 2).seed == 0
+    with pytest.raises(InputError, match=rule):
+        SavedModel.of(run, "ant", seed, worker)
