@@ -53,14 +53,15 @@ def test_a_metric_is_checked_first_and_changes_no_table(command, tmp_path):
     found("Did you mean largest_alpha", gossim_command(*arguments, "--metric", "largest_alfa", cwd=tmp_path).stderr)
     assert [path.name for path in tmp_path.iterdir()] == ["my.yaml"]
 
-    gossim_command(*arguments, cwd=tmp_path).check_returncode()
+    race = gossim_command(*arguments, cwd=tmp_path)
+    race.check_returncode()
+    assert ("--controls" in race.stdout) == (command == "run")
     tables = {path: path.read_bytes() for path in tmp_path.rglob("*.parquet")}
     simulated = tmp_path / ("out/points" if swept else "out")
     times = modification_times(simulated)
-    found(
-        '"push" gives its heaviest worker a mean weight',
-        gossim_command(*arguments, "--metric", "largest_alpha", cwd=tmp_path).stdout,
-    )
+    by_weight = gossim_command(*arguments, "--metric", "largest_alpha", cwd=tmp_path).stdout
+    found('"push" gives its heaviest worker a mean weight', by_weight)
+    assert "--controls" not in by_weight
     assert modification_times(simulated) == times
     assert all(path.read_bytes() == content for path, content in tables.items())
 
