@@ -51,13 +51,10 @@ def straggler(tmp_path_factory: pytest.TempPathFactory) -> tuple[gossim.Results,
 
 
 def test_the_sections_that_are_shown_are_valid(tmp_path: Path) -> None:
-    _, _, stragglers, network, pairs, faults, collective = blocks(page("reference/scenario"), "yaml")
+    _, _, stragglers, network, faults, collective = blocks(page("reference/scenario"), "yaml")
     mine, recorded, trace, window, over_time, _ = blocks(page("guides/your_cluster"), "yaml")
     limited = load(ROOT / "scenarios" / "straggler.yaml").override(read_yaml(window))
     assert present(limited.arms["allreduce"].network).tcp_window_bytes == 4 * 2**20
-    two_level = load(ROOT / "scenarios" / "straggler.yaml").override(read_yaml(pairs))
-    bandwidth: Any = present(two_level.arms["allreduce"].network).bandwidth_bytes_per_s
-    assert bandwidth.between == 1e7
     with_messages = load(ROOT / "scenarios" / "straggler.yaml").override(
         {"workers": 16, "arms.allreduce.algorithm": read_yaml(collective)["algorithm"]}
     )

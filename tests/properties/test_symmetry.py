@@ -96,6 +96,7 @@ def without_direction(lines, words):
     return re.sub("lower|higher", lambda word: words.get(word[0], word[0]), text)
 
 
+@pytest.mark.sample("work")
 @pytest.mark.parametrize("until", [{"time_s": END_S}, {"steps": 100}], ids=["time", "work"])
 @examples(6)
 @given(generators)
@@ -115,6 +116,7 @@ def test_a_higher_measure_is_the_mirror_image_of_a_lower_one(until, rng):
     assert without_direction(texts[0], {}) == without_direction(texts[1], {"lower": "higher", "higher": "lower"})
 
 
+@pytest.mark.sample("3.7")
 @pytest.mark.parametrize("scale", [0.125, 3.7])
 @examples(10)
 @given(generators)

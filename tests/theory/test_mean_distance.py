@@ -84,7 +84,7 @@ def sampled_means(scenario):
     return per_seed(gossim.run(scenario, quiet=True, jobs=1))["mean_consensus_distance"].to_numpy()
 
 
-@pytest.mark.sample("starts-dpsgd", "return-gosgd_push", "latency-gradient_tracking")
+@pytest.mark.sample("starts-dpsgd", "return-gosgd_push")
 @pytest.mark.parametrize("name", ALGORITHMS)
 @pytest.mark.parametrize("condition", CONDITIONS)
 def test_the_mean_is_within_a_tenth_of_the_integral(condition, name):
