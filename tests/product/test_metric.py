@@ -62,8 +62,19 @@ def test_a_metric_is_checked_first_and_changes_no_table(command, tmp_path):
     by_weight = gossim_command(*arguments, "--metric", "largest_alpha", cwd=tmp_path).stdout
     found('"push" gives its heaviest worker a mean weight', by_weight)
     assert "--controls" not in by_weight
+    first = "overview" if command == "run" else "trends"
+    found(f"Figure: out/figures/{first}_largest_alpha.png", by_weight)
     assert modification_times(simulated) == times
     assert all(path.read_bytes() == content for path, content in tables.items())
+
+
+def test_commands_keep_a_metric_or_say_why_they_cannot(tmp_path):
+    (tmp_path / "my.yaml").write_text(yaml.safe_dump(SCENARIO | {"target": {"test_loss": 1}}))
+    race = gossim_command("run", "my.yaml", "--metric", "bytes_to_target", "--no-figures", cwd=tmp_path)
+    found("gossim run my.yaml .*--metric bytes_to_target .*--controls", race.stdout)
+
+    tuning = gossim_command("tune", "my.yaml", "--metric", "alpha_sum", cwd=tmp_path)
+    found("does not measure training progress", tuning.stderr)
 
 
 def test_an_earlier_release_takes_a_metric_but_has_no_mean_weights(tmp_path):

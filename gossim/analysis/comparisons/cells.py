@@ -26,12 +26,14 @@ class CellResult(NamedTuple):
             for all arms if there are too few seeds for any verdict, if none has a median, or if they cannot be
             compared.
         duration_s: The median duration of its runs.
+        is_at_floor: Whether its values are only rounding errors.
     """
 
     values: np.ndarray
     unfinished: int
     is_best: bool
     duration_s: float = math.inf
+    is_at_floor: bool = False
 
 
 def compare_cell(tasks: PairedTasks, view: View, spent: Mapping[str, Times]) -> dict[str, CellResult]:
@@ -59,7 +61,8 @@ def compare_cell(tasks: PairedTasks, view: View, spent: Mapping[str, Times]) -> 
     results = {}
     for arm, each in values.items():
         is_best = is_ranked and arm not in untrained and (arm == best or not is_worse(arm))
-        results[arm] = CellResult(each, scenario.repeats - len(each), is_best, tasks.duration_s(arm))
+        is_at_floor = tasks.diagnostics[arm].is_at_floor(measure)
+        results[arm] = CellResult(each, scenario.repeats - len(each), is_best, tasks.duration_s(arm), is_at_floor)
     return results
 
 

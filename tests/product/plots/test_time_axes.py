@@ -5,6 +5,7 @@ import pytest
 
 import gossim
 from gossim.analysis import per_seed
+from support.commands import gossim_command
 from support.periodic import Periodic
 from support.shown import drawn_text
 
@@ -92,3 +93,12 @@ def test_trends_does_not_magnify_a_small_difference_unless_it_is_the_metric():
         np.diff(each.plot("trends").axes[0].get_ylim()).item() for each in (results, results.with_metric("test_loss"))
     ]
     assert spans[1] < 0.01 * results.summary()["test_loss"].max() < spans[0] / 10
+
+
+def test_the_table_of_a_paper_ranks_no_rounding_errors(tmp_path):
+    scenario = RING | {"repeats": 4, "arms": ["dpsgd", "gosgd_push"], "sweep": {"workers": [4]}}
+    gossim.sweep(scenario, out=tmp_path / "sweep", jobs=1, quiet=True, figures=False)
+    gossim_command("plot", "sweep", "--y", "mean_error", "--out", "paper", cwd=tmp_path).check_returncode()
+
+    (table,) = (tmp_path / "paper").glob("*.csv")
+    assert table.read_text(encoding="utf-8").count("best") == 2

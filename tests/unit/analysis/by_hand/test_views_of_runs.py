@@ -15,6 +15,7 @@ from gossim.analysis.measures.side_by_side import SideBySide, distinct_names
 from gossim.analysis.measures.some_arms import chosen_arms
 from gossim.analysis.measures.summary import per_seed
 from gossim.analysis.measures.target import final_average_entry
+from gossim.plots.comparison import draw_comparison
 from support.synthetic import LATENCY, TIME, compared_sweep
 from support.written import AVERAGING, NAN, TRAINING, near, scenario_with, task, written_run
 
@@ -37,6 +38,7 @@ def test_a_view_shows_the_target_then_the_loss_then_the_error():
         (View(x="rounds"), [TRAINING], "must be one of time, steps, samples, bytes"),
         (View(columns=3), [TRAINING], "must be 1 or 2"),
         (View("test_los"), [TRAINING], "did you mean 'test_loss'"),
+        (View("alpha_sum"), [TRAINING], "cannot be drawn as a curve"),
         (View(x="samples"), [AVERAGING], "arm 'ant' has no data"),
         (View(), [TRAINING, WITH_TARGET], "different kinds of targets"),
     ],
@@ -157,3 +159,11 @@ def test_only_a_completed_task_has_the_models_of_its_active_workers(seed, worker
     assert SavedModel.of(run, "ant", None, 2).seed == 0
     with pytest.raises(InputError, match=rule):
         SavedModel.of(run, "ant", seed, worker)
+
+
+def test_the_figure_of_a_paper_ends_soon_after_the_floor():
+    errors = [4, 1e-2, 1e-6, *[1e-15] * 17]
+    run = written_run(AVERAGING, task(mean_error=errors, consensus_variance=errors, consensus_max=1))
+    axes = draw_comparison([Cell({}, run, {})], View("mean_error")).axes[0]
+    assert axes.get_xlim() == (0, 4)
+    assert [text.get_text().split()[-2:] for text in axes.texts] == [["19", "s"]]
