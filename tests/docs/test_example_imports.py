@@ -200,6 +200,7 @@ NEW_NOTEBOOKS = {
     "0.12": "4",
     "0.13": "4",
     "0.14": "3",
+    "0.16": "34",
 }
 """The numbers of the notebooks whose code no earlier release has."""
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from pathlib import Path
 from typing import Any
 
@@ -109,7 +110,7 @@ DIRECTED = nx.DiGraph([*nx.cycle_graph(8, nx.DiGraph).edges, (0, 4), (5, 2), (3,
 def test_the_measured_rate_approaches_the_prediction(algorithm: dict[str, Any], topology: Any) -> None:
     results = gossim.run(averaging(algorithm, topology=topology, probe={"every_s": 1}, until={"time_s": 100}))
     measured, predicted = (
-        float(line.get_label().split(", ")[1][:6]) for line in _labelled(results.plot()["contraction"])
+        float(re.search(r"\d\.\d{4}", line.get_label())[0]) for line in _labelled(results.plot()["contraction"])
     )
     assert measured == pytest.approx(predicted, abs=0.01)
 
