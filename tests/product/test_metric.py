@@ -74,7 +74,7 @@ def test_commands_keep_a_metric_or_say_why_they_cannot(tmp_path):
     found("gossim run my.yaml .*--metric bytes_to_target .*--controls", race.stdout)
 
     tuning = gossim_command("tune", "my.yaml", "--metric", "alpha_sum", cwd=tmp_path)
-    found("does not measure training progress", tuning.stderr)
+    found("tuning cannot optimize this measure", tuning.stderr)
 
 
 def test_an_earlier_release_takes_a_metric_but_has_no_mean_weights(tmp_path):
