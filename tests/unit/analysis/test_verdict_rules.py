@@ -127,7 +127,7 @@ def test_communication_matters_for_the_arms_that_beat_every_control(controls):
     assert headline_of(run).startswith('The arm "ant"')
 
 
-@pytest.mark.parametrize("loss", [1, 1.99999, 2.5])
+@pytest.mark.parametrize("loss", [1, 1.9, 1.99999, 2.1])
 def test_a_third_arm_is_named_if_it_is_visibly_better(loss):
     block = compared_run(around(ant=2, bee=loss, sync=3), LOSS).all_arms
     assert block.better_third(block.pair("ant", "sync")) == ("bee" if round(loss, 3) < 2 else None)

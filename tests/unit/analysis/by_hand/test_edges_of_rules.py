@@ -54,14 +54,6 @@ def test_a_winner_may_not_beat_an_arm_that_sends_nothing(silent_s, is_tie):
     assert (tie and tie.names) == (("ant", "mute") if is_tie else None)
 
 
-def test_a_third_arm_is_named_if_its_median_is_visibly_better():
-    def better(loss):
-        block = compared_run({"ant": [0.2], "bee": [loss], "sync": [0.5]}, LOSS).all_arms
-        return block.better_third(block.pair("ant", "sync"))
-
-    assert [better(0.19), better(0.1999), better(0.21)] == ["bee", None, None]
-
-
 def test_the_standings_of_a_distance_refer_to_an_arm_whose_workers_differ():
     columns = {"sync": {"consensus_distance": 0}}
     tasks = compared_run({"sync": [0], "ant": [3], "bee": [2]}, MEAN, columns, metric=MEAN).all_arms.tasks
@@ -69,7 +61,7 @@ def test_the_standings_of_a_distance_refer_to_an_arm_whose_workers_differ():
     assert set(standings_table(tasks).index) == {"sync", "ant", "bee"}
 
 
-def test_bytes_to_the_target_are_compared_in_steps_of_a_probe():
+def test_bytes_to_the_target_are_compared_by_the_ratio_of_their_medians():
     columns = {"ant": {"bytes_to_target": [100, 110, 130]}, "sync": {"bytes_to_target": [400, 420, 450]}}
     run = compared_run({"ant": [10, 11, 13], "sync": [20, 21, 25]}, TIME, columns, metric="bytes_to_target")
     pair = run.all_arms.pair("ant", "sync")
