@@ -78,7 +78,7 @@ class Baselines:
         return [arm for arm, count in changes.items() if count <= MAX_SETTINGS][:MAX_ABLATIONS]
 
     def _contest(self, order: list[str]) -> Contest:
-        """The baseline is the best control that communicates, or the best synchronous arm, or else the runner-up."""
+        """The baseline is the best of the controls that communicate and the synchronous arms, or else the runner-up."""
 
         def priority(arm: str) -> tuple[bool, ...]:
             return arm in self._controls, self._arms[arm].workers == 1, arm in self._synchronous
@@ -89,9 +89,12 @@ class Baselines:
         other_names = [arm for arm in others if base_name(arm) != base_name(best)]
         synchronous = [arm for arm in other_names if arm in self._synchronous]
 
+        # Adding controls must not weaken the baseline. They lack the settings of an arm, and ignore the user's metric.
+        strongest = sorted({*controls, *synchronous}, key=order.index) if controls else []
+
         are_alike = len({arm in self._synchronous for arm in order if self._arms[arm].workers > 1}) <= 1
         preferred = [arm for arm in order if are_alike and other_names and base_name(arm) == self._preferred]
-        candidates = [*controls, *preferred, *synchronous, *other_names, *others, best]
+        candidates = [*strongest, *preferred, *synchronous, *other_names, *others, best]
         baseline = min(candidates, key=lambda arm: arm in self._silent)
         return Contest(order, baseline, [arm for arm in contenders if arm != baseline])
 

@@ -264,3 +264,50 @@ def test_a_lead_needs_no_test_if_nothing_is_random_and_it_spans_a_probe(time_s, 
     diagnostics = {"ant": {"is_exact": True}, "sync": {"is_exact": is_exact}}
     pair = compared_run({"ant": [10], "sync": [time_s]}, diagnostics=diagnostics).all_arms.pair("ant", "sync")
     assert pair.status.name == status
+
+
+def compared_by_bytes(metric="bytes_to_target", **megabytes):
+    """Later arms are faster, so that the times favor the controls."""
+    seeds = [0.9, 0.95, 1, 1.1, 1.3]
+    times_s = {arm: [(50 - 5 * index) * seed for seed in seeds] for index, arm in enumerate(megabytes)}
+    columns = {arm: {"bytes_to_target": [1e6 * median * seed for seed in seeds]} for arm, median in megabytes.items()}
+    return compared_run(times_s, columns=columns, metric=metric)
+
+
+@pytest.mark.parametrize(
+    ("metric", "sync_mb", "baseline"),
+    [
+        ("bytes_to_target", 50, "sync"),
+        ("bytes_to_target", 150, "sync_backup"),
+        ("time_to_target_s", 50, "sync_best"),
+        (None, 50, "sync_best"),
+    ],
+)
+def test_controls_do_not_weaken_the_baseline_of_a_metric(metric, sync_mb, baseline):
+    run = compared_by_bytes(metric, ant=30, sync=sync_mb, no_communication=0, sync_backup=130, sync_best=200)
+    assert run.all_arms.headline_pairs[0].names == ("ant", baseline)
+
+
+@pytest.mark.parametrize(("sync_s", "baseline"), [(15, "sync"), (25, "sync_best")])
+def test_controls_do_not_weaken_the_baseline_of_a_race(sync_s, baseline):
+    run = compared_run({"ant": [10], "sync": [sync_s], "no_communication": [12], "sync_best": [20]})
+    assert run.all_arms.headline_pairs[0].names == ("ant", baseline)
+
+
+def test_a_difference_of_bytes_has_a_unit():
+    _, table = shown(compared_by_bytes(ant=0, sync=50))
+    cell = table.filter(like="vs").iloc[:, 0]["ant"]
+    low, high = map(float, re.fullmatch(r"lower \((\S+) MB to (\S+) MB\)", cell).groups())
+    assert -65 <= low < -50 < high < 0
+
+
+@pytest.mark.parametrize(("metric", "adjective"), [(None, "fast"), ("test_loss", "high")])
+def test_equal_medians_have_no_side(metric, adjective):
+    arms = {"ant": [9, 15, 12, 16, 11], "sync": [10, 11, 12, 13, 14]}
+    _, table = shown(compared_run(arms, metric or TIME, metric=metric))
+    cell = table.filter(like="vs").iloc[:, 0]["ant"]
+    low, high = map(float, re.fullmatch(rf"n\.s\. \((.+)–(.+)× as {adjective}\)", cell).groups())
+    assert low < 1 < high
+
+    # "ant" has the higher geometric mean.
+    assert (low * high > 1) == (adjective == "high")
