@@ -89,7 +89,7 @@ class Baselines:
         other_names = [arm for arm in others if base_name(arm) != base_name(best)]
         synchronous = [arm for arm in other_names if arm in self._synchronous]
 
-        # Adding controls must not weaken the baseline. They lack the settings of an arm, and ignore the user's metric.
+        # A control can lose to a synchronous arm, because it lacks that arm's settings and ignores the user's metric.
         strongest = sorted({*controls, *synchronous}, key=order.index) if controls else []
 
         are_alike = len({arm in self._synchronous for arm in order if self._arms[arm].workers > 1}) <= 1

@@ -23,6 +23,7 @@ from gossim.analysis.measures.records import (
     StepTimes,
     Symptom,
 )
+from gossim.analysis.text.screen import screen_text
 from support.synthetic import TIME, compared_run, compared_sweep, shown
 from support.written import NAN, TRAINING, near, scenario_with
 
@@ -288,17 +289,25 @@ def test_controls_do_not_weaken_the_baseline_of_a_metric(metric, sync_mb, baseli
     assert run.all_arms.headline_pairs[0].names == ("ant", baseline)
 
 
-@pytest.mark.parametrize(("sync_s", "baseline"), [(15, "sync"), (25, "sync_best")])
+@pytest.mark.parametrize(("sync_s", "baseline"), [(15, "sync"), (20, "sync_best"), (25, "sync_best")])
 def test_controls_do_not_weaken_the_baseline_of_a_race(sync_s, baseline):
     run = compared_run({"ant": [10], "sync": [sync_s], "no_communication": [12], "sync_best": [20]})
     assert run.all_arms.headline_pairs[0].names == ("ant", baseline)
 
 
-def test_a_difference_of_bytes_has_a_unit():
-    _, table = shown(compared_by_bytes(ant=0, sync=50))
+@pytest.mark.parametrize("controls", [{}, {"no_communication": [40], "sync_best": [21]}])
+def test_another_collective_is_suggested_only_if_no_control_has_tried_one(controls):
+    shares = {"computing": 0.5, "waiting": 0.1, "sending": 0.4}
+    run = compared_run({"ant": [10], "sync": [20], **controls}, diagnostics={"sync": {"time_shares": shares}})
+    assert ("Another `collective` may be faster." in " ".join(screen_text(run).split())) == (not controls)
+
+
+@pytest.mark.parametrize("sync_mb", [50, 80])
+def test_a_difference_of_bytes_has_a_unit(sync_mb):
+    _, table = shown(compared_by_bytes("bytes_to_target", ant=0, sync=sync_mb))
     cell = table.filter(like="vs").iloc[:, 0]["ant"]
-    low, high = map(float, re.fullmatch(r"lower \((\S+) MB to (\S+) MB\)", cell).groups())
-    assert -65 <= low < -50 < high < 0
+    low, high = map(float, re.fullmatch(r"lower \((-[\d.]+) MB to (-[\d.]+) MB\)", cell).groups())
+    assert -1.3 * sync_mb <= low < -sync_mb < high < 0
 
 
 @pytest.mark.parametrize(("metric", "adjective"), [(None, "fast"), ("test_loss", "high")])
