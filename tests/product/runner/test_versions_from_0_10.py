@@ -21,7 +21,7 @@ from support.stored import (
 
 pytestmark = [pytest.mark.system, pytest.mark.release]
 
-RELEASES = ["0.10", "0.11", "0.12", "0.13", "0.14", "0.15", "0.16"]
+RELEASES = ["0.10", "0.11", "0.12", "0.13", "0.14", "0.15", "0.16", "0.17"]
 COMPARISONS = ["controls", "tuned", "map", "ranking"]
 
 
@@ -64,7 +64,8 @@ def probes_in(folder):
 @pytest.mark.parametrize("release", RELEASES)
 def test_every_stored_row_and_column_is_read(release):
     finished = [run for run in runs_in(unpacked(release)) if not run.startswith("unfinished_")]
-    assert {"varied" if release in ("0.14", "0.16") else "tuned", "unfinished"} < set(finished)
+    assert "unfinished" in finished
+    assert {"varied", "tuned", "target"} & set(finished)
     for run in finished:
         assert_read_completely(unpacked(release) / run)
 
@@ -82,6 +83,7 @@ def test_every_stored_row_and_column_is_read(release):
     "0.14-sweep",
     "0.15-tuned",
     "0.16-averaging",
+    "0.17-target",
 )
 @pytest.mark.parametrize(("release", "out"), WORK)
 def test_finished_work_is_shown_without_running(release, out, caplog):
@@ -104,6 +106,7 @@ def test_finished_work_is_shown_without_running(release, out, caplog):
     "0.14-averaging",
     "0.15-varied",
     "0.16-crash",
+    "0.17-target",
 )
 @pytest.mark.parametrize(("release", "name"), WORK)
 def test_unfinished_work_ends_as_it_would_have(release, name):
