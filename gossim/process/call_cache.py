@@ -7,6 +7,7 @@ the next call, because the function's code or a file that it reads may have chan
 from __future__ import annotations
 
 import logging
+import zlib
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -25,6 +26,7 @@ class _Call:
     states: dict[type, object] = field(default_factory=dict)
     occasions: set[Hashable] = field(default_factory=set)
     cleanups: list[Callable[[], object]] = field(default_factory=list)
+    pool_warnings: Any = None
 
 
 _current: ContextVar[_Call | None] = ContextVar("call", default=None)
@@ -118,12 +120,29 @@ def at_end_of_call(cleanup: Callable[[], object]) -> None:
     _call().cleanups.append(cleanup)
 
 
-def use_process_wide_cache() -> None:
-    """Use a single cache for everything that this process does from now on."""
-    _current.set(_Call())
+def use_process_wide_cache(pool_warnings: Any = None) -> None:
+    """Use a single cache for everything that this process does from now on.
+
+    `pool_warnings` is an array that all processes of a pool share. It has the checksums of their warnings, and 0 in
+    its free slots.
+    """
+    _current.set(_Call(pool_warnings=pool_warnings))
 
 
 def warn_once(message: str) -> None:
-    """Log a warning, unless the current call has already logged it."""
-    if is_first_time((warn_once, message)):
+    """Log a warning, unless the current call, or another process of its pool, has already logged it."""
+    if is_first_time((warn_once, message)) and _is_first_in_pool(message):
         logging.getLogger("gossim").warning(message)
+
+
+def _is_first_in_pool(message: str) -> bool:
+    shared = _call().pool_warnings
+    if shared is None:
+        return True
+
+    checksum = zlib.crc32(message.encode(errors="replace"))
+    with shared.get_lock():
+        checksums = shared[:]
+        if checksum not in checksums and 0 in checksums:
+            shared[checksums.index(0)] = checksum
+    return checksum not in checksums

@@ -36,6 +36,9 @@ from ..simulate import Job, simulate
 from ..task import Resources, Task, TaskResult
 from .base import Backend, SerializedTask
 
+SHARED_WARNINGS = 64
+"""The number of different warnings that the processes of a pool print only once."""
+
 FIELDS = 4
 """Counters per task in shared memory: time, steps, the wall time up to its checkpoint, and the probes' share."""
 
@@ -72,7 +75,9 @@ class Pool(ProcessPoolExecutor):
         path = [folder or os.getcwd() for folder in sys.path]  # otherwise "" is where Python was started
         self.forks = context.get_start_method() == "fork"
         with starting_processes():
-            super().__init__(jobs, context, begin_process, (path, shared, context.Value("i", 0), jobs))
+            counter = context.Value("i", 0)
+            warned = context.Array("L", SHARED_WARNINGS)
+            super().__init__(jobs, context, begin_process, (path, shared, counter, jobs, warned))
 
     def submit(self, work: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Future[Any]:
         forking = forking_beside_threads() if self.forks else nullcontext()
@@ -275,7 +280,7 @@ def preload_packages(with_gradients: bool) -> None:
         forkserver.ensure_running()
 
 
-def begin_process(path: list[str], shared: Any, counter: Any = None, jobs: int = 1) -> None:
+def begin_process(path: list[str], shared: Any, counter: Any = None, jobs: int = 1, warned: Any = None) -> None:
     """Initialize a child process. In a pool, it takes the next number from the shared `counter`."""
     # A forked process has the handlers of `signals_deferred`, which would wait forever.
     for number in TERMINATION_SIGNALS:
@@ -283,7 +288,7 @@ def begin_process(path: list[str], shared: Any, counter: Any = None, jobs: int =
             signal.signal(number, signal.SIG_DFL)
     end_with_parent()
     sys.path[:] = path
-    use_process_wide_cache()
+    use_process_wide_cache(warned)
     this_process.shared = shared
     this_process.jobs = jobs
     if counter is not None:
