@@ -1,4 +1,4 @@
-"""Convert the results of a sweep that gossim 0.14 or 0.15 pickled."""
+"""Convert the results of a sweep that an earlier release pickled."""
 
 from __future__ import annotations
 
@@ -20,8 +20,11 @@ FLAGS_OF_0_15 = (
 
 def current_sweep_state(state: dict[str, Any]) -> dict[str, Any]:
     """Return the attributes of a `SweepData`, given those that any release has pickled."""
-    if "diagnostics" in state:
+    if "has_optional_measures" in state:
         return state
+    if "diagnostics" in state:  # a field that the pickle lacks gets the very object that is its default
+        arms = (arm for point in state["diagnostics"].values() for arm in point.values())
+        return state | {"has_optional_measures": all(arm.optional is not ArmDiagnostics().optional for arm in arms)}
 
     diagnostics = {}
     for point, conduct in state.pop("conduct", {}).items():
@@ -29,7 +32,7 @@ def current_sweep_state(state: dict[str, Any]) -> dict[str, Any]:
             diagnostics[point] = {arm: _from_0_15(arm, fields) for arm, fields in conduct.items()}
         else:
             diagnostics[point] = _from_0_14(*conduct)
-    return state | {"diagnostics": diagnostics}
+    return state | {"diagnostics": diagnostics, "has_optional_measures": False}
 
 
 def _from_0_14(

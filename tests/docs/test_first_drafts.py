@@ -1,7 +1,9 @@
 """Every recipe of docs/guides/recipes.md runs, and errors lead from a first draft to a valid scenario."""
 
+import logging
 import re
 
+import numpy as np
 import pytest
 import yaml
 
@@ -128,6 +130,33 @@ def test_bad_rows_are_rejected(rows, rule):
     assert rule in error_of(network={"latency_s": {"matrix": rows}})
 
 
+@pytest.mark.parametrize("others", [{}, {"bandwidth_bytes_per_s": None}])
+def test_an_array_is_read_like_its_rows(others):
+    rows = [[0, 0.25], [0.5, 0]]
+    scenarios = [AVERAGING | {"network": {"latency_s": {"matrix": each}} | others} for each in (rows, np.array(rows))]
+    from_rows, from_array = map(gossim.Scenario.parse, scenarios)
+    assert from_array.network == from_rows.network
+
+
+CHAIN = {"name": "edge_list", "directed": True, "weighted": True, "edges": [[0, 1, 0.5], [1, 2, 0.25]]}
+
+
+@pytest.mark.parametrize("workers", [3, 4])
+def test_edges_need_not_be_connected_if_they_need_not_average(workers):
+    values = [10, 20, 40, 80][:workers]
+    scenario = {"workers": workers, "until": {"steps": 6}, "arms": ["dpsgd"], "dtype": "float64"}
+    scenario |= {"problem": {"model": {"name": "average", "values": values}}}
+    results = gossim.run(scenario | {"topology": CHAIN | {"must_average": False}}, quiet=True, jobs=1)
+
+    matrix = np.array([[1, 0, 0, 0], [0.5, 0.5, 0, 0], [0, 0.25, 0.75, 0], [0, 0, 0, 1]])[:workers, :workers]
+    assert results.values()[-1].ravel() == pytest.approx(np.linalg.matrix_power(matrix, 6) @ values)
+
+
+def test_the_error_says_where_must_average_belongs():
+    error = error_of(workers=3, arms=["dpsgd"], topology=CHAIN)
+    assert "write `must_average: false` in its topology" in error
+
+
 class OnlyGossips(gossim.Algorithm):
     computes: bool = True
     first_step_after: int = 10**9
@@ -143,10 +172,21 @@ class OnlyGossips(gossim.Algorithm):
 
 @pytest.mark.system
 @pytest.mark.parametrize("computes", [True, False])
-def test_a_run_without_steps_ends_with_its_cause(computes):
+def test_a_long_warm_up_finishes_with_one_warning(computes, caplog):
     scenario = AVERAGING | {"workers": 10, "topology": "ring", "until": {"steps": 5}, "network": {"latency_s": 0.01}}
-    with pytest.raises(gossim.RunError, match=r"has not computed a gradient in .* rounds.*set until.time_s"):
-        gossim.run(scenario | {"arms": [OnlyGossips(computes=computes)]}, quiet=True, jobs=1)
+    for rounds, warnings in ((1500, 0), (2300, 1)):
+        late = OnlyGossips(computes=computes, first_step_after=rounds)
+        results = gossim.run(scenario | {"arms": [late], "repeats": 2}, quiet=True, jobs=1)
+        assert results.summary()["gradient_steps"].item() == 50
+        assert caplog.text.count("has not computed a gradient in over 2,000 rounds") == warnings
 
-    late = OnlyGossips(computes=computes, first_step_after=1500)
-    assert gossim.run(scenario | {"arms": [late]}, quiet=True, jobs=1).summary()["gradient_steps"].item() == 50
+
+@pytest.mark.system
+def test_a_run_without_steps_warns_while_it_runs(monkeypatch):
+    def interrupt(record):
+        raise KeyboardInterrupt(record.getMessage())
+
+    monkeypatch.setattr(logging.getLogger("gossim"), "handle", interrupt)
+    scenario = AVERAGING | {"workers": 10, "topology": "ring", "until": {"steps": 5}, "network": {"latency_s": 0.01}}
+    with pytest.raises(KeyboardInterrupt, match=r"gossip are no steps.*set until.time_s"):
+        gossim.run(scenario | {"arms": [OnlyGossips()]}, quiet=True, jobs=1)

@@ -19,7 +19,7 @@ from ...schema.fields import FileName
 from ...schema.violations import broken_at, rule_error, truncated_yaml
 from ..selection import one_based_hint
 from .base import MaybeDirected, parts
-from .given_weights import HOW_TO_SPLIT, GivenWeights
+from .given_weights import ANYWAY, HOW_TO_SPLIT, GivenWeights
 from .inline import Inline, inline_edges
 
 if TYPE_CHECKING:
@@ -46,8 +46,8 @@ class EdgeList(MaybeDirected, FromFile):
             `edges`.
         edges: The links as an inline list, such as `[[0, 1], [1, 2]]`, in place of `file`.
         weighted: Whether each link has a third number, which is its weight in W and replaces `mixing`.
-        must_average: Whether the columns of W must sum to 1, so that averaging preserves the mean. Setting it to false
-            needs `weighted: true`.
+        must_average: Whether the columns of W must sum to 1 and the graph must be connected, so that the workers agree
+            on their mean. Setting it to false needs `weighted: true`.
     """
 
     name: Literal["edge_list"] = "edge_list"
@@ -159,7 +159,7 @@ class EdgeList(MaybeDirected, FromFile):
     def multi_worker_incompatibility(self, workers: int) -> str | None:
         linked = {worker for link in self._links(workers) for worker in (link.i, link.j)}
         alone = next((worker for worker in range(workers) if worker not in linked), None)
-        if alone is not None:
+        if alone is not None and self.must_average:
             hint = self._one_based_hint(workers) or self._gap_hint() or f"; {HOW_TO_SPLIT}"
             return f"worker {alone} has no link to any other of the {workers} workers{hint}"
         if self.weighted:
@@ -167,13 +167,22 @@ class EdgeList(MaybeDirected, FromFile):
                 self._matrix(workers)
             except InputError as error:
                 return str(error)
+
         count = parts(self.multi_worker_graph(workers, seed=0))
+        if count == 1 or not self.must_average:
+            return None
         kind = "strongly connected" if self.directed else "disconnected"
-        return f"the {workers} workers form {count} {kind} components; {HOW_TO_SPLIT}" if count > 1 else None
+        remedy = f"{ANYWAY}; {HOW_TO_SPLIT}" if self.weighted else HOW_TO_SPLIT
+        return f"the {workers} workers form {count} {kind} components; {remedy}"
 
     def mean_degree(self, workers: int) -> float:
         links = {(link.i, link.j) for link in self._links(workers)}
         return len(links if self.directed else links | {(j, i) for i, j in links}) / workers
+
+    def graph(self, workers: int, seed: int) -> nx.Graph:
+        if self.must_average:
+            return super().graph(workers, seed)
+        return self.multi_worker_graph(workers, seed)  # it need not be connected
 
     def multi_worker_graph(self, workers: int, seed: int) -> nx.Graph:
         import networkx as nx

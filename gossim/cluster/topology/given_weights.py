@@ -25,7 +25,7 @@ WeightUse = Literal["none", "average", "convex", "push_sum"]
 PRINTED = 1e-5
 """The tolerance for sums, which admits weights that were printed with six decimals, or computed in float32."""
 
-ANYWAY = "write `must_average: false` to run it anyway"
+ANYWAY = "to run it anyway, write `must_average: false` in its topology"
 HOW_TO_SPLIT = (
     "to split the network, keep the graph connected and set network.partitions, "
     "such as `[{from_s: 0, until_s: 60, groups: [[0, 1], [2, 3]]}]`"

@@ -9,6 +9,7 @@ import zipfile
 
 import pytest
 
+import gossim
 from support.commands import ENVIRONMENT, ROOT
 from support.processes import ran
 
@@ -54,3 +55,10 @@ def test_pickled_results_print(version, commit, tmp_path):
     error, steps = run.summary().loc["pairs", ["mean_error", "averaging_time_s"]]
     for results in (run, varied, sweep, tuned.results, pickle.loads(pickle.dumps(sweep))):
         assert any(cell in str(results) for cell in (f"  {steps:g} steps", f"  {error:.3g}", "  ≈0"))
+
+    for results in (sweep, pickle.loads(pickle.dumps(sweep))):
+        if version >= "0.17":
+            assert set(results.with_metric("alpha_sum").table["alpha_sum"].dropna()) == {1}
+        else:
+            with pytest.raises(gossim.InputError, match=r"not among the results that gossim 0\.16 or earlier pickled"):
+                results.with_metric("alpha_sum")
