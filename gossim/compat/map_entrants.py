@@ -21,7 +21,7 @@ from ..decide.study.store import ASKED, ENVIRONMENT, Store
 from ..estimates.average_cost import average_over_links
 from ..scenario.overrides import ScenarioDict, get_path
 from ..scenario.scenario import Scenario
-from ..tables.run_directory import TRIALS
+from ..tables.own_files import TRIALS
 from .controls import ControlRules010, ControlRules011, ControlRules012, ControlRules05, ControlRules06
 from .releases import Release, is_up_to
 from .sampling_0_8 import LAST_WITH_REPLACEMENT, with_earlier_sampling

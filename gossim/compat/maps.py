@@ -32,7 +32,8 @@ from ..results import Results
 from ..runner.identity import Identity, list_changes
 from ..runner.stored.manifest import is_finished, stale_dependencies
 from ..scenario.scenario import Scenario
-from ..tables.run_directory import TRIALS, RunDirectory
+from ..tables.own_files import SCENARIO, TRIALS
+from ..tables.run_directory import RunDirectory
 from .earlier_work import finish_move, kept_beside, set_aside, shown_as_decided
 from .map_entrants import StoredMapRules
 
@@ -79,7 +80,7 @@ def release_of_map(out: Path) -> str | None:
     """Return the earlier release that began the map in `out`, if any."""
     with path_errors(out):
         cells = out / CELLS
-        if any(path.is_dir() for path in cells.glob(f"*/{TRIALS}/*")):
+        if any(cells.glob(f"*/{TRIALS}/*/{SCENARIO}")):
             return "0.3"
         record = next((path for pattern in ("*", f"*/{TRIALS}") for path in cells.glob(f"{pattern}/{RECORD}")), None)
     return "0.4" if record and "versions" in read_mapping(record) else None

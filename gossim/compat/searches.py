@@ -19,7 +19,8 @@ from ..runner.tuning.rounds import LEADERS, SCREENING
 from ..scenario.overrides import get_path
 from ..scenario.scenario import Scenario
 from ..scenario.sources import Source
-from ..tables.run_directory import TRIALS, RunDirectory
+from ..tables.own_files import TRIALS
+from ..tables.run_directory import RunDirectory
 from .controls import (
     ControlRules010,
     ControlRules011,

@@ -23,7 +23,8 @@ from ..scenario.sources import Source
 from ..scenario.sweep import Sweep
 from ..scenario.user_objects import unstored_fields
 from ..scenario.warnings import log_warnings
-from ..tables.run_directory import SCENARIO, TRIALS, RunDirectory
+from ..tables.own_files import SCENARIO, TRIALS
+from ..tables.run_directory import RunDirectory
 from .forms import earlier_forms
 
 UNTRUSTED = Trust(imports=False, files=False)

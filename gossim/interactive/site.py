@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from ..errors import InputError
-from ..files.atomic import atomic_folder, contents
+from ..files.atomic import atomic_path, contents, make_folder
 from .bundle import engine_files
 from .downloads import download
 from .engine import to_json
@@ -85,8 +85,10 @@ def build(folder: Path) -> int:
     files = page_files(lessons, stored, has_local_engine=False, has_browser_engine=True)
     files |= {f"engine/{name}": content for name, content in engine_files().items()}
     files |= {f"stored/{number}.json": to_json(run.answer()).encode() for number, run in enumerate(stored)}
-    with atomic_folder(folder.resolve()) as draft:
-        for name, content in files.items():
-            (draft / name).parent.mkdir(parents=True, exist_ok=True)
-            (draft / name).write_bytes(content)
+
+    # The files are replaced one by one, because the folder may have others, such as a `CNAME` or a repository.
+    for name in sorted(files, key=lambda name: name != CATALOGUE):  # the catalogue marks the folder as a playground
+        make_folder((folder / name).parent)
+        with atomic_path(folder / name) as temporary:
+            temporary.write_bytes(files[name])
     return sum(map(len, files.values()))

@@ -19,7 +19,7 @@ MAX_NAME_LENGTH = 60
 Models = Mapping[int | None, bytes]
 """The contents of one task's files: the scored model under the key None, and local models by worker."""
 
-_WRITTEN = re.compile(r"\d+_[^/]*/seed_\d+/\.?(mean|worker_\d+)(-\w{8})?\.safetensors")
+MODEL_FILE = re.compile(r"\d+_[^/]*/seed_\d+/\.?(mean|worker_\d+)(-\w{8})?\.safetensors")
 """Matches the paths that gossim writes within `FOLDER`, including temporary files."""
 
 
@@ -80,7 +80,7 @@ class ModelFiles:
         """Return whether `path` leads to a file that `clear` deletes."""
         if self.directory is None or not (path := path.resolve()).is_relative_to(self.directory.resolve() / FOLDER):
             return False
-        return bool(_WRITTEN.fullmatch(path.relative_to(self.directory.resolve() / FOLDER).as_posix()))
+        return bool(MODEL_FILE.fullmatch(path.relative_to(self.directory.resolve() / FOLDER).as_posix()))
 
     def clear(self) -> None:
         """Delete the models of an earlier run, and the folders that become empty. Other files are kept."""
@@ -88,7 +88,7 @@ class ModelFiles:
             return
         for path in list(folder.glob("*/*/*")):
             is_linked = path.parent.is_symlink() or path.parent.parent.is_symlink()
-            if _WRITTEN.fullmatch(path.relative_to(folder).as_posix()) and not (is_linked or path.is_dir()):
+            if MODEL_FILE.fullmatch(path.relative_to(folder).as_posix()) and not (is_linked or path.is_dir()):
                 path.unlink()
                 for parent in path.parents[:3]:
                     if not any(parent.iterdir()):

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import io
 import json
+import re
 import shutil
 import zipfile
 from collections.abc import Collection, Iterator, Mapping
@@ -20,7 +21,7 @@ from pydantic import ValidationError
 
 from ..columns import OPTIONAL, TABLES
 from ..errors import InputError, RunError
-from ..files.atomic import atomic_path, delete, make_folder
+from ..files.atomic import TEMPORARY_NAME, atomic_path, delete, make_folder
 from ..scenario.inputs.loaded_files import LOADED, Loaded, checked_record
 from .frames import table
 from .manifest import Entry, TaskEntry
@@ -32,6 +33,8 @@ ABOUT = "about.json"
 
 SUFFIX = ".part"
 
+PART_FILE = re.compile(r"\d+-\d+(?:-under-way|-rows-\d+)?\.part")
+"""Matches the names of a finished task, of a checkpoint, and of a piece of its tables."""
 
 PROBED = ("probes", "workers", "gaps", "layers", "own_models", "pairwise", "modes", "parameters")
 """The tables that grow with every probe. The other tables are built when a task stops."""
@@ -234,7 +237,8 @@ class Parts:
         if self.folder.is_symlink() or not self.folder.is_dir():
             return
         for path in self.folder.iterdir():
-            if path.suffix == SUFFIX and (path.is_symlink() or path.is_file()):
+            is_own = PART_FILE.fullmatch(path.name) or TEMPORARY_NAME.fullmatch(path.name)
+            if is_own and (path.is_symlink() or path.is_file()):
                 delete(path)
         if not any(self.folder.iterdir()):
             delete(self.folder)

@@ -46,7 +46,7 @@ def shrink_commands(patch: pytest.MonkeyPatch, benchmark: dict) -> None:
     known_totals = {}
 
     def figures(*_, **__):
-        return {"empty": Figure(figsize=(0.1, 0.1))}
+        return {"overview": Figure(figsize=(0.1, 0.1))}
 
     def benchmarks():
         config = benchmarks_file()
@@ -69,7 +69,7 @@ def shrink_commands(patch: pytest.MonkeyPatch, benchmark: dict) -> None:
     for name, value in {
         "plots.draw": figures,
         "results.SweepResults.plot": figures,
-        "decide.map.figure.draw_map": lambda *_: figures()["empty"],
+        "decide.map.figure.draw_map": lambda *_: figures()["overview"],
         "report.page.charts": lambda _: [],
         "report.page.animation": lambda _: None,
         "report.page.get_plotlyjs": lambda: "",
@@ -82,8 +82,8 @@ def shrink_commands(patch: pytest.MonkeyPatch, benchmark: dict) -> None:
         "controls.synchronous.BUCKET_COUNTS": (4,),
         "decide.ranking.rules.benchmarks_file": benchmarks,
         "decide.study.search.MAX_ROUNDS": 0,
-        "plots.comparison.draw_comparison": lambda *_: figures()["empty"],
-        "decide.ranking.page.draw_chart": lambda *_: figures()["empty"],
+        "plots.comparison.draw_comparison": lambda *_: figures()["overview"],
+        "decide.ranking.page.draw_chart": lambda *_: figures()["overview"],
         "decide.advice.candidates.timing_totals": totals,
         "decide.advice.selection.CandidateSelector.candidates": candidates,
         "decide.advice.training.PILOT_ROUNDS": 8,

@@ -21,7 +21,8 @@ from ...files.trust import Trust, trusting
 from ...scenario.edits import Edits
 from ...scenario.variant_names import folder_name
 from ...scenario.yaml_file import read_scenario
-from ...tables.run_directory import TRIALS_TABLE, RunDirectory
+from ...tables.own_files import TRIALS_TABLE
+from ...tables.run_directory import RunDirectory
 from ..grid_edges import choices
 from .sweep_directory import FINAL_STATUSES, SweepDirectory, point_rows, sweep_table
 
