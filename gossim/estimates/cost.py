@@ -25,6 +25,7 @@ from ..problems.footprint import Footprint, footprint_of
 from ..problems.models._base import LARGE_ROW_BYTES
 from ..scenario.arm import Arm
 from ..scenario.derived import steps_limit, window_size
+from ..settings.probe_grid import ProbeGrid
 from ..sim.core.timeline import TIMELINE_INTERVALS
 from .machine import concurrent_gradients, torch_threads
 
@@ -168,14 +169,14 @@ def _collective_messages(arm: Arm, steps: float, size_bytes: int) -> float:
     return messages
 
 
-def values_bytes(arm: Arm, dim: int) -> float:
-    """Estimate the size of all workers' parameters at all probes of one seed."""
+def values_bytes(arm: Arm, dim: int, grid: ProbeGrid | None = None) -> float:
+    """Estimate the size of all workers' parameters in one seed, at the arm's probes or at those of a `grid`."""
     row_bytes = dim * arm.number_bits // 8
     size_bytes = (arm.network and arm.network.message_bytes) or row_bytes
     steps, shortest_s = run_length(arm, size_bytes)
     waiting_s = steps / arm.algorithm.training_at_once(arm.workers) * _waiting_s(arm, size_bytes)
     end_s = min(shortest_s + waiting_s, arm.until.time_s or math.inf, arm.budget_s())
-    return (arm.probe.grid.intervals_until(end_s) + 1) * arm.workers * row_bytes
+    return ((grid or arm.probe.grid).intervals_until(end_s) + 1) * arm.workers * row_bytes
 
 
 def _graph_degree(arm: Arm) -> float:

@@ -10,10 +10,14 @@ from ..process.call_cache import cached_for_object
 from ..scenario.arm import Arm
 from ..scenario.derived import parameter_bytes
 from ..scenario.scenario import Scenario
+from ..settings.probe_grid import ProbeGrid
 from .cost import FEW_PARAMETERS, values_bytes
 
 DEFAULT_BYTES = 4_000_000
 """The size up to which a run, or a whole sweep, records the values of a larger model by default."""
+
+MAX_EXCESS = 32
+"""Probes at intervals below `probe.max_every_s` may multiply that size by at most this factor."""
 
 OF_TRIALS = -1
 """Like a budget of 0, it records no values. It also omits the samples of the consensus distance."""
@@ -53,4 +57,11 @@ def records_values(scenario: Scenario, name: str, budget_bytes: float) -> bool:
 
 def _counted_bytes(arm: Arm) -> float:
     dim = parameter_bytes(arm) * 8 // arm.number_bits
-    return 0.0 if dim <= FEW_PARAMETERS else values_bytes(arm, dim)
+    if dim <= FEW_PARAMETERS:
+        return 0.0
+    if not arm.probe.max_every_s:
+        return values_bytes(arm, dim)
+
+    # The early probes that a target adds must not cost a run its values.
+    even_bytes = values_bytes(arm, dim, ProbeGrid(arm.probe.max_every_s))
+    return max(even_bytes, values_bytes(arm, dim) / MAX_EXCESS)

@@ -69,7 +69,7 @@ def experiment_of(
         except ScenarioError:
             if custom is not None or not _may_lack_timeout(data, arm):
                 raise
-        algorithm["timeout_s"] = round_significant(TIMEOUT_SHARE * arm.probe.every_s, 1)
+        algorithm["timeout_s"] = round_significant(TIMEOUT_SHARE * (arm.probe.max_every_s or arm.probe.every_s), 1)
         notes.append(f"A worker goes on without a missing message after {algorithm['timeout_s']:g} s.")
         return Experiment(Scenario.parse(data, SOURCE), notes)
 

@@ -34,7 +34,8 @@ class Compared(Shared):
     def written(self) -> dict[str, Any]:
         """Return the mapping from which this scenario was parsed.
 
-        Its only defaults are the cluster, the probes, and a batch size or hidden layers that all arms have omitted.
+        Its only defaults are the cluster, the even probes of a small problem, and a batch size or hidden layers that
+        all arms have omitted. Without its `probe.every_s`, a scenario with a target gets denser probes again.
         """
         return plain_copy(self._written)
 

@@ -39,6 +39,7 @@ DERIVED_DEFAULTS = {
     "Settings.probe": "automatic",
     "ProbeSettings.every_s": "automatic",
     "ProbeSettings.thin_after": "automatic",
+    "ProbeSettings.max_every_s": "automatic",
     "ProbeSettings.train_samples": "automatic",
     "DataSpec.task": "inferred",
 }

@@ -24,7 +24,7 @@ NEARBY_SHARE = 0.1
 """A probe stands for the start or the end of a disturbance if it is earlier by at most this share of the duration."""
 
 COVERED_SHARE = 0.5
-"""The probes give the throughput during a disturbance if they span at least this share of it."""
+"""Real runs and those up to gossim 0.17 count steps only at probes. These must span this share of a disturbance."""
 
 DIGITS = 9
 """Times are compared in whole nanoseconds, because multiples of a probe interval have rounding errors."""
@@ -122,13 +122,22 @@ def disturbance_table(results: RunData) -> pd.DataFrame:
     """Return the table `disturbances`, with one row per arm, seed and disturbance."""
     by_arm = {name: disturbances_of(arm) for name, arm in results.scenario.arms.items()}
     probes = pd.concat(results.pieces("probes", ["arm", "seed", "time_s", "gradient_steps", "consensus_distance"]))
+    counts = {(each["arm"], each["seed"]): each.get("steps_between_probes", ()) for each in results.manifest["runs"]}
+
     rows = []
     for (name, seed), of_task in probes.groupby(["arm", "seed"], sort=False):
         by_time = of_task.set_index(of_task["time_s"].round(DIGITS))
+        between = {round(time_s, DIGITS): steps for time_s, steps in counts.get((name, seed), ())}
+        steps = pd.Series(between | by_time["gradient_steps"].to_dict()).sort_index()
         for disturbance in by_arm[name]:
-            effects = _effects(by_time, disturbance, by_arm[name])
+            effects = _effects(by_time, steps, disturbance, by_arm[name])
             rows.append({"arm": name, "seed": seed, **disturbance._asdict(), **effects})
     return with_types("disturbances", pd.DataFrame(rows, columns=[column.name for column in DISTURBANCES]))
+
+
+def counts_steps_between_probes(results: RunData) -> bool:
+    """Return whether a run has counted its steps at a start or an end of a disturbance that is not at a probe."""
+    return any("steps_between_probes" in entry for entry in results.manifest["runs"])
 
 
 def median_effects(rows: pd.DataFrame, columns: list[str]) -> pd.DataFrame:
@@ -136,8 +145,10 @@ def median_effects(rows: pd.DataFrame, columns: list[str]) -> pd.DataFrame:
     return rows.groupby("arm")[columns].agg(lambda values: values.median(skipna=False))
 
 
-def _effects(probes: pd.DataFrame, disturbance: Disturbance, others: Sequence[Disturbance]) -> dict[str, float]:
-    """Return the columns that the probes of one task resolve."""
+def _effects(
+    probes: pd.DataFrame, steps: pd.Series, disturbance: Disturbance, others: Sequence[Disturbance]
+) -> dict[str, float]:
+    """Return the columns that the probes of one task resolve. Both they and the counts of `steps` are by time."""
     task_end_s = probes.index[-1]
     start_s = round(disturbance.start_s, DIGITS)
     end_s = min(round(disturbance.end_s, DIGITS), task_end_s)
@@ -146,10 +157,10 @@ def _effects(probes: pd.DataFrame, disturbance: Disturbance, others: Sequence[Di
     # The time before it begins at the last change, so that an earlier disturbance does not blur the comparison.
     changes_s = [round(time_s, DIGITS) for other in others for time_s in other.times_s]
     steady_s = max((time_s for time_s in changes_s if time_s < start_s), default=0.0)
-    effects["steps_per_s_before"] = _steps_per_s(probes, steady_s, start_s)
+    effects["steps_per_s_before"] = _steps_per_s(steps, steady_s, start_s)
     if end_s < start_s:
         return effects
-    effects["steps_per_s_during"] = _steps_per_s(probes, start_s, end_s)
+    effects["steps_per_s_during"] = _steps_per_s(steps, start_s, end_s)
 
     edges = {"start": start_s}
     is_whole = disturbance.end_s == math.inf or round(disturbance.end_s, DIGITS) <= task_end_s
@@ -165,9 +176,9 @@ def _effects(probes: pd.DataFrame, disturbance: Disturbance, others: Sequence[Di
     return effects
 
 
-def _steps_per_s(probes: pd.DataFrame, start_s: float, end_s: float) -> float:
-    """Return the throughput between the first and the last probe of an interval, or NaN if they span too little."""
-    steps = probes.loc[start_s:end_s, "gradient_steps"]
+def _steps_per_s(steps: pd.Series, start_s: float, end_s: float) -> float:
+    """Return the throughput between the first and the last count of an interval, or NaN if they span too little."""
+    steps = steps.loc[start_s:end_s]
     if len(steps) < 2:
         return math.nan
     span_s = steps.index[-1] - steps.index[0]

@@ -104,7 +104,8 @@ def target_not_held(scenario: Scenario, by_seed: Mapping[int, pd.DataFrame]) -> 
     misses = {}
     later = 0
     for seed, probes in by_seed.items():
-        values = probes.loc[probes["time_s"] > time_to_target(probes, target, higher), target.measure].dropna()
+        even = probes.iloc[evenly_spaced(probes["time_s"].to_numpy(dtype=float))]
+        values = even.loc[even["time_s"] > time_to_target(probes, target, higher), target.measure].dropna()
         misses[seed] = int((~is_met(values, target.goal, higher)).sum())
         later += len(values)
     missed = sum(misses.values())

@@ -44,6 +44,13 @@ def in_step_warning(run: MeasuredRun, printed: Collection[str] = ()) -> str:
     """
     scenario = run.scenario
     recorded = {name: _recorded(arm, name in printed) for name, arm in scenario.arms.items()}
+
+    # A worker that is far out in one arm may be so in the others too, between their probes.
+    far_workers = {name: diagnostics.far_worker for name, diagnostics in run.diagnostics.items()}
+    for name, far in far_workers.items():
+        if far is None and any(far_workers.values()):
+            recorded[name].append("the distances of single workers")
+
     arms = [name for name, quantities in recorded.items() if quantities and name in run.arms_in_step]
     if not arms:
         return ""
@@ -71,10 +78,13 @@ def _recorded(arm: Settings, has_disturbance: bool) -> list[str]:
 
 
 def about_coarse_probes(scenario: Scenario, coarse: CoarseProbes) -> str:
-    """Warn that times are rounded too much, and name finer probes."""
+    """Warn that the probes do not resolve what is spent until the target, and name finer ones."""
     remedy = probe_settings(scenario, coarse.arm, {EVERY: coarse.better_s, THIN_AFTER: SUGGESTED_PROBES})
     every = scenario.format_time(coarse.interval_s)
-    return f"Times are rounded up to the next evaluation, by up to {every}. This is too coarse, so {remedy}."
+    return (
+        f"The probes are {every} apart, and a score may meet the target long before one shows it. "
+        f"This is too coarse, so {remedy}."
+    )
 
 
 def about_unresolved_peaks(names: str, peaks: Sequence[UnresolvedPeak]) -> str:
