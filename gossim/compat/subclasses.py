@@ -10,9 +10,10 @@ from __future__ import annotations
 import inspect
 import types
 from functools import cache, wraps
-from typing import Any
+from typing import Any, ClassVar
 
 from ..algorithms._base import Algorithm, is_built_in, samples_clients
+from ..algorithms.dpsgd import DPSGD
 from ..errors import RunError
 from ..process.user_code import members_of
 from ..settings import Settings
@@ -69,7 +70,7 @@ LATER_HELPERS = {
     "d2": "average check_graph",
     "decoupled_diloco": "apply_fragments outer_step",
     "diloco": "outer_step as_client one_round",
-    "dpsgd": "combine_then_adapt average",
+    "dpsgd": "combine_then_adapt average further_rounds",
     "easgd": "published_step elastic_update",
     "epidemic": "exchange",
     "extra": "one_round",
@@ -87,6 +88,9 @@ LATER_HELPERS = {
 }
 """The helpers of built-in algorithms whose names an earlier subclass may have used for something else."""
 
+ROUNDS = "gossip_rounds"
+"""The key of `dpsgd` since gossim 0.18, whose name an earlier subclass may have used too."""
+
 HOOKS = ("gradient", "compute", "step")
 
 ON_VECTORS = ("dynamic_averaging", "event_triggered", "gradient_tracking", "scaffold")
@@ -95,7 +99,29 @@ ON_VECTORS = ("dynamic_averaging", "event_triggered", "gradient_tracking", "scaf
 
 def give_former_bases(cls: type[Algorithm]) -> None:
     """Replace each built-in algorithm among the bases of a new class by its subclass with the former bases."""
-    cls.__bases__ = tuple(_former(base) if is_built_in(base) else base for base in cls.__bases__)
+    bases = [_former(base) if is_built_in(base) else base for base in cls.__bases__]
+    if issubclass(cls, DPSGD) and ROUNDS in _overridden(cls) and not issubclass(cls, _WithoutRounds):
+        last = max(index for index, base in enumerate(bases) if issubclass(base, DPSGD))
+        bases.insert(last + 1, _WithoutRounds)
+    cls.__bases__ = tuple(bases)
+
+
+class _WithoutRounds(DPSGD):
+    """Removes the key, so that pydantic does not take a subclass's method of its name for its default."""
+
+    gossip_rounds: ClassVar[int]  # type: ignore[misc]
+
+
+def _redefines_rounds(algorithm: Algorithm) -> bool:
+    """Return whether a subclass of D-PSGD has its own `gossip_rounds`, which the built-in code must then ignore."""
+    if not isinstance(algorithm, DPSGD):
+        return False
+    field = type(algorithm).model_fields.get(ROUNDS)
+    return field is None or field.exclude_if is not DPSGD.model_fields[ROUNDS].exclude_if
+
+
+def _further_rounds(algorithm: DPSGD, w: Any) -> Any:
+    return () if _redefines_rounds(algorithm) else DPSGD.further_rounds(algorithm, w)
 
 
 @cache
@@ -106,7 +132,8 @@ def _former(built_in: Any) -> type:
 
     def plain(self: Algorithm) -> Any:
         """Return the built-in algorithm with the same hyperparameters."""
-        return built_in.model_construct(**{key: getattr(self, key) for key in built_in.model_fields})
+        keys = built_in.model_fields.keys() - ({ROUNDS} if _redefines_rounds(self) else set())
+        return built_in.model_construct(**{key: getattr(self, key) for key in keys})
 
     def unfit(self: Any, settings: Settings) -> str | None:
         if samples_clients(plain(self), settings.workers) and not samples_clients(self, settings.workers):
@@ -142,6 +169,8 @@ def _former(built_in: Any) -> type:
     }
     if name in ("allreduce", "diloco", "eager_sgd", "local_sgd"):
         members["attaches_compressor"] = True
+    if built_in is DPSGD:
+        members["further_rounds"] = _further_rounds
     return types.new_class(built_in.__name__, (built_in, *families), {}, lambda namespace: namespace.update(members))
 
 
@@ -194,6 +223,8 @@ def _with_own_helpers(algorithm: Algorithm, built_in: Any, node: Any) -> Any:
     """Return the algorithm as the code of its built-in base must see it, and warn if that hides one of its members."""
     name = built_in.model_fields["name"].default
     helpers = set(LATER_HELPERS.get(name, "").split())
+    if _redefines_rounds(algorithm):
+        node.warn(f"'{name}' ignores `{ROUNDS}` of the algorithm '{algorithm.name}', because that class redefines it")
     taken = helpers & {*_overridden(type(algorithm)), *type(algorithm).model_fields}
     if not taken or is_built_in(type(algorithm)):
         return algorithm
@@ -210,6 +241,8 @@ class _WithOwnHelpers:
     def __init__(self, algorithm: Algorithm, built_in: type, helpers: set[str]):
         self._algorithm = algorithm
         vars(self).update({name: types.MethodType(getattr(built_in, name), self) for name in helpers})
+        if _redefines_rounds(algorithm):
+            self.gossip_rounds = 1
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._algorithm, name)

@@ -121,7 +121,7 @@ def cost(
 
     events = {
         "gradient steps (until, workers, compute.time_s)": steps * arm.accumulate + arm.workers,
-        "messages (until, workers, compute.time_s, topology)": steps * peers if peers else 0,
+        "messages (until, workers, compute.time_s, topology)": steps * peers * arm.gossip_rounds if peers else 0,
         TRANSFERS: _collective_messages(arm, steps, size_bytes),
         "probes (until, probe.every_s)": probes,
         "measurements of a worker (until, workers, probe.every_s)": probes * arm.workers,
@@ -150,7 +150,7 @@ def cost(
         work_s += probes * PROBE_S + _operations(arm, dim, steps * arm.accumulate, probes) / FLOPS_PER_S
         if arm.algorithm.reads_values():
             work_s += steps * READ_S
-    return Cost(steps, events, 2 * steps * size_bytes if arm.workers > 1 else 0, work_s, memory)
+    return Cost(steps, events, 2 * steps * size_bytes * arm.gossip_rounds if arm.workers > 1 else 0, work_s, memory)
 
 
 def _collective_messages(arm: Arm, steps: float, size_bytes: int) -> float:
@@ -205,13 +205,13 @@ def run_length(arm: Arm, size_bytes: float) -> tuple[float, float]:
 
 
 def _waiting_s(arm: Arm, size_bytes: float) -> float:
-    """Return the time of one message if workers wait for their peers, and otherwise 0."""
+    """Return the time of one message per gossip round if workers wait for their peers, and otherwise 0."""
     if arm.network is None or arm.workers == 1 or not waits_for_others(arm.algorithm, arm):
         return 0.0
     latency_s = arm.network.latency_s
     bytes_per_s = arm.network.bandwidth_bytes_per_s
     sending_s = size_bytes / bytes_per_s if isinstance(bytes_per_s, float) else 0.0
-    return sending_s + (latency_s if isinstance(latency_s, float) else 0.0)
+    return arm.gossip_rounds * (sending_s + (latency_s if isinstance(latency_s, float) else 0.0))
 
 
 def mean_gradient_s(arm: Arm, end_s: float) -> float:

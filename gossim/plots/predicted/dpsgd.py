@@ -11,7 +11,6 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from ... import theory
 from ...algorithms.dpsgd import DPSGD
 from ...cluster.durations import ScipyDistribution
 from ...cluster.topology.spectral import DENSE, spectrum
@@ -20,11 +19,11 @@ from .base import Formula, mean_compute_s, message_s, nonuniform_links
 from .graphs import mixing, over_seeds
 
 ROUNDING = 1e-9
-"""A time within this fraction of a round from the round's end counts as its end."""
+"""A time within this fraction of a step from the step's end counts as its end."""
 
 
 class DPSGDFormula(Formula):
-    """The formula for D-PSGD, evaluated at the number of rounds completed by each time."""
+    """The formula for D-PSGD, evaluated at the number of steps completed by each time."""
 
     def why_inapplicable(self, arm: Arm) -> str | None:
         assert isinstance(arm.algorithm, DPSGD)
@@ -41,21 +40,29 @@ class DPSGDFormula(Formula):
         return nonuniform_links(arm)
 
     def squared(self, arm: Arm, time_s: np.ndarray, seeds: Sequence[int]) -> np.ndarray:
-        """Return the squared distance, averaged over the duration of a round.
+        """Return the squared distance, averaged over the duration of a step with its gossip rounds.
 
-        While the messages are in flight, the gradient step has been applied but the averaging has not.
+        While the messages of a round are in flight, only the earlier rounds have been applied.
         """
         assert isinstance(arm.algorithm, DPSGD)
         step_first = arm.algorithm.order == "adapt_then_combine"
         sent_s = message_s(arm)
-        round_s = mean_compute_s(arm) + sent_s if step_first else max(mean_compute_s(arm), sent_s)
-        rounds = np.floor(time_s / round_s + ROUNDING)
+        rounds = arm.gossip_rounds
+        first_s = mean_compute_s(arm) + sent_s if step_first else max(mean_compute_s(arm), sent_s)
+        step_s = first_s + (rounds - 1) * sent_s
+        steps = np.floor(time_s / step_s + ROUNDING)
 
         def squared_distance(matrix: np.ndarray) -> np.ndarray:
-            return theory.mixing_consensus_after(spectrum(matrix), 1.0, rounds, step_first)
+            squares = np.sort(spectrum(matrix))[:-1] ** 2  # of each mode but the mean
+            per_step = squares**rounds
+            added = per_step if step_first else 1.0
+            settled = added * (1 - per_step ** steps[:, None]) / (1 - per_step)
 
-        not_averaged = (1 - 1 / arm.workers) * sent_s / round_s if step_first else 0.0
-        return over_seeds(arm, seeds, mixing, squared_distance) + not_averaged
+            before_gossip = settled + 1 if step_first else settled
+            in_flight = sum(squares**done * before_gossip - settled for done in range(rounds))
+            return (settled + in_flight * sent_s / step_s).sum(axis=1) / arm.workers
+
+        return over_seeds(arm, seeds, mixing, squared_distance)
 
     def assumed(self, arm: Arm) -> list[str]:
         return ["constant times"] if isinstance(arm.compute.time_s, ScipyDistribution) else []

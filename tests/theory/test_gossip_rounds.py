@@ -1,0 +1,135 @@
+"""D-PSGD with k gossip rounds per step applies Wᵏ, pays for each round, and is unchanged with one."""
+
+from __future__ import annotations
+
+from typing import ClassVar
+
+import numpy as np
+import pytest
+
+import gossim
+from gossim.algorithms.dpsgd import DPSGD
+from gossim.profiling import Stopwatch
+
+WORKERS = 8
+STEPS = 6
+RATE = 0.1
+SPECTRUM = np.array([1.0, 3.0])
+OPTIMA = np.random.default_rng(0).normal(size=(WORKERS, 2))
+ORDERS = ["combine_then_adapt", "adapt_then_combine"]
+
+SCENARIO = {
+    "workers": WORKERS,
+    "topology": "ring",
+    "until": {"steps": STEPS},
+    "dtype": "float64",
+    "problem": {"model": {"name": "quadratic", "spectrum": SPECTRUM.tolist(), "optimum": OPTIMA.tolist()}},
+    "optimizer": {"learning_rate": RATE},
+}
+CLUSTER = {"compute": {"time_s": 0.1}, "network": {"latency_s": 0.03, "bandwidth_bytes_per_s": None}}
+
+
+def run(algorithm, changes=None, **options):
+    scenario = SCENARIO | {"arms": {"arm": {"algorithm": algorithm}}} | (changes or {})
+    return gossim.run(scenario, quiet=True, jobs=1, **options)
+
+
+def dpsgd(order, rounds):
+    return {"name": "dpsgd", "order": order, "gossip_rounds": rounds}
+
+
+def in_numpy(order, rounds):
+    identity = np.eye(WORKERS)
+    ring = (identity + np.roll(identity, 1, axis=0) + np.roll(identity, -1, axis=0)) / 3
+    power = np.linalg.matrix_power(ring, rounds)
+    x = np.zeros((WORKERS, 2))
+    for _ in range(STEPS):
+        step = RATE * SPECTRUM * (x - OPTIMA)
+        x = power @ (x - step) if order == "adapt_then_combine" else power @ x - step
+    return x
+
+
+@pytest.mark.parametrize("order", ORDERS)
+@pytest.mark.parametrize("path", ["lockstep", "batched", "reference"])
+def test_both_orders_apply_the_power_of_the_matrix(order, path):
+    changes = {} if path == "lockstep" else CLUSTER
+    stopwatch = Stopwatch()
+    results = run(dpsgd(order, 3), changes, executor=path.replace("lockstep", "batched"), stopwatch=stopwatch)
+    np.testing.assert_allclose(results.values()[-1], in_numpy(order, 3), atol=1e-12)
+    assert ("in lockstep" in stopwatch.paths) == (path == "lockstep")
+
+
+@pytest.mark.parametrize(("order", "step_s"), [(ORDERS[0], 0.1 + 2 * 0.03), (ORDERS[1], 0.1 + 3 * 0.03)])
+def test_each_round_is_sent_and_only_the_first_overlaps(order, step_s):
+    last = run(dpsgd(order, 3), CLUSTER).probes.iloc[-1]
+    assert last["time_s"] == pytest.approx(STEPS * step_s)
+
+    begun = STEPS * 3 + (order == "combine_then_adapt")  # the next step has sent its first messages
+    assert last["messages_sent"] == begun * WORKERS * 2
+
+
+def test_three_rounds_on_the_one_peer_exponential_graph_are_an_exact_average():
+    gossip = run(dpsgd("adapt_then_combine", 3), {"topology": "one_peer_exponential"})
+    local_sgd = run({"name": "local_sgd", "period": 1}, {"topology": "complete"})
+    np.testing.assert_allclose(gossip.values(), local_sgd.values(), atol=1e-12)
+
+
+@pytest.mark.parametrize("order", ORDERS)
+def test_a_recovered_worker_steps_in_the_same_round_as_the_others(order):
+    crash = {"name": "crash", "workers": [0], "at_s": 0.5, "back_after_s": 1.03, "parameters": "kept"}
+    timed = CLUSTER | {"until": {"time_s": 20}, "probe": {"every_s": 10}, "heartbeat_timeout_s": 0.2}
+    steps = [run(dpsgd(order, 3), timed | {"faults": faults}).probes["gradient_steps"] for faults in ([], [crash])]
+    undisturbed, recovered = (each.diff().iloc[-1] for each in steps)
+    assert recovered == pytest.approx(undisturbed, abs=WORKERS)
+
+
+def test_one_round_is_not_stored():
+    stated, default = (run(algorithm).scenario.to_yaml() for algorithm in (dpsgd(ORDERS[0], 1), "dpsgd"))
+    assert stated == default
+    assert "gossip_rounds" not in stated
+
+
+class WithField(DPSGD):
+    gossip_rounds: int = 3
+
+
+class WithRequiredField(DPSGD):
+    gossip_rounds: int
+
+    def worker(self, w):
+        while self.gossip_rounds == 3:
+            yield from self.combine_then_adapt(w)
+
+
+class Plain(DPSGD):
+    pass
+
+
+class WithMethod(Plain):
+    def gossip_rounds(self, w):
+        yield from super().worker(w)
+
+    def worker(self, w):
+        yield from self.gossip_rounds(w)
+
+
+class WithConstant(DPSGD):
+    gossip_rounds: ClassVar[int] = 3
+
+    def average(self):
+        raise NotImplementedError
+
+
+@pytest.mark.parametrize(
+    ("algorithm", "rounds"),
+    [
+        (WithField(), 1),
+        (WithRequiredField(gossip_rounds=3), 1),
+        (WithMethod(), 1),
+        (WithConstant(), 1),
+        (Plain(gossip_rounds=3), 3),
+    ],
+    ids=["field", "required field", "method", "constant", "inherited"],
+)
+def test_a_subclass_with_a_member_of_that_name_keeps_its_results(algorithm, rounds):
+    np.testing.assert_allclose(run(algorithm).values()[-1], in_numpy(ORDERS[0], rounds), atol=1e-12)
