@@ -133,19 +133,20 @@ def draw_line_with_bars(
 
 
 def nest_markers(axes: Axes) -> None:
-    """Give lines with the same points ever larger markers behind each other, so that equal results remain visible."""
-    remaining = [line for line in axes.get_lines() if np.size(line.get_xydata())]
-    while remaining:
-        front = remaining.pop(0)
-        hidden = [line for line in remaining if _have_same_points(line, front)]
-        for depth, line in enumerate(hidden, 1):
-            line.set_markersize(front.get_markersize() + points(18) * depth / max(len(hidden), 3))
-            line.set_zorder(front.get_zorder() - depth / 100)
-            remaining.remove(line)
+    """Give lines that share a point ever larger markers behind each other, so that equal results remain visible."""
+    depths: dict[Line2D, int] = {}
+    for line in (line for line in axes.get_lines() if np.size(line.get_xydata())):
+        in_front = [other for other in depths if _share_a_point(line, other)]
+        depths[line] = max((depths[other] + 1 for other in in_front), default=0)
+        if in_front:
+            line.set_zorder(min(other.get_zorder() for other in in_front) - 0.01)
+
+    for line, depth in depths.items():
+        line.set_markersize(line.get_markersize() + points(24) * depth / max(*depths.values(), 2))
 
 
-def _have_same_points(line: Line2D, other: Line2D) -> bool:
-    return np.allclose(line.get_xydata(), other.get_xydata(), rtol=SAME_RESULT, atol=0, equal_nan=True)
+def _share_a_point(line: Line2D, other: Line2D) -> bool:
+    return bool(np.isclose(line.get_xydata(), other.get_xydata(), rtol=SAME_RESULT, atol=0).all(axis=1).any())
 
 
 def draw_crosses(

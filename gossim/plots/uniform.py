@@ -18,6 +18,12 @@ def has_equal_steps(results: RunData) -> bool:
     return lengths_s[is_whole].nunique() <= 1
 
 
+def has_changing_weights(results: RunData, arm: str) -> bool:
+    """Return whether the mixing weights of an arm's first seed differ between its workers or its probes."""
+    chunks = results.pieces_of_run("workers", arm, results.scenario.seed, ["alpha"])
+    return any(chunk["alpha"].round(12).nunique() > 1 for chunk in chunks)
+
+
 def uniform_figures(results: RunData) -> set[str]:
     """Return the figures that would be uniform, in a run of plain averaging."""
     if not all(arm.measures("mean_error") for arm in results.scenario.arms.values()):
@@ -29,8 +35,6 @@ def uniform_figures(results: RunData) -> set[str]:
     if (results.timeline["activity"] == "computing").all() and has_equal_steps(results):
         omitted.add("timeline")
 
-    seed = results.scenario.seed
-    chunks = (chunk for arm in results.scenario.arms for chunk in results.pieces_of_run("workers", arm, seed))
-    if not any(chunk["alpha"].round(12).nunique() > 1 for chunk in chunks):
+    if not any(has_changing_weights(results, arm) for arm in results.scenario.arms):
         omitted.add("alpha")
     return omitted

@@ -121,12 +121,26 @@ def value_label(key: str, value: Any) -> str:
     unit = unit_of_key(key)
     if unit is None or key.endswith("buckets") or not math.isfinite(value):
         return str(value)
+    if _is_rounder_in_bits(key, value):
+        return with_prefix(8 * value, "bit/s")
     return readable_time(value) if unit == "s" else with_prefix(value, unit)
 
 
+def _is_rounder_in_bits(key: str, value: float) -> bool:
+    """Return whether a value is a link's speed with fewer digits in bit/s. In a tie, 40 Gbit/s beats 5 GB/s."""
+    if unit_of_key(key) != "B/s":
+        return False
+    in_bytes, in_bits = (f"{number:.5e}".partition("e")[0].rstrip("0.") for number in (value, 8 * value))
+    if len(in_bits) == len(in_bytes):
+        return in_bytes != "1" and 8 * value >= 1e9
+    return len(in_bits) < len(in_bytes)
+
+
 def needs_prefix(key: str, value: Any) -> bool:
-    """Return whether a value is a quantity so large that, without `value_label`, a reader would count zeros."""
-    return isinstance(value, int | float) and value >= 1e5 and unit_of_key(key) is not None
+    """Return whether a value is a quantity for which, without `value_label`, a reader would count zeros or divide."""
+    if not isinstance(value, int | float) or unit_of_key(key) is None:
+        return False
+    return value >= 1e5 or _is_rounder_in_bits(key, value)
 
 
 def _entry_words(key: str, value: Any) -> str:

@@ -27,27 +27,30 @@ PALETTE = {
     "green": "#029e73",
     "wine": "#a3245c",
     "pink": "#e58ac8",
-    "sky": "#56b4e9",
-    "teal": "#1c6e73",
     "brown": "#8c5a3c",
+    "sky": "#56b4e9",
+    "grey": "#949494",
     "olive": "#8f9a1b",
-    "mint": "#7fd6a4",
     "tan": "#d1ab80",
     "lavender": "#b3a7ee",
-    "grey": "#949494",
+    "teal": "#1c6e73",
+    "mint": "#7fd6a4",
     "vermilion": "#d9480f",
     "blue": "#0173b2",
 }
-"""The colours, in the order in which arms without a usual colour get them. All show on white and on black."""
+"""The colours, in the order in which arms without a usual colour get them. All show on white and on black.
+
+Those that a projector makes hard to distinguish from an earlier or a usual one come late.
+"""
 
 ONE_WORKER = "sgd on one worker"
 
 USUAL_COLOURS = {
     "gosgd_push": "blue",
-    "gosgd_pull": "mint",
+    "gosgd_pull": "wine",
     "allreduce": "vermilion",
     "dpsgd": "green",
-    "adpsgd": "teal",
+    "adpsgd": "amber",
     "local_sgd": "pink",
     "diloco": "violet",
     "sgd": "grey",
