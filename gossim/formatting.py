@@ -125,7 +125,11 @@ def readable_rate(bytes_per_s: float) -> str:
 def without_seed(message: str) -> str:
     """Return what the messages of an arm's seeds share if they have one cause: all but the numbers after the arm."""
     arm, _, details = message.partition("', seed ")
-    return arm + re.sub(r"\d[\d.,e+-]*", "", details)
+    return arm + without_numbers(details)
+
+
+def without_numbers(text: str) -> str:
+    return re.sub(r"\d[\d.,e+-]*", "", text)
 
 
 def once_per_cause(messages: str) -> str:

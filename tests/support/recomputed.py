@@ -161,9 +161,13 @@ class Stored:
         return pd.DataFrame(np.transpose(interpolated), grid)
 
     def rate_between(self, arm, start_s, end_s):
-        """Return the median steps per second between the first and the last probe of an interval."""
-        steps = self.by_seed(arm, "gradient_steps").loc[start_s:end_s]
-        return ((steps.iloc[-1] - steps.iloc[0]) / (steps.index[-1] - steps.index[0])).median()
+        """Return the median steps per second in an interval, at whose ends the steps were counted."""
+        rates = []
+        for entry in (entry for entry in self.entries if entry["arm"] == arm):
+            probed = self.rows("probes", arm, entry["seed"])[["time_s", "gradient_steps"]].to_numpy()
+            steps = {round(time_s, 9): count for time_s, count in [*probed, *entry.get("steps_between_probes", [])]}
+            rates.append((steps[round(end_s, 9)] - steps[round(start_s, 9)]) / (end_s - start_s))
+        return np.median(rates)
 
 
 def numbers_in(text):

@@ -86,7 +86,7 @@ def test_lost_messages_make_the_workers_agree_on_a_wrong_value(plain):
     bias = abs(results.values()[-1].mean() - VALUES.mean())
     assert per_seed(results)["bias"].item() == pytest.approx(bias)
     assert per_seed(results)[TIME].isna().all()
-    assert f"agrees on a wrong value, {bias:.3g} away" in on_one_line(results)
+    assert f"agrees on {results.values()[-1].mean():.4g}, not 0.375" in on_one_line(results)
     assert f"The true mean is {VALUES.mean()}." in str(plain)
     assert "wrong" not in str(plain)
 

@@ -20,7 +20,7 @@ class PairStatus(Enum):
 
     Attributes:
         FAILED: A task ended with an error, which says nothing about its algorithm.
-        UNTRAINED: Times are compared, but an arm learned nothing or collapsed.
+        UNTRAINED: Speeds are compared, but an arm learned nothing or collapsed, or overloads a link without training.
         MET_AT_START: Times are compared, but the target holds before the first step.
         UNSETTLED: Biases are compared, but one of them may still change.
         CONVERGED: Both errors are at the level of rounding errors, which decide nothing.
@@ -180,8 +180,8 @@ def compare_pair(tasks: PairedTasks, arm: str, reference: str, measure: str) -> 
         seeds=len(rows[arm]),
         winner=winner,
         loser=loser,
-        winner_median=tasks.sign(measure) * signed[winner],
-        loser_median=tasks.sign(measure) * signed[loser],
+        winner_median=tasks.sign(measure) * signed[winner] + 0.0,  # never −0
+        loser_median=tasks.sign(measure) * signed[loser] + 0.0,
         ratio=ratio,
         interval=interval,
         is_significant=tested.outcome != "unresolved",
@@ -197,7 +197,7 @@ def _status(tasks: PairedTasks, winner: str, loser: str, measure: str, tested: V
     is_significant = tested.outcome != "unresolved"
     if tasks.has_failed(winner) or tasks.has_failed(loser):
         return PairStatus.FAILED
-    if is_timed and {winner, loser}.intersection(tasks.untrained):
+    if {winner, loser}.intersection(tasks.without_speed(measure)):
         return PairStatus.UNTRAINED
     if is_timed and tasks.meet_at_start(winner, loser):
         return PairStatus.MET_AT_START

@@ -24,6 +24,11 @@ def sharing(results: Data) -> Data:
     """
     if _MEMO in vars(results):
         return results
+    return sharing_anew(results)
+
+
+def sharing_anew(results: Data) -> Data:
+    """Like `sharing`, for a changed copy that must not get the values of the whole results."""
     original = copy.copy(results)
     vars(original)[_MEMO] = (original, {})
     return original

@@ -15,12 +15,19 @@ from ..measures.records import StepTimes
 from ..measures.slow_workers import ROUNDING
 from ..measures.time_use import MANY_STEPS, NOTABLE_SHARE
 
+NO_FACTOR = 0.02
+"""A factor of a speedup does not differ from 1 if it is this close."""
+
+ACTIVITY_WORDS = {"sending": "in all-reduce"}
+"""The time in a collective includes any stall, in which nothing is sent."""
+
 
 def describe_shares(shares: Mapping[str, float]) -> str:
     """Describe the shares of at least 1%, largest first, as in `62% of the time waiting and 38% computing`."""
     largest, *others = sorted(shares, key=lambda activity: -shares[activity])
-    parts = [f"{format_share(shares[largest])} of the time {largest}"]
-    parts += [f"{format_share(shares[activity])} {activity}" for activity in others if shares[activity] >= 0.01]
+    words = {activity: ACTIVITY_WORDS.get(activity, activity) for activity in shares}
+    parts = [f"{format_share(shares[largest])} of the time {words[largest]}"]
+    parts += [f"{format_share(shares[each])} {words[each]}" for each in others if shares[each] >= 0.01]
     return joined(parts)
 
 
@@ -96,6 +103,8 @@ def about_factors(tasks: PairedTasks, pair: Pair, arm: str, subject: str) -> lis
     speedup = notable_speedup(tasks, pair, arm)
     if speedup is None:
         return []
+    if any(abs(factor - 1) < NO_FACTOR for factor in (speedup.throughput_ratio, speedup.samples_ratio)):
+        return []  # the other factor is then the speedup itself
 
     scenario = tasks.scenario
     verb = "processes" if speedup.unit == "samples" else "takes"
@@ -111,11 +120,8 @@ def about_factors(tasks: PairedTasks, pair: Pair, arm: str, subject: str) -> lis
     else:
         needs = "needs " + _as_many(speedup.samples_ratio, f"{speedup.unit} to reach the target")
         is_trade_off = (speedup.throughput_ratio - 1) * (speedup.samples_ratio - 1) > 0
-        if _format_near_one(speedup.throughput_ratio) != "1.00":
-            conjunction = "but" if is_trade_off else "and"
-            sentences.append(f"{subject} {throughput}, {conjunction} {needs}.")
-        elif _format_near_one(speedup.samples_ratio) != "1.00":
-            sentences.append(f"{subject} {needs}.")
+        conjunction = "but" if is_trade_off else "and"
+        sentences.append(f"{subject} {throughput}, {conjunction} {needs}.")
 
     problems = (scenario.arms[name].problem for name in pair.names)
     if speedup.unit != "samples" and any(problem and problem.data for problem in problems):
@@ -130,6 +136,6 @@ def _format_near_one(factor: float) -> str:
 def _as_many(factor: float, things: str) -> str:
     """Format a ratio of two counts, and say in words that a factor below 1 means fewer."""
     shown = _format_near_one(factor)
-    if factor < 1 and shown != "1.00":
+    if factor < 1:
         return f"fewer {things} ({shown}× as many)"
     return f"{shown}× as many {things}"

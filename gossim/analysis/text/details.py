@@ -1,13 +1,17 @@
-"""The sentences about consensus in `--details`: that Σα stayed 1, and what the consensus distance is."""
+"""The sentences about consensus in `--details`: that Σα stayed 1, the staleness, and what the distance is."""
 
 from __future__ import annotations
 
 import math
-
-import pandas as pd
+from collections.abc import Iterator
 
 from ...formatting import join_truncated
+from ..comparisons.caveats import is_only_rounding
+from ..comparisons.ranked_arms import RankedArms, rows_of
+from ..measures.censored import median
+from ..measures.optional_measures import GRADIENT_STALENESS
 from ..measures.run import MeasuredRun
+from ..measures.sampled_distance import DISTANCE
 
 
 def weight_note(run: MeasuredRun) -> str | None:
@@ -23,10 +27,18 @@ def weight_note(run: MeasuredRun) -> str | None:
     )
 
 
-def distance_note(run: MeasuredRun, summary: pd.DataFrame) -> str | None:
-    """Define the consensus distance of the `summary`. Returns None unless it was measured for several workers."""
-    distances = summary["consensus_distance"].dropna()
-    arms = {str(name): run.scenario.arms[str(name)] for name in distances.index}
+def staleness_notes(run: MeasuredRun) -> Iterator[str]:
+    """Give the median age of the gradients in each arm with a server."""
+    for arm, diagnostics in run.diagnostics.items():
+        ages = [age for age in diagnostics.optional.get(GRADIENT_STALENESS, {}).values() if math.isfinite(age)]
+        if ages:
+            yield f"Staleness in {arm}: the server used gradients that were {median(ages):.3g} updates old on average."
+
+
+def distance_note(run: MeasuredRun, block: RankedArms) -> str | None:
+    """Define the consensus distance. Returns None unless it was measured for several workers."""
+    rows = {row.name: row for row in rows_of([block]) if math.isfinite(row.median(DISTANCE))}
+    arms = {name: run.scenario.arms[name] for name in rows}
     clusters = [arm for arm in arms.values() if arm.workers > 1]
     if not clusters:
         return None
@@ -48,11 +60,12 @@ def distance_note(run: MeasuredRun, summary: pd.DataFrame) -> str | None:
         f"where x_m are a worker's parameters and x̄ is {mean}"
     )
 
-    first = next((name for name in arms if 0 < distances[name] < math.inf), None)
+    apart = (name for name, row in rows.items() if row.median(DISTANCE) and not is_only_rounding(row, DISTANCE))
+    first = next(apart, None)
     problem = arms[first].problem if first else None
     parameters = problem.parameters() if problem else None
     if first is None or parameters is None or parameters == 1:
         return f"{definition}."
-    distance = distances[first]
+    distance = rows[first].median(DISTANCE)
     each = distance / math.sqrt(parameters)
     return f"{definition}; {distance:.3g} in {first} is about {each:.2g} per parameter (RMS over {parameters:,})."

@@ -1,4 +1,4 @@
-"""The remarks on a comparison of consensus distances: unequal steps, unequal learning rates, and far workers."""
+"""The remarks on consensus distances, and on the unequal steps and learning rates behind a comparison."""
 
 from __future__ import annotations
 
@@ -8,13 +8,23 @@ from ...columns import MEAN_DISTANCE
 from ...formatting import format_score, join_truncated, joined_names
 from ...schema.violations import truncated_yaml
 from ..comparisons.comparison import Comparison
-from ..comparisons.distances import at_equal_steps, far_rows, most_unequal_steps, steps_per_worker, unequal_rates
-from .names import full_name, names_of
+from ..comparisons.distances import (
+    EQUAL_SCORES,
+    at_equal_steps,
+    curve_of,
+    distance_extremes,
+    far_rows,
+    most_unequal_steps,
+    steps_per_worker,
+    unequal_rates,
+)
+from ..measures.final_measures import DISTANCES
+from .names import conditions_in_words, full_name, names_of, quoted
 from .results import format_factor, format_steps
 
 
 def about_unequal_steps(comparison: Comparison) -> Iterator[str]:
-    """Give the steps of the pair in which they differ most, and its distances at equal work."""
+    """Give the steps of the pair in which they differ most, and its results at equal work."""
     rows = most_unequal_steps(comparison)
     if rows is None:
         return
@@ -25,27 +35,41 @@ def about_unequal_steps(comparison: Comparison) -> Iterator[str]:
         f"({format_steps(steps_per_worker(fewer))} against {format_steps(steps_per_worker(more))})."
     )
 
-    assert fewer.diagnostics.distance_curve is not None
-    assert more.diagnostics.distance_curve is not None
+    short, long = map(curve_of, rows)
     measure = fewer.block.measure
-    equal = at_equal_steps(fewer.diagnostics.distance_curve, more.diagnostics.distance_curve, measure)
+    equal = at_equal_steps(short, long, measure) if short and long else None
     if equal is None:
         return
 
     steps = format_steps(equal.steps)
     period = f"In their first {steps} steps" if measure == MEAN_DISTANCE else f"After {steps} steps"
     one, other = format_score(equal.fewer), format_score(equal.more)
+    name = "distance" if measure in DISTANCES else "score"
     if one == other:
-        yield f"{period}, both have the distance {one}."
+        yield f"{period}, both have the {name} {one}."
     else:
-        yield f"{period}, their distances are {one} and {other}."
+        yield f"{period}, their {name}s are {one} and {other}."
+
+
+def about_distances_at_equal_scores(comparison: Comparison) -> Iterator[str]:
+    """Give the widest range of the mean distances among arms, or the values of one, with nearly the best score."""
+    blocks = comparison.trends if len(comparison.trends) == 1 else comparison.blocks
+    ranges = [extremes for block in blocks if (extremes := distance_extremes(block))]
+    if not ranges:
+        return
+
+    rows = max(ranges, key=lambda rows: rows[1].median(MEAN_DISTANCE) / rows[0].median(MEAN_DISTANCE))
+    block = rows[0].block
+    lowest, highest = (f"{format_score(row.median(MEAN_DISTANCE))} in {quoted(*row)}" for row in rows)
+    where = f" (with {conditions_in_words([block])})" if block.conditions else ""
+    yield f"Within {EQUAL_SCORES:.0%} of the best score, mean distances range from {lowest} to {highest}{where}."
 
 
 def about_unequal_rates(comparison: Comparison) -> Iterator[str]:
     by_rate = unequal_rates(comparison)
     rates = [f"{truncated_yaml(rate)} in {names_of(comparison, rows)}" for rate, rows in by_rate.items()]
     if rates:
-        yield f"The learning rates differ, and a higher one increases the distance: {join_truncated(rates, '; ')}."
+        yield f"The learning rates differ: {join_truncated(rates, '; ')}."
 
 
 def about_far_workers(comparison: Comparison) -> Iterator[str]:

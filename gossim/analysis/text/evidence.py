@@ -12,7 +12,7 @@ from ..comparisons.paired_tasks import PairedTasks
 from ..comparisons.speedups import visible_charge_s
 from ..measures.final_measures import OF_WHOLE_RUN, TO_TARGET
 from ..measures.throughput import THROUGHPUTS
-from .names import AVERAGING_GOAL, measure_words
+from .names import AT_FLOOR, AVERAGING_GOAL, measure_words
 from .results import format_range, format_speedup
 
 
@@ -60,10 +60,13 @@ class Evidence:
         """Return the medians, and whatever a reader needs to know about them."""
         if self.pair.is_timed:
             return self._time_notes()
-        scores = [
-            f"{score:.3g}" if math.isfinite(score) else "none" for score in map(self.pair.median, self.pair.names)
-        ]
-        return [f"{self._median_word}{' and '.join(scores)}", *self.failures()]
+        return [f"{self._median_word}{' and '.join(map(self._score, self.pair.names))}", *self.failures()]
+
+    def _score(self, name: str) -> str:
+        score = self.pair.median(name)
+        if score and name in self.tasks.converged(self.pair.measure):
+            return AT_FLOOR
+        return f"{score:.3g}" if math.isfinite(score) else "none"
 
     def failures(self) -> list[str]:
         seeds = counted(self.pair.seeds, "seed")

@@ -20,6 +20,9 @@ ORDINARY_WORDS = ("acid", "demo", "epidemic", "extra", "hierarchical", "hop", "s
 """The names of algorithms that would read as part of a sentence."""
 
 
+AT_FLOOR = "≈0"
+"""What stands for a result that consists of rounding errors."""
+
 AVERAGING_GOAL = f"{REMAINING:.0%} of the initial RMS error"
 
 EXTREME_WORKERS = {LARGEST_ALPHA: "heaviest", SMALLEST_ALPHA: "lightest"}

@@ -13,6 +13,7 @@ from ...formatting import shell_line
 from ...process.copies import SUFFIX
 from ...scenario.scenario import Scenario
 from ..comparisons.comparison import Comparison
+from ..measures.diagnosis import OVERLOADED
 from ..measures.records import Finding, Problem
 
 ABOUT_THE_RATE = ("target_not_held", "collapsed", "learned_nothing", "diverged")
@@ -23,8 +24,10 @@ LONG_WAITING = 1 / 3
 
 
 def tune_command(scenario: Scenario, findings: Sequence[Problem | Finding], directory: str) -> str | None:
-    """Return the command that tunes the run in `directory`, if an arm without Byzantine workers has a bad loss."""
-    diagnosed = [scenario.arms[finding.arm] for finding in findings if finding.kind in ABOUT_THE_RATE]
+    """Return the command that tunes the run in `directory`, if an arm has a bad loss, and no evident cause of it."""
+    overloaded = {finding.arm for finding in findings if finding.kind == OVERLOADED}
+    with_bad_loss = {finding.arm for finding in findings if finding.kind in ABOUT_THE_RATE}
+    diagnosed = [scenario.arms[name] for name in with_bad_loss - overloaded]
     if all(arm.has_byzantine_workers for arm in diagnosed):
         return None
     has_rates = all(arm.optimizer and np.any(arm.optimizer.learning_rate) for arm in scenario.arms.values())
@@ -49,5 +52,5 @@ def controls_advice(comparison: Comparison) -> str | None:
     baseline = order.baselines.of(order.first)
     waiting = order.diagnostics[baseline].time_shares.get("waiting", 0) if baseline in order.synchronous else 0
     if waiting >= LONG_WAITING:
-        return "To compare with synchronous SGD that does not wait for slow workers:"
+        return "To compare with synchronous SGD that waits less:"
     return "To try stronger baselines, such as well-run synchronous SGD:"

@@ -8,19 +8,19 @@ from collections.abc import Iterable, Iterator
 from ...formatting import column_words
 from ..comparisons.caveats import have_same_results, have_same_times
 from ..comparisons.comparison import Comparison
-from ..comparisons.pair import Pair, compare_pair
+from ..comparisons.pair import Pair, PairStatus, compare_pair
 from ..comparisons.paired_tasks import PairedTasks
 from ..comparisons.ranked_arms import ArmResult, RankedArms
 from ..comparisons.speedups import notable_speedup
-from ..measures.diagnosis import ABOUT_THE_TARGET, ERRORS, UNTRAINED
+from ..measures.diagnosis import ABOUT_THE_TARGET, ERRORS, OVERLOADED, UNTRAINED
 from ..measures.records import Finding
 from .causes import about_factors, slow_single_worker, where_time_went
-from .diagnosis import findings_of
+from .diagnosis import findings_of, untrained_kinds
 from .equal_work import about_durations, about_equal_time, omitted_averages
 from .headline import why_untimed
 from .names import AVERAGING_GOAL
 from .remarks import closing_remarks
-from .settings import differing_settings
+from .settings import confounding_settings
 from .verdicts import wording_of
 
 
@@ -87,14 +87,14 @@ def _paragraph(block: RankedArms, pair: Pair, with_time: bool) -> Iterator[str]:
         yield from where_time_went(tasks, pair.loser)
     yield from slow_single_worker(tasks, first, second)
     yield from slow_single_worker(tasks, second, first)
-    if settings := differing_settings(block.scenario.arms[first], block.scenario.arms[second]):
+    if settings := confounding_settings(block, pair.names):
         yield f"They differ in {settings}."
 
     cautions = []
     for finding in _findings(block, pair.names):
-        if finding.kind in UNTRAINED and pair.is_timed:  # the verdict has it
+        if pair.status is PairStatus.UNTRAINED and finding.kind in untrained_kinds(block):  # the verdict has it
             continue
-        is_predicate = finding.kind in (*UNTRAINED, *ABOUT_THE_TARGET)
+        is_predicate = finding.kind in (*UNTRAINED, *ABOUT_THE_TARGET, OVERLOADED)
         cautions.append(f"{finding.arm} {finding.label}" if is_predicate else f"in {finding.arm}, {finding.label}")
     if cautions:
         yield f"Caution: {'; '.join(cautions)}."

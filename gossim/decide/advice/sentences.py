@@ -121,6 +121,8 @@ def _cost_clause(outcome: AdviceResults, arm: str) -> str:
     factor = median(outcome.spent["cost"][outcome.reference]) / cost
     if not factor or 1 / MIN_GAIN < factor / outcome.break_even(arm) < MIN_GAIN:
         return ""
+    if format_3_digits(factor) == "1":
+        return ", and it costs as much for the same samples"
     if factor <= 1:
         return f", and it costs {format_3_digits(1 / factor)} times as much for the same samples"
     return f", and money if it needs fewer than {format_3_digits(factor)} times as many"
@@ -289,6 +291,9 @@ def what_if_effect(outcome: AdviceResults, what_if: AdviceResults) -> str:
         return f"With the change, {_recommendation(what_if)}.{effect}"
     challenger = what_if.challenger
     rest = f"{what_if.label(challenger)} {_pays_off(what_if, challenger)}" if challenger else "nothing else is gained"
+    earlier = outcome.challenger or outcome.reference
+    if not challenger and earlier != what_if.reference:
+        rest = f"that replaces {outcome.label(earlier)} as the choice"
     return f"With the change, a step takes {_step(what_if, what_if.reference)}, and {rest}.{effect}"
 
 

@@ -103,7 +103,7 @@ MEANS = {
 
 
 def time_spent(run, arm, text):
-    shares = 100 * run.time_shares(arm, "seed").median()
+    shares = 100 * run.time_shares(arm, "seed").median().rename({"sending": "in all-reduce"})
     shown = shares[shares >= 1].sort_values(ascending=False)
     assert re.findall("|".join(shares.index), text) == list(shown.index)
     return list(shown)
@@ -144,7 +144,8 @@ def at_the_earlier_end(run, arm, other, text):
 def lost_weight(run, arm, other, text):
     tasks = run.tasks[arm]
     lost = tasks[tasks["alpha_lost"] > 0]
-    return [1, run.median(arm, "alpha_sum"), "(median)", len(lost), len(tasks)]
+    count = [len(lost), len(tasks)] if len(lost) < len(tasks) else []
+    return [1, run.median(arm, "alpha_sum"), "(median)", *count]
 
 
 def kept_weight(run, arm, other, text):
@@ -155,7 +156,8 @@ def kept_weight(run, arm, other, text):
 
 def wrong_weight(run, arm, other, text):
     errors = (run.by_seed(arm, "alpha_sum") + run.by_seed(arm, "alpha_lost") - 1).abs().max()
-    return [1, errors.iloc[0], run.seeds[0], (errors > 1e-9).sum(), len(errors)]
+    assert (errors > 1e-9).all()
+    return [1, errors.iloc[0], run.seeds[0]]
 
 
 def animation_caption(run, arm, other, text):
@@ -183,9 +185,9 @@ CLAUSES = {
         run.slowdown(arm, *run.stragglers),
     ],
     "Workers spend .*? steps per second": animation_caption,
-    "@: the total mixing weight Σα fell .*? seeds": lost_weight,
+    r"@: the total mixing weight Σα fell .*?\(median\)(?:\. gossim found .*? seeds)?": lost_weight,
     "in @, #% of the weight lost": lambda run, arm, other, text: [100 * run.median(arm, "alpha_lost")],
-    "@: Σα, including .*? seeds": wrong_weight,
+    r"@: Σα, including .*?\(as in seed #\)": wrong_weight,
     "Σα stayed #(?=[.])": kept_weight,
     "in flight held #% of .*?Σα in @": lambda run, arm, *_: [100 * run.median(arm, "mean_alpha_in_flight")],
     "[Ww]orker # held #% of .*?Σα in @": lambda run, arm, *_: [*run.stragglers, 100 * run.median(arm, "largest_alpha")],

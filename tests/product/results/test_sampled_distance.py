@@ -230,3 +230,23 @@ def test_numeric_columns_of_a_later_version_are_read(table, tmp_path):
     assert (getattr(opened, table)["later"] == 7).all()
     assert str(opened) == str(expected)
     assert len(per_seed(run(tmp_path, problem=NOISE, repeats=2))) == 2
+
+
+def test_every_listed_return_is_resolved():
+    def crash(number):
+        fault = {"name": "crash", "workers": [number % 4], "at_s": 3 + number, "back_after_s": 0.55}
+        return fault | {"parameters": "reset" if number == 7 else "kept"}
+
+    scenario = {
+        "workers": 4,
+        "until": {"time_s": 12},
+        "problem": {"model": {"name": "quadratic", "spectrum": [1, 2], "optimum": [5, 5]}},
+        "optimizer": {"learning_rate": 0.1},
+        "compute": {"time_s": 0.1},
+        "heartbeat_timeout_s": 0.2,
+        "faults": [crash(number) for number in range(8)],
+        "arms": ["dpsgd"],
+    }
+    # Nothing is random, and every event falls on one of these probes, so their mean is the integral.
+    exact = gossim.run(scenario | {"probe": {"every_s": 0.05}}).probes["consensus_distance"].iloc[:-1].mean()
+    assert gossim.run(scenario).summary()[MEAN].item() == pytest.approx(exact, rel=0.1)

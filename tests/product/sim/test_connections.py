@@ -214,7 +214,9 @@ def test_an_overloaded_link_causes_a_warning(share: str, caplog: pytest.LogCaptu
         results = gossim.run(described)
     assert "the uplink of worker 0 was given 400.0 kB in 10 s, but can carry only 100.0 kB" in caplog.text
     after_the_run = [message for message in caplog.messages if "seed 0" in message]
-    assert len(caplog.records) - len(after_the_run) == (share != "none")  # a queue is foreseen
+    has_queue = share != "none"
+    assert len(caplog.records) - len(after_the_run) == 2 * has_queue  # it is foreseen, and then diagnosed
+    assert ("overloaded_link" in set(results.diagnosis()["kind"])) == has_queue
     assert len(after_the_run) <= 5, "a cluster of a thousand workers would fill the screen"
     last, used = results.probes.iloc[-1], results.activities
     assert last["bytes_sent"] == 4 * 100 * 4000

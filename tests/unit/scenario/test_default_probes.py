@@ -68,7 +68,11 @@ def test_a_convex_model_on_many_samples_keeps_the_even_probes(monkeypatch):
 def test_an_arm_with_its_own_interval_inherits_no_thinning():
     arms = {"dpsgd": "dpsgd", "own": {"algorithm": "dpsgd", "probe": {"every_s": 2}}}
     scenario = gossim.Scenario.parse(RACE | {"arms": arms})
-    for each in (scenario, gossim.Scenario.parse(scenario.to_data()), vary_arms(scenario, {"network.latency_s": [0, 1]})):
+    for each in (
+        scenario,
+        gossim.Scenario.parse(scenario.to_data()),
+        vary_arms(scenario, {"network.latency_s": [0, 1]}),
+    ):
         assert grids(each) == {(1 / 16, 64, 1), (2, None, None)}
 
 

@@ -32,9 +32,9 @@ def test_an_event_ends_a_part_and_begins_short_ones():
     assert after[:19] == [1, *16 * [1 / 8], 1 / 4, 1 / 4]
 
 
-def test_from_the_fifth_event_on_no_part_is_shorter_than_a_step():
+def test_frequent_events_cut_no_part_below_an_eighth_of_a_step():
     events = [0, 1, 2, 3, *(4 + number / 10 for number in range(300))]
-    assert lengths_in_steps(events, 32) == 32 * [1 / 8] + 28 * [1]
+    assert lengths_in_steps(events, 32) == 256 * [1 / 8]
 
 
 def test_without_a_step_time_the_parts_are_equal():

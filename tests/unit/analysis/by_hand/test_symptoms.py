@@ -63,7 +63,7 @@ def test_weight_drains_if_the_workers_keep_losing_it(in_flight, share):
     ],
 )
 def test_a_distance_grows_if_it_ends_at_twenty_times_its_early_peak(distances, grows):
-    expected = ["the consensus distance grows without bound, from 2 at 2 s to 41 at 7 s"] if grows else []
+    expected = ["the consensus distance keeps growing, from 2 at 2 s to 41 at 7 s"] if grows else []
     assert texts(task(consensus_distance=distances)) == expected
 
 

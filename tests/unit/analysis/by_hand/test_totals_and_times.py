@@ -9,6 +9,7 @@ import pytest
 from gossim.analysis.measures import durations
 from gossim.analysis.measures.cells import View, spent_by_arm
 from gossim.analysis.measures.censored import median
+from gossim.analysis.measures.common_seeds import in_common_seeds
 from gossim.analysis.measures.disturbances import Disturbance, disturbance_table, disturbances_of, median_effects
 from gossim.analysis.measures.fidelity import deviations
 from gossim.analysis.measures.logged import last_logged, logged_curves
@@ -223,7 +224,7 @@ def test_workers_that_are_down_at_the_end_are_not_active():
 
 def test_an_interrupted_run_is_compared_in_the_seeds_of_all_arms():
     tasks = [trained(seed, [2, 1], arm=arm) for arm, seed in [("ant", 0), ("ant", 1), ("ant", 2), ("bee", 1)]]
-    common = measure_run(written_run(TRAINING, *tasks)).in_common_seeds()
+    common = measure_run(in_common_seeds(written_run(TRAINING, *tasks)))
     assert common.tasks[["arm", "seed"]].to_numpy().tolist() == [["ant", 1], ["bee", 1]]
 
 
