@@ -65,6 +65,7 @@ nav:
       - Your PyTorch objects: reference/models.md
       - Input files: reference/input_files.md
       - Results: reference/results.md
+      - Measures of consensus: reference/consensus.md
       - Algorithms: reference/algorithms.md
       - Worker methods: reference/worker_methods.md
       - Python API:

@@ -248,6 +248,13 @@ def test_a_lead_is_measured_against_the_best_synchronous_control():
     assert findings.against_baselines(found).startswith("fast is shown to beat sync_backup; fast is 2.00 times")
 
 
+def test_a_lead_is_corrected_for_every_control_that_could_have_been_the_best():
+    two_controls = leads(scores(sync_best=3 * BASE, sync_backup=BASE * NOISE, fast=BASE / 2))
+    two_entrants = leads(scores(sync_backup=BASE * NOISE, fast=BASE / 2, slow=3 * BASE))
+    one_pair = leads(scores(sync_backup=BASE * NOISE, fast=BASE / 2))
+    assert two_controls.verdicts["fast"].low == two_entrants.verdicts["fast"].low < one_pair.verdicts["fast"].low
+
+
 @pytest.mark.parametrize(
     ("lead_without", "words"),
     [

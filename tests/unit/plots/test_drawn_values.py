@@ -12,12 +12,15 @@ import pandas as pd
 import pytest
 from matplotlib.collections import LineCollection
 from matplotlib.colors import to_hex
+from matplotlib.figure import Figure
 from matplotlib.legend import Legend
 
 from gossim.analysis.measures.records import ArmDiagnostics, SweepData
 from gossim.analysis.measures.sharing import sharing
 from gossim.plots import draw, draw_sweep
+from gossim.plots.sweep_panels import nest_markers
 from gossim.plots.trends import trends
+from gossim.scenario.key_labels import value_label
 from gossim.scenario.sweep import Sweep
 from gossim.scenario.vary import vary_arms
 from support.written import AVERAGING, TRAINING, near, scenario_with, task, written_run
@@ -432,6 +435,22 @@ def test_the_overview_without_a_loss_counts_steps():
     assert_curves(panel(figure_of(results, "overview"), "steps of all workers"), "gradient_steps")
 
 
+def test_the_overview_draws_the_distance_of_a_far_worker():
+    results = replace(run_of(TRAINED), metric="mean_consensus_distance")
+    results.workers.loc[(results.workers["arm"] == "ant") & (results.workers["worker"] == 1), "distance"] *= 100
+    means = results.workers.groupby(["arm", "seed", "time_s"])["distance"].mean().rename("mean")
+    results.probes["consensus_distance"] = results.probes.join(means, on=["arm", "seed", "time_s"])["mean"]
+
+    thin_line = panel(figure_of(results, "overview", "distance"), "distance").lines[-1]
+    assert thin_line.get_ydata() == near(100 * seeds_of("ant", "distance")[:, :, 1].mean(axis=0))
+
+
+def test_the_overview_omits_weights_that_never_change():
+    results = run_of(TRAINED)
+    results.workers["alpha"] = 0.25
+    assert not [part for part in figure_of(results, "overview").subfigs if "weights" in part.get_suptitle()]
+
+
 def assert_medians(axes, name, seeds):
     """Check a line and its bars against values of shape `(latencies, seeds)`."""
     assert_line(axes, name, LATENCIES_S, np.median(seeds, axis=1))
@@ -449,6 +468,7 @@ TRENDS = {
     "gradient_steps": ("gradient steps", lambda numbers: numbers["gradient_steps"][-1]),
     "mean_consensus_distance": ("consensus distance", lambda numbers: numbers["mean_consensus_distance"][1:].mean()),
     "largest_alpha": ("heaviest", lambda numbers: numbers["mean_weights"]["largest"]),
+    "alpha_sum": ("Σα at the end", lambda numbers: round(numbers["alpha_sum"][-1], 9)),
     "mean_alpha_in_flight": ("in flight", lambda numbers: numbers["mean_weights"]["in_flight"]),
 }
 """For each measure, the words on its axis and its value in one task."""
@@ -470,6 +490,30 @@ def test_a_varied_run_has_the_medians_of_each_measure():
         _, value_of = TRENDS[measure]
         names = [name for name, variant in VARIED.variants.items() if variant.arm == arm]
         assert_medians(axes, arm, [[value_of(NUMBERS[name, seed]) for seed in SEEDS] for name in names])
+
+
+def test_trends_show_lost_weight_and_the_scores_of_values_that_miss():
+    results = replace(run_of(TRAINED, VARIED.arms), scenario=VARIED)
+    reaching = results.probes["arm"] == next(iter(VARIED.arms))
+    results.probes.loc[~reaching, "test_loss"] += GOAL
+    labels = [labels_of(axes) for axes in figure_of(results, "trends").axes]
+    assert labels[1] == "test loss at the end"
+    assert labels[-1] == "total weight Σα at the end"
+
+
+def test_an_arm_that_meets_another_has_larger_markers_behind_it():
+    axes = Figure().subplots()
+    first, second, apart, third = (axes.plot([1, 2], y, "o")[0] for y in ([1, 2], [1, 3], [5, 6], [4, 3]))
+    nest_markers(axes)
+    assert apart.get_markersize() == first.get_markersize() < second.get_markersize() < third.get_markersize()
+    assert first.get_zorder() > second.get_zorder() > third.get_zorder()
+
+
+@pytest.mark.parametrize(
+    ("bytes_per_s", "label"), [(125e3, "1 Mbit/s"), (1e6, "1 MB/s"), (5e9, "40 Gbit/s"), (2e6, "2 MB/s")]
+)
+def test_the_speed_of_a_link_has_the_rounder_unit(bytes_per_s, label):
+    assert value_label("network.bandwidth_bytes_per_s", bytes_per_s) == label
 
 
 SIZES = [8, 4]

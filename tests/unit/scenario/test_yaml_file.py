@@ -32,3 +32,12 @@ def test_read_does_not_resolve_the_name_of_a_shipped_scenario() -> None:
         pytest.raises(ScenarioError, match=r"cannot be read: [^;]*$"),
     ):
         read(next(iter(shipped_scenarios())))
+
+
+def test_a_file_in_the_working_directory_precedes_one_beside_the_scenario(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("scenarios").mkdir()
+    for file in ("data.csv", "scenarios/data.csv"):
+        Path(file).touch()
+    Path("scenarios/scenario.yaml").write_text("file: data.csv\n")
+    assert read_scenario("scenarios/scenario.yaml") == {"file": "data.csv"}

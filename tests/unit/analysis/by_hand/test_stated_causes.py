@@ -1,11 +1,15 @@
 """A remark states a fact of its run, and names a cause only if the tables show it."""
 
+from dataclasses import replace
+
 import numpy as np
 import pytest
 
 from gossim.analysis.answer import answer_text, findings_in
 from gossim.analysis.text.columns import heading_of
 from gossim.analysis.text.next_steps import tune_command
+from gossim.scenario.vary import vary_arms
+from support.synthetic import compared_run, shown
 from support.written import AVERAGING, CLUSTER, NAN, TRAINING, scenario_with, task, written_run
 
 WARNED = {"warnings": ["the uplink was given too much"], "warning_kinds": ["overload"]}
@@ -116,6 +120,39 @@ def test_a_wrong_value_is_given_if_all_seeds_agree_on_it(values, words):
     text = screen(AVERAGING, *(ending_at(seed, value) for seed, value in enumerate(values)))
     assert words in text
     assert text.startswith("No arm reaches") == (values[0] != values[1])
+
+
+def varied_screen(sections, key, values, tasks):
+    scenario = vary_arms(scenario_with(sections), {key: values})
+    named = [trained(name, **facts) for name, facts in zip(scenario.arms, tasks, strict=True)]
+    return " ".join(answer_text(replace(written_run(sections, *named), scenario=scenario)).split())
+
+
+@pytest.mark.parametrize(("clients", "steps"), [(None, "20 against 60"), (2, "30 against 90")])
+def test_the_final_scores_of_varied_values_are_also_compared_at_equal_steps(clients, steps):
+    def scoring(losses, gradient_steps):
+        unmeasured = {"consensus_distance": 1, "mean_consensus_distance": 1, "bytes_sent": 9}
+        return {"loss": 0, "train_loss": losses, "test_loss": losses, "gradient_steps": gradient_steps} | unmeasured
+
+    algorithm = {"name": "local_sgd", "period": 1, "clients_per_round": clients}
+    sections = TRAINING | {"arms": {"ant": {"algorithm": algorithm}}}
+    tasks = [scoring([2, 0.71, 0.4], [0, 60, 180]), scoring([2, 1.2, 0.7], [0, 30, 60])]
+    text = varied_screen(sections, "network.latency_s", [0.01, 0.1], tasks)
+    assert f"({steps}). After {steps.split()[0]} steps, their scores are 0.7 and 0.71." in text
+
+
+@pytest.mark.parametrize(("loss", "has_runner_up"), [(0.4, True), (0.6, False)])
+def test_a_value_that_misses_is_no_runner_up(loss, has_runner_up):
+    sections = TRAINING | {"target": {"test_loss": 0.5}, "arms": {"ant": "allreduce"}}
+    tasks = [{"loss": 1}, {"loss": loss, "time_s": [0.0, 9.0]}, {"loss": 0.4}]
+    text = varied_screen(sections, "optimizer.learning_rate", [0.1, 0.2, 0.3], tasks)
+    assert ("The best median" in text) == has_runner_up
+
+
+@pytest.mark.parametrize(("steps", "has_factors"), [(400, False), (100, False), (200, True)])
+def test_a_speedup_has_factors_only_if_both_differ_from_1(steps, has_factors):
+    race = compared_run({"ant": [10, 11, 9], "sync": [40, 44, 36]}, columns={"ant": {"gradient_steps": steps}})
+    assert any("Compared with" in line for line in shown(race)[0]) == has_factors
 
 
 def test_an_interrupted_run_has_the_screen_of_its_common_seeds():

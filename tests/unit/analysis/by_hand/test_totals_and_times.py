@@ -122,6 +122,8 @@ def test_unequal_steps_are_compared_by_their_work():
     tasks = pd.DataFrame({"seed": 0, "gradient_steps": [50, 20], "steps_per_s": [5, 2], "consensus_distance": NAN})
     unknown = ArmDiagnostics()
     assert with_work_rate(tasks, [(ant, unknown), (bee, unknown)])["minibatches_per_s"].tolist() == [5, 8]
+    restarted = tasks.assign(useful_steps_per_s=[4, 1])
+    assert with_work_rate(restarted, [(ant, unknown), (bee, unknown)])["minibatches_per_s"].tolist() == [4, 4]
     assert "minibatches_per_s" not in with_work_rate(tasks, [(bee, unknown), (bee, unknown)])
 
     counted = [ArmDiagnostics(counts_samples=True, work={0: Work(10, 0, 0, samples)}) for samples in (150, 700)]
