@@ -95,6 +95,12 @@ def test_a_region_is_found_in_a_matrix_and_a_change_applies_to_it(advise):
     assert frame["time_what_if_s"]["one_region"] == pytest.approx(4 / 3 * 0.2, rel=0.01)
 
 
+def test_a_change_that_replaces_the_choice_says_so(advise):
+    options = {"latency": 0, "bandwidth": "1Mbit/s", "model_size": "100MB", "what_if": {"bandwidth": "25Gbit/s"}}
+    text = " ".join(str(advise(step_time="0.1s", workers=4, **options)).split())
+    assert "This changes the choice from worker 0 alone to DDP." in text
+
+
 @pytest.mark.slow
 def test_a_small_ring_is_as_slow_as_its_slowest_worker(advise):
     frame = advise(write_log(*[0.1] * 23, 1), **FAST).frame()

@@ -211,3 +211,14 @@ def test_a_warning_names_a_variant_only_if_another_lacks_it(vary, arm):
     results = gossim.run(data, vary=vary, quiet=True, jobs=1)
     (warning,) = (text for text in results.scenario.warnings if "one by one" in text)
     assert warning.startswith(f"arms.{arm}.algorithm")
+
+
+def test_the_throughputs_do_not_depend_on_the_probes():
+    crash = {"name": "crash", "workers": [0], "at_s": 8.5, "back_after_s": 9, "parameters": "kept"}
+    scenario = BASE | {"faults": [crash], "arms": [{"name": "local_sgd", "period": 10}]}
+    sparse, at_both_ends = (
+        gossim.run(scenario | {"probe": {"every_s": every_s}}).disturbances.filter(like="steps_per_s")
+        for every_s in (20, 0.5)
+    )
+    assert sparse.equals(at_both_ends)
+    assert (sparse > 0).all(axis=None)

@@ -10,6 +10,7 @@ import pytest
 import gossim
 from gossim.algorithms.dpsgd import DPSGD
 from gossim.profiling import Stopwatch
+from support.interrupted import NEVER, Stopped
 
 WORKERS = 8
 STEPS = 6
@@ -81,6 +82,26 @@ def test_a_recovered_worker_steps_in_the_same_round_as_the_others(order):
     steps = [run(dpsgd(order, 3), timed | {"faults": faults}).probes["gradient_steps"] for faults in ([], [crash])]
     undisturbed, recovered = (each.diff().iloc[-1] for each in steps)
     assert recovered == pytest.approx(undisturbed, abs=WORKERS)
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("order", ORDERS)
+def test_real_processes_apply_it_too(order):
+    results = run(dpsgd(order, 3), CLUSTER | {"probe": {"every_s": 100}}, real=True, verify=True)
+    assert results.manifest["runs"][0]["verified"]["snapshots"] == 2 * WORKERS
+    if order == "combine_then_adapt":  # a real run ends with its last step, which the other order takes first
+        np.testing.assert_allclose(results.values()[-1], in_numpy(order, 3), atol=1e-12)
+
+
+@pytest.mark.parametrize("order", ORDERS)
+def test_a_resumed_run_is_the_whole_run(order, tmp_path, pretend):
+    pretend.checkpoints_after(gradients=WORKERS)
+    with pytest.raises(KeyboardInterrupt):
+        run(dpsgd(order, 3), CLUSTER, out=tmp_path, checkpoint_every_s=0, progress=Stopped(0, 0.5))
+    progress = Stopped(NEVER)
+    resumed = run(dpsgd(order, 3), CLUSTER, out=tmp_path, progress=progress)
+    assert progress.resumed_after
+    assert resumed.probes.equals(run(dpsgd(order, 3), CLUSTER).probes)
 
 
 def test_one_round_is_not_stored():

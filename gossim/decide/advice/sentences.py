@@ -291,9 +291,9 @@ def what_if_effect(outcome: AdviceResults, what_if: AdviceResults) -> str:
         return f"With the change, {_recommendation(what_if)}.{effect}"
     challenger = what_if.challenger
     rest = f"{what_if.label(challenger)} {_pays_off(what_if, challenger)}" if challenger else "nothing else is gained"
-    earlier = outcome.challenger or outcome.reference
-    if not challenger and earlier != what_if.reference:
-        rest = f"that replaces {outcome.label(earlier)} as the choice"
+    before, after = (each.label(each.reference) for each in (outcome, what_if))
+    if outcome.reference != what_if.reference and before != after:
+        effect = f" This changes the choice from {before} to {after}.{effect}"
     return f"With the change, a step takes {_step(what_if, what_if.reference)}, and {rest}.{effect}"
 
 

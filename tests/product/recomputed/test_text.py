@@ -292,7 +292,7 @@ def test_the_sentences(stored, results):
     sentences = results.sentences()
     assert len(sentences) >= len(stored.arms) - 1
     for sentence in sentences:
-        assert check_prose(stored, sentence) >= (4 if "Σα fell" in sentence else 5)  # a median names no seed
+        assert check_prose(stored, sentence) >= (2 if "Σα fell" in sentence else 5)  # all seeds lose weight
 
 
 def test_the_report(stored, report):

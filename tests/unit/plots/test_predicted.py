@@ -99,13 +99,14 @@ GRAPHS: list[dict[str, Any]] = [{"name": "star"}, {"name": "erdos_renyi", "edge_
 @pytest.mark.parametrize("topology", GRAPHS)
 @pytest.mark.parametrize("latency_s", [0.0, 0.06, 0.25])
 @pytest.mark.parametrize("order", ["combine_then_adapt", "adapt_then_combine"])
-def test_averaging_on_a_graph_matches_the_prediction(topology: dict, latency_s: float, order: str) -> None:
+@pytest.mark.parametrize("rounds", [1, 3])
+def test_averaging_on_a_graph_matches_the_prediction(topology: dict, latency_s: float, order: str, rounds: int) -> None:
     """Mean over time of the mean square: rounds of 0.1 s and the message, and in part of each x that is not averaged
     yet. Over the seeds' own graphs."""
     sections = NOISE | {
         "workers": 6,
         "topology": topology,
-        "algorithm": {"name": "dpsgd", "order": order},
+        "algorithm": {"name": "dpsgd", "order": order, "gossip_rounds": rounds},
         "compute": {"time_s": 0.1},
         "network": {"latency_s": latency_s, "bandwidth_bytes_per_s": None},
         "until": {"time_s": 20.0},

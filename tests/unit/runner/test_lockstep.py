@@ -67,6 +67,7 @@ QUALIFYING = {
     "slowmo": {"period": 3},
 }
 SECTIONS = {name: {"name": name, **fields} for name, fields in QUALIFYING.items()} | {
+    "gossip_rounds": {"name": "dpsgd", "gossip_rounds": 3},
     "adapt_first": {"name": "dpsgd", "order": "adapt_then_combine", "local_steps": 2},
     "compressed": {"name": "allreduce", "compression": "sign", "error_feedback": 1.0, "timeout_s": 2},
     "mine": {"name": Mine},
