@@ -63,5 +63,5 @@ def _counted_bytes(arm: Arm) -> float:
         return values_bytes(arm, dim)
 
     # The early probes that a target adds must not cost a run its values.
-    even_bytes = values_bytes(arm, dim, ProbeGrid(arm.probe.max_every_s))
+    even_bytes = values_bytes(arm, dim, ProbeGrid(max(arm.probe.every_s, arm.probe.max_every_s)))
     return max(even_bytes, values_bytes(arm, dim) / MAX_EXCESS)

@@ -50,7 +50,6 @@ def run(scenario, *arguments, **options):
         ({"until": {"time_s": 50, "target": True}}, (0.1, 32, None)),
         ({"probe": {"every_s": 1}}, EVEN),
         ({"probe": {"thin_after": 8}}, (1, 8, None)),
-        ({"probe": {"max_every_s": 0.5}}, (0.5, None, 0.5)),
     ],
 )
 def test_which_scenarios_get_further_probes(changes, grid):
@@ -76,9 +75,15 @@ def test_an_arm_with_its_own_interval_inherits_no_thinning():
         assert grids(each) == {(1 / 16, 64, 1), (2, None, None)}
 
 
-def test_the_first_interval_must_not_exceed_the_longest():
-    with pytest.raises(gossim.InputError, match=r"probe.max_every_s = 0.5: must be at least probe.every_s, 1"):
-        gossim.Scenario.parse(RACE | {"probe": {"every_s": 1, "max_every_s": 0.5}})
+@pytest.mark.parametrize("longest_s", [0.25, 4])
+def test_a_stated_longest_interval_keeps_the_dense_start(longest_s):
+    assert grids(gossim.Scenario.parse(RACE | {"probe": {"max_every_s": longest_s}})) == {(1 / 16, 64, longest_s)}
+
+
+def test_a_stored_scenario_accepts_a_coarser_interval():
+    stored = gossim.Scenario.parse(gossim.Scenario.parse(RACE).to_data())
+    grid = stored.override({"probe.every_s": 2}).probe.grid
+    assert [grid.time_s(number) for number in range(100)] == list(range(0, 200, 2))
 
 
 @pytest.mark.parametrize(
