@@ -122,7 +122,8 @@ class Field:
             with suppress(subprocess.TimeoutExpired):
                 process.wait(max(after_s, 0.0))
             if process.poll() is None:
-                (os.killpg if kill.group else os.kill)(process.pid, kill.signal)
+                has_group = kill.group and os.getpgid(process.pid) == process.pid  # not yet, right after the fork
+                (os.killpg if has_group else os.kill)(process.pid, kill.signal)
             process.wait(LONGEST_S)
         return process.returncode in (-kill.signal, INTERRUPTED)
 
