@@ -58,7 +58,7 @@ def test_a_winner_that_never_communicates_is_exposed():
     results = run(problem=problem, arms=arms, target={"test_loss": 2.0})
     assert '"missed 2/3" means that 2 of 3 seeds did not reach the target.' in " ".join(str(results).split())
     text = lead(results)
-    assert 'This result is for the mean model of "silent"' in text
+    assert "This compares mean models" in text
     assert "never communicate" in text
 
 
@@ -227,7 +227,7 @@ CRASH = {"name": "crash", "workers": [1], "at_s": 1, "back_after_s": 1, "paramet
 )
 def test_a_list_in_which_two_arms_differ_is_shown_with_its_values(first, second, key, values):
     push = {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}}
-    text = lead(run(arms={"a": push | first, "b": push | second}, repeats=1))
+    text = lead(run(arms={"a": push | first, "b": {"algorithm": "sgd"} | second}, repeats=1))
     shown = re.search(rf'"(.)" and "(.)" differ in the setting {key} \((.*?) vs (.*?)\)\.', text)
     value_of = {shown[1]: shown[3], shown[2]: shown[4]}
     assert (value_of["a"], value_of["b"]) == values
@@ -329,10 +329,13 @@ def test_the_failure_detector_is_noted_if_it_has_kept_an_arm_going(at_s, has_not
     assert ("(heartbeat_timeout_s) lets allreduce continue" in " ".join(str(results).split())) == has_note
 
 
-@pytest.mark.parametrize(("names", "is_said"), [(("H1", "H10"), False), (("H1", "H100"), True), (("a", "b"), True)])
+@pytest.mark.parametrize(("names", "is_said"), [(("B1", "B10"), False), (("B1", "B100"), True), (("a", "b"), True)])
 def test_a_difference_that_the_names_show_is_not_repeated(names, is_said):
-    arms = {name: {"name": "local_sgd", "period": period} for name, period in zip(names, (1, 10), strict=True)}
-    assert ("differ in the setting period" in lead(run(arms=arms, repeats=1, until={"time_s": 1}))) == is_said
+    arms = {
+        names[0]: {"algorithm": "allreduce", "problem": {"batch_size": 1}},
+        names[1]: {"algorithm": "adpsgd", "problem": {"batch_size": 10}},
+    }
+    assert ("differ in the setting batch_size" in lead(run(arms=arms, repeats=1, until={"time_s": 1}))) == is_said
 
 
 def test_scoring_the_own_models_changes_no_probe():

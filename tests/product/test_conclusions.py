@@ -109,7 +109,7 @@ def test_a_sweep_has_the_units_of_its_table_and_calls_nothing_untested_insignifi
     changes = {"target": {"test_loss": 2}, "network.sharing": "fair"}
     figures = sweep(changes, {"network.bandwidth_bytes_per_s": [1.25e5, 1.25e7]}).plot()
     for figure in figures.values():
-        assert [label.get_text() for label in figure.axes[0].get_xticklabels()] == ["125 kB/s", "12.5 MB/s"]
+        assert [label.get_text() for label in figure.axes[0].get_xticklabels()] == ["1 Mbit/s", "100 Mbit/s"]
     assert "too few seeds to test" in drawn_text(figures["speedup"])
     assert "not significant" not in drawn_text(figures["speedup"])
 

@@ -83,7 +83,8 @@ def test_the_screen_says_if_a_partition_can_heal_in_no_time(split):
 
 def test_what_the_probes_do_not_resolve_is_missing():
     results = slowed(probe={"every_s": 20})
-    assert results.disturbances.filter(regex="steps_per_s|consensus").isna().all(axis=None)
+    assert results.disturbances.filter(regex="consensus").isna().all(axis=None)
+    assert list(results.disturbances["steps_per_s_before"]) == [16, 16]  # steps are counted without a probe
     assert "lower probe.every_s" in screen(results)
 
 

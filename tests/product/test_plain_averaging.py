@@ -139,7 +139,7 @@ def test_agreement_on_a_wrong_value_is_named(target):
     arms = {"mean": {"algorithm": "dpsgd", "topology": "ring"}, "median": {"name": "dpsgd", "aggregate": "median"}}
     scenario = {"workers": 5, "problem": problem, "until": {"steps": 40}, "target": target, "arms": arms}
     for results in (run(scenario), gossim.sweep(scenario, {"until.steps": [40]}, quiet=True)):
-        assert re.findall(r'"(\w+)" agrees on a wrong value, (\S+) away', screen(results)) == [("median", "2")]
+        assert re.findall(r'"(\w+)" agrees on (\S+), not (\d+)', screen(results)) == [("median", "0", "2")]
 
 
 class Mine(gossim.Algorithm):

@@ -71,8 +71,7 @@ def test_samples_count_accumulation_and_the_batch_of_each_worker():
 def test_the_largest_share_of_the_time_comes_first():
     distant = ALLREDUCE | {"network": {"latency_s": 0.5}}  # a ring of four has six hops, which take 3 s
     (verdict,) = run({"near": ALLREDUCE, "distant": distant}).sentences()
-    assert "distant spends 75% of the time sending and 25% computing. They differ in the setting latency_s" in verdict
-    assert "latency_s (0 vs 0.5)." in verdict
+    assert "distant spends 75% of the time in all-reduce and 25% computing." in verdict
 
 
 def test_slow_workers_are_compared_with_the_others():

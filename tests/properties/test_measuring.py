@@ -91,8 +91,14 @@ def test_a_longer_horizon_of_a_large_problem():
     assert "coarse" not in str(results)
 
 
-def test_a_longer_horizon_of_a_small_problem_gets_keys_that_restore_the_answer():
-    long = gossim.load(scenario("small", until={"steps": 1000}))
+def test_a_longer_horizon_of_a_small_problem():
+    results = gossim.run(scenario("small", until={"steps": 1000}))
+    assert_within_resolution(answer(results), "small", results.scenario.probe.grid)
+    assert "coarse" not in str(results)
+
+
+def test_coarse_probes_get_keys_that_restore_the_answer():
+    long = gossim.load(scenario("small", until={"steps": 1000}, probe={"every_s": 10}))
     lead = " ".join(str(gossim.run(long)).split("\n\n")[0].split())
     keys = {key: float(value) for key, value in re.findall(r"(probe\.\w+)=([\d.]*\d)", lead)}
     results = gossim.run(long.override(keys))

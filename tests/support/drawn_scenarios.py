@@ -210,6 +210,7 @@ PARAMETERS: dict[str, Draw] = {
     "extra_first_steps": _among(0, 1, 2),
     "fraction": _among(0.01, 0.4, 1.0),
     "fragments": _among(1, 2, 3),
+    "gossip_rounds": _up_to(3),
     "grace_s": _among(0.0, 0.05, 0.3),
     "lead": _among(None, 1, 2),
     "moving_rate": _among(0.0, 0.1, 0.3),

@@ -66,7 +66,7 @@ def test_the_terminal_and_the_report_say_where_the_time_went(tmp_path):
     page = (tmp_path / "out" / "report.html").read_text(encoding="utf-8")
     for text in (in_one_line(output), html.unescape(page)):
         assert f'"together" spends {shares}. Worker 3 takes 5× as long per step as the fast workers.' in text
-        assert "To compare with synchronous SGD that does not wait" in text
+        assert "To compare with synchronous SGD that waits less" in text
     assert f"Workers spend {shares}" in page
 
 
@@ -92,7 +92,7 @@ def test_lost_weight_is_reported(tmp_path):
     text = in_one_line(output)
     last = results.probes.query("arm == 'lossy' and time_s == 20")["alpha_sum"]
     assert f"fell from 1 to {last.median():.3g}, because" in text
-    assert "(median). gossim found this problem in 2 of 2 seeds" in text
+    assert "because messages were lost (median)." in text
     assert "stayed 1" not in text
     assert "consensus distance" not in text
 

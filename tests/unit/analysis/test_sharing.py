@@ -22,7 +22,7 @@ SCENARIO = {
 @pytest.mark.draws
 def test_the_screen_the_figures_and_the_report_share_one_measurement(tmp_path, monkeypatch):
     spies = []
-    for module, name in ((diagnosis, "_probes_by_task"), (summary, "_idle_share"), (run, "computing_times")):
+    for module, name in ((diagnosis, "_diagnosed_probes"), (summary, "_idle_share"), (run, "computing_times")):
         spies.append(mock.Mock(wraps=getattr(module, name)))
         monkeypatch.setattr(module, name, spies[-1])
 

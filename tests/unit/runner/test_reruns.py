@@ -12,8 +12,8 @@ from pandas.testing import assert_frame_equal
 
 import gossim
 from gossim.columns import TABLES
+from gossim.runner.stored import reruns
 from gossim.runner.stored.task_store import TaskStore
-from gossim.tables import earlier_runs
 from support.commands import gossim_command
 from support.scenarios import BASE
 from support.stored import delete_final_run
@@ -131,7 +131,7 @@ def test_an_interrupted_extension_continues(moved, computed, monkeypatch):
             raise KeyboardInterrupt
         path.rename(target)
 
-    monkeypatch.setattr(earlier_runs, "rename", rename)
+    monkeypatch.setattr(reruns, "rename", rename)
     with pytest.raises(KeyboardInterrupt):
         gossim.run(FIRST | {"repeats": 3}, "run", figures=False)
     gossim.run(FIRST | {"repeats": 3}, "run", figures=False)
