@@ -62,7 +62,7 @@ def about_distances_at_equal_scores(comparison: Comparison) -> Iterator[str]:
     block = rows[0].block
     lowest, highest = (f"{format_score(row.median(MEAN_DISTANCE))} in {quoted(*row)}" for row in rows)
     where = f" (with {conditions_in_words([block])})" if block.conditions else ""
-    yield f"Within {EQUAL_SCORES:.0%} of the best score, mean distances range from {lowest} to {highest}{where}."
+    yield f"With scores equal within {EQUAL_SCORES:.0%}, mean distances range from {lowest} to {highest}{where}."
 
 
 def about_unequal_rates(comparison: Comparison) -> Iterator[str]:
