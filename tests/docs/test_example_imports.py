@@ -39,6 +39,7 @@ COMMITS = {
     "0.15": "270b2d2b",
     "0.16": "8ab88e84",
     "0.17": "d4a956f1",
+    "0.18": "1a778a89",
 }
 RELEASES = tuple(COMMITS)
 EXAMPLES = ("README.md", "docs/*.md", "analysis/*.ipynb", "analysis/*.py", "scenarios/**/*.py")

@@ -36,7 +36,13 @@ with open("results.pickle", "wb") as file:
 
 @pytest.mark.parametrize(
     ("version", "commit"),
-    [("0.14.0", "572bad65"), ("0.15.0", "270b2d2b"), ("0.16.0", "8ab88e84"), ("0.17.0", "d4a956f1")],
+    [
+        ("0.14.0", "572bad65"),
+        ("0.15.0", "270b2d2b"),
+        ("0.16.0", "8ab88e84"),
+        ("0.17.0", "d4a956f1"),
+        ("0.18.0", "1a778a89"),
+    ],
 )
 def test_pickled_results_print(version, commit, tmp_path):
     command = ["git", "archive", "--format=zip", commit, "gossim", "scenarios"]

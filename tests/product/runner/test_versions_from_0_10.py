@@ -21,7 +21,7 @@ from support.stored import (
 
 pytestmark = [pytest.mark.system, pytest.mark.release]
 
-RELEASES = ["0.10", "0.11", "0.12", "0.13", "0.14", "0.15", "0.16", "0.17"]
+RELEASES = ["0.10", "0.11", "0.12", "0.13", "0.14", "0.15", "0.16", "0.17", "0.18"]
 COMPARISONS = ["controls", "tuned", "map", "ranking"]
 
 
@@ -57,7 +57,7 @@ def entrants_in(folder):
 def probes_in(folder):
     """Return the probes of all runs in a folder. They are sorted, because the names of a sweep's points may change."""
     frames = [pd.read_parquet(Path(folder, run, "probes.parquet")) for run in runs_in(Path(folder))]
-    order = ["arm", "seed", "time_s", "gradient_steps", "consensus_distance", "train_loss"]
+    order = ["arm", "seed", "time_s", "gradient_steps", "consensus_distance", "train_loss", "bytes_sent"]
     return pd.concat(frames).sort_values(order, ignore_index=True) if frames else pd.DataFrame()
 
 
@@ -84,6 +84,7 @@ def test_every_stored_row_and_column_is_read(release):
     "0.15-tuned",
     "0.16-averaging",
     "0.17-target",
+    "0.18-target",
 )
 @pytest.mark.parametrize(("release", "out"), WORK)
 def test_finished_work_is_shown_without_running(release, out, caplog):
@@ -107,6 +108,7 @@ def test_finished_work_is_shown_without_running(release, out, caplog):
     "0.15-varied",
     "0.16-crash",
     "0.17-target",
+    "0.18-target",
 )
 @pytest.mark.parametrize(("release", "name"), WORK)
 def test_unfinished_work_ends_as_it_would_have(release, name):
