@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
-from typing import TypeVar
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, TypeVar
 
 Rules = TypeVar("Rules")
 
@@ -26,3 +26,14 @@ def rules_of(version: object, by_last_release: Mapping[Release, Rules]) -> Rules
 def has_controls_without_request(stored_arms: Collection[str], requested_arms: Collection[str]) -> bool:
     """Return whether a stored run without trials has controls. Up to 0.6, a timing-only one stored no request."""
     return "one_worker" in stored_arms and "one_worker" not in requested_arms
+
+
+def stated_keys_in(header: Mapping[str, Any]) -> Sequence[str]:
+    """Return the keys with derived defaults that the request of stored work has stated.
+
+    For controls, searches and varied runs, 0.9 recorded all such keys, among them one that hardly anybody states.
+    """
+    stated: Sequence[str] = header.get("stated", ())
+    if is_up_to(header["versions"]["gossim"], (0, 9)) and "optimizer.progress" in stated:
+        return ()
+    return stated

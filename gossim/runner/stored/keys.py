@@ -9,7 +9,7 @@ from typing import Any
 
 from ...process.copies import COPIES, SUFFIX
 from ...scenario.inputs.input_hashes import inputs
-from ...scenario.inputs.value_hashes import ATTRIBUTE, is_ignored, is_value, source_of, without_values
+from ...scenario.inputs.value_hashes import ATTRIBUTE, compared_names, is_value, source_of, without_values
 from ...scenario.scenario import Scenario
 
 ARM_KEYS = "arm_keys"
@@ -50,9 +50,9 @@ def _key(scenario: Scenario, name: str) -> Key:
     return key
 
 
-def comparable(key: Key) -> frozenset[tuple[str, str]]:
-    """Return the entries of a key without the values that the user has declared harmless."""
-    return frozenset((label, digest) for label, digest in key.items() if not is_ignored(label))
+def differing_entries(first: Key, second: Key) -> set[str]:
+    """Return the labels under which two keys differ, without the values that are harmless."""
+    return {label for label in compared_names(first, second) if first.get(label) != second.get(label)}
 
 
 def changed_code(manifest: Mapping[str, Any], scenario: Scenario) -> list[str]:
@@ -64,7 +64,7 @@ def changed_code(manifest: Mapping[str, Any], scenario: Scenario) -> list[str]:
 
     changes = []
     for name in filter(stored.get, scenario.arms):
-        if any(is_value(label) for label, _ in comparable(_key(scenario, name)) ^ comparable(stored[name])):
+        if any(map(is_value, differing_entries(_key(scenario, name), stored[name]))):
             changes.append(f"the code of arm '{name}' has changed")
     return changes
 
