@@ -27,6 +27,7 @@ def trace_command(
         gossim trace runs/straggler --arm gosgd_push
     """
     from ..analysis.export.chrome_trace import write_trace
+    from ..tables.kept_files import OVERWRITING
     from ..tables.run_directory import RunDirectory
 
     if out is not None:
@@ -40,7 +41,7 @@ def trace_command(
         RunDirectory.reject_run_file(out)
     with store.reserved(create=False) if out is None else nullcontext():
         results = store.read(imports)
-        arrows = write_trace(results, out or store.trace, arm)
+        arrows = write_trace(results, out or store.trace, arm, OVERWRITING if out else store.kept)
     messages = results.timeline[results.timeline["activity"] == "message"]
     if not arrows and len(messages) and messages[["receiver", "size_bytes"]].isna().all(axis=None):
         print(

@@ -100,7 +100,7 @@ def _report_weights(store: RunDirectory, results: Results, arm: str | None, seed
             write_frames(frames, path)
             print(path)
     figures = draw_weights(results, weights_by_arm, shares_by_arm=shares_by_arm)
-    for path in write_figures(figures, store.figures, home=store.figures):
+    for path in write_figures(figures, store.figures, home=store.figures, writer=store.kept):
         print(path)
 
 

@@ -17,8 +17,8 @@ from ..cluster.network.over_time import OverTime
 from ..cluster.network.pair_rates import BandwidthMatrix, RegionBandwidth
 from ..cluster.network.places import ByPlace, Places
 from ..errors import InputError
-from ..files.atomic import write_text
 from ..settings import Settings
+from ..tables.kept_files import kept_in
 
 REGION_GAP = 4
 """Links of a matrix lead to another region if they are this many times as slow as the next faster link."""
@@ -219,7 +219,7 @@ def _store(folder: Path | None, name: str, text: str) -> str:
     if folder is None:
         raise InputError(f"the file with the {name} would have to be rewritten")
     file = folder / f"{name}-{hashlib.sha256(text.encode()).hexdigest()[:8]}.csv"
-    write_text(file, text)
+    kept_in(folder).write(file, text)
     return str(file)
 
 

@@ -19,7 +19,7 @@ MAX_NAME_LENGTH = 60
 Models = Mapping[int | None, bytes]
 """The contents of one task's files: the scored model under the key None, and local models by worker."""
 
-MODEL_FILE = re.compile(r"\d+_[^/]*/seed_\d+/\.?(mean|worker_\d+)(-\w{8})?\.safetensors")
+MODEL_FILE = re.compile(r"\d+_[^/]*/seed_\d+/(mean|worker_\d+|\.(mean|worker_\d+)-\w{8})\.safetensors")
 """Matches the paths that gossim writes within `FOLDER`, including temporary files."""
 
 

@@ -26,7 +26,7 @@ def no_figures() -> Iterator[None]:
     """
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(figures, "_draw_all", lambda *_: None)
-        patch.setattr(SweepDirectory, "draw", lambda *_: None)
+        patch.setattr(SweepDirectory, "draw", lambda *_, **__: None)
         yield
 
 

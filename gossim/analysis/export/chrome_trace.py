@@ -22,21 +22,22 @@ import pandas as pd
 
 from ...algorithms._by_path import Unimported
 from ...errors import InputError
-from ...files.atomic import atomic_path
 from ...files.guards import path_errors
 from ...scenario.arm import Arm
+from ...tables.kept_files import OVERWRITING, Writer
 from ...tables.run_data import RunData
 
 Event = dict[str, Any]
 
 
-def write_trace(results: RunData, path: Path, arm: str | None = None) -> int:
+def write_trace(results: RunData, path: Path, arm: str | None = None, writer: Writer = OVERWRITING) -> int:
     """Write the first seed of each arm as a Chrome trace, one event per line.
 
     Args:
         results: The results of the run.
         path: The output file.
         arm: The name of the arm to export. If None, all arms are exported.
+        writer: Decides what happens to an existing file. By default, it is overwritten.
 
     Returns:
         The number of message arrows in the trace.
@@ -58,7 +59,7 @@ def write_trace(results: RunData, path: Path, arm: str | None = None) -> int:
     arrows = 0
     with (
         path_errors(path, "written"),
-        atomic_path(path) as temporary,
+        writer.replacing(path) as temporary,
         temporary.open("w", encoding="utf-8", newline="\n") as file,
     ):
         file.write('{"displayTimeUnit": "ms", "otherData": ' + _to_json(metadata) + ', "traceEvents": [')

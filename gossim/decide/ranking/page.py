@@ -13,13 +13,13 @@ from ...analysis.comparisons.significance import Standing, Verdict
 from ...analysis.measures.censored import median
 from ...controls.names import CONTROLS
 from ...files import yaml12
-from ...files.atomic import atomic_path, write_text
 from ...formatting import format_3_digits
-from ...plots.figure_files import save
+from ...plots.figure_files import render
 from ...report.page import asset
 from ...scenario.overrides import LEARNING_RATE, ScenarioDict, get_path
 from ...scenario.variant_names import format_values
 from ...settings import Target
+from ...tables.kept_files import kept_in
 from ..study.score import SCORE, SCREENING, Score, Scores, order, search_order
 from .chart import draw_chart
 from .findings import format_screening, format_time, further, places, screening_quality, summary
@@ -40,10 +40,10 @@ def write_page(folder: Path, rules: Rules, stored: Stored, unscored: int) -> Non
     """Write the page and its chart, if there is any score."""
     if not any(stored[SCORE].values()):
         return
-    with atomic_path(folder / CHART, lasting=True) as draft:
-        save(draw_chart(rules, stored[SCORE]), draft)
-        chart = draft.read_bytes()
-    write_text(folder / PAGE, ranking_page(rules, stored, chart, unscored), lasting=True)
+    chart = render(draw_chart(rules, stored[SCORE]), "png")
+    kept = kept_in(folder)
+    kept.write(folder / CHART, chart)
+    kept.write(folder / PAGE, ranking_page(rules, stored, chart, unscored))
 
 
 def ranking_page(rules: Rules, stored: Stored, chart: bytes, unscored: int) -> str:

@@ -14,13 +14,13 @@ from ...analysis.measures.records import SweepData
 from ...analysis.measures.run import diagnostics_at_point, measure_run
 from ...errors import InputError
 from ...files import yaml12
-from ...files.atomic import write_text
 from ...files.guards import path_errors
 from ...files.json_files import damaged
 from ...files.trust import Trust, trusting
 from ...scenario.edits import Edits
 from ...scenario.variant_names import folder_name
 from ...scenario.yaml_file import read_scenario
+from ...tables.kept_files import kept_in
 from ...tables.own_files import TRIALS_TABLE
 from ...tables.run_directory import RunDirectory
 from ..grid_edges import choices
@@ -37,7 +37,7 @@ HEADER = "# The request of a tuned sweep, which gossim tune has written.\n"
 
 def write_definition(path: Path, scenario: Mapping[str, Any], metric: str | None) -> None:
     """Store the scenario of a tuned sweep, and the `--metric` for which it is tuned."""
-    write_text(path / DEFINITION, HEADER + yaml12.write({"metric": metric, "scenario": dict(scenario)}), lasting=True)
+    kept_in(path).write(path / DEFINITION, HEADER + yaml12.write({"metric": metric, "scenario": dict(scenario)}))
 
 
 def is_tuned_sweep(path: Path) -> bool:

@@ -11,8 +11,10 @@ import pytest
 import yaml
 
 import gossim
+from gossim.plots import FIGURES
 from support.commands import gossim_command
 from support.failing_disk import before_changes, shrink_commands
+from support.interrupted import Stopped
 from support.scenarios import BASE
 
 pytestmark = [pytest.mark.system, pytest.mark.draws]
@@ -27,6 +29,13 @@ TASK |= {"network": {"latency_s": 0.01, "bandwidth_bytes_per_s": None}, "save_mo
 
 SUFFIXES = ("png", "svg", "pdf", "md", "txt", "csv", "tex", "json", "yaml", "parquet", "html", "py", "ipynb", "part")
 NAMES = [*(f"mine.{suffix}" for suffix in SUFFIXES), "overview_final.png", ".hidden", "backup/notes.md"]
+
+EDITED = (".png", ".svg", ".pdf", ".txt", ".csv", ".tex", ".yaml", ".html", "trace.json")
+"""The endings of the files that people edit."""
+
+DRAWN = [*FIGURES, "sweep", "speedup", "comparison", "map", "overview_test_loss", "trends_test_loss"]
+GOSSIMS_NAMES = [f"figures/{name}.{suffix}" for name in DRAWN for suffix in ("png", "pdf", "caption.txt")]
+GOSSIMS_NAMES += ["figures/results.csv", "figures/hyperparameters.tex", "report.html", "trace.json"]
 
 RATES = "--over optimizer.learning_rate=0.1,0.3 --seeds 1"
 COMMANDS = [
@@ -81,8 +90,24 @@ class Planted:
                 file.write_text(f'{{"mine": {len(self.contents)}, "in": "{file.as_posix()}"}}')
                 self.contents.add(file.read_bytes())
 
+    def edit(self, but=()):
+        """Edit each of gossim's files, and add one under each name that it could draw."""
+        for folder in {path.parent for path in Path("out").rglob("figures") if "earlier" not in path.parts}:
+            for name in GOSSIMS_NAMES:
+                (folder / name).touch()
+
+        for file in sorted(Path("out").rglob("*")):
+            is_editable = file.name.endswith(EDITED) and file.name not in (*but, "scalars.csv")
+            if is_editable and "earlier" not in file.parts and file.read_bytes() not in self.contents:
+                with file.open("a") as opened:
+                    opened.write(f"# edit {len(self.contents)}\n")
+                self.contents.add(file.read_bytes())
+
     def survive(self, line):
         self.plant()
+        # An edit of a run's scenario is a change of the request, which these commands refuse.
+        refuses_edits = line.startswith(("map", "advise")) and "--force" not in line
+        self.edit(but=["scenario.yaml"] if refuses_edits else [])
         succeed(line)
         self.assert_all_exist()
 
@@ -103,6 +128,9 @@ def test_planted_files_survive(line):
     if line.startswith(("run", "sweep", "tune")):  # the others refuse an edit
         planted.survive("plot out")
         planted.survive("plot out --columns 1")
+        if "task.yaml" in line:
+            planted.survive("report out")
+            planted.survive("trace out")
         write_inputs(step_s=0.15)
         planted.survive(line)
     write_inputs(step_s=0.2)
@@ -133,10 +161,8 @@ def test_a_point_without_results_keeps_the_users_files():
     point = min(Path("out/points").iterdir())
     shutil.rmtree(point)
     point.mkdir()
-    Path("out/figures/loss.pdf").write_text("gossim's, of the partial results")
 
     Planted().survive("sweep sweep.yaml --jobs 1 --out out")
-    assert Path("out/figures/mine.png").exists()
     assert not Path("out/figures/loss.pdf").exists()
 
 
@@ -156,7 +182,79 @@ def test_no_outdated_figure_stays(command, edit, caplog):
     assert f"are kept in {Path('out/earlier/1')}" in caplog.text + done.stderr
     assert Path("out/earlier/1/figures/linked.png").is_symlink()
     assert Path("out/earlier/1/figures/overview_my_measure.png").exists()
-    assert Path("out/earlier/1/figures/loss.pdf").exists() == edit
+    assert Path("out/earlier/1/figures/loss.pdf").exists()
+
+
+def test_a_resumed_run_has_nothing_that_shows_its_partial_results():
+    with pytest.raises(KeyboardInterrupt):
+        gossim.run(TASK | {"repeats": 2}, "out", progress=Stopped(1))
+    for line in ("plot out --format pdf", "report out", "trace out"):
+        succeed(line)
+
+    gossim.run(TASK | {"repeats": 2}, "out", figures=False)
+    assert not [path for path in Path("out").rglob("*") if path.name.endswith((".pdf", ".html", "trace.json"))]
+
+
+def test_a_hand_written_sweep_stays_in_its_directory():
+    Path("out").mkdir()
+    text = "# as measured\n" + Path("sweep.yaml").read_text()
+    Path("out/sweep.yaml").write_text(text)
+    line = "sweep out/sweep.yaml --jobs 1 --out out"
+
+    for options in ("", "", "--force"):
+        succeed(f"{line} {options}")
+    refused = gossim_command(*line.split(), "--set", "seed=3", cwd=Path.cwd())
+    assert refused.returncode == 2
+    assert "choose another directory with --out" in " ".join(refused.stderr.split())
+    assert Path("out/sweep.yaml").read_text() == text
+    assert not Path("out/earlier").exists()
+
+
+@pytest.mark.parametrize(("command", "name"), [("run task", "scenario"), ("sweep sweep", "sweep")])
+def test_the_stored_scenario_accepts_changes(command, name):
+    succeed(f"{command}.yaml --jobs 1 --out out")
+    succeed(f"{command.split()[0]} out/{name}.yaml --jobs 1 --out out --set seed=3")
+    assert yaml.safe_load(Path(f"out/{name}.yaml").read_text())["seed"] == 3
+
+
+def test_a_named_destination_is_overwritten():
+    succeed("run task.yaml --jobs 1 --out out")
+    Path("paper").mkdir()
+    for name in ("overview.png", "page.html"):
+        Path("paper", name).write_text("old")
+    succeed("plot out --out paper --format png")
+    succeed("report out --out paper/page.html")
+    assert {path.name: path.read_bytes() != b"old" for path in Path("paper").iterdir()} == {
+        "overview.png": True,
+        "page.html": True,
+    }
+
+
+def test_a_sweep_without_a_record_keeps_its_figures_until_it_is_forced(caplog):
+    line = "sweep sweep.yaml --jobs 1 --out out"
+    succeed(line)
+    for record in Path("out").rglob(".gossim-written"):
+        record.unlink()
+    Path("out/figures/overview.png").write_text("as an earlier version drew it")
+
+    succeed(line)
+    assert Path("out/figures/overview.png").read_text() == "as an earlier version drew it"
+    assert "kept in" not in caplog.text
+
+    succeed(f"{line} --force")
+    succeed(f"{line} --force")
+    kept = {path.as_posix() for path in Path("out/earlier").rglob("*.*")}
+    assert kept == {"out/earlier/1/figures/overview.png", "out/earlier/1/figures/overview.svg"}
+
+
+@pytest.mark.slow
+@pytest.mark.release
+def test_the_edited_scenario_of_an_advice_stays_in_place():
+    line = "advise cluster.yaml --latency 0 --bandwidth 1MB/s --seeds 3 --jobs 1 --out out"
+    succeed(line)
+    Path("out/scenario.yaml").write_text("mine")
+    succeed(f"{line} --details")
+    assert Path("out/scenario.yaml").read_text() == "mine"
 
 
 @pytest.mark.parametrize("command", ["run task", "sweep sweep"])

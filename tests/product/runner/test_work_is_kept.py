@@ -14,6 +14,7 @@ from support.commands import gossim_command
 from support.drawing import tables_only
 from support.interrupted import NEVER, Stopped, table_bytes
 from support.scenarios import BASE
+from support.stored import kept_in_earlier
 
 pytestmark = pytest.mark.system
 
@@ -185,3 +186,10 @@ def test_a_harmless_change_can_be_ignored_after_it_has_replaced_the_run(notebook
     assert progress.resumed_after
     gossim.run(data, "fresh")
     assert table_bytes(Path("out")) == table_bytes(Path("fresh"))
+
+
+def test_a_quiet_command_still_says_where_it_has_kept_a_run(folder):
+    scenario = {"workers": 2, "until": {"steps": 2}, "problem": "average", "arms": ["dpsgd"]}
+    gossim.run(scenario, "out", quiet=True)
+    with kept_in_earlier("out", "workers was 2 and is 3"):
+        gossim.run(scenario | {"workers": 3}, "out", quiet=True)
