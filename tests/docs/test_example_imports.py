@@ -52,8 +52,9 @@ FILE_SUFFIXES = (".json", ".git")
 
 
 def example_files(root: Path) -> list[Path]:
-    """Return the files of a checkout that users copy code from."""
-    return sorted(path for pattern in EXAMPLES for path in root.glob(pattern))
+    """Return the files of a checkout that users copy code from. The changelog is none, and names private modules."""
+    paths = [path for pattern in EXAMPLES for path in root.glob(pattern)]
+    return sorted(path for path in paths if path.name != "earlier_releases.md")
 
 
 def source_of(path: Path) -> str:
@@ -155,6 +156,12 @@ def test_names_used_by_released_examples_still_exist(reference: str) -> None:
         exec(reference, {})
     else:
         resolve_name(reference)
+
+
+def test_the_changelog_has_each_release_once_with_its_commit() -> None:
+    changelog = source_of(ROOT / "CHANGELOG.md") + source_of(ROOT / "docs" / "reference" / "earlier_releases.md")
+    commits = re.findall(r"^## \[(\d+\.\d+)\.0\] - .+\n\n.*\b(?:Commit|commit) ([0-9a-f]{7,})", changelog, re.MULTILINE)
+    assert commits[::-1] == list(COMMITS.items())
 
 
 def extract(release: str, directory: Path) -> Path:
