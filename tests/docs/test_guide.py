@@ -24,9 +24,11 @@ from support.processes import ran
 from support.scenarios import needs_yield_from, only_arm, world_of
 
 PAGES = {
-    Path(name).stem: (ROOT / "docs" / name).read_text(encoding="utf-8")
-    for name in ("tutorials/write_your_own_algorithm.md", "reference/worker_methods.md")
+    Path(name).stem: (ROOT / "docs" / name).read_text(encoding="utf-8").partition("<!-- tools/manual/")[0]
+    for name in ("tutorials/write_your_own_algorithm.md", "reference/worker_methods.md", "reference/rows.md")
 }
+"""The pages without their generated parts."""
+
 GUIDE = "\n".join(PAGES.values())
 CALLS = {
     name: column
@@ -93,8 +95,8 @@ def test_the_guides_algorithm_runs_and_its_tests_pass(
 
 
 def test_the_pages_for_newcomers_use_no_rows() -> None:
-    on_vectors, _, on_rows = PAGES["worker_methods"].partition("## Rows")
-    low_level = set(re.findall(r"`w\.(\w+)", on_rows))
+    on_vectors, _, further = PAGES["worker_methods"].partition("## Further calls")
+    low_level = set(re.findall(r"`w\.(\w+)", further + PAGES["rows"]))
     low_level -= set(re.findall(r"`w\.(\w+)", on_vectors))
     assert {"gradient", "compute", "combine", "draft", "row"} <= low_level
     examples = [ROOT / "docs" / name for name in re.findall(r"examples/\w+\.py", PAGES["write_your_own_algorithm"])]
@@ -136,7 +138,7 @@ def attributes_used_by_built_in_algorithms(*owners: str) -> set[str]:
 def test_the_tables_list_every_call_that_built_in_algorithms_use() -> None:
     on_worker = attributes_used_by_built_in_algorithms("w", "self.w", "other", "node")
     assert len(on_worker) > 40
-    pages = GUIDE + (ROOT / "docs" / "reference" / "worker_methods.md").read_text(encoding="utf-8")
+    pages = PAGES["write_your_own_algorithm"] + PAGES["worker_methods"]  # none of these calls is a method on rows
     assert on_worker - set(re.findall(r"\bw\.(\w+)", pages)) == set()
     assert attributes_used_by_built_in_algorithms("group") <= set(re.findall(r"`group\.(\w+)", pages))
 
