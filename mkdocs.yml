@@ -106,7 +106,9 @@ nav:
       - Statistics and baselines: internals/statistics.md
       - How the advice is computed: internals/advice.md
       - Architecture: internals/architecture.md
+      - Details of the simulation: internals/details.md
       - Contributing: internals/contributing.md
+      - Additions, tests and releases: internals/development.md
 
 validation:
   nav: {omitted_files: warn, not_found: warn, absolute_links: warn}

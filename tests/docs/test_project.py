@@ -146,7 +146,9 @@ def test_a_python_that_is_newer_than_the_lock_keeps_only_the_locked_linters(vers
     assert (tmp_path / ".venv" / "constraints.txt").read_text().splitlines() == (locked if is_locked else linters)
 
 
-@pytest.mark.parametrize("page", ["README.md", "CONTRIBUTING.md", "Makefile", ".ci/run", "mkdocs.yml"])
+@pytest.mark.parametrize(
+    "page", ["README.md", "CONTRIBUTING.md", "docs/internals/development.md", "Makefile", ".ci/run", "mkdocs.yml"]
+)
 def test_every_make_target_that_is_named_exists(page: str) -> None:
     makefile = text("Makefile")
     targets = set(re.findall(r"^([a-z-]+):", makefile, re.MULTILINE))
@@ -202,8 +204,15 @@ def test_the_layers_in_the_docs_are_those_of_the_contract() -> None:
     assert set(rows) == {name for name in set().union(*LAYERS) if (ROOT / "gossim" / name).is_dir()}
 
 
+def test_the_architecture_assigns_every_package_to_the_core_or_the_tools() -> None:
+    cells = re.findall(r"^\| (?:core|tools) \| (.+?) \|", text("docs/internals/architecture.md"), re.MULTILINE)
+    packages = [path.parent.name for path in (ROOT / "gossim").glob("*/__init__.py")]
+    assert sorted(re.findall(r"`(\w+)/`", " ".join(cells))) == sorted(packages)
+
+
 def test_the_files_that_answer_common_questions_have_what_is_said_to_be_there() -> None:
-    rows = re.findall(r"^\| (Where .+\?) \| `(.+)` \| (.+) \|$", text("CONTRIBUTING.md"), re.MULTILINE)
+    pages = text("docs/internals/architecture.md") + text("docs/internals/development.md")
+    rows = re.findall(r"^\| (Where .+\?) \| `(.+)` \| (.+) \|$", pages, re.MULTILINE)
     assert len(rows) == 22
     for question, file, there in rows:
         files = [file, *re.findall(r"`(gossim/[\w/]+\.py)`", there)]
