@@ -257,6 +257,18 @@ def test_the_script_of_the_readme_runs_as_pasted(tmp_path, monkeypatch):
     assert (tmp_path / "loss.png").exists()
 
 
+def test_the_scenario_of_the_readme_answers_its_question(tmp_path):
+    (scenario,) = blocks(README, "yaml")
+    (tmp_path / "drift.yaml").write_text(scenario)
+    (command,) = re.findall(r"^    gossim (run drift\.yaml.*)", README, re.MULTILINE)
+    done = gossim_command(*shlex.split(command), "--jobs=1", cwd=tmp_path)
+    assert done.returncode == 0, done.stderr
+
+    headline = " ".join(done.stdout.partition("\n\n")[0].split())
+    assert re.match(r"The arm gosgd_pull has a mean consensus distance of [\d.]+, lower than gosgd_push", headline)
+    assert read_yaml(scenario)["title"] in done.stdout
+
+
 def test_the_readme_varies_the_straggler_as_the_tutorial_does():
     (command,) = re.findall(r"^    gossim run .*--vary.*\n", README, re.MULTILINE)
     assert command in page("tutorials/first_run")
