@@ -44,7 +44,8 @@ def with_current_keys(stored: dict[str, Any]) -> dict[str, Any]:
             continue
 
         # A section such as `compression` may have gained keys too.
-        adapter: TypeAdapter[Any] = TypeAdapter(Annotated[field.annotation, field])
+        annotation: Any = Annotated[field.annotation, field]
+        adapter = TypeAdapter(annotation)
         with suppress(ValidationError):  # it then differs from the request
             value = adapter.validate_python(stored.get(key, field.get_default(call_default_factory=True)))
             current[key] = adapter.dump_python(value, mode="json")

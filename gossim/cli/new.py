@@ -20,6 +20,12 @@ from ..errors import InputError, closest
 from ..files.shipped import named_scenarios, shipped_notebooks
 from ..process.console import new_console
 
+QUESTION = """
+# To state your question, name a measure, such as mean_consensus_distance, and the arm to compare the others with:
+# metric: steps_per_s
+# baseline: {arm}
+"""
+
 SCHEMA = "gossim.schema.json"
 
 NOTEBOOKS = "notebooks"
@@ -142,12 +148,16 @@ def _copy_scenario(name: str, out: str) -> None:
     from ..files.atomic import write_text
     from ..files.guards import path_errors
     from ..scenario.json_schema import json_schema
+    from ..scenario.overrides import with_named_sections
 
     if name not in named_scenarios():
         likely = closest(name, [*named_scenarios(), NOTEBOOKS, *_algorithms()])
         hint = f"did you mean '{likely}'?" if likely else "`gossim new` lists them"
         raise InputError(f"{name}: unknown scenario; {hint}")
     text = named_scenarios()[name].read_text(encoding="utf-8")
+    data = yaml12.read(text)
+    question = QUESTION.format(arm=next(iter(with_named_sections(data)["arms"])))
+
     file = Path(out)
     with path_errors(file):
         if out.endswith(("/", os.sep)) or file.is_dir():
@@ -156,8 +166,8 @@ def _copy_scenario(name: str, out: str) -> None:
             raise InputError(f"{file}: exists already; choose another file with --out")
         file.parent.mkdir(parents=True, exist_ok=True)
         write_text(file.with_name(SCHEMA), json.dumps(json_schema(), ensure_ascii=False) + "\n")
-        write_text(file, f"# yaml-language-server: $schema=./{SCHEMA}\n{text}")
-    command = "sweep" if "sweep" in yaml12.read(text) else "run"
+        write_text(file, f"# yaml-language-server: $schema=./{SCHEMA}\n{text}{question}")
+    command = "sweep" if "sweep" in data else "run"
     print(f"wrote {file} and, for editors, {SCHEMA}; next: gossim {command} {_quoted(file)}")
 
 

@@ -13,13 +13,13 @@ from ..formatting import column_words
 from ..problems.scoring.metrics import SUBOPTIMALITY, of_mean_model, on_part, part_of
 from ..tables.run_data import RunData
 from .drawing.arm_panels import curve_panels, draw_curves, finish_curves, has_arm_panels
-from .drawing.axes import is_positive, log_scale
+from .drawing.axes import draw_goal, is_positive, log_scale
 from .drawing.layout import entries_of, finish_figure
 from .drawing.lines import band_note, by_time, draw_lines, with_phase_remark
 from .drawing.panels import panels
 from .losses import unit_of
 from .names import as_text
-from .style import points, title
+from .style import title
 
 
 def metrics(results: RunData, columns: Sequence[str] = ()) -> Figure | None:
@@ -93,4 +93,4 @@ def label_measure(results: RunData, axes: Axes, measure: str, label: str) -> Non
 
     if scenario.target is not None and scenario.target.measure == measure:
         goal = scenario.target.goal
-        axes.axhline(goal, color="0.35", linestyle=":", linewidth=points(2.5), label=f"target {goal:g}")
+        draw_goal(axes, goal, f"target {goal:g}")

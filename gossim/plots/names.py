@@ -104,7 +104,17 @@ def _split_words(line: str) -> list[str]:
 
 
 def _split_word(word: str, width: float, size: float) -> list[str]:
-    """Split a word without math into pieces that are at most `width` wide."""
+    """Split a word without math into pieces that are at most `width` wide, after its underscores if that suffices."""
+    parts = re.split("(?<=_)(?=.)", word)
+    if all(text_width(part, size) <= width for part in parts):
+        pieces = [parts[0]]
+        for part in parts[1:]:
+            if text_width(pieces[-1] + part, size) <= width:
+                pieces[-1] += part
+            else:
+                pieces.append(part)
+        return pieces
+
     unescaped = word.replace(r"\$", "$")
     characters = max(1, int(len(unescaped) * width / text_width(word, size)))
     while True:

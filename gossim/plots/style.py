@@ -66,6 +66,7 @@ class Look(NamedTuple):
         latex: Whether to use a font that matches LaTeX documents.
         dots_per_inch: The resolution of PNG files.
         captioned: Whether titles and explanations go into a caption, which is saved beside the figure.
+        median: Whether a line is the median over the seeds, instead of their mean.
     """
 
     band: str = "range"
@@ -73,6 +74,7 @@ class Look(NamedTuple):
     latex: bool = False
     dots_per_inch: int = 110
     captioned: bool = False
+    median: bool = False
 
 
 PAPER = Look(titled=False, dots_per_inch=300, captioned=True)

@@ -23,6 +23,7 @@ import torch
 import gossim
 from gossim import InputError, Results, RunError, Scenario, ScenarioError
 from support.drawing import drawn, no_figures, only, pixels_of
+from support.files import hidden_files
 from support.interrupted import Stopped, interrupted_at
 from support.present import present
 from support.registry import TABLES
@@ -174,7 +175,7 @@ def test_a_run_directory_is_opened_again(run: tuple[Results, Path], small: Scena
     assert manifest["started"] <= manifest["ended"]
     names = USUAL - {"worker_distances"}
     assert {path.name for path in (out / "figures").iterdir()} == {f"{n}.{s}" for n in names for s in ("png", "svg")}
-    assert not list(out.rglob(".*"))
+    assert not hidden_files(out)
 
 
 @pytest.mark.parametrize("content", [None, "{", "[]", "{}"])

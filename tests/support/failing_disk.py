@@ -22,6 +22,8 @@ from gossim.columns import OPTIONAL, TABLES
 from gossim.decide.advice.candidates import timing_totals
 from gossim.decide.advice.selection import CandidateSelector
 from gossim.decide.ranking.benchmarks import benchmarks_file
+from gossim.files.atomic import RECORD
+from gossim.files.written import is_as_written
 from gossim.process import file_audit
 from support.commands import gossim_command
 from support.rankings import keep_entrants
@@ -135,6 +137,8 @@ def contents(out: Path) -> dict[str, bytes | None]:
         if content and path.name == "manifest.json":
             kept = {key: value for key, value in json.loads(content).items() if key not in WALL_TIME_KEYS}
             content = json.dumps(kept).encode()
+        if path.name == RECORD:  # it also has the figures of partial results, so only its verdicts count
+            content = repr(sorted(file.name for file in path.parent.iterdir() if is_as_written(file))).encode()
         found[path.relative_to(out).as_posix()] = content
     return found
 
@@ -175,6 +179,7 @@ class Command:
         """Return the files that did not get their name by an atomic rename, of themselves or of their folder."""
         renamed = {path for name, path in self.changes if name in ("replace", "rename")}
         files = [self.out / name for name, content in self.expected.items() if content is not None]
+        files = [file for file in files if file.name != RECORD]  # a line that is cut off does no harm
         return [str(file) for file in files if renamed.isdisjoint([file, *file.parents])]
 
     def writes(self) -> list[int]:

@@ -42,3 +42,8 @@ def write_manifest(run, manifest):
     """Replace the manifest of a run in one step."""
     (run / "draft").write_text(json.dumps(manifest))
     (run / "draft").replace(run / "manifest.json")
+
+
+def hidden_files(folder):
+    """Return the hidden files below a folder, such as drafts and locks, apart from gossim's records."""
+    return [path for path in folder.rglob(".*") if path.name != ".gossim-written"]

@@ -41,8 +41,8 @@ LIMITS = {
 """The location of each limit that only large runs reach, or that bounds the work of a search."""
 
 WRITERS = {
-    "figures": "gossim.plots.figure_files.write_figures",
-    "a figure": "gossim.plots.figure_files.save",
+    "figures": "gossim.plots.figure_files.write_files",
+    "a figure": "gossim.plots.figure_files.render",
     "tables": "gossim.tables.parquet.write_pieces",
     "texts": "gossim.tables.run_directory.write_text",
 }

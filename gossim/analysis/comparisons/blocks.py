@@ -60,8 +60,11 @@ def blocks_of(results: SweepData) -> list[RankedArms]:
     """Return the blocks that have a finished task, in the order of the values."""
     sweep = results.sweep
     settings = setting_keys(sweep)
-    conditions = [key for key in sweep.keys if key not in settings]
     affected = arms_by_key(sweep) if settings else {}
+
+    # A stated baseline meets the other arms at each value of a setting that they share.
+    settings = [key for key in settings if not affected[key] > {sweep.scenario.baseline}]
+    conditions = [key for key in sweep.keys if key not in settings]
     tasks_at = {point.number: tasks for point, tasks in tasks_by_point(results)}
 
     measure = main_measure(results)

@@ -19,7 +19,10 @@ RATES = ("goodput", *THROUGHPUTS)
 """The measures of a timing-only run. Unlike a final score, they do not depend on how long it lasts."""
 
 
-TO_TARGET = (*(name for names in SPENT.values() for name in names), AVERAGING_TIME)
+SPENT_TO_TARGET = {name: column for column, names in SPENT.items() for name in names}
+"""For each measure of what is spent until the target, the column of `probes` that counts it."""
+
+TO_TARGET = (*SPENT_TO_TARGET, AVERAGING_TIME)
 """The measures that a task lacks if it misses the target, or the accuracy of the averaging time."""
 
 OF_WHOLE_RUN = (*RATES, MEAN_DISTANCE, *ALPHA_COLUMNS, GRADIENT_STALENESS, MESSAGE_STALENESS, "idle_share", "time_s")

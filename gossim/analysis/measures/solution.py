@@ -12,6 +12,7 @@ from statistics import fmean
 
 import numpy as np
 
+from ...cluster.byzantine import sound_workers
 from ...errors import InputError
 from ...problems.models.average import Average
 from ...problems.models.quadratic import Quadratic
@@ -38,7 +39,7 @@ def solution_of(arm: Arm, seed: int) -> dict[str, float]:
     """Return the `magnitude` of the values or of the optima, or nothing for another problem.
 
     A quadratic also has the RMS `distance` of the workers' starts from their optima. Plain averaging of one number per
-    worker also has the `true_mean`, unless some workers are faulty.
+    worker also has the `true_mean` of the workers that are not faulty.
     """
     model = arm.problem.model if arm.problem else None
     if not isinstance(model, Average | Quadratic):
@@ -52,8 +53,9 @@ def solution_of(arm: Arm, seed: int) -> dict[str, float]:
 
     if isinstance(model, Average):
         solution = {"magnitude": max(_norm(vector("values", worker, 0)) for worker in workers)}
-        if model.dim == 1 and arm.workers <= MAX_WORKERS and not arm.byzantine:
-            solution["true_mean"] = fmean(vector("values", worker, 0).item() for worker in workers)
+        if model.dim == 1 and arm.workers <= MAX_WORKERS:
+            sound = sound_workers(arm.byzantine, arm.workers, seed)
+            solution["true_mean"] = fmean(vector("values", worker, 0).item() for worker in sound)
         return solution
 
     if not any(source and source.differ for source in points.values()):

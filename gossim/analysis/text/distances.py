@@ -18,6 +18,7 @@ from ..comparisons.distances import (
     steps_per_worker,
     unequal_rates,
 )
+from ..comparisons.ranked_arms import rows_of
 from ..measures.final_measures import DISTANCES
 from .names import conditions_in_words, full_name, names_of, quoted
 from .results import format_factor, format_steps
@@ -62,7 +63,12 @@ def about_distances_at_equal_scores(comparison: Comparison) -> Iterator[str]:
     block = rows[0].block
     lowest, highest = (f"{format_score(row.median(MEAN_DISTANCE))} in {quoted(*row)}" for row in rows)
     where = f" (with {conditions_in_words([block])})" if block.conditions else ""
-    yield f"With scores equal within {EQUAL_SCORES:.0%}, mean distances range from {lowest} to {highest}{where}."
+
+    # The table then has a smaller distance than the range, so the sentence must say what it covers.
+    distances = [row.median(MEAN_DISTANCE) for row in rows_of([block])]
+    has_agreeing_arm = any(each == 0 for each in distances)
+    subject = "the nonzero mean distances" if has_agreeing_arm else "mean distances"
+    yield f"With scores equal within {EQUAL_SCORES:.0%}, {subject} range from {lowest} to {highest}{where}."
 
 
 def about_unequal_rates(comparison: Comparison) -> Iterator[str]:

@@ -64,7 +64,7 @@ class Evidence:
 
     def _score(self, name: str) -> str:
         score = self.pair.median(name)
-        if score and name in self.tasks.converged(self.pair.measure):
+        if self.tasks.diagnostics[name].is_rounding(self.pair.measure, score):
             return AT_FLOOR
         return f"{score:.3g}" if math.isfinite(score) else "none"
 

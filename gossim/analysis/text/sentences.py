@@ -32,7 +32,7 @@ def sentences(comparison: Comparison) -> list[str]:
     lines: list[str] = []
     for block in comparison.blocks_in_run():
         by_arm = _paragraphs_by_arm(block)
-        lines += [by_arm[arm] for arm in block.tasks.comparable_arms(next(iter(block.scenario.arms)))]
+        lines += [by_arm[arm] for arm in block.tasks.comparable_arms(block.reference)]
         lines += _unmeasured(block.tasks)
 
     tasks = comparison.all_arms.tasks
@@ -52,7 +52,7 @@ def paragraphs(comparison: Comparison) -> list[str]:
 def _paragraphs_by_arm(block: RankedArms) -> dict[str, str]:
     """Compare the first arm with each other arm: its baseline, and then the others by their medians."""
     tasks = block.tasks
-    first = next(iter(block.scenario.arms))
+    first = block.reference
     measures = tasks.comparable_arms(first)
     baseline = block.baselines.of(first)
 

@@ -47,12 +47,12 @@ ONE_WORKER = "sgd on one worker"
 
 USUAL_COLOURS = {
     "gosgd_push": "blue",
-    "gosgd_pull": "wine",
+    "gosgd_pull": "violet",
     "allreduce": "vermilion",
     "dpsgd": "green",
     "adpsgd": "amber",
     "local_sgd": "pink",
-    "diloco": "violet",
+    "diloco": "teal",
     "sgd": "grey",
     ONE_WORKER: "brown",
 }

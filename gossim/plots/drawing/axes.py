@@ -9,11 +9,19 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.ticker import FuncFormatter, LogLocator, MaxNLocator
 
+from ..style import points
+
 MAX_SPAN_FOR_MINOR_LABELS = 1000
 """An axis that spans less than this factor has room for tick labels between the powers of ten."""
 
 MAX_SPAN_FOR_LINEAR_TICKS = 3
 """An axis that spans less than this factor gets linearly spaced ticks, because 1, 2, 3, … would be too few."""
+
+MIN_RELATIVE_SPAN = 0.2
+"""A y-axis spans at least this share of its values."""
+
+GUIDE = "guide"
+"""The id of a line or a marker that stands for no arm, such as the target."""
 
 
 def log_scale(axes: Axes) -> None:
@@ -63,3 +71,15 @@ def is_positive(axes: Axes) -> bool:
     """Return whether all lines lie above 0, in this panel and in those that share its y-axis."""
     drawn = [line for panel in axes.get_shared_y_axes().get_siblings(axes) for line in panel.get_lines()]
     return not any((np.asarray(line.get_ydata(), dtype=float) <= 0).any() for line in drawn)
+
+
+def limit_magnification(axes: Axes) -> None:
+    """Widen a y-axis on which a small relative difference would fill the panel."""
+    low, high = axes.get_ylim()
+    missing = MIN_RELATIVE_SPAN * max(abs(low), abs(high)) - (high - low)
+    if missing > 0:
+        axes.set_ylim(low - missing / 2, high + missing / 2)
+
+
+def draw_goal(axes: Axes, goal: float, label: str) -> None:
+    axes.axhline(goal, color="0.35", linestyle=":", linewidth=points(2.5), label=label, gid=GUIDE)

@@ -51,6 +51,11 @@ BANDS: dict[str, tuple[Callable[[Any], Ends], str]] = {
 """For each kind of band, the function that computes its bounds and the caption that precedes the seed count."""
 
 
+def center() -> str:
+    """Return the name of the statistic of the seeds that a line shows."""
+    return "median" if current_look().median else "mean"
+
+
 def band_function() -> Callable[[Any], Ends]:
     """Return the function that computes the bounds of the currently selected kind of band."""
     function, _ = BANDS[current_look().band]

@@ -17,7 +17,9 @@ from ...files import yaml12
 from ...files.guards import path_errors
 from ...files.json_files import damaged
 from ...files.trust import Trust, trusting
+from ...files.written import record
 from ...scenario.edits import Edits
+from ...scenario.question import without_question
 from ...scenario.variant_names import folder_name
 from ...scenario.yaml_file import read_scenario
 from ...tables.kept_files import kept_in
@@ -37,7 +39,12 @@ HEADER = "# The request of a tuned sweep, which gossim tune has written.\n"
 
 def write_definition(path: Path, scenario: Mapping[str, Any], metric: str | None) -> None:
     """Store the scenario of a tuned sweep, and the `--metric` for which it is tuned."""
-    kept_in(path).write(path / DEFINITION, HEADER + yaml12.write({"metric": metric, "scenario": dict(scenario)}))
+
+    def text(data: Mapping[str, Any]) -> str:
+        return HEADER + yaml12.write({"metric": metric, "scenario": dict(data)})
+
+    record(path / DEFINITION, text(without_question(scenario)).encode())  # as an earlier version has written it
+    kept_in(path).write(path / DEFINITION, text(scenario))
 
 
 def is_tuned_sweep(path: Path) -> bool:

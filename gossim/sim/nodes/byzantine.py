@@ -25,7 +25,8 @@ class Corruption:
     def __init__(self, context: Context, worker: int, rules: Sequence[Byzantine], start: int):
         self.program = context.program
         self.rules = rules
-        self.key = key(context.seed, Purpose.BYZANTINE_NOISE, worker)
+        is_random = any(isinstance(rule, Noisy) for rule in rules)  # a run that asks for no key is known to be exact
+        self.key = key(context.seed, Purpose.BYZANTINE_NOISE, worker) if is_random else 0
         self.draws = 0
         self.repeated: dict[int, int] = {}  # for each position in a message, the row that a stuck worker sends there
         if getattr(context.algorithm, "sends_parameters", False) and any(isinstance(rule, Stuck) for rule in rules):

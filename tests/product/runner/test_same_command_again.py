@@ -16,7 +16,7 @@ import pytest
 import gossim
 from gossim import Results, RunError, Scenario
 from support.drawing import only
-from support.files import written
+from support.files import hidden_files, written
 from support.interrupted import NEVER, Stopped, table_bytes
 from support.scenarios import scenario
 from support.stored import kept_in_earlier
@@ -53,7 +53,7 @@ def test_an_unfinished_run_resumes_to_identical_tables(cut_off: Path, whole: dic
     assert again.began == [("allreduce", 1), ("dpsgd", 1)]
     assert table_bytes(cut_off) == whole
     assert not (cut_off / "unfinished").exists()
-    assert not list(cut_off.rglob(".*"))
+    assert not hidden_files(cut_off)
     assert results.manifest["status"] == Results.open(cut_off).manifest["status"] == "complete"
     assert len(results.manifest["resumed"]) == 1
 

@@ -171,7 +171,7 @@ def test_a_changed_sweep_removes_its_old_figures(folder: Path) -> None:
     Path("out", "figures", "speedup.png").write_bytes(before)  # as if the earlier sweep had had a target
     data = {**QUICK, "sweep": {"topology": ["ring", "complete"]}}
     gossim.sweep(sweep_of(data), out="out", jobs=1)
-    assert {path.stem for path in Path("out", "figures").glob("*.*")} == {"trends", "sweep"}
+    assert {path.stem for path in Path("out", "figures").glob("[!.]*")} == {"trends", "sweep"}
     assert Path("out", "figures", "sweep.png").read_bytes() != before
     (folder / "s.yaml").write_text(yaml.safe_dump(data))
     done = gossim_command("sweep", "s.yaml", "--out", "out", "--jobs", "1", "--force", cwd=folder)

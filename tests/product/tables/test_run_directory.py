@@ -24,7 +24,7 @@ from gossim import InputError, Results, RunError, Scenario
 from support.cases import in_turn
 from support.commands import GOSSIM, command
 from support.drawing import only
-from support.files import write_manifest
+from support.files import hidden_files, write_manifest
 from support.interrupted import table_bytes
 from support.processes import started
 from support.registry import TABLES
@@ -115,7 +115,7 @@ def test_the_lock_is_released_however_a_run_stops(tmp_path, pretend):
     pretend.undo()
     (tmp_path / "out" / ".lock").touch()  # as a kill leaves it
     gossim.run(asked(), out=tmp_path / "out", force=True)
-    assert list(tmp_path.rglob(".*")) == [tmp_path / "out/earlier/1/.superseded"]
+    assert hidden_files(tmp_path) == [tmp_path / "out/earlier/1/.superseded"]
 
 
 @pytest.mark.slow
@@ -379,7 +379,7 @@ def test_only_temporary_files_of_a_killed_run_are_deleted(run: Path, tmp_path: P
     (only_drafts / ".manifest-abcdefgh.json").touch()
     (only_drafts / ".lock").touch()
     gossim.run(asked(), out=only_drafts)
-    assert not list(only_drafts.rglob(".*"))
+    assert not hidden_files(only_drafts)
 
 
 # A full disk.
@@ -419,7 +419,7 @@ def test_the_disk_fills_while_tables_are_written(tmp_path, pretend):
     assert kept.manifest["status"] == "failed"
     assert "No space left" in kept.manifest["error"]
     assert set(kept.probes["arm"]) == {entry["arm"] for entry in kept.manifest["runs"]} == {"allreduce"}
-    assert not list(tmp_path.rglob(".*"))
+    assert not hidden_files(tmp_path)
     pretend.undo()
     began: list[str] = []
     progress = SimpleNamespace(arm=lambda name, *_: began.append(name), done=lambda *_: None, advance=lambda *_: None,

@@ -1,0 +1,58 @@
+"""Say which part of a scenario's question the answer sets aside, and what its metric leaves out."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+
+from ...formatting import joined_names
+from ..comparisons.comparison import Comparison
+from ..comparisons.ranked_arms import RankedArms
+from ..measures.final_measures import SPENT_TO_TARGET
+from ..measures.summary import SPENT
+from .across_values import of_blocks
+from .names import full_name, measure_words, quoted
+from .results import format_value
+
+NOTABLE_AVERAGE = 1.1
+"""A note gives what is spent with the final average if that is this many times as much."""
+
+MAX_NAMED = 3
+
+
+def unanswered(comparison: Comparison) -> Iterator[str]:
+    """Yield a sentence for the `metric` and for the `baseline`, if the answer cannot follow them."""
+    metric = comparison.scenario.metric
+    if metric and comparison.metric is None and not comparison.blocks[0].tasks.has_gradients:
+        yield f"This run has no gradients, so it cannot compare the arms by {metric}."
+    if comparison.scenario.baseline:
+        yield from of_blocks(comparison, _about_baseline)
+
+
+def _about_baseline(block: RankedArms) -> Iterator[str]:
+    baseline = block.baselines.stated
+    if baseline is None:
+        if block.controls:
+            yield f"With the controls, the strongest baseline replaces {block.scenario.baseline}."
+    elif block.tasks.lacking(block.measure, baseline):
+        measure = measure_words(block.measure, block.scenario)
+        yield f"The baseline {quoted(block, baseline)} has no {measure}, so no arm can be compared with it."
+
+
+def about_target(comparison: Comparison) -> Iterator[str]:
+    """Say that the metric ignores the target, or that it omits a notable final average."""
+    metric = comparison.metric
+    target = comparison.scenario.target
+    if metric is None or target is None:
+        return
+    if metric not in SPENT_TO_TARGET and not comparison.scenario.stops_at_target:
+        yield f"This comparison does not use the target, {target.goal_words}."
+
+    with_average = {names[0]: names[1] for column, names in SPENT.items() if column != "time_s"}.get(metric)
+    if with_average is None:
+        return
+    totals = {row: row.median(with_average) for row in comparison.rows}
+    notable = [row for row, total in totals.items() if NOTABLE_AVERAGE * row.value < total < math.inf]
+    if notable:
+        amounts = [f"{format_value(row.block, totals[row])} in {full_name(row)}" for row in notable[:MAX_NAMED]]
+        yield f"The final average raises this to {joined_names(amounts)}; {with_average} includes it."
