@@ -128,6 +128,14 @@ def without_seed(message: str) -> str:
     return arm + without_numbers(details)
 
 
+def is_first_of_its_kind(message: str, shown: set[str]) -> bool:
+    """Return whether a message differs from all `shown` ones in more than its seed and numbers, and if so add it."""
+    is_first = without_seed(message) not in map(without_seed, shown)
+    if is_first:
+        shown.add(message)
+    return is_first
+
+
 def without_numbers(text: str) -> str:
     return re.sub(r"\d[\d.,e+-]*", "", text)
 

@@ -19,6 +19,7 @@ from ..decide.map.entrants import (
 from ..decide.study.axes import Axis, Grid
 from ..decide.study.store import ASKED, ENVIRONMENT, Store
 from ..estimates.average_cost import average_over_links
+from ..scenario.default_probes import even_interval_s
 from ..scenario.overrides import ScenarioDict, get_path
 from ..scenario.scenario import Scenario
 from ..tables.own_files import TRIALS
@@ -28,6 +29,14 @@ from .sampling_0_8 import LAST_WITH_REPLACEMENT, with_earlier_sampling
 
 UNEQUAL_TUNING = "in this older map, only qg_dsgdm adds a momentum, and the searches are too short to rely on a winner"
 
+LAST_WITH_EVEN_PROBES = (0, 18)
+
+
+def with_even_probes(scenario: Scenario) -> Scenario:
+    """Return the scenario with the evenly spaced probes that a map had if it stated no interval."""
+    probe = {"every_s": even_interval_s(scenario)} | scenario.written()["probe"]
+    return scenario._with_sections({"probe": probe}, "the map", alone=False)
+
 
 class StoredMapRules(MapRules):
     """The rules with which the stored cells began. If all requested cells are new, the map's other cells decide."""
@@ -36,10 +45,13 @@ class StoredMapRules(MapRules):
         self._store = store
         if self._began_up_to(LAST_WITH_REPLACEMENT, folders):
             scenario = scenario._with_sections(with_earlier_sampling(scenario.written()), "the map", alone=False)
+
+        others = [f"{CELLS}/{path.name}{end}" for path in store.path.glob(f"{CELLS}/*") for end in ("", f"/{TRIALS}")]
+        if self._began_up_to(LAST_WITH_EVEN_PROBES, others):
+            scenario = with_even_probes(scenario)
         super().__init__(scenario, store, folders)
 
         # An entry records its search from 0.10 on, and the search has a revision from 0.11 on.
-        others = [f"{CELLS}/{path.name}{end}" for path in store.path.glob(f"{CELLS}/*") for end in ("", f"/{TRIALS}")]
         entries = store.recorded(folders, ASKED) or store.recorded(others, ASKED)
         self._searches = [asked.get(SEARCH) for asked in entries if isinstance(asked, dict)]
         self._revisions = [get_path(search, "revision") for search in self._searches]

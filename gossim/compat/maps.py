@@ -35,7 +35,7 @@ from ..scenario.scenario import Scenario
 from ..tables.own_files import SCENARIO, TRIALS
 from ..tables.run_directory import RunDirectory
 from .earlier_work import finish_move, kept_beside, set_aside, shown_as_decided
-from .map_entrants import StoredMapRules
+from .map_entrants import StoredMapRules, with_even_probes
 
 DECIDED = ("soonest", "resolved", "lead", "beats_controls")
 """The columns of the table that hold the verdict on a cell."""
@@ -140,7 +140,7 @@ def _restore_verdicts(table: pd.DataFrame, file: Path) -> bool:
 
 
 def _row(scenario: Scenario, out: Path, grid: Grid, cell: Cell, seeds: int) -> dict[str, Any]:
-    cluster = cell_scenario(scenario, cell)
+    cluster = cell_scenario(with_even_probes(scenario), cell)
     folder = RunDirectory(out / folder_of(grid, cell))
     if folder.checked_path(RECORD).exists():
         record = read_mapping(folder.path / RECORD)

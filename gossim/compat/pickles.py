@@ -20,6 +20,10 @@ FLAGS_OF_0_15 = (
 
 def current_sweep_state(state: dict[str, Any]) -> dict[str, Any]:
     """Return the attributes of a `SweepData`, given those that any release has pickled."""
+    if "diagnostics" in state:
+        state = state | {
+            "diagnostics": {name: _with_warning_seeds(point) for name, point in state["diagnostics"].items()}
+        }
     if "has_optional_measures" in state:
         return state
     if "diagnostics" in state:  # a field that the pickle lacks gets the very object that is its default
@@ -35,12 +39,20 @@ def current_sweep_state(state: dict[str, Any]) -> dict[str, Any]:
     return state | {"diagnostics": diagnostics, "has_optional_measures": False}
 
 
+def _with_warning_seeds(point: Mapping[str, ArmDiagnostics]) -> dict[str, ArmDiagnostics]:
+    """Up to 0.18, the warnings of an arm were a list of texts."""
+    return {
+        arm: each if isinstance(each.warnings, Mapping) else each._replace(warnings=dict.fromkeys(each.warnings))
+        for arm, each in point.items()
+    }
+
+
 def _from_0_14(
     untrained: Mapping[str, str], with_means: Collection[str] = (), with_long_average: Collection[str] = ()
 ) -> dict[str, ArmDiagnostics]:
     return {
         arm: ArmDiagnostics(
-            untrained=arm in untrained,
+            disqualified=arm in untrained,
             steps_with_means=arm in with_means,
             long_average_s=math.nan if arm in with_long_average else None,
         )
@@ -51,7 +63,7 @@ def _from_0_14(
 def _from_0_15(arm: str, fields: tuple[Any, ...]) -> ArmDiagnostics:
     untrained, texts, *flags, has_long_average, time_shares, weights, floors = fields
     return ArmDiagnostics(
-        untrained=bool(untrained),
+        disqualified=bool(untrained),
         findings={kind: Finding(arm, kind, (), text, text) for kind, text in texts.items()},
         long_average_s=math.nan if has_long_average else None,
         time_shares=time_shares,

@@ -18,7 +18,7 @@ from ..errors import RunError
 from ..process.user_code import members_of
 from ..settings import Settings
 from ..sim.inspection.capabilities import is_strict
-from ..sim.inspection.code import methods_used
+from ..sim.inspection.code import code_objects, functions_used, methods_used
 from ..sim.nodes.worker import Worker
 from ..sim.vectors.values import Vector
 from .compressing import Compressing, WithErrorFeedback
@@ -124,6 +124,25 @@ def _further_rounds(algorithm: DPSGD, w: Any) -> Any:
     return () if _redefines_rounds(algorithm) else DPSGD.further_rounds(algorithm, w)
 
 
+def _uses_rounds(algorithm: DPSGD) -> bool:
+    """Return whether a subclass of D-PSGD keeps the built-in `worker`, or names what carries out its rounds."""
+    cls = type(algorithm)
+    if "worker" not in _overridden(cls):
+        return True
+    codes = (code for function in functions_used(cls) for code in code_objects(function.__code__))
+    return any({ROUNDS, "further_rounds", "combine_then_adapt", "worker"} & {*code.co_names} for code in codes)
+
+
+def _averages_in_a_row(algorithm: DPSGD) -> int:
+    return algorithm.gossip_rounds if not _redefines_rounds(algorithm) and _uses_rounds(algorithm) else 1
+
+
+def _ignored_rounds(algorithm: DPSGD) -> dict[str, str]:
+    if _redefines_rounds(algorithm) or algorithm.gossip_rounds == 1 or _uses_rounds(algorithm):
+        return {}
+    return {ROUNDS: "because this class replaces `worker`, and does not use it"}
+
+
 @cache
 def _former(built_in: Any) -> type:
     name = built_in.model_fields["name"].default
@@ -171,6 +190,8 @@ def _former(built_in: Any) -> type:
         members["attaches_compressor"] = True
     if built_in is DPSGD:
         members["further_rounds"] = _further_rounds
+        members["averages_in_a_row"] = _averages_in_a_row
+        members["without_effect"] = _ignored_rounds
     return types.new_class(built_in.__name__, (built_in, *families), {}, lambda namespace: namespace.update(members))
 
 

@@ -15,7 +15,7 @@ from matplotlib.ticker import FixedLocator, FuncFormatter, NullFormatter
 from ..analysis.comparisons.sweeps import time_column
 from ..analysis.measures.records import SweepData
 from ..analysis.measures.summary import TIME_TO_MODEL, TIME_TO_TARGET
-from ..scenario.key_labels import key_label, key_words, needs_prefix, value_label
+from ..scenario.key_labels import in_one_unit, key_label, key_words, needs_prefix, value_label
 from ..scenario.variant_names import abbreviated
 from ..schema.violations import truncated_yaml
 from .names import as_text
@@ -36,7 +36,7 @@ DECADE = 10
 
 def shown_values(results: SweepData, key: str) -> dict[Any, str]:
     """Map at most MAX_SHOWN values of `key`, as stored in the sweep table, to their unescaped labels."""
-    values = [point.values[key] for point in results.sweep.points]
+    values = [values[key] for values in results.sweep.shown_values]
     by_cell = dict(zip(results.sweep.cells(key), values, strict=True))
     indices = shown_indices(len(by_cell))
     return {cell: _value_label(key, value) for index, (cell, value) in enumerate(by_cell.items()) if index in indices}
@@ -67,7 +67,7 @@ def rows_at(frame: pd.DataFrame, key: str, cell: Any) -> pd.DataFrame:
 
 def axis_label(results: SweepData, key: str) -> str:
     """Return the unescaped label of a key. It has no unit if the values are shown with theirs."""
-    has_units = any(needs_prefix(key, cell) for cell in results.sweep.cells(key))
+    has_units = any(needs_prefix(key, cell) for cell in in_one_unit(key, results.sweep.cells(key)))
     return key_words(key) if has_units else key_label(key)
 
 
@@ -91,8 +91,9 @@ def format_key_axis(axes: Axes, key: str, values: Any) -> None:
         axes.set_xlim(*scale.inverted().transform(np.array([first - margin, last + margin])))
     if 0 < len(values) <= 8:
         axes.xaxis.set_major_locator(FixedLocator(list(values)))
-    has_units = any(needs_prefix(key, value) for value in values)
-    labels = FuncFormatter(lambda value, _: value_label(key, float(value)) if has_units else f"{value:g}")
+    shown = in_one_unit(key, values.tolist())
+    has_units = any(needs_prefix(key, value) for value in shown)
+    labels = FuncFormatter(lambda value, _: value_label(key, type(shown[0])(value)) if has_units else f"{value:g}")
     axes.xaxis.set_major_formatter(labels)
 
 

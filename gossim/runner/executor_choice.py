@@ -1,4 +1,4 @@
-"""Choose the executor of a run that names none. A small run of plain averaging is over before torch is imported."""
+"""Choose the executor of a run that names none. Plain averaging rarely gains enough to pay for importing torch."""
 
 from __future__ import annotations
 
@@ -6,11 +6,22 @@ from ..algorithms._preview import is_built_in
 from ..algorithms._rules import compressions
 from ..errors import NeedsTorch
 from ..estimates.cost import run_length
+from ..execute.planes import NUMPY
+from ..problems.models.average import Average
 from ..scenario.arm import Arm
 from ..scenario.scenario import Scenario
+from .identity import Identity
+from .lockstep.choice import obstacle
+from .task import Task
 
-MAX_NUMPY_STEPS = 50_000
-"""The NumPy executor takes one operation at a time. With more steps in all tasks, batching outweighs the import."""
+MANY_WORKERS = 256
+"""Batching saves time only with at least this many workers."""
+
+MANY_NUMBERS = 1000
+"""In lockstep, NumPy batches too. PyTorch then saves time only with this many numbers in each vector."""
+
+MAX_NUMPY_STEPS = 120_000
+"""With more steps in the tasks that gain, batching outweighs the import; see `benchmarks/executors.py`."""
 
 
 def can_use_numpy(scenario: Scenario) -> bool:
@@ -19,9 +30,21 @@ def can_use_numpy(scenario: Scenario) -> bool:
 
 
 def is_faster_in_numpy(scenario: Scenario) -> bool:
-    """Return whether a scenario is so small that the NumPy executor is likely to be the faster one."""
-    steps = sum(run_length(arm, size_bytes=0)[0] for arm in scenario.arms.values())
+    """Return whether the NumPy executor is likely to be the faster one for a scenario that it `can_use`."""
+    gaining = [arm for name, arm in scenario.arms.items() if _gains_from_torch(scenario, name)]
+    steps = sum(run_length(arm, size_bytes=0)[0] for arm in gaining)
     return scenario.repeats * steps <= MAX_NUMPY_STEPS
+
+
+def _gains_from_torch(scenario: Scenario, name: str) -> bool:
+    arm = scenario.arms[name]
+    if arm.workers < MANY_WORKERS:
+        return False
+
+    model = arm.problem.model if arm.problem else None
+    assert isinstance(model, Average)
+    task = Task(scenario, Identity.of(scenario, executor=NUMPY), name, scenario.seed)
+    return model.dim >= MANY_NUMBERS or obstacle(task) is not None
 
 
 def _needs_no_torch(arm: Arm) -> bool:

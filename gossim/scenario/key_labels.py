@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ..formatting import readable_time, with_prefix
@@ -126,8 +126,33 @@ def value_label(key: str, value: Any) -> str:
     return readable_time(value) if unit == "s" else with_prefix(value, unit)
 
 
+class _InBits(float):
+    """A link's speed that is shown in bit/s, like the other values of its key."""
+
+
+class _InBytes(float):
+    """The same for B/s."""
+
+
+def in_one_unit(key: str, values: Sequence[Any]) -> list[Any]:
+    """Return equal values that `value_label` shows all in bits or all in bytes, whichever suits more of them."""
+    speeds = {value for value in values if type(value) in (int, float) and math.isfinite(value)}
+    if unit_of_key(key) != "B/s" or not speeds:
+        return list(values)
+    kind = _InBits if 2 * sum(_is_rounder_in_bits(key, speed) for speed in speeds) >= len(speeds) else _InBytes
+    return [kind(value) if type(value) in (int, float) else value for value in values]
+
+
+def with_shared_units(points: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
+    """Apply `in_one_unit` to each key of some points, which all have the same keys."""
+    columns = {key: in_one_unit(key, [point[key] for point in points]) for key in (points[0] if points else ())}
+    return [{key: column[index] for key, column in columns.items()} for index in range(len(points))]
+
+
 def _is_rounder_in_bits(key: str, value: float) -> bool:
     """Return whether a value is a link's speed with fewer digits in bit/s. In a tie, 40 Gbit/s beats 5 GB/s."""
+    if isinstance(value, _InBits | _InBytes):
+        return isinstance(value, _InBits)
     if unit_of_key(key) != "B/s":
         return False
     in_bytes, in_bits = (f"{number:.5e}".partition("e")[0].rstrip("0.") for number in (value, 8 * value))

@@ -24,6 +24,7 @@ from ..settings import Settings
 from .compared import SPLIT_LOSSES, unlike
 from .defaults import derived_values
 from .edits import Edits
+from .key_labels import with_shared_units
 from .overrides import (
     overlapping_keys,
     plain_copy,
@@ -146,6 +147,11 @@ class Sweep:
         """Return the sweep in which the scenario of each point has this record of its edits."""
         points = tuple(Point(point.values, point.scenario._with_edits(edits)) for point in self.points)
         return replace(self, points=points)
+
+    @cached_property
+    def shown_values(self) -> list[dict[str, Any]]:
+        """The `values` of each point, with one unit for the labels of each key."""
+        return with_shared_units([point.values for point in self.points])
 
     def part(self, number: int, parts: int) -> tuple[Point, ...]:
         """Return part `number` of `parts`, counted from 1. A part consists of every `parts`-th point."""

@@ -29,7 +29,12 @@ def mixing_consensus(eigenvalues: np.ndarray, step_variance: float, step_first: 
 
 
 def mixing_consensus_after(
-    eigenvalues: np.ndarray, step_variance: float, rounds: np.ndarray, step_first: bool = False
+    eigenvalues: np.ndarray,
+    step_variance: float,
+    rounds: np.ndarray,
+    step_first: bool = False,
+    gossip_rounds: int = 1,
+    mixed: int | None = None,
 ) -> np.ndarray:
     """Return E‖x_m − x̄‖² for the process of `mixing_consensus` after t rounds, starting from equal x.
 
@@ -40,14 +45,21 @@ def mixing_consensus_after(
         step_variance: σ², in the unit of ‖x‖².
         rounds: Numbers of rounds t, of any shape; `np.inf` is the stationary state.
         step_first: Whether the round is x ← W(x − ηz).
+        gossip_rounds: The number k of averages in each round, so that Wᵏ takes the place of W.
+        mixed: For a moment within the next round, the number of its averages that are done.
 
     Returns:
         An array with the same shape as `rounds`.
     """
     squares = np.sort(eigenvalues)[:-1] ** 2  # without λ₁
-    added = step_variance * (squares if step_first else np.ones_like(squares))
-    grown = 1 - squares ** np.asarray(rounds, dtype=float)[..., None]
-    return (added * grown / (1 - squares)).sum(axis=-1) / len(eigenvalues)
+    per_round = squares**gossip_rounds
+    added = step_variance * (per_round if step_first else np.ones_like(squares))
+    grown = 1 - per_round ** np.asarray(rounds, dtype=float)[..., None]
+    variances = added * grown / (1 - per_round)
+
+    if mixed is not None:
+        variances = squares**mixed * (variances + step_variance if step_first else variances)
+    return variances.sum(axis=-1) / len(eigenvalues)
 
 
 def noisy_link_consensus(mixing: np.ndarray, link_variance: float) -> float:

@@ -87,7 +87,7 @@ def test_the_floor_rises_with_the_values():
 def test_an_error_that_stalls_above_the_floor_is_a_result():
     stuck = {"algorithm": "dpsgd", "byzantine": {"name": "stuck", "workers": [0]}}
     text = screen(run(SIX_LINES | {"arms": {"stuck": stuck}}))
-    assert "ends at mean squared error 0.3" in text
+    assert "agrees on 0, not 0.562" in text
     assert "up to rounding" not in text
     assert "Rounding" not in text
 
@@ -162,7 +162,7 @@ class Mine(gossim.Algorithm):
             "batched",
         ),
         ({"save_models": "mean"}, {}, "batched"),
-        ({"workers": 1000, "until": {"steps": 60}}, {}, "batched"),
+        ({"workers": 1000, "until": {"steps": 200}}, {}, "numpy"),
     ],
 )
 def test_a_small_run_that_needs_no_torch_takes_numpy(changes, options, executor):
@@ -192,6 +192,7 @@ def test_a_directory_keeps_its_executor_until_it_is_replaced(folder):
 
 def test_a_run_that_gains_seeds_keeps_its_executor_and_its_tasks(folder, monkeypatch):
     monkeypatch.setattr("gossim.runner.executor_choice.MAX_NUMPY_STEPS", 100)
+    monkeypatch.setattr("gossim.runner.executor_choice._gains_from_torch", lambda *_: True)
     short = RING | {"until": {"steps": 5}, "dtype": "float32"}
     run(short | {"repeats": 2}, out=folder / "run", figures=False)
     for reused in (2, 3):

@@ -86,10 +86,10 @@ def test_an_edit_of_the_question_is_stored_and_repeats_nothing(folder):
 
 def test_an_unfinished_run_resumes_with_another_question(folder):
     with pytest.raises(KeyboardInterrupt):
-        gossim.run(TIMING | {"metric": "idle_share"}, "out", checkpoint_every_s=0, progress=Stopped(0, 1.0))
+        gossim.run(TIMING | {"metric": "idle_share"}, "out", progress=Stopped(1))
     progress = Stopped(NEVER)
     gossim.run(TIMING | ASKED, "out", progress=progress)
-    assert progress.resumed_after
+    assert progress.before == [("often", 0)]
     assert gossim.Results.open("out").metric == "bytes_sent"
     assert not Path("out/earlier").exists()
 
@@ -190,22 +190,26 @@ def test_a_score_is_set_aside_without_gradients():
 
 RACE = {
     "workers": 6,
-    "until": {"steps": 40},
-    "problem": {"model": {"name": "average", "values": [0, 0, 0, 0, 0, 100]}},
+    "until": {"steps": 20},
+    "problem": {
+        "model": {"name": "quadratic", "dim": 2, "gradient_noise": 0, "optimum": [[0, 0]] * 5 + [[6, 6]], "start": 9}
+    },
+    "optimizer": {"learning_rate": 0.05},
+    "repeats": 4,
     "topology": "ring",
-    "target": {"consensus_distance": 3},
+    "target": {"train_loss": 60},
     "arms": {"ring": "dpsgd", "complete": {"algorithm": "dpsgd", "topology": "complete"}},
 }
 
 
 def test_a_headline_on_bytes_names_the_target_the_ratio_and_the_final_average():
-    results = gossim.run(RACE | {"metric": "bytes_to_target", "baseline": "ring"}, quiet=True)
-    tasks = per_seed(results).set_index("arm")
+    results = gossim.run(RACE | {"metric": "bytes_to_target", "baseline": "complete"}, quiet=True)
+    tasks = per_seed(results).groupby("arm")[["bytes_to_target", "bytes_to_model"]].median()
     ring, complete = tasks["bytes_to_target"][["ring", "complete"]]
-    assert f"reaches consensus distance 3 with {complete:g} B, {ring / complete:.1f}× less than" in screen(results)
-    assert f"The final average raises this to {tasks['bytes_to_model']['ring']:g} B in" in screen(results)
+    assert f"reaches train loss 60 with {ring:g} B, {complete / ring:.1f}× less than" in screen(results)
+    assert f"A final average raises the bytes to target to {tasks['bytes_to_model']['ring']:g} B in" in screen(results)
     assert "does not use the target" not in screen(results)
-    assert "does not use the target, consensus distance 3." in screen(results.with_metric("bytes_sent"))
+    assert "does not use the target, train loss 60." in screen(results.with_metric("bytes_sent"))
 
 
 def test_the_table_of_a_disturbance_has_the_named_measure():
@@ -237,3 +241,35 @@ def test_a_varied_run_has_the_final_distance_beside_the_mean():
     finals = per_seed(results)["consensus_distance"]
     assert "mean final" in screen(results)
     assert all(f" {final:.3g} " in screen(results) for final in finals)
+
+
+def test_an_arm_whose_name_looks_like_a_variant_is_not_the_baseline():
+    arms = {"sync": "allreduce", "sync (period=2)": TIMING["arms"]["often"]}
+    results = gossim.run(TIMING | {"arms": arms, "baseline": "sync"}, quiet=True)
+    assert results.standings()["outcome"]["sync"] == "reference"
+
+
+def test_a_baseline_has_a_rival_even_if_that_always_agrees():
+    scenario = NOISE | {"arms": ["dpsgd", "allreduce"], "baseline": "dpsgd", "metric": "consensus_distance"}
+    assert "than dpsgd" in screen(gossim.run(scenario, quiet=True))
+
+
+@pytest.mark.draws
+def test_an_edited_figure_of_the_metric_stays_until_the_results_change(folder):
+    with only():
+        gossim.run(TIMING | ASKED, "out", quiet=True)
+        Path("out/figures/overview_bytes_sent.png").write_text("edited")
+        gossim.run(TIMING | ASKED, "out", quiet=True)
+        assert not Path("out/earlier").exists()
+
+        gossim.run(TIMING | ASKED, "out", quiet=True, force=True)
+        assert Path("out/earlier/1/figures/overview_bytes_sent.png").read_text() == "edited"
+        assert Path("out/figures/overview_bytes_sent.png").read_bytes().startswith(b"\x89PNG")
+
+
+def test_a_sweep_drops_the_figures_of_its_earlier_baseline(folder):
+    gossim.sweep(TIMING, {"workers": [2]}, "out", jobs=1, quiet=True)
+    Path("out/figures").mkdir(exist_ok=True)
+    Path("out/figures/speedup.png").write_text("against sync")
+    gossim.sweep(TIMING | {"baseline": "ring"}, {"workers": [2]}, "out", jobs=1, quiet=True, figures=False)
+    assert not Path("out/figures/speedup.png").exists()

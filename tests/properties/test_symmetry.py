@@ -213,6 +213,7 @@ def test_a_speedup_and_its_factors_are_recomputed(ratio, rng):
     assert re.findall(r'"(\w+)"', headline) == [winner, loser]
     assert ("not significant" in headline) == (ratio == 1)
     assert_printed(headline, [0.001, best, other if ratio == 1 else other / best])
+    factors = [sentence for sentence in factors if not sentence.startswith("For comparison")]
     assert len(factors) == (ratio != 1)
     for sentence in factors:
         assert_printed(sentence, [steps[winner] / best / (steps[loser] / other), steps[winner] / steps[loser]])

@@ -26,7 +26,7 @@ def no_figures() -> Iterator[None]:
     """
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(figures, "_draw_all", lambda *_: None)
-        patch.setattr(SweepDirectory, "draw", lambda *_, **__: None)
+        patch.setattr(SweepDirectory, "draw", lambda *_: None)
         yield
 
 
@@ -86,6 +86,8 @@ def only(*names: str) -> Iterator[None]:
 ARRANGE = panel_layout._arrange_panels
 HIDE_TICKS = panel_layout._hide_overlapping_ticks
 DRAW_RUN, DRAW_SWEEP = figures._draw_all, SweepDirectory.draw
+
+FIGURE_NAMES = list(gossim.plots.FIGURES)
 
 SWEPT = {"trends": "trends", "sweep": "draw_measure", "speedup": "draw_speedup"}
 """What draws each figure of a sweep."""

@@ -83,7 +83,7 @@ def blocks_of(results: SweepData) -> list[RankedArms]:
                 values = {key: sweep.points[points[0]].values[key] for key in keys}
                 variants[variant_of(arm, values, sweep.keys).name] = ArmVariant(arm, values, points, kept)
 
-        values = {key: sweep.points[finished[0]].values[key] for key in conditions}
+        values = {key: sweep.shown_values[finished[0]][key] for key in conditions}
         tasks = _joined_tasks(variants, tasks_at) if settings else tasks_at[finished[0]]
         blocks.append(RankedArms(tasks, measure, variants, values))
 

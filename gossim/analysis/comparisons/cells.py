@@ -46,8 +46,8 @@ def compare_cell(tasks: PairedTasks, view: View, spent: Mapping[str, Times]) -> 
     }
     signed = {arm: tasks.sign(measure) * each for arm, each in values.items()}
 
-    untrained = tasks.untrained if is_to_target else []  # they have only touched the target
-    best = min(by_median(signed), key=lambda arm: arm in untrained)
+    disqualified = tasks.disqualified if is_to_target else []  # they have only touched the target
+    best = min(by_median(signed), key=lambda arm: arm in disqualified)
     is_ranked = median(signed[best]) < math.inf and _has_verdicts(tasks, view)
     own = scenario.arms.keys() - controls_in(scenario)
 
@@ -60,7 +60,7 @@ def compare_cell(tasks: PairedTasks, view: View, spent: Mapping[str, Times]) -> 
 
     results = {}
     for arm, each in values.items():
-        is_best = is_ranked and arm not in untrained and (arm == best or not is_worse(arm))
+        is_best = is_ranked and arm not in disqualified and (arm == best or not is_worse(arm))
         is_at_floor = tasks.diagnostics[arm].is_at_floor(measure)
         results[arm] = CellResult(each, scenario.repeats - len(each), is_best, tasks.duration_s(arm), is_at_floor)
     return results

@@ -20,7 +20,7 @@ class PairStatus(Enum):
 
     Attributes:
         FAILED: A task ended with an error, which says nothing about its algorithm.
-        UNTRAINED: Speeds are compared, but an arm learned nothing or collapsed, or overloads a link without training.
+        DISQUALIFIED: Speeds are compared, but an arm learned nothing, collapsed, or overloads a link without training.
         MET_AT_START: Times are compared, but the target holds before the first step.
         UNSETTLED: Biases are compared, but one of them may still change.
         CONVERGED: Both errors are at the level of rounding errors, which decide nothing.
@@ -35,7 +35,7 @@ class PairStatus(Enum):
     """
 
     FAILED = auto()
-    UNTRAINED = auto()
+    DISQUALIFIED = auto()
     MET_AT_START = auto()
     UNSETTLED = auto()
     CONVERGED = auto()
@@ -52,7 +52,7 @@ class PairStatus(Enum):
 TIES = (PairStatus.NOT_SIGNIFICANT, PairStatus.SAME)
 WITHOUT_LEAD = (
     PairStatus.FAILED,
-    PairStatus.UNTRAINED,
+    PairStatus.DISQUALIFIED,
     PairStatus.MET_AT_START,
     PairStatus.UNSETTLED,
     PairStatus.BOTH_MISSED,
@@ -198,7 +198,7 @@ def _status(tasks: PairedTasks, winner: str, loser: str, measure: str, tested: V
     if tasks.has_failed(winner) or tasks.has_failed(loser):
         return PairStatus.FAILED
     if {winner, loser}.intersection(tasks.without_speed(measure)):
-        return PairStatus.UNTRAINED
+        return PairStatus.DISQUALIFIED
     if is_timed and tasks.meet_at_start(winner, loser):
         return PairStatus.MET_AT_START
     if tasks.unsettled(measure, winner, loser):

@@ -48,7 +48,7 @@ def speedup_of(tasks: PairedTasks, arm: str, other: str) -> Speedup:
     """Return the speedup of an arm over another. It is empty if one learned nothing or collapsed."""
     is_uncounted = not all(tasks.diagnostics[name].counts_samples for name in (arm, other))
     result = Speedup(unit="steps" if is_uncounted else "samples")
-    if tasks.measure(arm, other) != tasks.time or {arm, other}.intersection(tasks.untrained):
+    if tasks.measure(arm, other) != tasks.time or {arm, other}.intersection(tasks.disqualified):
         return result
 
     rows, other_rows = tasks.paired(arm, other)

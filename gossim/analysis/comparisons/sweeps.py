@@ -124,7 +124,7 @@ def tasks_by_point(results: SweepData) -> list[tuple[PointRows, PairedTasks]]:
 
 def _speedup_columns(tasks: PairedTasks, pair: Pair) -> dict[str, Any]:
     """Return the columns of `median_speedups` for the first arm of a pair, if it has a speedup or a bound."""
-    if pair.status in (PairStatus.FAILED, PairStatus.UNTRAINED):
+    if pair.status in (PairStatus.FAILED, PairStatus.DISQUALIFIED):
         return {}
     row: dict[str, Any] = {"resolved": pair.is_significant or pair.status is PairStatus.EXACT}
     row["tested"] = not pair.seeds_needed
@@ -162,7 +162,7 @@ def judged_table(results: SweepData, measure: str) -> pd.DataFrame:
                 continue
 
             table.loc[rows.index, "is_bound"] = coarse_probes(point.scenario, rows, measure) is not None
-            if diagnostics.untrained:
+            if diagnostics.disqualified:
                 table.loc[rows.index, "status"] = "learned nothing or collapsed"
             if measure == AVERAGING_TIME and tasks.lacking(measure, arm):
                 table = table.drop(rows.index)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Mapping, Sequence
 
+from ...columns import MEAN_DISTANCE
 from ...formatting import join_truncated, joined, joined_names, round_significant
 from ...scenario.default_probes import EVERY, PROBE_KEYS, THIN_AFTER
 from ...scenario.defaults import derived_values
@@ -37,18 +38,23 @@ def about_arms_in_step(scenario: Scenario, arms: Sequence[str]) -> str:
     return f"the probes are in step with the rounds of {names}; probe.every_s={interval_s:.10g} is not"
 
 
-def in_step_warning(run: MeasuredRun, printed: Collection[str] = ()) -> str:
+def in_step_warning(run: MeasuredRun, printed: Collection[str] = (), names_far: bool = False) -> str:
     """Warn of what was recorded in step with the rounds, and name better probes. Returns "" if there is nothing.
 
-    `printed` has the arms whose distance at a disturbance is shown.
+    `printed` has the arms whose distance at a disturbance is shown. `names_far` says that the answer would name a
+    worker that is far out.
     """
     scenario = run.scenario
     recorded = {name: _recorded(arm, name in printed) for name, arm in scenario.arms.items()}
 
-    # A worker that is far out in one arm may be so in the others too, between their probes.
+    # A worker may be far out between the probes, unless an arm with other probes shows that none is.
     far_workers = {name: diagnostics.far_worker for name, diagnostics in run.diagnostics.items()}
+    apart = (
+        set(run.tasks.loc[run.tasks[MEAN_DISTANCE] > 0, "arm"]) if names_far and MEAN_DISTANCE in run.tasks else set()
+    )
+    is_unexamined = bool(apart) and apart <= set(run.arms_in_step)
     for name, far in far_workers.items():
-        if far is None and any(far_workers.values()):
+        if far is None and (is_unexamined or any(far_workers.values())):
             recorded[name].append("the distances of single workers")
 
     arms = [name for name, quantities in recorded.items() if quantities and name in run.arms_in_step]

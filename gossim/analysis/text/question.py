@@ -31,9 +31,11 @@ def unanswered(comparison: Comparison) -> Iterator[str]:
 
 def _about_baseline(block: RankedArms) -> Iterator[str]:
     baseline = block.baselines.stated
-    if baseline is None:
-        if block.controls:
-            yield f"With the controls, the strongest baseline replaces {block.scenario.baseline}."
+    name = block.scenario.baseline
+    if baseline is None and block.controls:
+        yield f"With the controls, the strongest baseline replaces {name}."
+    elif baseline is None:
+        yield f"These results have no arm {name}, so gossim chooses the baseline."
     elif block.tasks.lacking(block.measure, baseline):
         measure = measure_words(block.measure, block.scenario)
         yield f"The baseline {quoted(block, baseline)} has no {measure}, so no arm can be compared with it."
@@ -54,5 +56,7 @@ def about_target(comparison: Comparison) -> Iterator[str]:
     totals = {row: row.median(with_average) for row in comparison.rows}
     notable = [row for row, total in totals.items() if NOTABLE_AVERAGE * row.value < total < math.inf]
     if notable:
-        amounts = [f"{format_value(row.block, totals[row])} in {full_name(row)}" for row in notable[:MAX_NAMED]]
-        yield f"The final average raises this to {joined_names(amounts)}; {with_average} includes it."
+        amounts = joined_names(
+            [f"{format_value(row.block, totals[row])} in {full_name(row)}" for row in notable[:MAX_NAMED]]
+        )
+        yield f"A final average raises the {measure_words(metric)} to {amounts}; {with_average} includes it."

@@ -15,7 +15,7 @@ from ..comparisons.speedups import notable_speedup
 from ..measures.diagnosis import ABOUT_THE_TARGET, ERRORS, OVERLOADED, UNTRAINED
 from ..measures.records import Finding
 from .causes import about_factors, slow_single_worker, where_time_went
-from .diagnosis import findings_of, untrained_kinds
+from .diagnosis import disqualifying_kinds, findings_of
 from .equal_work import about_durations, about_equal_time, omitted_averages
 from .headline import why_untimed
 from .names import AVERAGING_GOAL
@@ -92,7 +92,7 @@ def _paragraph(block: RankedArms, pair: Pair, with_time: bool) -> Iterator[str]:
 
     cautions = []
     for finding in _findings(block, pair.names):
-        if pair.status is PairStatus.UNTRAINED and finding.kind in untrained_kinds(block):  # the verdict has it
+        if pair.status is PairStatus.DISQUALIFIED and finding.kind in disqualifying_kinds(block):  # the verdict has it
             continue
         is_predicate = finding.kind in (*UNTRAINED, *ABOUT_THE_TARGET, OVERLOADED)
         cautions.append(f"{finding.arm} {finding.label}" if is_predicate else f"in {finding.arm}, {finding.label}")

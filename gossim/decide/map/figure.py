@@ -15,7 +15,7 @@ from ...formatting import counted
 from ...plots.drawing.layout import finish_figure
 from ...plots.names import as_text, shorten_text, verbatim, wrap_text
 from ...plots.style import SLIDE_INCHES, inches, points, style
-from ...scenario.key_labels import key_words
+from ...scenario.key_labels import in_one_unit, key_words
 from ...scenario.scenario import Scenario
 from ..family_colours import GOSSIP_COLOUR, LOCAL_COLOUR, SYNCHRONOUS_COLOUR
 from .entrants import GOSSIP, LOCAL, SYNC
@@ -64,19 +64,19 @@ def draw_map(table: pd.DataFrame, scenario: Scenario, seeds: int, grid: Grid | N
 def panels_of(table: pd.DataFrame, grid: Grid) -> list[Panel]:
     """Divide a map into panels: its first two keys are the axes, and each combination of the others has a panel."""
     x_key, *other_keys = grid.columns
-    x_ticks = [value_words(x_key, value) for value in grid.values(x_key)]
+    x_ticks = [value_words(x_key, value) for value in in_one_unit(x_key, grid.values(x_key))]
     y_label = ""
     y_ticks = [""]
     if other_keys:
         y_key = other_keys[0]
         y_label = key_words(y_key)
-        y_ticks = [value_words(y_key, value) for value in grid.values(y_key)]
+        y_ticks = [value_words(y_key, value) for value in in_one_unit(y_key, grid.values(y_key))]
 
     rows = list(table.itertuples())
     cells_per_panel = len(x_ticks) * len(y_ticks)
     panels = []
     for first in range(0, len(rows), cells_per_panel):
-        title = place_words({key: grid.cells[first].values[key] for key in other_keys[1:]})
+        title = place_words(grid.shown({key: grid.cells[first].values[key] for key in other_keys[1:]}))
         panels.append(Panel(title, key_words(x_key), y_label, x_ticks, y_ticks, rows[first : first + cells_per_panel]))
     return panels
 

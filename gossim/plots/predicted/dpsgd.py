@@ -15,6 +15,7 @@ from ...algorithms.dpsgd import DPSGD
 from ...cluster.durations import ScipyDistribution
 from ...cluster.topology.spectral import DENSE, spectrum
 from ...scenario.arm import Arm
+from ...theory import mixing_consensus_after
 from .base import Formula, mean_compute_s, message_s, nonuniform_links
 from .graphs import mixing, over_seeds
 
@@ -53,14 +54,12 @@ class DPSGDFormula(Formula):
         steps = np.floor(time_s / step_s + ROUNDING)
 
         def squared_distance(matrix: np.ndarray) -> np.ndarray:
-            squares = np.sort(spectrum(matrix))[:-1] ** 2  # of each mode but the mean
-            per_step = squares**rounds
-            added = per_step if step_first else 1.0
-            settled = added * (1 - per_step ** steps[:, None]) / (1 - per_step)
-
-            before_gossip = settled + 1 if step_first else settled
-            in_flight = sum(squares**done * before_gossip - settled for done in range(rounds))
-            return (settled + in_flight * sent_s / step_s).sum(axis=1) / arm.workers
+            eigenvalues = spectrum(matrix)
+            settled = mixing_consensus_after(eigenvalues, 1.0, steps, step_first, rounds)
+            partial = (
+                mixing_consensus_after(eigenvalues, 1.0, steps, step_first, rounds, done) for done in range(rounds)
+            )
+            return settled + sum(each - settled for each in partial) * sent_s / step_s
 
         return over_seeds(arm, seeds, mixing, squared_distance)
 

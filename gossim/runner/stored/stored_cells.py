@@ -17,16 +17,14 @@ from ...files import yaml12
 from ...files.guards import path_errors
 from ...files.json_files import damaged
 from ...files.trust import Trust, trusting
-from ...files.written import record
 from ...scenario.edits import Edits
-from ...scenario.question import without_question
 from ...scenario.variant_names import folder_name
 from ...scenario.yaml_file import read_scenario
 from ...tables.kept_files import kept_in
 from ...tables.own_files import TRIALS_TABLE
 from ...tables.run_directory import RunDirectory
 from ..grid_edges import choices
-from .sweep_directory import FINAL_STATUSES, SweepDirectory, point_rows, sweep_table
+from .sweep_directory import FINAL_STATUSES, SweepDirectory, point_rows, sweep_table, write_request
 
 DEFINITION = "tuned_sweep.yaml"
 POINTS = "points"
@@ -43,8 +41,7 @@ def write_definition(path: Path, scenario: Mapping[str, Any], metric: str | None
     def text(data: Mapping[str, Any]) -> str:
         return HEADER + yaml12.write({"metric": metric, "scenario": dict(data)})
 
-    record(path / DEFINITION, text(without_question(scenario)).encode())  # as an earlier version has written it
-    kept_in(path).write(path / DEFINITION, text(scenario))
+    write_request(path / DEFINITION, scenario, text, kept_in(path))
 
 
 def is_tuned_sweep(path: Path) -> bool:

@@ -36,7 +36,8 @@ def test_the_printed_table_shows_that_workers_agree_on_a_wrong_value(tmp_path: P
     last = gossim.Results.open(tmp_path / "run").probes.iloc[-1]
     assert last["mean_error"] > 100 * last["consensus_variance"]
     rounded = float(f"{last['mean_error']:.3g}")
-    assert done.stdout.count(f" {rounded:,.0f}") == 2  # in the answer and in the table
+    assert done.stdout.count(f" {rounded:,.0f}") == 1
+    assert "agrees on 12.8, not 92." in done.stdout
 
 
 def test_a_learning_problem_has_no_such_target() -> None:

@@ -97,7 +97,19 @@ def test_every_key_with_a_file_is_known() -> None:
 
     collect(Scenario.model_json_schema())
     columns = {"column", "worker", "ms_per_sample", "upload_bits_per_s", "download_bits_per_s"}
-    words = {"title", "name", "unit", "size_unit", "time_unit", "target", "loss", "currency", "arm"}
+    words = {
+        "title",
+        "name",
+        "unit",
+        "size_unit",
+        "time_unit",
+        "target",
+        "loss",
+        "currency",
+        "arm",
+        "metric",
+        "baseline",
+    }
     words |= {"measures", "function", "step"}  # import paths, whose code is hashed
     words |= {"algorithm", "model", "data", "schedule", "then", "optimizer", "outer"}  # the same, as bare names
     words |= {"distribution", "period", "local_steps", "pattern", "clock", "where", "subtract", "drop_above"}

@@ -48,6 +48,7 @@ def test_tensorboard_reads_each_scalar_at_its_simulated_time(tmp_path: Path) -> 
     for column in columns:
         events = read.Scalars(column)
         rows = own[1:] if column == "mean_consensus_distance" else own  # no sample precedes the first probe
+        rows = rows.drop_duplicates("gradient_steps")
         assert np.allclose([event.value for event in events], rows[column].astype(float), rtol=1e-6)
         assert [event.wall_time for event in events] == rows["time_s"].tolist()
         assert [event.step for event in events] == rows["gradient_steps"].tolist()
@@ -149,3 +150,13 @@ def test_wandb_gets_each_probe_offline(tmp_path, monkeypatch):
     assert [call.kwargs["mode"] for call in wandb.init.call_args_list] == ["offline"] * 4
     logged = [call.args[0]["train_loss"] for call in wandb.init.return_value.log.call_args_list]
     assert sorted(logged) == sorted(results.probes["train_loss"])
+
+
+def test_tensorboard_gets_the_first_probe_of_each_step(tmp_path: Path) -> None:
+    from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
+
+    scenario = {"workers": 2, "until": {"time_s": 2}, "problem": "average", "compute": {"time_s": 1}, "arms": ["dpsgd"]}
+    scenario |= {"probe": {"every_s": 0.25}, "network": {"latency_s": 0}}
+    gossim.run(scenario, tmp_path, log=["tensorboard"], quiet=True)
+    events = EventAccumulator(str(tmp_path / "logs/tensorboard/dpsgd/seed_0")).Reload().Scalars("mean_error")
+    assert [(event.step, event.wall_time) for event in events] == [(0, 0), (2, 1), (4, 2)]

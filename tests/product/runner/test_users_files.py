@@ -11,8 +11,8 @@ import pytest
 import yaml
 
 import gossim
-from gossim.plots import FIGURES
 from support.commands import gossim_command
+from support.drawing import FIGURE_NAMES
 from support.failing_disk import before_changes, shrink_commands
 from support.interrupted import Stopped
 from support.scenarios import BASE
@@ -33,7 +33,7 @@ NAMES = [*(f"mine.{suffix}" for suffix in SUFFIXES), "overview_final.png", ".hid
 EDITED = (".png", ".svg", ".pdf", ".txt", ".csv", ".tex", ".yaml", ".html", "trace.json")
 """The endings of the files that people edit."""
 
-DRAWN = [*FIGURES, "sweep", "speedup", "comparison", "map", "overview_test_loss", "trends_test_loss"]
+DRAWN = [*FIGURE_NAMES, "sweep", "speedup", "comparison", "map", "overview_test_loss", "trends_test_loss"]
 GOSSIMS_NAMES = [f"figures/{name}.{suffix}" for name in DRAWN for suffix in ("png", "pdf", "caption.txt")]
 GOSSIMS_NAMES += ["figures/results.csv", "figures/hyperparameters.tex", "report.html", "trace.json"]
 

@@ -164,7 +164,7 @@ def test_another_number_of_workers_has_its_own_baseline_only_if_that_is_synchron
 @pytest.mark.parametrize("untrained", [False, True])
 @pytest.mark.parametrize("key", [LATENCY, "arms.ant.optimizer.learning_rate"])
 def test_conditions_form_blocks_and_settings_compete_within_one(key, untrained):
-    run = compared_variants(around(ant=10, sync=30), {key: [0.1, 0.2]}, {"untrained": untrained})
+    run = compared_variants(around(ant=10, sync=30), {key: [0.1, 0.2]}, {"disqualified": untrained})
     assert [len(block.arms) for block in run.blocks_in_run()] == ([2, 2] if key == LATENCY else [3])
     for block, pair in run.followed:
         assert [block.variants[name].arm for name in pair.names] == ["ant", "sync"]

@@ -55,7 +55,7 @@ def test_a_winner_may_not_beat_an_arm_that_sends_nothing(silent_s, is_tie):
 
 
 def test_the_standings_of_a_distance_refer_to_an_arm_whose_workers_differ():
-    columns = {"sync": {"consensus_distance": 0}}
+    columns = {"sync": {"consensus_distance": 0, "test_loss": 1}, "ant": {"test_loss": 1}, "bee": {"test_loss": 1}}
     tasks = compared_run({"sync": [0], "ant": [3], "bee": [2]}, MEAN, columns, metric=MEAN).all_arms.tasks
     pd.testing.assert_frame_equal(standings_table(tasks), standings_table(tasks, "ant"))
     assert set(standings_table(tasks).index) == {"sync", "ant", "bee"}

@@ -97,7 +97,7 @@ def test_the_solution_has_the_size_of_the_values_and_their_mean():
     assert rounding_reach(arm, 6) == near(REACH)
 
     faulty = scenario_with(AVERAGING | {"byzantine": [{"name": "sign_flipped", "workers": [0]}]}).arms["ant"]
-    assert solution_of(faulty, 0) == {"magnitude": 6}
+    assert solution_of(faulty, 0) == {"magnitude": 6, "true_mean": 4}
 
     model = {"name": "quadratic", "dim": 2, "optimum": [[3, 4], [0, 1], [1, 1]], "start": [0, 1]}
     quadratic = scenario_with(TRAINING | {"problem": {"model": model}}).arms["ant"]

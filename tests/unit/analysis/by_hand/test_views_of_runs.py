@@ -115,7 +115,9 @@ def test_a_figure_of_a_sweep_counts_a_result_at_its_floor_as_zero():
 def test_a_figure_of_times_marks_an_untrained_arm_and_an_unresolved_time():
     points = {1: {"ant": [2], "bee": [50], "sync": [60]}}
     columns = {"ant": {"steps_per_s": 40}}
-    sweep = compared_sweep(points, TIME, columns, diagnostics={"bee": {"untrained": True}}, probe={"every_s": 2}).grid
+    sweep = compared_sweep(
+        points, TIME, columns, diagnostics={"bee": {"disqualified": True}}, probe={"every_s": 2}
+    ).grid
     table = judged_table(sweep, TIME)
     assert table["is_bound"].tolist() == [True, False, False]
     assert table["status"].tolist() == ["complete", "learned nothing or collapsed", "complete"]
