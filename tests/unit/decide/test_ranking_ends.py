@@ -34,3 +34,9 @@ def test_an_entrant_that_runs_out_of_steps_before_the_leader_arrives_is_not_show
     }
     _, second = order(scores)
     assert (second.arm, second.verdict.outcome) == ("missed", outcome)
+
+
+def test_the_resolution_of_a_late_arrival_is_the_longest_interval_between_probes():
+    late = score({"time_s": 1000}, [900.0] * SEEDS, 1000.0)
+    late.scenario["probe"] = {"every_s": 1, "thin_after": 4, "max_every_s": 8}
+    assert late.times().resolution_s == 8

@@ -7,6 +7,7 @@ import pytest
 from gossim.files.atomic import RECORD
 from gossim.files.written import is_as_written
 from gossim.process.call_cache import one_call
+from gossim.runner import merge
 from gossim.tables.kept_files import KeptFiles, kept_in
 from gossim.tables.own_files import figure_files, foreign_files, is_own
 from support.stored import runs_in, unpacked
@@ -121,3 +122,14 @@ def test_the_tables_of_every_release_are_known(release):
     assert runs
     foreign = [file for run in runs for file in foreign_files(run, run)]
     assert {file.name for file in foreign} == {"scenario.yaml"}
+
+
+def test_a_merge_keeps_a_file_that_differs_from_the_part_only_in_its_content(tmp_path):
+    point = tmp_path / "out" / "point"
+    for folder, rate in ((tmp_path / "part", 1), (point, 2)):
+        folder.mkdir(parents=True)
+        (folder / "notes.txt").write_text(f"rate {rate}")
+        (folder / "copied.txt").write_text("the same")
+
+    merge._copy(tmp_path / "part", point, KeptFiles(tmp_path / "out"))
+    assert kept_texts(tmp_path / "out") == {"1/point/notes.txt": "rate 2"}
