@@ -35,12 +35,10 @@ def with_current_keys(stored: dict[str, Any]) -> dict[str, Any]:
     for key, field in cls.model_fields.items():
         if key in stored:
             current[key] = stored[key]
-        if (
-            key == "name"
-            or field.exclude_if
-            or not is_inherited(cls, key)
-            or (field.is_required() and key not in stored)
-        ):
+
+        is_always_stored = key != "name" and not field.exclude_if
+        has_value = key in stored or not field.is_required()
+        if not (is_inherited(cls, key) and is_always_stored and has_value):
             continue
 
         # A section such as `compression` may have gained keys too.
