@@ -53,6 +53,7 @@ def test_the_keys_choose_the_measure_and_the_reference():
     standings = results.standings()
     assert set(standings["measure"]) == {"bytes_sent"}
     assert standings["outcome"]["often"] == "reference"
+    assert results.standings("ring")["outcome"]["ring"] == "reference"
     assert all("often" in sentence for sentence in results.sentences())
     assert (
         'The arm "often" sends 24 kB, lower than "sync" (30 kB). For comparison, the arm "ring" sends 252 kB'
@@ -87,9 +88,12 @@ def test_an_edit_of_the_question_is_stored_and_repeats_nothing(folder):
 def test_an_unfinished_run_resumes_with_another_question(folder):
     with pytest.raises(KeyboardInterrupt):
         gossim.run(TIMING | {"metric": "idle_share"}, "out", progress=Stopped(1))
+    assert gossim_command("trace", "out", cwd=folder).returncode == 0
+
     progress = Stopped(NEVER)
     gossim.run(TIMING | ASKED, "out", progress=progress)
     assert progress.before == [("often", 0)]
+    assert not Path("out/trace.json").exists()  # it showed the partial results
     assert gossim.Results.open("out").metric == "bytes_sent"
     assert not Path("out/earlier").exists()
 
@@ -105,6 +109,14 @@ def test_a_sweep_follows_its_latest_question(folder):
     assert gossim.Results.open(min(Path("out/points").iterdir())).metric == "bytes_sent"
     assert computed_work() == work
     assert not Path("out/earlier").exists()
+
+
+def test_another_question_keeps_the_comments_in_a_stored_sweep(folder):
+    gossim.sweep(TIMING, {"workers": [2]}, "out", jobs=1, quiet=True)
+    edited = "# as measured\n" + Path("out/sweep.yaml").read_text()
+    Path("out/sweep.yaml").write_text(edited)
+    gossim.sweep(TIMING | ASKED, {"workers": [2]}, "out", jobs=1, quiet=True, figures=False)
+    assert Path("out/earlier/1/sweep.yaml").read_text() == edited
 
 
 @pytest.mark.parametrize(("command", "name"), [(gossim.run, "target"), (gossim.sweep, "sweep")])

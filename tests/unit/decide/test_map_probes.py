@@ -30,5 +30,7 @@ def test_each_cell_states_the_probes_of_its_run():
 
 
 def test_stated_probes_and_those_of_an_older_map_stay():
-    assert grids_of_cells(gossim.load(RACE | {"probe": {"every_s": 2}})) == [{"every_s": 2}] * 2
+    stated = gossim.load(RACE | {"probe": {"every_s": 2}})
+    assert grids_of_cells(stated) == [{"every_s": 2}] * 2
+    assert grids_of_cells(with_even_probes(stated)) == [{"every_s": 2}] * 2
     assert grids_of_cells(with_even_probes(gossim.load(RACE))) == [{"every_s": 5}] * 2

@@ -12,6 +12,7 @@ import pytest
 from matplotlib.colors import to_rgb
 from matplotlib.legend import Legend
 
+from gossim.analysis.measures.final_average import RECORDED, Charge
 from gossim.analysis.measures.metric import metrics_of
 from gossim.analysis.measures.records import ArmDiagnostics, SweepData
 from gossim.analysis.measures.sharing import sharing
@@ -200,6 +201,17 @@ def test_the_median_arrival_lies_on_the_target(overviews, metric, arrival, scale
     assert low < arrival < high
     assert axes.get_xscale() == scale
     assert label in axes.get_xlabel()
+
+
+@pytest.mark.parametrize(("metric", "arrival"), [("time_to_model_s", 2 + 0.5), ("bytes_to_model", 600 + 70)])
+def test_the_arrival_of_the_model_includes_the_final_average(metric, arrival):
+    tasks = [training_task("ant", seed) for seed in range(3)]
+    for (entry, _), start_s in zip(tasks, (3, 1, 2), strict=True):
+        entry[RECORDED] = {"start_s": start_s, **dict(zip(Charge._fields, (0.5, 70, 0, 0), strict=True))}
+
+    figure = draw_named(written_run(TRAINED, *tasks).with_metric(metric))[f"overview_{metric}"]
+    assert dots_of(only_panel(figure)) == near(np.array([[arrival, 1]]))
+    assert legend_of(figure)[-1] == "median arrival, with the final average"
 
 
 def test_the_score_is_drawn_against_the_bytes_without_the_probe_that_has_none():

@@ -133,3 +133,10 @@ def test_a_merge_keeps_a_file_that_differs_from_the_part_only_in_its_content(tmp
 
     merge._copy(tmp_path / "part", point, KeptFiles(tmp_path / "out"))
     assert kept_texts(tmp_path / "out") == {"1/point/notes.txt": "rate 2"}
+
+
+def test_a_copy_under_another_name_is_the_users(tmp_path):
+    KeptFiles(tmp_path).write(tmp_path / "overview.png", "drawn")
+    for name in ("my_overview.png", "overview.png.old"):
+        (tmp_path / name).write_text("drawn")
+    assert [file.name for file in tmp_path.iterdir() if is_as_written(file)] == ["overview.png"]

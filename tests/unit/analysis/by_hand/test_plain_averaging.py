@@ -99,6 +99,10 @@ def test_the_solution_has_the_size_of_the_values_and_their_mean():
     faulty = scenario_with(AVERAGING | {"byzantine": [{"name": "sign_flipped", "workers": [0]}]}).arms["ant"]
     assert solution_of(faulty, 0) == {"magnitude": 6, "true_mean": 4}
 
+    # Each seed draws which of the values 1, 2 and 6 is left out.
+    drawn = scenario_with(AVERAGING | {"byzantine": [{"name": "sign_flipped", "fraction": 0.34}]}).arms["ant"]
+    assert {solution_of(drawn, seed)["true_mean"] for seed in range(20)} == {4, 3.5, 1.5}
+
     model = {"name": "quadratic", "dim": 2, "optimum": [[3, 4], [0, 1], [1, 1]], "start": [0, 1]}
     quadratic = scenario_with(TRAINING | {"problem": {"model": model}}).arms["ant"]
     assert solution_of(quadratic, 0) == near({"magnitude": 5, "distance": math.sqrt((18 + 0 + 1) / 3)})

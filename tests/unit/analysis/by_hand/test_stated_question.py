@@ -1,13 +1,15 @@
 """The baseline, the headline's arms and the notes of a stated question, on a few written-out tasks."""
 
+import pandas as pd
 import pytest
 
 from gossim.analysis.comparisons.caveats import worst_rival
 from gossim.analysis.comparisons.pair import PairStatus
+from gossim.analysis.measures.metric_curve import around_disturbances
 from gossim.analysis.text.distances import about_distances_at_equal_scores
 from gossim.analysis.text.question import about_target, unanswered
 from support.synthetic import TIME, compared_run, compared_sweep, shown
-from support.written import NAN, near
+from support.written import NAN, TRAINING, near, task, written_run
 
 LOSS = "test_loss"
 MEAN = "mean_consensus_distance"
@@ -161,3 +163,11 @@ def test_a_range_of_distances_says_that_it_omits_a_zero(third, subject):
     run = compared_run(dict.fromkeys(columns, (0.5, 0.6, 0.7)), LOSS, columns)
     (sentence,) = about_distances_at_equal_scores(run)
     assert sentence.endswith(f'%, {subject} range from 0.2 in "ant" to 2 in "bee".')
+
+
+@pytest.mark.parametrize(("metric", "shares"), [("largest_alpha", [0.5, 0.8]), ("smallest_alpha", [0.2, 0.04])])
+def test_the_weights_at_a_disturbance_are_shares_of_what_is_not_lost(metric, shares):
+    results = written_run(TRAINING, task(alpha_sum=[1, 0.5], workers={"alpha": [[0.2, 0.3, 0.5], [0.02, 0.08, 0.4]]}))
+    disturbance = pd.DataFrame([{"arm": "ant", "seed": 0, "start_probe_s": 0.0, "end_probe_s": 1.0}])
+    row = around_disturbances(results, metric, disturbance).iloc[0]
+    assert [row["metric_at_start"], row["metric_at_end"]] == near(shares)
