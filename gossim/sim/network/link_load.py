@@ -106,13 +106,17 @@ def _bytes_by_node(network: Network, nodes: int, carried: bool) -> tuple[list[An
         if receiver is not None:
             down[receiver] += size_bytes
 
+    has_receivers = all(receiver is not None for _, receiver in network.exchanges)
+    if network.queues and not (has_receivers or carried):  # an overloaded downlink must show among many pairs too
+        down = defaultdict(float, network.queues.bytes_to())
+        has_receivers = True
+
     for (collective, members, size), count in network.by_formula.items():
         if carried or collective.depends_on_links:
             for member, load in zip(members, collective.loads(len(members), size), strict=True):
                 up[member] += count * load.up
                 down[member] += count * load.down
 
-    has_receivers = all(receiver is not None for _, receiver in network.exchanges)
     return (
         [up.get(node, 0.0) for node in range(nodes)],
         [down.get(node, 0.0) if has_receivers else None for node in range(nodes)],

@@ -35,6 +35,7 @@ class Transfer:
         over: Whether the transfer has been delivered or permanently lost.
         exchange: The traffic counters of its sender and receiver, or None for a request.
         left: Called when the last byte leaves the sender.
+        burst: The number of moments at which its sender had sent, if the links have queues.
     """
 
     sender: int
@@ -50,6 +51,7 @@ class Transfer:
     over: bool = False
     exchange: Exchange | None = None
     left: Callable[[], Any] | None = None
+    burst: int = 0
 
 
 class Unshared:

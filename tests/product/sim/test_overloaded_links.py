@@ -1,7 +1,7 @@
-"""The diagnosis `overloaded_link` agrees with a longer run, on scenarios that had no part in choosing its constants.
+"""The diagnosis `overloaded_link` agrees with a longer run.
 
-A link is overloaded if the delay of messages keeps growing. The comment of each case has the worst delay in its first
-seed, in seconds: at the end of the run, and in the last eighth of a run that is eight times as long.
+A link is overloaded if the delay of messages keeps growing. Where that is not evident, a comment has the
+worst delay in its first seed, in seconds: at the end of the run, and in a run that is eight times as long.
 """
 
 import pytest
@@ -12,6 +12,7 @@ from support.interrupted import NEVER, Stopped
 PUSH = {"name": "gosgd_push", "push_probability": 0.5}  # 5 messages per second, so 2 MB fill a link of 10 MB/s
 PULL = {"name": "gosgd_pull", "pull_probability": 0.5, "timeout_s": 0.2}
 OSGP = {"name": "osgp", "overlap": 6, "outstanding": "many"}
+ONE_SLOW = [1e8] * 255 + [1e5]
 FIFO = {"sharing": "fifo"}
 REGIONS = {"regions": [[0, 1, 2, 3], [4, 5, 6, 7], [8, 9, 10, 11]], "within": 1e9, "between": 1e9, "uplink": 1.3e7}
 CRASH = [{"name": "crash", "workers": [2], "at_s": 9, "back_after_s": 6, "parameters": "kept"}]
@@ -30,6 +31,8 @@ OVERLOADED = {
     "hub": scenario(PULL, 1e6, workers=10, network=FIFO, topology="star"),  # 11.6, 89
     "resent": scenario(PUSH, 1.8e6, network={"loss": 0.4, "resend": True}),  # 17.5, 153
     "shared_uplink": scenario("swift", 1e6, REGIONS, 12, topology="ring", faults=CRASH),  # 7, 56
+    "many_receivers": scenario(PUSH, 1e6, {"up": ONE_SLOW, "down": 1e8}, 256),
+    "many_senders": scenario(PUSH, 1e6, {"up": 1e8, "down": ONE_SLOW}, 256),
 }
 HEALTHY = {
     "busy_server": scenario({"name": "fedbuff", "local_steps": 2, "buffer": 8}, 1e6, workers=64),  # 6.4, 6.4

@@ -49,3 +49,19 @@ def test_a_downlink_queues_the_messages_of_all_senders():
     for transfer in transfers:
         queues.add(transfer, END)
     assert queues.longest_growing(transfers, END) == {"side": "to", "node": 9, "queued": 15, "sent": 15}
+
+
+@pytest.mark.parametrize(
+    ("ticks", "is_found"),
+    [
+        ([1] * 3 + [60] * 3 + [70] * 9, True),
+        ([1] * 3 + [60] * 12, False),  # two rounds
+        ([1] * 2 + [60] * 4 + [70] * 9, False),  # replies that begin late
+    ],
+)
+def test_a_queue_is_found_although_each_of_its_messages_has_another_receiver(ticks, is_found):
+    queues = Queues()
+    transfers = [SimpleNamespace(sender=0, receiver=1 + n, size_bytes=8) for n in range(len(ticks))]
+    for transfer, tick in zip(transfers, ticks, strict=True):
+        queues.add(transfer, tick)
+    assert bool(queues.longest_growing(transfers, END)) == is_found
