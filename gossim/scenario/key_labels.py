@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ..formatting import readable_time, with_prefix
@@ -136,11 +136,23 @@ class _InBytes(float):
 
 def in_one_unit(key: str, values: Sequence[Any]) -> list[Any]:
     """Return equal values that `value_label` shows all in bits or all in bytes, whichever suits more of them."""
-    speeds = {value for value in values if type(value) in (int, float) and math.isfinite(value)}
-    if unit_of_key(key) != "B/s" or not speeds:
-        return list(values)
-    kind = _InBits if 2 * sum(_is_rounder_in_bits(key, speed) for speed in speeds) >= len(speeds) else _InBytes
-    return [kind(value) if type(value) in (int, float) else value for value in values]
+    speeds: set[float] = set()
+    for value in values:
+        _convert_speeds(key, value, speeds.add)
+
+    in_bits = sum(_is_rounder_in_bits("bytes_per_s", speed) for speed in speeds)
+    kind = _InBits if 2 * in_bits >= len(speeds) else _InBytes
+    return [_convert_speeds(key, value, kind) for value in values]
+
+
+def _convert_speeds(key: str, value: Any, convert: Callable[[float], Any]) -> Any:
+    """Apply a function to each speed in a value, which may be a section or a list."""
+    if isinstance(value, Mapping):
+        return {name: _convert_speeds(f"{key}.{name}", inner, convert) for name, inner in value.items()}
+    if isinstance(value, list):
+        return [_convert_speeds(key, inner, convert) for inner in value]
+    is_speed = type(value) in (int, float) and math.isfinite(value) and unit_of_key(key) == "B/s"
+    return convert(value) if is_speed else value
 
 
 def with_shared_units(points: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:

@@ -49,14 +49,14 @@ def test_warnings_that_differ_in_a_number_are_shown_up_to_a_limit():
     shown = screen(gossim.run(AVERAGING | {"arms": [Watchful(count=5)], "repeats": 2}, quiet=True))
     assert [number for number in range(5) if f"deadline {number} was missed" in shown] == [0, 1, 2]
     assert "2 more warnings like these" in shown
-    assert "(seed" not in shown
+    assert "in seed" not in shown
 
 
 def test_a_warning_that_differs_between_seeds_names_its_seed():
     shown = screen(gossim.run(AVERAGING | {"arms": [Watchful(count=1, by_chance=True)], "repeats": 2}, quiet=True))
     assert shown.count("was missed") == 2
-    assert "(seed 0)" in shown
-    assert "(seed 1)" in shown
+    assert "(first in seed 0)" in shown
+    assert "(first in seed 1)" in shown
 
 
 def test_a_command_prints_each_warning_once(folder):
@@ -150,3 +150,11 @@ def test_a_varied_run_says_that_its_probes_can_hide_a_far_worker():
 def test_an_error_says_what_was_meant(changes, error):
     with pytest.raises(gossim.InputError, match=error):
         gossim.load(AVERAGING | changes)
+
+
+def test_the_speeds_within_sections_share_their_unit():
+    values = [{"up": up, "down": 3e8} for up in (2e6, 1.25e8)]
+    scenario = TIMING | {"arms": ["dpsgd"], "network": {"message_bytes": 1000}}
+    results = gossim.sweep(scenario, {"network.bandwidth_bytes_per_s": values}, jobs=1, quiet=True)
+    assert "125 MB/s" in screen(results)
+    assert "bit/s" not in screen(results)

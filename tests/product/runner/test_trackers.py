@@ -160,3 +160,16 @@ def test_tensorboard_gets_the_first_probe_of_each_step(tmp_path: Path) -> None:
     gossim.run(scenario, tmp_path, log=["tensorboard"], quiet=True)
     events = EventAccumulator(str(tmp_path / "logs/tensorboard/dpsgd/seed_0")).Reload().Scalars("mean_error")
     assert [(event.step, event.wall_time) for event in events] == [(0, 0), (2, 1), (4, 2)]
+
+
+def test_tensorboard_gets_the_result_of_an_average_that_adds_no_step(tmp_path: Path) -> None:
+    from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
+
+    scenario = {"workers": 2, "until": {"steps": 1}, "problem": "average", "compute": {"time_s": 1}}
+    scenario |= {"probe": {"every_s": 0.25}, "network": {"latency_s": 0.3}}
+    results = gossim.run(scenario | {"arms": [{"name": "local_sgd", "period": 1}]}, tmp_path, log=["tensorboard"])
+    events = (
+        EventAccumulator(str(tmp_path / "logs/tensorboard/local_sgd/seed_0")).Reload().Scalars("consensus_distance")
+    )
+    assert [(event.step, event.value > 0) for event in events] == [(0, True), (2, True), (2, False)]
+    assert events[-1].wall_time == results.probes["time_s"].max()

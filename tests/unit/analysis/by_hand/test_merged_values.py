@@ -4,7 +4,8 @@ import pandas as pd
 
 from gossim.analysis.measures.even_probes import without_dense_start
 from gossim.analysis.text.across_values import of_blocks
-from support.synthetic import LATENCY, compared_sweep
+from gossim.analysis.text.remarks import about_warnings
+from support.synthetic import LATENCY, compared_run, compared_sweep
 from support.written import NAN, TRAINING, near, scenario_with
 
 
@@ -21,3 +22,9 @@ def test_the_mean_distance_of_merged_probes_weights_each_by_its_interval():
     kept = without_dense_start(scenario, probes.assign(arm="ant", seed=0))
     assert list(kept["time_s"]) == [0, 4, 8]
     assert list(kept["mean_consensus_distance"]) == near([NAN, (1 + 3 + 2 * 8) / 4, 7])
+
+
+def test_a_warning_is_not_taken_for_the_end_of_another():
+    comparison = compared_run({"ant": [1, 2]}, diagnostics={"ant": {"warnings": {"1 peers are late": None}}})
+    assert list(about_warnings(comparison, ["ant: 11 peers are late"]))
+    assert not list(about_warnings(comparison, ["ant: 1 peers are late"]))
