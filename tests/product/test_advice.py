@@ -95,7 +95,8 @@ def test_a_region_is_found_in_a_matrix_and_a_change_applies_to_it(advise):
     assert frame["time_what_if_s"]["one_region"] == pytest.approx(4 / 3 * 0.2, rel=0.01)
 
 
-def test_a_change_that_replaces_the_choice_says_so(advise):
+def test_a_change_that_replaces_the_choice_says_so(advise, monkeypatch):
+    keep_candidates(monkeypatch, "alone")
     options = {"latency": 0, "bandwidth": "1Mbit/s", "model_size": "100MB", "what_if": {"bandwidth": "25Gbit/s"}}
     text = " ".join(str(advise(step_time="0.1s", workers=4, **options)).split())
     assert "This changes the choice from worker 0 alone to DDP." in text

@@ -107,7 +107,7 @@ def test_a_pair_says_why_it_has_no_winner():
         "floors": {"ant": {"bias": Floor(1e-6, False, False)}},
         "averaging": {"ant": averaging(1, False, False)},
     }
-    assert status(TIMES, disqualified={"sync": True}) == "UNTRAINED"
+    assert status(TIMES, disqualified={"sync": True}) == "DISQUALIFIED"
     assert status(TIMES, columns={"sync": {"status": "failed"}}) == "FAILED"
     assert status({"ant": [1e-9], "sync": [1e-8]}, LOSS, floors=at_floor) == "CONVERGED"
     assert status({"ant": [1e-3], "sync": [1e-8]}, LOSS, floors=at_floor) == "UNTESTED"

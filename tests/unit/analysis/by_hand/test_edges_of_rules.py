@@ -158,6 +158,6 @@ def test_the_solution_has_the_largest_norm_and_the_rms_distance_of_the_starts():
     assert solution_of(scenario_with(AVERAGING).arms["ant"], 0) == {"magnitude": 6, "true_mean": 3}
 
 
-def test_a_stored_arm_without_a_record_is_not_taken_for_exact_or_untrained():
-    flags = ("untrained", "is_exact", "stopped_at_target", "steps_with_means", "counts_samples")
+def test_a_stored_arm_without_a_record_is_not_taken_for_exact_or_disqualified():
+    flags = ("disqualified", "is_exact", "stopped_at_target", "steps_with_means", "counts_samples")
     assert not any(getattr(ArmDiagnostics(), flag) for flag in flags)

@@ -70,13 +70,14 @@ def test_an_overloaded_arm_gets_no_advice_on_its_rate(backlog):
 
 def test_a_stored_warning_is_given_once_unless_it_was_printed():
     def warned(seed):
-        texts = [f"it has skipped {seed + 2} steps", "the uplink was given too much"]
+        texts = ["it has skipped 2 steps", "the uplink was given too much"]
         return trained("ant", 1, seed, entry={"warnings": texts, "warning_kinds": ["mistake", "overload"]})
 
     text = screen(TRAINING, warned(0), warned(1))
     assert 'Warning about "ant": it has skipped 2 steps.' in text
     assert text.count("Warning") == 1
-    assert "Warning" not in screen(TRAINING, warned(0), printed=["arm 'ant', seed 1: it has skipped 3 steps"])
+    assert "Warning" not in screen(TRAINING, warned(0), printed=["arm 'ant', seed 1: it has skipped 2 steps"])
+    assert "Warning" in screen(TRAINING, warned(0), printed=["arm 'ant', seed 1: it has skipped 3 steps"])
 
 
 @pytest.mark.parametrize(("carried", "kind"), [(0, "too_short"), (1, "stalled")])
