@@ -131,8 +131,10 @@ def test_tune_needs_no_grid_and_set_supplies_a_required_key(tmp_path):
 def test_a_varied_learning_rate_never_passes_over_the_best_baseline():
     fast = {"algorithm": "allreduce", "optimizer": {"learning_rate": 1.5}}
     results = run(arms={"pull (lr=0.5)": PULL, "sync (lr=0.5)": "allreduce", "sync (lr=1.5)": fast}, repeats=1)
-    assert "sync (lr=1.5)" in lead(results)
-    assert "sync (lr=0.5)" not in lead(results)
+    verdict, _, worst = lead(results).partition("For comparison")
+    assert "sync (lr=1.5)" in verdict
+    assert "sync (lr=0.5)" not in verdict
+    assert "sync (lr=0.5)" in worst
 
 
 def test_the_table_of_a_sweep_has_no_score_for_a_failed_arm(tmp_path):

@@ -210,7 +210,7 @@ def test_a_divergence_gives_all_reduce_no_weights():
 
 def test_a_difference_among_ratios_is_labelled():
     screen = run({"workers": [1, 2, 4]}, arms=PUSH, repeats=5).with_metric(DISTANCE)
-    found(r" 2 \S+ higher \(diff\. ", screen)
+    found(r" 2 \S+ \S+ higher \(diff\. ", screen)
 
 
 def results_of(command, grid, **changes):

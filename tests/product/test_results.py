@@ -174,7 +174,9 @@ def test_a_run_directory_is_opened_again(run: tuple[Results, Path], small: Scena
     assert manifest["versions"]["torch"].startswith(torch.__version__.split("+")[0])
     assert manifest["started"] <= manifest["ended"]
     names = USUAL - {"worker_distances"}
-    assert {path.name for path in (out / "figures").iterdir()} == {f"{n}.{s}" for n in names for s in ("png", "svg")}
+    assert {path.name for path in (out / "figures").glob("[!.]*")} == {
+        f"{n}.{s}" for n in names for s in ("png", "svg")
+    }
     assert not hidden_files(out)
 
 

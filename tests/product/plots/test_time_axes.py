@@ -54,7 +54,8 @@ def test_the_overview_of_one_varied_arm_has_its_first_and_its_last_values_and_no
     assert panels[:2] == [("value", "gosgd_push (latency_s=0)"), ("value", "gosgd_push (latency_s=1)")]
     assert "worker" not in dict(panels)
 
-    time, weight = results.plot("trends").axes
+    time, error, weight = results.plot("trends").axes
+    assert "error" in error.get_ylabel()
     assert "in flight" in weight.get_ylabel()
     first, last = (time.transData + time.transAxes.inverted()).transform([(0, 1), (1, 1)])[:, 0]
     assert first == pytest.approx(1 - last)
@@ -85,14 +86,14 @@ def test_a_curve_has_teeth_only_if_the_probes_resolve_the_period(algorithm):
     np.testing.assert_array_equal(drawn, results.probes["consensus_distance"])
 
 
-def test_trends_does_not_magnify_a_small_difference_unless_it_is_the_metric():
+def test_trends_does_not_magnify_a_small_difference_even_in_the_metric():
     problem = {"model": {"name": "quadratic", "gradient_noise": 0.01}}
     scenario = NOISE | {"problem": problem, "until": {"steps": 5}, "arms": ["allreduce"]}
     results = run(scenario, {"optimizer.learning_rate": [0.01, 0.0101]})
     spans = [
         np.diff(each.plot("trends").axes[0].get_ylim()).item() for each in (results, results.with_metric("test_loss"))
     ]
-    assert spans[1] < 0.01 * results.summary()["test_loss"].max() < spans[0] / 10
+    assert spans == pytest.approx([0.2 * results.summary()["test_loss"].max()] * 2, rel=0.01)
 
 
 def test_the_table_of_a_paper_ranks_no_rounding_errors(tmp_path):

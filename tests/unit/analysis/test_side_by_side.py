@@ -133,7 +133,7 @@ def test_the_second_run_has_its_own_directory(runs: Path) -> None:
     assert done.returncode == 0, done.stderr
     folder = runs / "fast" / "figures" / "compared_with_slow"
     names = {f"{name}.{suffix}" for name in set(COMPARED) - {"gradient_gap", "metrics"} for suffix in ("png", "svg")}
-    assert {path.name for path in folder.iterdir()} == names
+    assert {path.name for path in folder.glob("[!.]*")} == names
     assert all(path.read_bytes() == kept for path, kept in before.items())
     for arm in ARMS:
         assert f" {arm} " in done.stdout

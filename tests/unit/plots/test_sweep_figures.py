@@ -174,7 +174,7 @@ def test_values_of_mixed_types_get_separate_panels() -> None:
 def test_a_sweep_draws_its_medians_and_speedups(swept):
     results, out = swept
     files = {f"{name}.{kind}" for name in ("trends", "sweep", "speedup") for kind in ("png", "svg")}
-    assert {path.name for path in (out / "figures").iterdir()} == files
+    assert {path.name for path in (out / "figures").glob("[!.]*")} == files
     figure: Any = figure_of(results, "sweep")
     assert [axes.get_title() for axes in figure.axes] == ["push_probability = 0.1", "push_probability = 1"]
     assert figure._supxlabel.get_text().startswith("workers")

@@ -67,8 +67,9 @@ def statuses(data: dict[str, Any], over: Any = RATES, **options: Any) -> list[st
 
 
 def files(folder: Path) -> dict[Path, bytes]:
-    """Return the contents of all files except the manifests, which have timestamps."""
+    """Return the contents of all files except the manifests, which have timestamps, and the folder's own record."""
     paths = [path for path in folder.rglob("*.*") if path.name != "manifest.json" and path.is_file()]
+    paths = [path for path in paths if path != folder / ".gossim-written"]
     return {path.relative_to(folder): path.read_bytes() for path in paths}
 
 
