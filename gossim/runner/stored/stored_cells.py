@@ -17,7 +17,9 @@ from ...files import yaml12
 from ...files.guards import path_errors
 from ...files.json_files import damaged
 from ...files.trust import Trust, trusting
+from ...files.written import is_as_written
 from ...scenario.edits import Edits
+from ...scenario.sweep import Sweep
 from ...scenario.variant_names import folder_name
 from ...scenario.yaml_file import read_scenario
 from ...tables.kept_files import kept_in
@@ -35,13 +37,28 @@ HEADER = "# The request of a tuned sweep, which gossim tune has written.\n"
 """The first line of the definition, which tells it from a user's file of the same name."""
 
 
-def write_definition(path: Path, scenario: Mapping[str, Any], metric: str | None) -> None:
-    """Store the scenario of a tuned sweep, and the `--metric` for which it is tuned."""
+def write_definition(path: Path, sweep: Sweep, metric: str | None) -> None:
+    """Store a tuned sweep, and the `--metric` for which it is tuned. An unknown file stays if it describes both."""
+    file = path / DEFINITION
+    if not is_as_written(file) and is_tuned_sweep(path) and _describes(path, sweep, metric):
+        return
 
     def text(data: Mapping[str, Any]) -> str:
         return HEADER + yaml12.write({"metric": metric, "scenario": dict(data)})
 
-    write_request(path / DEFINITION, scenario, text, kept_in(path))
+    write_request(file, sweep.data, text, kept_in(path))
+
+
+def _describes(path: Path, sweep: Sweep, metric: str | None) -> bool:
+    try:
+        stored = read_scenario(RunDirectory(path).checked_path(DEFINITION))
+        with trusting(Trust(imports=False, files=False)):
+            points = Sweep.parse(stored["scenario"]).points
+    except (InputError, KeyError, TypeError):
+        return False
+
+    forms = [[(point.values, point.scenario.to_yaml()) for point in each] for each in (points, sweep.points)]
+    return stored.get("metric") == metric and forms[0] == forms[1]
 
 
 def is_tuned_sweep(path: Path) -> bool:

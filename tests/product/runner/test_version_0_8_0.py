@@ -45,7 +45,11 @@ def test_finished_work_is_shown_without_running(out):
     before = computed(out)
     twice(succeed, COMMANDS[out])
     assert computed(out) == before
-    assert not list(Path(out).rglob("earlier"))
+
+    # The advice is reworded, and 0.8 has not recorded whether the user edited it.
+    kept = {"1/advice.txt", "1/scenario.yaml"} if out == "advice" else set()
+    assert list(Path(out).rglob("earlier")) == [Path(out, "earlier")] * bool(kept)
+    assert {file.relative_to(Path(out, "earlier")).as_posix() for file in Path(out).glob("earlier/*/*")} == kept
 
 
 @pytest.mark.parametrize("change", [0, 1e-12])

@@ -2,6 +2,7 @@
 
 import gossim
 from gossim.compat.map_entrants import with_even_probes
+from gossim.decide.map.cells import _describes
 from gossim.decide.map.grid import cell_scenario, grid_over
 
 RACE = {
@@ -34,3 +35,10 @@ def test_stated_probes_and_those_of_an_older_map_stay():
     assert grids_of_cells(stated) == [{"every_s": 2}] * 2
     assert grids_of_cells(with_even_probes(stated)) == [{"every_s": 2}] * 2
     assert grids_of_cells(with_even_probes(gossim.load(RACE))) == [{"every_s": 5}] * 2
+
+
+def test_a_cell_keeps_an_unknown_file_only_while_that_describes_its_scenario(tmp_path):
+    file = tmp_path / "scenario.yaml"
+    file.write_text("# my notes\n" + gossim.load(RACE).to_yaml())
+    assert _describes(file, gossim.load(RACE))
+    assert not _describes(file, gossim.load(RACE | {"workers": 3}))
