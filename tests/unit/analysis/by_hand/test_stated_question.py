@@ -171,3 +171,9 @@ def test_the_weights_at_a_disturbance_are_shares_of_what_is_not_lost(metric, sha
     disturbance = pd.DataFrame([{"arm": "ant", "seed": 0, "start_probe_s": 0.0, "end_probe_s": 1.0}])
     row = around_disturbances(results, metric, disturbance).iloc[0]
     assert [row["metric_at_start"], row["metric_at_end"]] == near(shares)
+
+
+def test_a_tie_with_the_runner_up_does_not_hide_its_smaller_but_significant_lead():
+    comparison = compared_run({"ant": [40, 150, 60, 170, 70], "bee": SYNC, "cat": times(1.2)})
+    assert comparison.all_arms.headline_pairs[0].status is PairStatus.NOT_SIGNIFICANT
+    assert '1.2× faster than "cat"' in text_of(comparison)
