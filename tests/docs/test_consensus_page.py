@@ -34,7 +34,7 @@ def test_the_examples_run_and_do_what_the_page_says(tmp_path):
     assert last["mean_error"]["stuck"] > 100 * last["consensus_variance"]["stuck"]
     ring, star = gossim.Results.open(tmp_path / "graphs").summary()["averaging_time_s"]
     assert f"in {ring:g} steps, and the star in {star:g}," in PAGE
-    (claim,) = re.findall(r"agrees on a wrong value, \d+ away", PAGE)
+    (claim,) = re.findall(r"agrees on \d+, not \d+", PAGE)
     assert claim in str(gossim.Results.open(tmp_path / "averaging"))
     copy_examples(tmp_path, "bowl.py", "bowl.yaml")
     assert gossim_command("run", "bowl.yaml", "--out", "bowl", cwd=tmp_path).returncode == 0
