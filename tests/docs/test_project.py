@@ -213,7 +213,7 @@ def test_the_architecture_assigns_every_package_to_the_core_or_the_tools() -> No
 def test_the_files_that_answer_common_questions_have_what_is_said_to_be_there() -> None:
     pages = text("docs/internals/architecture.md") + text("docs/internals/development.md")
     rows = re.findall(r"^\| (Where .+\?) \| `(.+)` \| (.+) \|$", pages, re.MULTILINE)
-    assert len(rows) == 22
+    assert len(rows) == 23
     for question, file, there in rows:
         files = [file, *re.findall(r"`(gossim/[\w/]+\.py)`", there)]
         code = "\n".join(text(each) for each in files)
