@@ -34,7 +34,10 @@ def test_a_later_key_is_not_stored_while_it_has_its_default():
     assert all(field.exclude_if and field.exclude_if(field.default) for field in later)
 
 
-def test_the_subclass_that_0_18_stored_is_reused_until_it_is_edited(folder, pretend):
+def test_the_subclass_that_0_18_stored_is_reused_until_it_is_edited(folder, pretend, monkeypatch):
+    if sys.version_info[:2] != (3, 11):  # the stored digest is of that Python's bytecode, which no test can pretend
+        monkeypatch.setenv("GOSSIM_IGNORE_VALUES", "Lazy.worker")
+
     with in_later_version(unpacked("0.18"), folder, pretend):
         stored = Path("subclass/probes.parquet").stat().st_mtime_ns
         gossim.run("subclass.yaml", "subclass")
@@ -42,6 +45,19 @@ def test_the_subclass_that_0_18_stored_is_reused_until_it_is_edited(folder, pret
 
         sys.modules["rounds_subclass"].Lazy.model_fields["laziness"].default = 0.25
         with kept_in_earlier("subclass", "`Lazy.laziness` has changed"):
+            gossim.run("subclass.yaml", "subclass")
+
+
+def test_another_python_is_not_called_an_edit_of_the_code(folder, pretend):
+    with in_later_version(unpacked("0.18"), folder, pretend):
+        file = Path("subclass/manifest.json")
+        manifest = json.loads(file.read_text())
+        manifest["versions"]["python"] = "3.10.4"
+        (name,) = (name for name in manifest["inputs"] if name.endswith(" reads Lazy.worker"))
+        manifest["inputs"][name] = "0" * 64
+        file.write_text(json.dumps(manifest))
+
+        with kept_in_earlier("subclass", r"^subclass: version of python was '3.10' and is '3.11'\. The earlier"):
             gossim.run("subclass.yaml", "subclass")
 
 
