@@ -210,6 +210,31 @@ def test_a_hand_written_sweep_stays_in_its_directory():
     assert not Path("out/earlier").exists()
 
 
+@pytest.mark.parametrize(
+    "undone",
+    [{"sweep": {"workers": [2, 3, 4]}}, {"optimizer": {"learning_rate": 0.3}}],
+    ids=["a value is removed", "an edit is undone"],
+)
+def test_an_edit_of_the_stored_sweep_leaves_no_outdated_figure(undone):
+    """The last command finds all of its points done, and its own file as the stored definition."""
+    original = yaml.safe_load(Path("sweep.yaml").read_text())
+    line = "sweep out/sweep.yaml --jobs 1 --out out --no-figures"
+    Path("out").mkdir()
+    for edit in ({}, undone):
+        Path("out/sweep.yaml").write_text(yaml.safe_dump(original | edit))
+        succeed(line)
+    succeed("plot out --y train_loss")
+    Path("out/figures/comparison.png").write_text("edited")
+
+    succeed(line)
+    assert Path("out/figures/results.csv").is_file()
+
+    Path("out/sweep.yaml").write_text(yaml.safe_dump(original))
+    succeed(line)
+    assert not list(Path("out/figures").glob("[!.]*"))
+    assert Path("out/earlier/1/figures/comparison.png").read_text() == "edited"
+
+
 @pytest.mark.parametrize(("command", "name"), [("run task", "scenario"), ("sweep sweep", "sweep")])
 def test_the_stored_scenario_accepts_changes(command, name):
     succeed(f"{command}.yaml --jobs 1 --out out")
