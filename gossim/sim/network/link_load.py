@@ -108,7 +108,7 @@ def _bytes_by_node(network: Network, nodes: int, carried: bool) -> tuple[list[An
 
     has_receivers = all(receiver is not None for _, receiver in network.exchanges)
     if network.queues and not (has_receivers or carried):  # an overloaded downlink must show among many pairs too
-        down = defaultdict(float, network.queues.bytes_to())
+        down = network.bytes_to.copy()
         has_receivers = True
 
     for (collective, members, size), count in network.by_formula.items():

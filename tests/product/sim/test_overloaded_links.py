@@ -12,7 +12,7 @@ from support.interrupted import NEVER, Stopped
 PUSH = {"name": "gosgd_push", "push_probability": 0.5}  # 5 messages per second, so 2 MB fill a link of 10 MB/s
 PULL = {"name": "gosgd_pull", "pull_probability": 0.5, "timeout_s": 0.2}
 OSGP = {"name": "osgp", "overlap": 6, "outstanding": "many"}
-ONE_SLOW = [1e8] * 255 + [1e5]
+ONE_SLOW = [1e8] * 255 + [3.3e6]  # which is given 1.5 times its capacity
 FIFO = {"sharing": "fifo"}
 REGIONS = {"regions": [[0, 1, 2, 3], [4, 5, 6, 7], [8, 9, 10, 11]], "within": 1e9, "between": 1e9, "uplink": 1.3e7}
 CRASH = [{"name": "crash", "workers": [2], "at_s": 9, "back_after_s": 6, "parameters": "kept"}]
@@ -38,6 +38,7 @@ HEALTHY = {
     "busy_server": scenario({"name": "fedbuff", "local_steps": 2, "buffer": 8}, 1e6, workers=64),  # 6.4, 6.4
     "bursts": scenario("swift", 4.9e5, network=FIFO, topology="ring", compute=BURSTS),  # 0.1, 0.1
     "partition": scenario(PUSH, 1.4e6, network={"partitions": SPLIT, "resend": True}),  # 7.5, 2.3
+    "busy_among_many": scenario(PUSH, 5.3e5, {"up": ONE_SLOW, "down": ONE_SLOW}, 256),  # 80% of the capacity
     "window": scenario(OSGP, 4e6, time_s=6, topology="ring"),  # 5, 5.5
     "crash": scenario(PUSH, 1.7e6, workers=6, network={"resend": True}, faults=CRASH),  # 4.6, 4.9
 }

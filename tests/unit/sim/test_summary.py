@@ -28,3 +28,22 @@ def test_a_summary_is_plain_data_that_does_not_change_with_the_simulation() -> N
     assert final.activity_s["computing"] == [10.0] * 3
     assert 0 < halfway.messages_sent < final.messages_sent == sum(pair.messages for pair in final.pairs)
     assert sum(size or 0 for size in final.uplinks.sent_bytes) == world.network.bytes_sent
+
+
+def test_a_downlink_has_the_same_bytes_among_too_many_pairs(pretend) -> None:
+    lossy = {"latency_s": 0.1, "bandwidth_bytes_per_s": 1e6, "sharing": "fair", "loss": 0.4, "resend": True}
+    arm = only_arm(workers=4, until={"time_s": 10.0}, compute={"time_s": 1.0}, network=lossy, algorithm="gosgd_push")
+
+    def summary():
+        world = world_of(arm)
+        for _ in world.event_loop(1000, 10**9):
+            pass
+        return world.summary()
+
+    apart = summary()
+    pretend.pairs_are_counted_up_to(3)
+    folded = summary()
+
+    assert all(pair.receiver is None for pair in folded.pairs)
+    assert sum(pair.sent_bytes for pair in apart.pairs) > sum(pair.carried_bytes for pair in apart.pairs)
+    assert folded.downlinks.sent_bytes == apart.downlinks.sent_bytes
