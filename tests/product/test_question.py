@@ -266,6 +266,28 @@ def test_a_baseline_has_a_rival_even_if_that_always_agrees():
     assert "than dpsgd" in screen(gossim.run(scenario, quiet=True))
 
 
+def test_a_headline_names_the_measure_that_one_arm_has_at_its_floor():
+    identical = {"problem": {"model": {"name": "quadratic", "dim": 2}}, "arms": ["dpsgd", "gosgd_push"]}
+    results = gossim.run(NOISE | identical | {"metric": "mean_consensus_distance", "baseline": "dpsgd"}, quiet=True)
+    assert "up to rounding errors, whereas gosgd_push has mean consensus distance 0." in screen(results)
+
+
+def test_a_tuned_sweep_answers_the_question_at_each_point():
+    question = {"metric": "bytes_sent", "baseline": "allreduce"}
+    swept = NOISE | {"repeats": 2, "arms": ["dpsgd", "allreduce"], "sweep": {"workers": [4, 5]}}
+    swept |= {"problem": {"model": {"name": "quadratic", "dim": 2}}}
+    options = {"over": {"optimizer.learning_rate": [0.01, 0.02]}, "seeds": 1, "jobs": 1, "quiet": True}
+    tuned = gossim.tune(swept | question, **options)
+
+    *answers, table = repr(tuned).split("\n", 2)
+    assert table == tuned.result_table(tuned.view).text()
+    for answer, point in zip(answers, tuned.points, strict=True):
+        label, headline = answer.split(": ", 1)
+        assert label == f"workers={point.values['workers']}"
+        assert headline.startswith("The arm allreduce sends ")
+        assert screen(point.tuned.results).startswith(headline)
+
+
 @pytest.mark.draws
 def test_an_edited_figure_of_the_metric_stays_until_the_results_change(folder):
     with only():
