@@ -51,6 +51,15 @@ def no_layout() -> Iterator[None]:
 
 
 @contextmanager
+def unfitted_text() -> Iterator[None]:
+    """Do not fit the text of figures either, for tests that only read the drawn values."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(panel_layout, "_prepare_layout", lambda *_: None)
+        patch.setattr(panel_layout, "_freeze_layout", lambda *_: None)
+        yield
+
+
+@contextmanager
 def layout() -> Iterator[None]:
     """Arrange the panels of figures, as outside of tests."""
     with pytest.MonkeyPatch.context() as patch:

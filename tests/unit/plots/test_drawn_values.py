@@ -23,6 +23,7 @@ from gossim.plots.trends import trends
 from gossim.scenario.key_labels import value_label
 from gossim.scenario.sweep import Sweep
 from gossim.scenario.vary import vary_arms
+from support.drawing import unfitted_text
 from support.written import AVERAGING, TRAINING, near, scenario_with, task, written_run
 
 WORKERS = {"zebra": 4, "ant": 3}
@@ -134,10 +135,8 @@ def figure_of(results, name, heading=""):
 
 
 @pytest.fixture(scope="module", autouse=True)
-def unfitted_text():
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("gossim.plots.drawing.layout._prepare_layout", lambda *_: None)
-        patch.setattr("gossim.plots.drawing.layout._freeze_layout", lambda *_: None)
+def unfitted():
+    with unfitted_text():
         yield
     figure_of.cache_clear()
 

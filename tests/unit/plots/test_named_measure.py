@@ -20,6 +20,7 @@ from gossim.plots import draw_named
 from gossim.plots.trends import trends
 from gossim.scenario.sweep import Sweep
 from gossim.scenario.vary import vary_arms
+from support.drawing import unfitted_text
 from support.written import AVERAGING, NAN, TRAINING, near, scenario_with, task, written_run
 
 FACTORS = (9, 1, 2)
@@ -101,10 +102,8 @@ def sweep_of(key, times_s, **sections):
 
 
 @pytest.fixture(scope="module", autouse=True)
-def unfitted_text():
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("gossim.plots.drawing.layout._prepare_layout", lambda *_: None)
-        patch.setattr("gossim.plots.drawing.layout._freeze_layout", lambda *_: None)
+def unfitted():
+    with unfitted_text():
         yield
 
 
