@@ -212,8 +212,8 @@ def test_a_hand_written_sweep_stays_in_its_directory():
 
 @pytest.mark.parametrize(
     "undone",
-    [{"sweep": {"workers": [2, 3, 4]}}, {"optimizer": {"learning_rate": 0.3}}],
-    ids=["a value is removed", "an edit is undone"],
+    [{"sweep": {"workers": [2, 3, 4]}}, {"optimizer": {"learning_rate": 0.3}}, {"target": None}],
+    ids=["a value is removed", "an edit is undone", "only columns return"],
 )
 def test_an_edit_of_the_stored_sweep_leaves_no_outdated_figure(undone):
     """The last command finds all of its points done, and its own file as the stored definition."""
