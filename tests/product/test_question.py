@@ -8,6 +8,7 @@ import yaml
 
 import gossim
 from gossim.analysis import per_seed
+from gossim.analysis.answer import verdict_text
 from support.commands import gossim_command
 from support.drawing import only
 from support.interrupted import NEVER, Stopped
@@ -279,13 +280,22 @@ def test_a_tuned_sweep_answers_the_question_at_each_point():
     options = {"over": {"optimizer.learning_rate": [0.01, 0.02]}, "seeds": 1, "jobs": 1, "quiet": True}
     tuned = gossim.tune(swept | question, **options)
 
-    *answers, table = repr(tuned).split("\n", 2)
+    heading, *answers, table = repr(tuned).split("\n", 3)
+    assert heading == "The answer at each point, by the medians of 2 seeds:"
     assert table == tuned.result_table(tuned.view).text()
     for answer, point in zip(answers, tuned.points, strict=True):
         label, headline = answer.split(": ", 1)
         assert label == f"workers={point.values['workers']}"
         assert headline.startswith("The arm allreduce sends ")
         assert screen(point.tuned.results).startswith(headline)
+
+
+def test_the_short_answer_of_a_point_keeps_its_diagnosis():
+    wild = {"algorithm": "dpsgd", "optimizer": {"learning_rate": 1e30}}
+    changes = {"problem": {"model": {"name": "quadratic", "dim": 2}}, "arms": {"calm": "dpsgd", "wild": wild}}
+    with pytest.raises(gossim.RunError) as failure:
+        gossim.run(NOISE | changes | {"repeats": 1, "metric": "bytes_sent"}, quiet=True)
+    assert 'Diagnosis of "wild": diverged' in verdict_text(failure.value.results)
 
 
 @pytest.mark.draws
@@ -306,4 +316,10 @@ def test_a_sweep_drops_the_figures_of_its_earlier_baseline(folder):
     Path("out/figures").mkdir(exist_ok=True)
     Path("out/figures/speedup.png").write_text("against sync")
     gossim.sweep(TIMING | {"baseline": "ring"}, {"workers": [2]}, "out", jobs=1, quiet=True, figures=False)
+    assert not Path("out/figures/speedup.png").exists()
+
+    Path("out/figures/speedup.png").write_text("against ring")
+    stored = Path("out/sweep.yaml")
+    stored.write_text(stored.read_text().replace("baseline: ring", "baseline: often"))
+    gossim.sweep(stored, out="out", jobs=1, quiet=True, figures=False)
     assert not Path("out/figures/speedup.png").exists()
