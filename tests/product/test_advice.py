@@ -95,6 +95,7 @@ def test_a_region_is_found_in_a_matrix_and_a_change_applies_to_it(advise):
     assert frame["time_what_if_s"]["one_region"] == pytest.approx(4 / 3 * 0.2, rel=0.01)
 
 
+@pytest.mark.system
 def test_a_change_that_replaces_the_choice_says_so(advise, monkeypatch):
     keep_candidates(monkeypatch, "alone")
     options = {"latency": 0, "bandwidth": "1Mbit/s", "model_size": "100MB", "what_if": {"bandwidth": "25Gbit/s"}}

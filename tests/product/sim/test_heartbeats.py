@@ -164,6 +164,7 @@ def remaining_weight(random, blind_steps):
     return alpha.sum() + under_way.sum()
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("steps", [1, 6])
 def test_push_loses_as_much_weight_as_in_an_independent_loop(steps):
     seeds = 100
@@ -185,6 +186,7 @@ def test_the_diagnosis_names_the_key_only_if_it_would_help():
     assert not names_it(GOSSIP["pull"] | {"timeout_s": 0.1}, None)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("name", WITHOUT_READS)
 def test_every_algorithm_survives_outages_without_a_timeout_or_is_rejected(name):
     faults = [crash(0.2 + 0.3 * worker, 1 + 1.37 * worker)[0] | {"workers": [worker]} for worker in range(4)]

@@ -33,6 +33,7 @@ def slow_measure(x):
     return 0.0
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("quiet", [False, True])
 def test_a_long_call_reports_reading_running_and_slow_probes(quiet, monkeypatch, capsys, caplog):
     def print_often(self, ended):

@@ -112,6 +112,7 @@ def test_all_even_probes_remain_in_an_arm_that_waits():
     assert probes.loc[even.index, "test_loss"].equals(even["test_loss"])
 
 
+@pytest.mark.system
 def test_the_further_probes_do_not_cost_a_run_its_values():
     results = run(SHORT | {"workers": 24})  # the 51 even probes have 3.2 MB
     assert len(results.values()) == len(results.probes) > 80
