@@ -8,7 +8,6 @@ import yaml
 
 import gossim
 from gossim.analysis import per_seed
-from gossim.analysis.answer import verdict_text
 from support.commands import gossim_command
 from support.drawing import only
 from support.interrupted import NEVER, Stopped
@@ -288,14 +287,6 @@ def test_a_tuned_sweep_answers_the_question_at_each_point():
         assert label == f"workers={point.values['workers']}"
         assert headline.startswith("The arm allreduce sends ")
         assert screen(point.tuned.results).startswith(headline)
-
-
-def test_the_short_answer_of_a_point_keeps_its_diagnosis():
-    wild = {"algorithm": "dpsgd", "optimizer": {"learning_rate": 1e30}}
-    changes = {"problem": {"model": {"name": "quadratic", "dim": 2}}, "arms": {"calm": "dpsgd", "wild": wild}}
-    with pytest.raises(gossim.RunError) as failure:
-        gossim.run(NOISE | changes | {"repeats": 1, "metric": "bytes_sent"}, quiet=True)
-    assert 'Diagnosis of "wild": diverged' in verdict_text(failure.value.results)
 
 
 @pytest.mark.draws

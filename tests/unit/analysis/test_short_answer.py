@@ -1,0 +1,20 @@
+"""The short answer that a tuned sweep prints for each point."""
+
+import pytest
+
+import gossim
+from gossim.analysis.answer import verdict_text
+
+
+def test_the_short_answer_keeps_the_diagnosis():
+    scenario = {
+        "workers": 4,
+        "until": {"steps": 12},
+        "metric": "bytes_sent",
+        "problem": {"model": {"name": "quadratic", "dim": 2}},
+        "optimizer": {"learning_rate": 0.1},
+        "arms": {"calm": "dpsgd", "wild": {"algorithm": "dpsgd", "optimizer": {"learning_rate": 1e30}}},
+    }
+    with pytest.raises(gossim.RunError) as failure:
+        gossim.run(scenario, quiet=True)
+    assert 'Diagnosis of "wild": diverged' in verdict_text(failure.value.results)
