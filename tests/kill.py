@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import argparse
 import random
+import subprocess
 import sys
+import traceback
 from collections import Counter
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -37,6 +39,10 @@ def main() -> None:
             except AssertionError as error:
                 wrong += 1
                 print(f"{number}: {error}", flush=True)
+                continue
+            except subprocess.TimeoutExpired as error:
+                wrong += 1
+                print(f"{number}: {kill}: {error}\n{traceback.format_exc()}", flush=True)
                 continue
             late += not killed
             print(f"{number}: {kill}: {'the same tables' if killed else 'had ended before'}", flush=True)
