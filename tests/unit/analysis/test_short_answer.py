@@ -18,3 +18,16 @@ def test_the_short_answer_keeps_the_diagnosis():
     with pytest.raises(gossim.RunError) as failure:
         gossim.run(scenario, quiet=True)
     assert 'Diagnosis of "wild": diverged' in verdict_text(failure.value.results)
+
+
+def test_the_short_answer_says_that_the_arms_have_other_learning_rates():
+    scenario = {
+        "workers": 4,
+        "until": {"steps": 12},
+        "metric": "mean_consensus_distance",
+        "problem": {"model": {"name": "quadratic", "dim": 2, "gradient_noise": 1}},
+        "optimizer": {"learning_rate": 0.05},
+        "topology": "ring",
+        "arms": {"fast": "dpsgd", "slow": {"algorithm": "dpsgd", "optimizer": {"learning_rate": 0.005}}},
+    }
+    assert "learning rate" in verdict_text(gossim.run(scenario, quiet=True))
