@@ -235,6 +235,18 @@ def test_an_edit_of_the_stored_sweep_leaves_no_outdated_figure(undone):
     assert Path("out/earlier/1/figures/comparison.png").read_text() == "edited"
 
 
+def test_a_merge_into_an_edited_sweep_leaves_no_outdated_figure():
+    succeed("sweep sweep.yaml --jobs 1 --out out --no-figures")
+    succeed("plot out --y train_loss")
+    Path("out/sweep.yaml").write_text(
+        yaml.safe_dump(yaml.safe_load(Path("sweep.yaml").read_text()) | {"sweep": {"workers": [2]}})
+    )
+    shutil.copytree("out", "part")
+
+    succeed("merge part --out out")
+    assert not Path("out/figures/results.csv").exists()
+
+
 @pytest.mark.parametrize(("command", "name"), [("run task", "scenario"), ("sweep sweep", "sweep")])
 def test_the_stored_scenario_accepts_changes(command, name):
     succeed(f"{command}.yaml --jobs 1 --out out")
