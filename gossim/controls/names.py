@@ -35,7 +35,7 @@ MEANINGS = {
 """What each control does, as a phrase that follows its name."""
 
 REPLACEABLE = (SYNC_BALANCED, SYNC_ACCUMULATE, SYNC_NESTEROV, LOCAL_DELAYED, LOCAL_TIMED)
-"""The controls that give way to a user's arm of the same name, because earlier releases allowed these names."""
+"""The controls that give way to a user's arm of the same name."""
 
 
 def controls_in(scenario: Scenario) -> list[str]:

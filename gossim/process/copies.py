@@ -15,8 +15,6 @@ DIGITS = 16
 SUFFIX = re.compile(rf"__[0-9a-f]{{{DIGITS}}}\b")
 """The end of the name of a copy: a digest of its code and of the values that it uses."""
 
-INHERITED = "inherited"
-"""Stands for the digest of a field that a class inherits from gossim. Up to 0.18, its default was hashed."""
 
 UNKNOWN = "unknown "
 """Prefix of the digest of a value that cannot be pickled. It matches no other digest."""

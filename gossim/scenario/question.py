@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from typing import Any
 
 QUESTION = ("metric", "baseline")
-
-_LINES = re.compile(rf"^(?:{'|'.join(QUESTION)}):.*\n?(?: .*\n?)*".encode(), re.MULTILINE)
 
 
 def question_in(data: Mapping[str, Any]) -> dict[str, Any]:
@@ -18,8 +15,3 @@ def question_in(data: Mapping[str, Any]) -> dict[str, Any]:
 
 def without_question(data: Mapping[str, Any]) -> dict[str, Any]:
     return {key: value for key, value in data.items() if key not in QUESTION}
-
-
-def without_question_lines(content: bytes) -> bytes:
-    """Remove the question from the YAML of a stored scenario, and leave every other byte as it is."""
-    return _LINES.sub(b"", content)

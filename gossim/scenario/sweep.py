@@ -39,7 +39,7 @@ from .scenario import Scenario
 from .sources import Source, content_of, scenario_of
 from .unused import unused_settings
 from .user_objects import with_names
-from .vary import FIXED, with_common_probes
+from .vary import FIXED, Values, with_common_probes
 from .warnings import partition_inputs, scenario_warnings
 from .yaml_file import read_scenario
 
@@ -53,10 +53,7 @@ class Point:
 
     @cached_property
     def name(self) -> str:
-        """A hash that identifies the point's run directory. It depends only on the resolved scenario, not on the sweep.
-
-        A gossim version with more scenario keys gives different names; `SweepDirectory` finds the earlier ones.
-        """
+        """A hash that identifies the point's run directory. It depends only on the resolved scenario."""
         data = self.scenario.to_data()
         del data["schema_version"]  # it says how to read the file, not what to run
         return hashlib.sha256(json.dumps(data).encode()).hexdigest()[:16]
@@ -132,10 +129,14 @@ class Sweep:
         )
         if probes:
             return sweep
-        return sweep.with_scenarios(with_common_probes([point.scenario for point in points], {}))
+        return sweep.with_common_probes({})
 
-    def with_scenarios(self, scenarios: Sequence[Scenario]) -> Sweep:
-        """Return the sweep with the same scenarios under other defaults, and record those for readers without data."""
+    def with_common_probes(self, tuned: Values) -> Sweep:
+        """Return the sweep in which all points share their default probes, at all values of the `tuned` keys.
+
+        The derived defaults are recorded for readers without data.
+        """
+        scenarios = with_common_probes([point.scenario for point in self.points], tuned)
         points = tuple(Point(point.values, scenario) for point, scenario in zip(self.points, scenarios, strict=True))
         probes = {}
         for number, scenario in enumerate(scenarios):

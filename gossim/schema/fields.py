@@ -54,13 +54,6 @@ class Frozen(BaseModel):
                 kind = error.errors()[0]["type"]
                 raise broken_at((name,), value, self._why_frozen(name), kind) from None
 
-    def __setstate__(self, state: dict[Any, Any]) -> None:
-        """Restore a pickled section. A key that is newer than the pickle gets its default."""
-        super().__setstate__(state)
-        for name, field in type(self).model_fields.items():
-            if name not in vars(self) and not field.is_required():
-                vars(self)[name] = field.get_default(call_default_factory=True, validated_data=vars(self))
-
     def _why_frozen(self, name: str) -> str:
         return (
             f"{type(self).__name__}.{name}: is frozen; `override` returns a changed scenario, given the full path of "

@@ -11,7 +11,7 @@ from ..files.atomic import atomic_path, delete, link, make_folder, rename
 from ..files.written import is_as_written, is_regular, record
 from ..process.call_cache import call_cache, is_in_call
 from ..scenario.warnings import log_warnings
-from .earlier_runs import next_earlier
+from .earlier_runs import is_kept, next_earlier
 
 
 class Writer:
@@ -49,7 +49,7 @@ class KeptFiles(Writer):
 
             if path.is_symlink():
                 self.keep([path])
-            elif path.is_file() and not is_as_written(path):
+            elif path.is_file() and not (is_as_written(path) or is_kept(self.home, path)):
                 link(path, self._place_for(path))  # it must not be missing after a kill, as it may mark the directory
 
     def discard(self, *paths: Path) -> None:

@@ -28,7 +28,7 @@ MARK = "gossim_recorded"
 """The key of the mark in `DataFrame.attrs`, which pandas stores in the Parquet file."""
 
 UNKNOWN = -1
-"""The mark of a file that has none, because an earlier version wrote it or a user rewrote it with pandas."""
+"""The mark of a file that has none, for example because a user rewrote it with pandas."""
 
 RUN = ["arm", "seed"]
 
@@ -39,7 +39,7 @@ def write_table(frames: Iterable[pd.DataFrame], path: Path | BinaryIO, recorded:
 
 
 def read_table(name: str, path: Path, may_be_missing: bool = False) -> tuple[pd.DataFrame | StoredTable, int]:
-    """Read a table. Columns that earlier versions did not write are filled with missing values.
+    """Read a table. Columns that the file lacks are filled with missing values.
 
     Args:
         name: The name of the table.

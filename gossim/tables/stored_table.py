@@ -68,7 +68,7 @@ class StoredTable:
         wanted = None if columns is None else list(dict.fromkeys([*keys, *columns]))
         try:
             file = pq.ParquetFile(self._file)
-            if wanted and not set(wanted) <= set(file.schema_arrow.names):  # an earlier version wrote fewer columns
+            if wanted and not set(wanted) <= set(file.schema_arrow.names):  # a stored table may lack columns
                 wanted = None
             arms = (file.metadata.row_group(group).column(0).statistics for group in range(file.num_row_groups))
             groups = [
@@ -104,9 +104,9 @@ def rows_of_runs(frame: pd.DataFrame, runs: Collection[tuple[str, int]]) -> pd.D
 
 
 def with_all_columns(name: str, frame: pd.DataFrame) -> pd.DataFrame:
-    """Validate rows of the table `name`, and add empty columns for those that earlier versions lack.
+    """Validate rows of the table `name`, and add empty columns for those that it lacks.
 
-    Numeric columns that a later version has added follow the others.
+    Unknown numeric columns follow the others.
 
     Raises:
         InputError: If the columns, types or values are invalid for this table.

@@ -11,7 +11,7 @@ from gossim.analysis import per_seed
 from support.commands import gossim_command
 from support.drawing import only
 from support.interrupted import NEVER, Stopped
-from support.stored import computed_work, in_later_version, unpacked
+from support.stored import computed_work
 
 NOISE = {
     "workers": 4,
@@ -117,16 +117,6 @@ def test_another_question_keeps_the_comments_in_a_stored_sweep(folder):
     Path("out/sweep.yaml").write_text(edited)
     gossim.sweep(TIMING | ASKED, {"workers": [2]}, "out", jobs=1, quiet=True, figures=False)
     assert Path("out/earlier/1/sweep.yaml").read_text() == edited
-
-
-@pytest.mark.parametrize(("command", "name"), [(gossim.run, "target"), (gossim.sweep, "sweep")])
-def test_the_work_of_0_18_takes_a_question(command, name, folder, pretend):
-    with in_later_version(unpacked("0.18"), folder, pretend):
-        work = computed_work()
-        scenario = yaml.safe_load(Path(f"{name}.yaml").read_text()) | {"metric": "bytes_sent"}
-        assert command(scenario, out=name, jobs=1, figures=False).metric == "bytes_sent"
-        assert computed_work() == work
-        assert not Path(name, "earlier").exists()
 
 
 def test_the_option_overrides_the_key_and_is_not_stored(folder):

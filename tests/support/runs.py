@@ -8,7 +8,7 @@ from typing import Any
 import pandas as pd
 
 from gossim import Results, RunError
-from gossim.analysis import summary
+from gossim.analysis.measures import summary
 from gossim.analysis.text.summary_table import shown_table
 from gossim.estimates import limits
 from gossim.files.trust import Trust, trusting

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import atexit
-import json
 import logging
 import re
 import shutil
@@ -16,11 +15,12 @@ from unittest.mock import patch
 
 import pandas as pd
 
-from gossim import Results
-from gossim.controls import synchronous
+from gossim import Results, Scenario, load
+from gossim.optimizers import OPTIMIZERS
+from gossim.scenario.arm import Arm
+from gossim.scenario.shared import Shared
 from support.commands import ROOT, gossim_command
 from support.drawing import tables_only
-from support.scenarios import another_key
 
 
 @cache
@@ -37,43 +37,18 @@ def unpacked(name: str) -> Path:
     return copy
 
 
+ARCHIVES = sorted(archive.parent.name for archive in (ROOT / "tests" / "data").glob("*/work.tar.xz"))
+
+
+def files_of(folder: Path) -> dict[str, bytes]:
+    """Return the content of each file below a folder, except in its `earlier/`."""
+    files = {path.relative_to(folder).as_posix(): path for path in folder.rglob("*") if path.is_file()}
+    return {name: path.read_bytes() for name, path in files.items() if not name.startswith("earlier/")}
+
+
 def runs_in(data: Path) -> list[str]:
     """Return the relative paths of all run directories below `data`."""
     return sorted(manifest.parent.relative_to(data).as_posix() for manifest in data.rglob("manifest.json"))
-
-
-def entries_in(folder: str | Path) -> list[Path]:
-    """Return the files with the results of the entrants of a map or a ranking."""
-    return [path for path in sorted(Path(folder).rglob("*.json")) if "asked" in json.loads(path.read_text())]
-
-
-_throughputs: dict[str, float] = {}
-
-
-def _without_repeated_samples(data: Path):
-    """Simulate each candidate for a control only once, although a release's commands are repeated many times."""
-    simulate = synchronous.allreduce_steps_per_s
-
-    def remembered(*arguments):
-        key = repr((data, arguments))
-        if key not in _throughputs:
-            _throughputs[key] = simulate(*arguments)
-        return _throughputs[key]
-
-    return patch.object(synchronous, "allreduce_steps_per_s", remembered)
-
-
-@contextmanager
-def in_later_version(data: Path, folder: Path, pretend, run: str = "unfinished"):
-    """Copy the data into `folder`, and simulate a later gossim with one more scenario key.
-
-    The other packages report the versions that wrote `run`, because gossim does not resume a run with others.
-    """
-    shutil.copytree(data, folder, dirs_exist_ok=True)
-    versions = json.loads((data / run / "manifest.json").read_text())["versions"]
-    pretend.versions(**{**versions, "gossim": "99.0"})
-    with another_key("later", 7), _without_repeated_samples(data):
-        yield folder
 
 
 @contextmanager
@@ -102,19 +77,15 @@ def kept_in_earlier(out: str | Path, change: str):
 def assert_read_completely(run: Path) -> None:
     """Check that `Results` has every stored row and column of a run."""
     results = Results.open(run)
-    for file in results.manifest["files"]:
-        table = file.removesuffix(".parquet")
-        if table not in ("scenario.yaml", "trials"):
-            written = pd.read_parquet(run / file)
-            pd.testing.assert_frame_equal(getattr(results, table)[[*written]], written, check_dtype=False)
-    assert list(results.summary().index) == list(results.scenario.arms)
-
-
-def blank_later_columns(fresh: Results, resumed: Results, stored: Path) -> None:
-    """Blank in `fresh` the columns of `probes` that a stored run lacks, in the rows where `resumed` has no value."""
-    recorded = pd.read_parquet(stored / "probes.parquet").columns
-    for column in resumed.probes.columns.difference(recorded):
-        fresh.probes[column] = fresh.probes[column].mask(resumed.probes[column].isna())
+    tasks = [(entry["arm"], entry["seed"]) for entry in results.manifest["runs"]]
+    for file in run.glob("*.parquet"):
+        if file.stem != "trials":
+            written = pd.read_parquet(file)
+            if results.manifest["status"] != "complete":  # a table may be ahead of the manifest
+                is_listed = [task in tasks for task in zip(written["arm"], written["seed"], strict=True)]
+                written = written.loc[is_listed].reset_index(drop=True)
+            read = getattr(results, file.stem)[[*written]]
+            pd.testing.assert_frame_equal(read, written, check_dtype=False, check_index_type=False)
 
 
 def modification_times(directory: str) -> dict[Path, int]:
@@ -157,9 +128,22 @@ def twice(command, *arguments, **options):
     return result
 
 
-def assert_same_but_for_samples(resumed, fresh):
-    """Compare two tables of probes. A task that an earlier release began has other samples of the distance, or none."""
-    column = "mean_consensus_distance"
-    pd.testing.assert_frame_equal(
-        resumed.drop(columns=column, errors="ignore"), fresh.drop(columns=column, errors="ignore")
-    )
+@contextmanager
+def another_default_progress():
+    """Let `optimizer.progress` default to the value that it does not have today."""
+    classes = list(dict.fromkeys([*OPTIMIZERS.values(), Shared, Arm, Scenario]))
+    fields = [cls.model_fields["progress"] for cls in OPTIMIZERS.values()]
+    today = fields[0].default
+
+    def set_default(value):
+        for field in fields:
+            field.default = value
+        for cls in classes:
+            cls.model_rebuild(force=True)
+
+    set_default({"own": "run", "run": "own"}[today])
+    try:
+        assert load("straggler").optimizer.progress != today
+        yield
+    finally:
+        set_default(today)

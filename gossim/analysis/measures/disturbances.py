@@ -24,7 +24,7 @@ NEARBY_SHARE = 0.1
 """A probe stands for the start or the end of a disturbance if it is earlier by at most this share of the duration."""
 
 COVERED_SHARE = 0.5
-"""Real runs and those up to gossim 0.17 count steps only at probes. These must span this share of a disturbance."""
+"""Real runs, and some stored ones, count steps only at probes. These must span this share of a disturbance."""
 
 DIGITS = 9
 """Times are compared in whole nanoseconds, because multiples of a probe interval have rounding errors."""

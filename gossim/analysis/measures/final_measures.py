@@ -41,7 +41,7 @@ def final_measures(scenario: Scenario, table: pd.DataFrame, with_target: bool = 
     metrics = [name for name, measure in scenario.measured.items() if measure.better]
     scores = [*wanted, *exact, "test_loss", "train_loss", "test_accuracy", *metrics]
 
-    # gossim 0.12 did not record the steps that restarts had undone, so only the goodput of its runs omits them.
+    # If a run has no record of the steps that restarts have undone, only its goodput omits them.
     goodput = ["goodput"] if scenario.has_restarts else []
     throughputs = [*WORK_RATES, USEFUL_THROUGHPUT, *goodput, THROUGHPUT]
 

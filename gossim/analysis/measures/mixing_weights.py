@@ -58,7 +58,7 @@ def weight_in_flight(results: RunData) -> pd.Series:
 def recorded_weights(results: RunData) -> dict[tuple[str, int], Mapping[str, Any]]:
     """Return the fields of `MeanWeights` by arm and seed. Shares are undefined if an algorithm does not conserve Σα.
 
-    An arm is left out if an earlier version has completed some of its tasks, which would seem to have diverged.
+    An arm is left out if some of its complete tasks lack the record, because these would seem to have diverged.
     """
     entries = {(entry["arm"], entry["seed"]): entry for entry in results.manifest["runs"]}
     recorded = {task: entry["mean_weights"] for task, entry in entries.items() if entry.get("mean_weights")}

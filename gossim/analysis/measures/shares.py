@@ -30,7 +30,7 @@ class Shares(NamedTuple):
         if not stored:
             return None
         shares = cls(stored["share"], stored["fair"], stored["slow"])
-        if stored.get("neglected") is None:  # gossim 0.11 examined only the slow workers
+        if stored.get("neglected") is None:  # only the slow workers were examined
             return shares.examined(shares.slow, np.ones(len(shares.share)))
         return shares._replace(neglected=stored["neglected"])
 

@@ -66,7 +66,7 @@ def solution_of(arm: Arm, seed: int) -> dict[str, float]:
 
 
 def stored_solution(results: RunData, entry: TaskEntry) -> Mapping[str, float]:
-    """Return the `solution_of` a task. For an earlier version, it follows from the scenario or the recorded values."""
+    """Return the `solution_of` a task. Without a record, it follows from the scenario or the recorded values."""
     if recorded := entry.get("solution"):
         return recorded
 

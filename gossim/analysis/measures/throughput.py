@@ -31,7 +31,7 @@ THROUGHPUTS = {
 
 
 def has_useful_steps(results: RunData) -> bool:
-    """Return whether an arm can restart, and the undone steps are known. gossim 0.12 did not record them."""
+    """Return whether an arm can restart, and the undone steps are known. A stored run may lack them."""
     arms = results.scenario.arms
     with_totals = [entry for entry in results.manifest["runs"] if "messages_lost" in entry]
     are_known = all("undone_steps" in entry for entry in with_totals if arms[entry["arm"]].can_restart)

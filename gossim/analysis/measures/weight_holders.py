@@ -43,7 +43,7 @@ def mixing_weights(results: RunData) -> dict[str, MixingWeights]:
 
 
 def _probed_in_flight(results: RunData, arm: str) -> float:
-    """Estimate the share in flight from the probes, for a run of an earlier version."""
+    """Estimate the share in flight from the probes, for a run that has no record of it."""
     chunks = results.pieces("probes", ["arm", "seed", "time_s", "alpha_in_flight", "alpha_sum"])
     probes = pd.concat([chunk[chunk["arm"] == arm] for chunk in chunks], ignore_index=True)
     shares = mean_over_time(probes.assign(share=probes["alpha_in_flight"] / probes["alpha_sum"]), "share")

@@ -23,9 +23,6 @@ TUNE = "tune"
 
 SUFFIXES = (".py", ".yaml", ".yml")
 
-LATER_NAMES = ("hub",)
-"""The algorithms whose names were free in earlier releases. A user's entrant or folder may still have such a name."""
-
 
 def read_entrants(arguments: Sequence[str]) -> dict[str, ScenarioDict]:
     """Return the arm of each entrant by name. Raises InputError."""
@@ -57,7 +54,7 @@ def _entrants(argument: str) -> Iterator[tuple[str, ScenarioDict]]:
     """Yield the name and arm of each entrant that one command-line argument specifies."""
     path = Path(argument)
     arm = built_in().get(argument)
-    if arm is not None and not (argument in LATER_NAMES and _holds_entrants(path)):
+    if arm is not None:
         yield argument, arm
     elif path.is_dir():
         yield from _in_folder(path)
@@ -72,10 +69,6 @@ def _entrants(argument: str) -> Iterator[tuple[str, ScenarioDict]]:
     else:
         hint = variant_hint(argument) or did_you_mean(argument, ALGORITHMS)
         raise InputError(f"{argument}: is not a file, a folder, an algorithm or module:Class{hint}")
-
-
-def _holds_entrants(path: Path) -> bool:
-    return path.is_dir() and any(file.suffix in SUFFIXES for file in path.iterdir())
 
 
 def _in_folder(folder: Path) -> Iterator[tuple[str, ScenarioDict]]:

@@ -41,7 +41,7 @@ ssp: {algorithm: {staleness: 4}}
 swift: {topology: ring}
 timed_local_sgd: {algorithm: {period_s: 0.2}}
 
-# Entrants with a fixed momentum. They run only if they are named, or in a ranking that gossim 0.2 started.
+# Entrants with a fixed momentum. They run only if they are named.
 allreduce_momentum: {algorithm: {name: allreduce}, optimizer: {momentum: 0.9, learning_rate: 0.05}}
 dpsgd_momentum: {algorithm: {name: dpsgd}, topology: ring, optimizer: {momentum: 0.9, learning_rate: 0.05}}
 gosgd_push_momentum: {algorithm: {name: gosgd_push, push_probability: 0.2}, optimizer: {momentum: 0.9, learning_rate: 0.05}}

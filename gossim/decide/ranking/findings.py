@@ -136,9 +136,6 @@ def summary(rules: Rules, stored: Stored, benchmark: str) -> list[str]:
     texts = [headline(scores), control_times(scores), warning(scores), against_baselines(scores)]
     for other, cause in rules.ablations(benchmark).items():
         texts.append(effect_of_cause(scores, stored[SCORE][other], cause))
-    absent = [name for name in rules.not_entered(benchmark) if name not in scores]
-    if absent:
-        texts.append(f"To save time, {_join_with_and(absent)} did not run here.")
     return [text for text in texts if text]
 
 

@@ -106,7 +106,7 @@ def _benchmark_section(rules: Rules, stored: Stored, benchmark: str) -> str:
 
     until = data["until"]
     limit = f"{until['time_s']:g} s" if "time_s" in until else f"{until['gradient_steps']:,} steps"
-    notes = [f"A run lasts at most {limit}.", *further(scores), *rules.remarks(benchmark)]
+    notes = [f"A run lasts at most {limit}.", *further(scores)]
     if screenings:
         notes.append(_screening_results(screenings))
     return (

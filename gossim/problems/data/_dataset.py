@@ -179,23 +179,10 @@ class Dataset:
     @cached_property
     def digest(self) -> str:
         """The SHA-256 of all samples and labels, or of the fingerprint of a `Dataset` that is too large to read."""
-        return self._hash(whole=False)
-
-    @cached_property
-    def whole_digest(self) -> str:
-        """The SHA-256 of all samples and labels, however many must be read. Version 0.2.0 always stored this."""
-        return self._hash(whole=True) if self.partly_read else self.digest
-
-    @property
-    def partly_read(self) -> bool:
-        """Whether `digest` covers only some of the samples."""
-        return any(isinstance(x, OnDemand) and not x.survey.complete for x, _ in self.splits.values())
-
-    def _hash(self, whole: bool) -> str:
         sha256 = hashlib.sha256(self.batches.digest.encode() if self.batches else b"")
         for x, y in self.splits.values():
             for array, dtype in ((x, x.dtype), (y, torch_type(y.dtype) if is_mapped(y) else y.dtype)):
-                if isinstance(array, OnDemand) and not (whole or array.survey.complete):
+                if isinstance(array, OnDemand) and not array.survey.complete:
                     sha256.update(array.fingerprint)
                     continue
                 sha256.update(f"{dtype} {array.shape}".encode())

@@ -13,7 +13,7 @@ from ...scenario.inputs.value_hashes import ATTRIBUTE, compared_names, is_value,
 from ...scenario.scenario import Scenario
 
 ARM_KEYS = "arm_keys"
-"""The entry of a manifest with the key of each arm. Work that gossim 0.7 or earlier began has none."""
+"""The entry of a manifest with the key of each arm."""
 
 Key = dict[str, str]
 """The digests of an arm's `settings`, of its `files` and data, and of each value that its code reads.
@@ -56,12 +56,8 @@ def differing_entries(first: Key, second: Key) -> set[str]:
 
 
 def changed_code(manifest: Mapping[str, Any], scenario: Scenario) -> list[str]:
-    """Name the stored arms that now have other code or values. Settings are left out, as later versions have more."""
+    """Name the stored arms that now have other code or values."""
     stored = manifest.get(ARM_KEYS) or {}
-    classes = {type(arm.algorithm) for arm in scenario.arms.values()}
-    if not stored and len({(cls.__module__, cls.__name__) for cls in classes}) < len(classes):
-        return ["two classes have the same name, and the stored run cannot tell them apart"]
-
     changes = []
     for name in filter(stored.get, scenario.arms):
         if any(map(is_value, differing_entries(_key(scenario, name), stored[name]))):

@@ -23,10 +23,11 @@ from ...scenario.sweep import Sweep
 from ...scenario.variant_names import folder_name
 from ...scenario.yaml_file import read_scenario
 from ...tables.kept_files import kept_in
+from ...tables.manifest import FINAL_STATUSES
 from ...tables.own_files import TRIALS_TABLE
 from ...tables.run_directory import RunDirectory
 from ..grid_edges import choices
-from .sweep_directory import FINAL_STATUSES, SweepDirectory, point_rows, sweep_table, write_request
+from .sweep_directory import SweepDirectory, point_rows, sweep_table
 
 DEFINITION = "tuned_sweep.yaml"
 POINTS = "points"
@@ -43,10 +44,7 @@ def write_definition(path: Path, sweep: Sweep, metric: str | None) -> None:
     if not is_as_written(file) and is_tuned_sweep(path) and _describes(path, sweep, metric):
         return
 
-    def text(data: Mapping[str, Any]) -> str:
-        return HEADER + yaml12.write({"metric": metric, "scenario": dict(data)})
-
-    write_request(file, sweep.data, text, kept_in(path))
+    kept_in(path).write(file, HEADER + yaml12.write({"metric": metric, "scenario": dict(sweep.data)}))
 
 
 def _describes(path: Path, sweep: Sweep, metric: str | None) -> bool:

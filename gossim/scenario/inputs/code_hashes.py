@@ -9,7 +9,7 @@ from pathlib import Path
 from ...process.file_audit import file_digest, imported_digest
 
 NO_SOURCE_FILE = "in no file: "
-"""The digest of notebook cells, which `value_hashes` covers. Up to 0.6, a random number followed it."""
+"""The digest of notebook cells, which `value_hashes` covers."""
 
 
 def code_digests(module: str) -> dict[str, str | None]:
@@ -32,15 +32,6 @@ def code_digests(module: str) -> dict[str, str | None]:
     root = location.parent
     files = sorted(location.rglob("*.py")) if location.is_dir() else [location]
     return {path.relative_to(root).as_posix(): _module_digest(path, root) for path in files}
-
-
-def source_file(name: str) -> Path | None:
-    """Return the file that a key of `code_digests` names, or None if it is in no package that can be imported."""
-    parts = name.split("/")
-    if not name.endswith(".py") or Path(name).is_absolute() or ".." in parts:
-        return None
-    location = locate(parts[0].removesuffix(".py"))
-    return location.parent / name if location else None
 
 
 def is_interactive(module: str) -> bool:

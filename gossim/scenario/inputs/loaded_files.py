@@ -5,13 +5,13 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from pydantic import TypeAdapter
 
 from ...process.file_audit import file_digest, imported_files, observed_files
 from ..scenario import Scenario
-from .code_hashes import locate, source_file
+from .code_hashes import locate
 
 LOADED: Final = "loaded"
 """The key of the record in stored work."""
@@ -38,13 +38,6 @@ def loaded_now(packages: Sequence[str]) -> Loaded:
 def checked_record(stored: object) -> Loaded:
     """Return a record that was read from a file. Raises ValueError if it is invalid."""
     return TypeAdapter(Loaded).validate_python(stored) if stored else {}
-
-
-def loaded_by(header: Mapping[str, Any]) -> Loaded:
-    """Return the record in a manifest, with the modules in its `inputs`, where 0.5 and earlier listed helpers."""
-    inputs = header.get("inputs") or {}
-    listed = {str(path): digest for name, digest in inputs.items() if (path := source_file(name))}
-    return combined(header.get(LOADED), {"files": listed})
 
 
 def combined(*records: Loaded | None) -> Loaded:

@@ -1,15 +1,14 @@
-"""Every task starts from the state that was given, and the given object shows what the last one recorded."""
+"""Every task starts from the state that was given, and the given object stays as it was."""
 
 from __future__ import annotations
 
 import pytest
 
 import gossim
+from gossim.algorithms import ALGORITHMS
 from support.scenarios import BASE
 
 pytestmark = pytest.mark.system
-
-STEPS = [0, 0, 1, 1, 2, 2]
 
 
 class Recording(gossim.Algorithm):
@@ -44,15 +43,13 @@ def losses(results):
 @pytest.mark.sample("dict-Recording", "load-local_object", "<lambda>-Recording")
 @pytest.mark.parametrize("create", [Recording, local_object])
 @pytest.mark.parametrize("form", [dict, gossim.load, lambda data: gossim.load(data).override({"title": "other"})])
-def test_no_task_inherits_what_the_object_shows(create, form, tmp_path):
+def test_no_task_inherits_the_state_of_another(create, form, tmp_path):
     mine = create()
-    history = mine._history
     source = form(scenario(mine))
     seen = []
     for out in (None, tmp_path, None, tmp_path):
         seen += losses(gossim.run(source, out))
-        assert history == STEPS
-        assert mine.counts == {0: 3, 1: 3}
+        assert (mine._history, mine.counts) == ([], {})
     assert len(set(seen)) == 1
     assert not (tmp_path / "earlier").exists()
 
@@ -73,9 +70,17 @@ def test_tuning_starts_from_the_assigned_state():
     assert losses(tuned.results) == losses(gossim.run(scenario(mine)))
 
 
-@pytest.mark.parametrize("deep", [False, True])
-def test_a_copy_does_not_inherit_what_the_object_shows(deep):
-    mine = Recording()
-    first = losses(gossim.run(scenario(mine)))
-    for again in (mine.model_copy(deep=deep), mine):
-        assert losses(gossim.run(scenario(again))) == first
+def test_a_local_preset_can_be_varied_unless_it_has_code_of_its_own():
+    class Preset(ALGORITHMS["local_sgd"]):
+        period: int = 4
+
+    class Changed(Preset):
+        def worker(self, w):
+            yield from w.local_steps(1)
+
+    def probes(algorithm):
+        return gossim.run(BASE | {"arms": {"a": algorithm}}, vary={"optimizer.learning_rate": [0.02, 0.05]}).probes
+
+    assert probes(Preset()).equals(probes({"name": "local_sgd", "period": 4}))
+    with pytest.raises(gossim.InputError, match="cannot be found"):
+        probes(Changed())

@@ -1,111 +1,176 @@
-"""Apply every sequence of edits to one directory: no request is computed twice, and all end as in a new directory.
+"""Whatever a directory has held, a command gives the tables of an empty one. Stored work only saves time.
 
-Applying an edit again undoes it. The problem is large, so that its default probes depend on the target.
+Applying an edit again undoes it. A target and a faster arm change the default probes.
 """
 
+import re
 import shutil
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
+import pandas as pd
 import pytest
+import yaml
+from hypothesis import HealthCheck, example, given, settings
+from hypothesis import strategies as st
 
 import gossim
 from support.work import Work
 
-pytestmark = [pytest.mark.system, pytest.mark.usefixtures("short_searches")]
+pytestmark = pytest.mark.usefixtures("short_searches")
 
 PLAIN = {
     "workers": 2,
-    "until": {"steps": 12},
-    "problem": {"model": {"name": "mlp", "hidden": [4]}, "data": "digits", "batch_size": 16},
-    "optimizer": {"learning_rate": 0.5},
-    "arms": ["allreduce"],
+    "until": {"time_s": 12},
+    "problem": {"model": {"name": "quadratic", "spectrum": [1, 2], "start": [5, 5], "gradient_noise": 0.1}},
+    "optimizer": {"learning_rate": 0.2},
+    "compute": {"time_s": 0.1},
+    "arms": {"allreduce": {"algorithm": "allreduce"}},
 }
 EDITS = {
-    "target": {"target": {"test_loss": 2.2}},
+    "target": {"target": {"train_loss": 1}},
     "rate": {"optimizer": {"learning_rate": 0.3}},
-    "arm": {"arms": ["allreduce", "adpsgd"]},
+    "arm": {"arms": PLAIN["arms"] | {"fast": {"algorithm": "adpsgd", "compute": {"time_s": 0.05}}}},
+    "seeds": {"repeats": 2},
+    "title": {"title": "Another title"},
+    "question": {"metric": "train_loss", "baseline": "allreduce"},
     "option": {},
 }
+HARMLESS = {"title", "question"}
+COMMANDS = ["run", "vary", "sweep", "tune", "tuned_sweep"]
 
 
-def final_losses(command, edits, out):
-    """Run a command with a set of edits. The edit `option` adds `vary`, the controls, or a value of the grid."""
+def scenario_of(edits):
     scenario = dict(PLAIN)
     for edit in edits:
         scenario |= EDITS[edit]
-    has_option = "option" in edits
-    grid = {"optimizer.momentum": [0.0, 0.5] if has_option else [0.0]}
-    if command == "sweep":
-        return gossim.sweep(scenario, grid, out, jobs=1, quiet=True).table["test_loss"].tolist()
-    if command == "tune":
-        results = gossim.tune(scenario, grid, out, seeds=1, prune=True, figures=False, quiet=True).results
+    return scenario
+
+
+def execute(command, scenario, has_option, out):
+    """Run a command. The option adds the controls, a value of the grid, or pruning."""
+    options = {"jobs": 1, "quiet": True, "figures": False}
+    grid = {"compute.time_s": [0.1, 0.04] if has_option else [0.1]}
+    rates = {"optimizer.momentum": [0.0, 0.5]}
+    if command == "run":
+        gossim.run(scenario, out, controls=has_option, **options)
+    elif command == "vary":
+        gossim.run(scenario, out, vary=grid, **options)
+    elif command == "sweep":
+        gossim.sweep(scenario, grid, out, **options)
+    elif command == "tune":
+        gossim.tune(scenario, rates, out, seeds=1, prune=has_option, **options)
     else:
-        option = {command: grid if command == "vary" else True} if has_option else {}
-        results = gossim.run(scenario, out, figures=False, quiet=True, **option)
-    return results.probes.groupby("arm")["test_loss"].last().to_dict()
+        gossim.tune(scenario | {"sweep": grid}, rates, out, seeds=1, **options)
+
+
+def tables_in(out):
+    """Return the bytes of the tables that a directory presents as its results."""
+    patterns = ["*.parquet", "points/*/*.parquet"]
+    if Path(out, "tuned_sweep.yaml").exists():  # its `points/` keeps the searches of removed values
+        values = pd.read_parquet(Path(out, "sweep.parquet"))["compute.time_s"].unique()
+        patterns = ["*.parquet", *(f"points/time_s={value}-*/run/*.parquet" for value in values)]
+    return {file.relative_to(out): file.read_bytes() for pattern in patterns for file in Path(out).glob(pattern)}
 
 
 @cache
-def fresh_losses(command, edits):
-    return final_losses(command, edits, None)
-
-
-def violations(work, command, states, out, is_interrupted):
-    *earlier, state = states
-    with suppress(KeyboardInterrupt):
-        work.of(final_losses, command, state, out, stops=is_interrupted)
-    has_computed = work.count
-    if is_interrupted:
-        work.of(final_losses, command, state, out)
-
-    has_search = command == "tune" or (command == "controls" and "option" in state)  # the target is its criterion
-    if has_computed and state in earlier:
-        yield "an earlier request is computed again"
-    if has_computed and state ^ earlier[-1] == {"target"} and not has_search:
-        yield "a target repeats the training"
-
-    count, losses = work.of(final_losses, command, state, out)
-    if count:
-        yield "the same request is computed again"
-    if losses != fresh_losses(command, state):
-        yield "a new directory has other final losses"
-
-
-def explore(work, command, states, folder, depth, is_interrupted):
-    for edit in EDITS if depth else ():
-        out = shutil.copytree(folder, Path(f"{folder},{edit}"))
-        longer = [*states, states[-1] ^ {edit}]
-        yield from (f"{out}: {found}" for found in violations(work, command, longer, out, is_interrupted))
-        yield from explore(work, command, longer, out, depth - 1, is_interrupted)
+def fresh_tables(command, edits):
+    with TemporaryDirectory() as out:
+        execute(command, scenario_of(edits), "option" in edits, out)
+        return tables_in(out)
 
 
 @pytest.fixture
 def work(folder, monkeypatch, pretend):
-    monkeypatch.setattr("gossim.scenario.default_probes.LARGE_SAMPLES", 1000)
     pretend.limits(steps_to_choose_controls=8)
     assert gossim.load(PLAIN).probe != gossim.load(PLAIN | EDITS["target"]).probe
     return Work(monkeypatch)
 
 
-@pytest.mark.sample("vary-interrupted-2", "controls-whole-2", "tune-interrupted-2", "sweep-whole-2")
-@pytest.mark.parametrize("depth", [2, 3])
-@pytest.mark.parametrize("is_interrupted", [False, True], ids=["whole", "interrupted"])
-@pytest.mark.parametrize("command", ["vary", "controls", "tune", "sweep"])
-def test_no_history_repeats_finished_work(command, is_interrupted, depth, work, monkeypatch):
-    if depth == 2 and command != "vary":  # a second arm makes the searches twice as costly
-        monkeypatch.delitem(EDITS, "arm")
+def check_history(work, command, history):
+    shutil.rmtree("out", ignore_errors=True)
+    states = [frozenset()]
+    work.of(execute, command, PLAIN, False, "out")
 
-    assert work.of(final_losses, command, frozenset(), "plain")[0]
-    assert "\n".join(explore(work, command, [frozenset()], "plain", depth, is_interrupted)) == ""
+    for edit, is_interrupted in history:
+        state = states[-1] ^ {edit}
+        request = (execute, command, scenario_of(state), "option" in state, "out")
+        with suppress(KeyboardInterrupt):
+            work.of(*request, stops=is_interrupted)
+        if state - HARMLESS in [earlier - HARMLESS for earlier in states]:
+            assert work.count == 0, "a request with the same tasks is computed again"
+        if is_interrupted:
+            work.of(*request)
+
+        assert tables_in("out") == fresh_tables(command, state)
+        assert work.of(*request)[0] == 0
+        states.append(state)
 
 
-def test_undoing_an_edit_finds_the_defaults_of_an_earlier_run(work):
-    """This takes three edits, and only the slow cases enumerate as many."""
-    history = [[], ["target"], ["target", "rate"], ["target"]]
-    assert [work.of(final_losses, "vary", edits, "out")[0] for edits in history] == [1, 0, 1, 0]
+HISTORIES = st.lists(st.tuples(st.sampled_from(sorted(EDITS)), st.booleans()), min_size=2, max_size=5)
+WITH_FIXTURES = [HealthCheck.function_scoped_fixture, HealthCheck.too_slow]
 
 
-def test_a_target_keeps_the_training_of_a_directory_that_began_with_variants(work):
-    assert [work.of(final_losses, "vary", edits, "out")[0] for edits in (["option"], ["option", "target"])] == [2, 0]
+@pytest.mark.system
+@pytest.mark.parametrize("command", COMMANDS)
+@settings(max_examples=4, suppress_health_check=WITH_FIXTURES)
+@given(history=HISTORIES)
+@example(history=[("target", False), ("option", True), ("title", False), ("option", False)])
+def test_a_history_ends_in_the_tables_of_an_empty_directory(work, command, history):
+    check_history(work, command, history)
+
+
+@pytest.mark.slow
+@pytest.mark.release
+@pytest.mark.parametrize("command", COMMANDS)
+@settings(max_examples=30, suppress_health_check=WITH_FIXTURES)
+@given(history=HISTORIES)
+def test_many_histories(work, command, history):
+    check_history(work, command, history)
+
+
+@pytest.mark.parametrize("command", ["run", "sweep"])
+def test_a_later_target_gets_its_own_probes(work, command):
+    check_history(work, command, [("target", False), ("question", False), ("target", False)])
+
+
+@pytest.mark.parametrize("command", ["run", "vary", "sweep"])
+def test_another_value_of_the_target_computes_nothing(work, command):
+    assert work.of(execute, command, scenario_of(["target"]), False, "out")[0]
+    assert work.of(execute, command, PLAIN | {"target": {"train_loss": 2}}, False, "out")[0] == 0
+
+
+@pytest.mark.parametrize("command", COMMANDS)
+def test_the_printed_probes_keep_the_stored_work(work, command, caplog):
+    scenario = PLAIN | {"probe": {"values": False}}
+    execute(command, scenario, False, "out")
+    with suppress(KeyboardInterrupt):
+        work.of(execute, command, scenario | EDITS["target"], False, "out", stops=True)
+    assert work.count == 1
+
+    (line,) = re.findall(r"^  (probe: .*)$", caplog.text, re.MULTILINE)
+    assert work.of(execute, command, scenario | EDITS["target"] | yaml.safe_load(line), False, "out")[0] == 0
+
+
+def test_an_edit_that_changes_every_task_suggests_no_probes(work, caplog):
+    execute("run", PLAIN, False, "out")
+    execute("run", PLAIN | {"until": {"time_s": 120}}, False, "out")
+    assert "earlier/1" in caplog.text
+    assert "probe:" not in caplog.text
+
+
+@pytest.mark.parametrize(
+    "rewrite",
+    [lambda text: text.replace("\n", "\r\n"), lambda text: text.replace("baseline:", "baseline :") + "# mine\n"],
+)
+def test_a_stored_scenario_is_compared_by_its_content(work, rewrite, caplog):
+    scenario = scenario_of(["question"])
+    execute("run", scenario, False, "out")
+    file = Path("out/scenario.yaml")
+    file.write_bytes(rewrite(file.read_text()).encode())
+
+    assert work.of(execute, "run", scenario, False, "out")[0] == 0
+    assert not Path("out/earlier").exists()
+    assert "changed" not in caplog.text

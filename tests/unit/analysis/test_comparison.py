@@ -14,7 +14,6 @@ from scipy import stats
 import gossim
 from gossim import Results, Scenario
 from gossim.analysis.comparisons.paired_means import interval
-from gossim.compat.maps import row_of_0_3
 from support.commands import gossim_command
 from support.runs import results_with
 from support.scenarios import BASE, DIGITS
@@ -319,15 +318,6 @@ def test_communication_gets_no_credit_for_another_optimizer() -> None:
     )
     assert tuned.startswith("Communication helps")
     assert momentum.endswith("but also differs in `optimizer`, so communication may not be the cause.")
-
-
-def test_the_map_pairs_seeds_that_finished_in_another_order() -> None:
-    hard = [1.0, 2, 4, 8, 16, 32]
-    results = made_up({"gossip": hard, "synchronous": [1.5 * time_s for time_s in hard]}, every_s=0.01)
-    runs = results.manifest["runs"]
-    shuffled = replace(results, manifest={**results.manifest, "runs": runs[:6] + runs[:5:-1]})
-    assert str(row_of_0_3(shuffled)) == str(row_of_0_3(results))
-    assert row_of_0_3(results)["resolved"]
 
 
 @pytest.mark.parametrize("goal", [None, 2.0])

@@ -6,8 +6,6 @@ import pytest
 import yaml
 
 import gossim
-from gossim.compat.controls import ControlRules03, ControlRules05
-from gossim.compat.map_entrants import earlier_entrants
 from gossim.controls.arms import describe_control, with_controls
 from gossim.runner.tuning.request import TuneOptions
 from support.commands import gossim_command
@@ -203,21 +201,6 @@ def test_synchronous_sgd_gets_nesterov_momentum_if_an_arm_has_momentum(arm, is_a
         assert arms["sync_nesterov"].workers - arms["sync_nesterov"].algorithm.backup == 3  # not the slow worker
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("gradients", [False, True])
-@pytest.mark.release
-def test_a_comparison_of_gossim_0_3_keeps_its_controls(gradients, tmp_path, monkeypatch, caplog):
-    task = TASK | {"faults": [{"name": "crash", "workers": [1], "at_s": 1}]}
-    task["arms"] = {"arm": {"algorithm": DILOCO["algorithm"] | {"timeout_s": 1}}}
-    options = {"controls": True, "gradients": gradients, "figures": False}
-    with monkeypatch.context() as patch:
-        patch.setattr(with_controls, "__defaults__", (ControlRules03,))
-        first = gossim.run(task, tmp_path, quiet=True, **options)
-    assert gossim.run(task, tmp_path, **options).scenario == first.scenario
-    assert "gossim 0.3.0 began this comparison" in caplog.text
-    assert "sync_nesterov" in gossim.run(task, tmp_path, force=True, quiet=True, **options).scenario.arms
-
-
 def test_controls_with_another_optimizer_than_sgd_get_no_momentum():
     task = TASK | {"compute": {"time_s": 0.1}, "optimizer": {"name": "adam", "learning_rate": 0.01}}
     arms = with_controls(gossim.load(task | {"arms": {"arm": DILOCO}}))[0].arms
@@ -282,30 +265,3 @@ ONE_SLOW_LINK = {
 
 def test_a_worker_with_a_slow_link_is_left_out():
     assert timed(**ONE_SLOW_LINK).summary().loc["sync_without_slow", "gradient_steps"] == 3 * 199
-
-
-@pytest.mark.sample("timing only")
-@pytest.mark.parametrize(
-    ("command", "sections"),
-    [
-        ("run --controls --no-gradients", {}),
-        ("run --controls", {}),
-        ("tune --controls --seeds=1", {"sweep": {"network.latency_s": [0]}}),
-        ("map --vary network.latency_s=1ms --seeds=5", {}),
-    ],
-    ids=["timing only", "run", "tune", "map"],
-)
-def test_work_of_gossim_0_5_keeps_its_controls(command, sections, tmp_path, monkeypatch, caplog):
-    (tmp_path / "task.yaml").write_text(yaml.safe_dump(TASK | ONE_SLOW_LINK | sections))
-    words = [*command.split(), "task.yaml", "--jobs=1", "--out=out"]
-    with monkeypatch.context() as patch:
-        patch.setattr(with_controls, "__defaults__", (ControlRules05,))
-        patch.setattr("gossim.decide.map.cells.entrants_of", lambda cluster: earlier_entrants(cluster, ControlRules05))
-        assert gossim_command(*words, cwd=tmp_path).returncode == 0
-    for file in tmp_path.glob("out/cells/*/*.json"):
-        file.write_text(file.read_text().replace(gossim.__version__, "0.5.0.dev0"))
-    files = set(tmp_path.rglob("*"))
-    again = gossim_command(*words, cwd=tmp_path)
-    assert again.returncode == 0, again.stderr
-    assert ControlRules05.CAVEAT in " ".join((again.stdout + again.stderr + caplog.text).split())
-    assert set(tmp_path.rglob("*")) == files

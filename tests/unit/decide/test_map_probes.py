@@ -1,7 +1,6 @@
 """The cells of a new map have the default probes of a run. Those of an older map keep their even ones."""
 
 import gossim
-from gossim.compat.map_entrants import with_even_probes
 from gossim.decide.map.cells import _describes
 from gossim.decide.map.grid import cell_scenario, grid_over
 
@@ -30,11 +29,9 @@ def test_each_cell_states_the_probes_of_its_run():
     ]
 
 
-def test_stated_probes_and_those_of_an_older_map_stay():
+def test_stated_probes_stay():
     stated = gossim.load(RACE | {"probe": {"every_s": 2}})
     assert grids_of_cells(stated) == [{"every_s": 2}] * 2
-    assert grids_of_cells(with_even_probes(stated)) == [{"every_s": 2}] * 2
-    assert grids_of_cells(with_even_probes(gossim.load(RACE))) == [{"every_s": 5}] * 2
 
 
 def test_a_cell_keeps_an_unknown_file_only_while_that_describes_its_scenario(tmp_path):

@@ -13,7 +13,6 @@ import gossim
 from gossim.algorithms import ALGORITHMS
 from gossim.analysis import load_dataset
 from gossim.analysis.measures.trivial_predictor import trivial_scores
-from gossim.compat.rankings import effect_of_retuning, moves
 from gossim.decide.ranking import findings
 from gossim.decide.ranking.benchmarks import alone, benchmark_scenarios, benchmarks_file
 from gossim.decide.ranking.chart import draw_chart
@@ -222,15 +221,6 @@ def test_a_benchmark_that_needs_no_communication_says_so():
     controls = {"no_communication": BASE * NOISE, "one_worker": 3 * BASE * NOISE}
     assert "to beat no_communication, so" in findings.warning(scores(a=BASE, **controls))
     assert findings.warning(scores(a=BASE / 2, **controls)) == ""
-
-
-def test_moves_are_counted_among_the_retuned_leaders():
-    first = scores(a=BASE, b=2 * BASE, c=3 * BASE, d=4 * BASE, e=5 * BASE)
-    again = scores(a=4 * BASE, b=2 * BASE, c=3 * BASE, e=BASE)
-    assert moves(first, again) == {"a": 2, "b": 1, "c": 1}
-    assert "change by up to 300%" in list(effect_of_retuning(first, again))[-1]
-    at_once = scores(a=0 * BASE, b=0 * BASE)
-    assert "change by up to 0%" in list(effect_of_retuning(at_once, at_once))[-1]
 
 
 @pytest.mark.parametrize(("end_s", "outcome"), [(20, "higher"), (5, "unresolved")])

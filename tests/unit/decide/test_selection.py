@@ -5,7 +5,6 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from gossim.compat.advice_0_11 import Selector011
 from gossim.decide.advice.candidates import settings_of, steps_per_s
 from gossim.decide.advice.fastest_machine import fastest_drawn_factor, fastest_drawn_machine
 from gossim.decide.advice.selection import WITHOUT_SLOWEST, CandidateSelector
@@ -93,15 +92,15 @@ def test_both_ddp_and_diloco_overlap_if_workers_can_fail():
 
 
 @pytest.mark.slow
-def test_under_erratic_delays_the_collective_is_chosen_from_many_draws():
+def test_under_erratic_delays_the_collective_is_chosen_from_many_draws(monkeypatch):
     jitter = {"distribution": "lognorm", "s": 2, "scale": 0.01}
     network = {"latency_s": 0.001, "bandwidth_bytes_per_s": 1e7, "sharing": "fair", "message_bytes": 100_000}
     sections = {"workers": 8, "problem": "none", "compute": {"time_s": 0.1}, "network": network | {"jitter_s": jitter}}
-    earlier = Selector011(sections)
-    arms = {"many": CandidateSelector(sections).algorithms["ddp"].arm, "one": earlier.algorithms["ddp"].arm}
+    arms = {"many": CandidateSelector(sections).algorithms["ddp"].arm}
+    monkeypatch.setattr("gossim.controls.synchronous.draws_for", lambda cluster: 1)
+    arms["one"] = CandidateSelector(sections).algorithms["ddp"].arm
     speeds = steps_per_s(sections | {"seed": 100}, arms, 300)
     assert speeds["many"] > 1.1 * speeds["one"]
-    assert "one draw" in " ".join(earlier.notes)
 
 
 def test_a_log_that_ends_early_gives_the_time_of_a_whole_step(tmp_path):
