@@ -68,7 +68,6 @@ nav:
       - Measures of consensus: reference/consensus.md
       - Algorithms: reference/algorithms.md
       - Worker methods: reference/worker_methods.md
-      - Methods on rows: reference/rows.md
       - Python API:
           - Run, load, results: reference/api/index.md
           - Scenario: reference/api/scenario.md

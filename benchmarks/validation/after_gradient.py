@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Generator
 from typing import Any
 
+from gossim.algorithms import Worker
 from gossim.algorithms.adpsgd import ADPSGD
-from gossim.sim.nodes.worker import Worker
 
 
 class AveragesAfterGradient(ADPSGD):
@@ -17,13 +17,12 @@ class AveragesAfterGradient(ADPSGD):
 
     def worker(self, w: Worker) -> Generator[Any, Any, None]:
         while (peer := w.random_peer()) is not None:
-            sent = w.draft(w.row)
-            asked = w.ask(peer, "average", [w.row], by_lot=False)
-            gradient, computed = w.gradient(), w.compute()
-            answer = yield from w.answered(asked, computed)
-            yield computed
+            sent = w.x
+            asked = w.ask(peer, "average", [sent], by_lot=False)
+            computing = w.compute_gradient(counts=False, wait=False)
+            answer = yield from w.answered(asked, computing)
+            gradient = yield from computing
             assert answer is not None  # there is no timeout
-            w.combine(w.row, (1.0, w.row), (0.5, answer.row), (-0.5, sent))
-            w.use_up(answer)
-            w.drop(sent)
+            w.x = w.x + answer.vectors[0] / 2 - sent / 2
+            w.count_step()  # only now, so that this step does not add to the staleness of the answer
             w.step(gradient)

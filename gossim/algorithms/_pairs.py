@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ..sim.network.message import Message
+from ..sim.nodes.node import Deferred
 from ..sim.nodes.rpc import Reply
 from ..sim.nodes.worker import Worker
 from ..sim.vectors.values import Vector
@@ -53,5 +54,5 @@ class PairAverage:
         received = request.vectors[0]
         offered = self.w.x if self.sent is None else self.w.x + received / 2 - self.sent / 2
         sent = self.w.compress(offered, compression)
-        reply(sent.lease().row, size_bytes=self.w.size_of(sent))  # as a row, it counts as merged only in `settle`
+        reply(Deferred(sent.lease().row), size_bytes=self.w.size_of(sent))  # it counts as merged only in `settle`
         self.move(received, sent)

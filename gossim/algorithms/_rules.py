@@ -16,13 +16,13 @@ from ..limits import REPLAYED_MESSAGES
 from ..schema.violations import truncated_yaml
 from ..settings import Settings
 from ..sim.collectives.by_messages import has_too_many_messages, suited_to
-from ..sim.collectives.registry import NO_NOISE_IN_COLLECTIVES
 from ..sim.inspection.capabilities import is_strict
 from ..sim.nodes.group import BACKWARD_SHARE, GroupOptions, gathering
 from ..sim.nodes.traits import Trait
 from ..sim.nodes.worker import methods_with
 from ..sim.state.context import Call
 from ._compression import Compression, LowRank
+from ._preview import is_built_in
 
 if TYPE_CHECKING:
     from ._base import Algorithm
@@ -37,6 +37,7 @@ NEEDS_REPLY_TIMEOUT = "must have a timeout_s if workers can fail or messages can
 OR_HEARTBEATS = (
     "; alternatively, set heartbeat_timeout_s in the scenario, which lets all arms continue without failed workers"
 )
+NO_NOISE_IN_COLLECTIVES = "uses an all-reduce, in whose partial sums noise is not modelled; set it to 0 in this arm"
 LOSES_EVERY_MESSAGE = "retransmits until every message arrives, but the network loses every message"
 
 
@@ -45,8 +46,8 @@ class Objection(NamedTuple):
 
     Attributes:
         text: The reason, as a phrase about the algorithm.
-        kind: `reject` if the scenario cannot run. `strict` if it cannot work, but ran in an earlier release; see
-            `is_strict`. `warn` if it may mislead.
+        kind: `reject` if the scenario cannot run. `strict` if it cannot work, but a short algorithm in the tutorial or
+            the playground may still try it; see `is_strict`. `warn` if it may mislead.
         path: The key of the arm that it concerns.
         value: The value of that key, unless it is the algorithm.
     """
@@ -62,21 +63,16 @@ class Objection(NamedTuple):
         return self.text if self.value is None else f"{'.'.join(map(str, self.path))} = {self.value}: {self.text}"
 
 
-def objections(
-    algorithm: Algorithm, settings: Settings, calls: Sequence[Call], stated: Sequence[Call] = ()
-) -> list[Objection]:
-    """Return the objections to an algorithm that makes these calls, without repetitions, as `reject` or `warn`.
-
-    A family class of an earlier release has `stated` further calls, whose own rules its `unfit` applies.
-    """
+def objections(algorithm: Algorithm, settings: Settings, calls: Sequence[Call]) -> list[Objection]:
+    """Return the objections to an algorithm that makes these calls, without repetitions, as `reject` or `warn`."""
     methods = {call.method for call in calls}
     collected = [*_requirements(algorithm, settings, methods), *_unused_fields(algorithm, settings, methods)]
     for call in calls:
         if call.method in RULES:
             collected += RULES[call.method](call.options, algorithm, settings)
-    collected += _of_messages(algorithm, settings, [*calls, *stated])
+    collected += _of_messages(algorithm, settings, calls)
     collected += _rounds_with_group(settings, calls)
-    is_rejected = is_strict(algorithm)
+    is_rejected = is_strict(algorithm) or any(map(is_built_in, type(algorithm).__mro__))
     settled = {}
     for objection in collected:
         if objection.kind == "strict" and is_rejected:
@@ -169,10 +165,10 @@ def _round(options: Options, algorithm: Algorithm, settings: Settings) -> Iterat
         if settings.faults and not algorithm.all_up:
             rule = "must have a timeout_s if workers can fail: a neighbour's message may never arrive"
             yield from _unless_detected(settings, rule)
-    yield from (Objection(text, "warn") for text in round_cautions(algorithm, settings))
+    yield from (Objection(text, "warn") for text in _round_cautions(algorithm, settings))
 
 
-def round_cautions(algorithm: Algorithm, settings: Settings) -> list[str]:
+def _round_cautions(algorithm: Algorithm, settings: Settings) -> list[str]:
     """Return what goes wrong if rounds continue without a message."""
     cautions = []
     if settings.loses_messages:
@@ -282,21 +278,19 @@ def _all_mean(options: Options, algorithm: Algorithm, settings: Settings) -> Ite
     if may_fail(settings) and options["timeout_s"] is None:
         rule = "must have a timeout_s if workers can fail: `w.all_mean` would notice a failure at once"
         yield from _unless_detected(settings, rule, is_reliable=True)
-    collective = options["collective"]
-    if collective is None or is_strict(algorithm):
-        collective = group_options(options, settings).collective
-        yield from _simulated_messages(options["collective"], settings)
+    collective = group_options(options, settings).collective
+    yield from _simulated_messages(options["collective"], settings)
     yield from _formula_under_replay(collective, settings)
     if not collective.in_front:
         rule = "is not supported, because each all-reduce decides what follows it"
         yield Objection(f"collective.barrier = false: {rule}", "strict")
-    if reason := unfit_group(GroupOptions(collective), settings):
+    if reason := _unfit_group(GroupOptions(collective), settings):
         yield Objection(reason, "strict")
 
 
 def _group(options: Options, algorithm: Algorithm, settings: Settings) -> Iterator[Objection]:
     group = group_options(options, settings)
-    if reason := _unfit_kind(group, settings) or _unfit_aggregate(group, settings) or unfit_group(group, settings):
+    if reason := _unfit_kind(group, settings) or _unfit_aggregate(group, settings) or _unfit_group(group, settings):
         yield Objection(reason, "reject")
     yield from _simulated_messages(options["collective"], settings)
     yield from _formula_under_replay(group.collective, settings)
@@ -383,7 +377,7 @@ def _unfit_aggregate(group: GroupOptions, settings: Settings) -> str | None:
     return f"aggregate = {aggregate.name}: {rule}"
 
 
-def unfit_group(group: GroupOptions, settings: Settings, gathers: bool | None = None) -> str | None:
+def _unfit_group(group: GroupOptions, settings: Settings) -> str | None:
     """Return why an all-reduce cannot use its collective, buckets and compression, or None if it can."""
     collective = group.collective
     if group.buckets is not None and group.compresses:
@@ -393,7 +387,7 @@ def unfit_group(group: GroupOptions, settings: Settings, gathers: bool | None = 
         rule = "starts before the participants are known, so it cannot be combined with backup"
         return f"buckets = {truncated_yaml(group.buckets)}: {rule}"
 
-    if (group.gathers if gathers is None else gathers) and gathering(collective) is collective:
+    if group.gathers and gathering(collective) is collective:
         return (
             f"compression = {group.compression.name if group.compression else 'none'}: needs collective: ring, which "
             f"can all-gather compressed vectors; '{collective.name}' sums them in transit"

@@ -8,9 +8,4 @@ One module here decides which rules apply to each kind of stored work. For new w
 - `releases` recognizes a release, and `earlier_work` keeps work that cannot continue beside its replacement.
 - `unobserved` and `widened_inputs` interpret old tasks.
 - `speedups_0_1` has a function that old examples import from `gossim.plots`.
-
-`gossim.algorithms` imports the remaining modules when a program needs them:
-
-- `families`, `compressing` and `exchange`: the base classes and helpers of algorithms on rows.
-- `subclasses`: keeps the subclasses of built-in algorithms working.
 """

@@ -41,8 +41,6 @@ from .kernels import clip_norm, clipped_mean, initial_weights, muon_step, noise,
 from .low_rank import power_step, projection
 from .torch_steps import torch_step
 
-__all__ = ["FUNCTIONS", "columns"]
-
 DCT_ERROR_EPS = 32
 """The error bound of a DCT and its inverse, in units of machine epsilon times the largest entry of a block."""
 

@@ -14,10 +14,7 @@ from ..errors import AlgorithmError
 MANY_TERMS = 4
 """A `Combine` adds its terms from left to right. One with more terms than this is a matrix product instead."""
 
-NO_ARITHMETIC = (
-    "a row is an integer handle, so arithmetic on it does not compute with its numbers: use vectors, such as `w.x`, "
-    "`yield from w.compute_gradient()` and `w.vector(row)`"
-)
+NO_ARITHMETIC = "a row is an integer handle, so arithmetic on it does not compute with its numbers: use `w.x`"
 
 
 class Row(int):

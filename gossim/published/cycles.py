@@ -35,21 +35,16 @@ class PairsInCycles(Algorithm):
         cycle_s = w.context.settings.compute.time_s
         assert isinstance(cycle_s, float)
         while True:
-            gradient = w.gradient()
-            computed = w.compute()
+            computing = w.compute_gradient(wait=False)
             yield w.wait(cycle_s * w.rng.random())
             peer = w.random_peer()
             if peer is not None:
-                sent = w.draft(w.row)
+                sent = w.x
                 answer = yield w.ask(peer, "average", [sent])
-                w.combine(w.row, (1.0, w.row), (0.5, answer.row), (-0.5, sent))
-                w.use_up(answer)
-                w.drop(sent)
-            yield computed
-            w.step(gradient)
+                w.x = w.x + answer.vectors[0] / 2 - sent / 2
+            w.step((yield from computing))
 
     def average(self, other: Worker, message: Message, reply: Reply) -> None:
         """Handle a request on the neighbour: reply with its x, then move it halfway towards the sender's."""
-        reply(other.row)
-        other.combine(other.row, (0.5, other.row), (0.5, message.row))
-        other.use_up(message)
+        reply(other.x)
+        other.x = other.x / 2 + message.vectors[0] / 2

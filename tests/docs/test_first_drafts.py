@@ -158,24 +158,24 @@ def test_the_error_says_where_must_average_belongs():
 
 
 class OnlyGossips(gossim.Algorithm):
-    computes: bool = True
+    waits: bool = True
     first_step_after: int = 10**9
 
     def worker(self, w):
         for _ in range(self.first_step_after):
-            if self.computes:
-                yield w.compute()
+            if self.waits:
+                yield w.wait(1)
             w.x = yield from w.gossip(w.x)
         while True:
             w.step((yield from w.compute_gradient()))
 
 
 @pytest.mark.system
-@pytest.mark.parametrize("computes", [True, False])
-def test_a_long_warm_up_finishes_with_one_warning(computes, caplog):
+@pytest.mark.parametrize("waits", [True, False])
+def test_a_long_warm_up_finishes_with_one_warning(waits, caplog):
     scenario = AVERAGING | {"workers": 10, "topology": "ring", "until": {"steps": 5}, "network": {"latency_s": 0.01}}
     for rounds, warnings in ((1500, 0), (2300, 1)):
-        late = OnlyGossips(computes=computes, first_step_after=rounds)
+        late = OnlyGossips(waits=waits, first_step_after=rounds)
         results = gossim.run(scenario | {"arms": [late], "repeats": 2}, quiet=True, jobs=1)
         assert results.summary()["gradient_steps"].item() == 50
         assert caplog.text.count("has not computed a gradient in over 2,000 rounds") == warnings
@@ -188,5 +188,5 @@ def test_a_run_without_steps_warns_while_it_runs(monkeypatch):
 
     monkeypatch.setattr(logging.getLogger("gossim"), "handle", interrupt)
     scenario = AVERAGING | {"workers": 10, "topology": "ring", "until": {"steps": 5}, "network": {"latency_s": 0.01}}
-    with pytest.raises(KeyboardInterrupt, match=r"gossip are no steps.*set until.time_s"):
+    with pytest.raises(KeyboardInterrupt, match=r"gossip is no step.*set until.time_s"):
         gossim.run(scenario | {"arms": [OnlyGossips()]}, quiet=True, jobs=1)

@@ -16,18 +16,16 @@ import pytest
 
 import gossim
 from gossim import schema
-from gossim.algorithms import Capability, Vector
+from gossim.algorithms import Capability, Message, Vector
 from support.commands import ENVIRONMENT, ROOT, gossim_command
 from support.drawing import no_figures
-from support.examples import copy_examples
 from support.processes import ran
 from support.scenarios import needs_yield_from, only_arm, world_of
 
 PAGES = {
-    Path(name).stem: (ROOT / "docs" / name).read_text(encoding="utf-8").partition("<!-- tools/manual/")[0]
-    for name in ("tutorials/write_your_own_algorithm.md", "reference/worker_methods.md", "reference/rows.md")
+    Path(name).stem: (ROOT / "docs" / name).read_text(encoding="utf-8")
+    for name in ("tutorials/write_your_own_algorithm.md", "reference/worker_methods.md")
 }
-"""The pages without their generated parts."""
 
 GUIDE = "\n".join(PAGES.values())
 CALLS = {
@@ -52,8 +50,7 @@ def printed_by(directory: Path, script: str) -> str:
 @pytest.fixture(scope="module")
 def reader(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, list[str]]:
     """Save the blocks that start with a file name, and run the commands. Returns the directory and the output."""
-    directory, outputs, tested = tmp_path_factory.mktemp("reader"), [], ["test_low_level.py"]
-    copy_examples(directory, "clipped.py", "growing.py", *tested)
+    directory, outputs, tested = tmp_path_factory.mktemp("reader"), [], []
     for language, block in BLOCKS:
         if language == "sh":
             for line in block.splitlines():
@@ -87,39 +84,36 @@ def test_the_guides_algorithm_runs_and_its_tests_pass(
     assert "valid; arms plain, triggered" in validated
     assert "plain" in ran
     assert "triggered" in ran
-    assert "5 passed" in tested
+    assert "3 passed" in tested
     monkeypatch.syspath_prepend(directory)
     results = gossim.Results.open(directory / "runs" / "ring")
     assert results.scenario.arms["triggered"].algorithm.name == "triggered:Triggered"
     assert (directory / "runs" / "rarely" / "probes.parquet").is_file()
 
 
-def test_the_pages_for_newcomers_use_no_rows() -> None:
-    on_vectors, _, further = PAGES["worker_methods"].partition("## Further calls")
-    low_level = set(re.findall(r"`w\.(\w+)", further + PAGES["rows"]))
-    low_level -= set(re.findall(r"`w\.(\w+)", on_vectors))
-    assert {"gradient", "compute", "combine", "draft", "row"} <= low_level
+def test_the_pages_for_newcomers_use_no_further_calls() -> None:
+    usual, _, further = PAGES["worker_methods"].partition("## Further calls")
+    rare = set(re.findall(r"`w\.(\w+)", further))
+    rare -= set(re.findall(r"`w\.(\w+)", usual))
+    assert {"answered", "gather"} <= rare
     examples = [ROOT / "docs" / name for name in re.findall(r"examples/\w+\.py", PAGES["write_your_own_algorithm"])]
     for path in [*examples, *ROOT.glob("docs/tutorials/*.md"), *ROOT.glob("analysis/*.ipynb")]:
-        assert low_level & set(re.findall(r"\bw\.(\w+)", path.read_text(encoding="utf-8"))) == set(), path
+        assert rare & set(re.findall(r"\bw\.(\w+)", path.read_text(encoding="utf-8"))) == set(), path
 
 
 def test_every_method_in_the_guide_exists() -> None:
     """This includes the attributes of workers and messages."""
     arm = only_arm()
     worker = world_of(arm).workers[0]
-    worker.accompany(0.0)  # creates `companion`
     methods = set(re.findall(r"`w\.(\w+)", GUIDE))
     assert len(methods) > 25
     for method in methods:
         assert method in dir(worker), method
     for method in re.findall(r"`v\.(\w+)", GUIDE):
         assert method in dir(Vector), method
-    assert {"gradient", "compute", "step", "push", "pull", "merge", "mix", "ask", "draft", "combine", "drop"} <= set(
-        CALLS
-    )
-    for part in ("sender", "vectors", "row", "rows", "alpha", "round", "version", "note"):
-        assert part in dir(worker.pack(1, worker.row))
+    assert {"compute_gradient", "step", "push", "pull", "merge", "mix", "ask"} <= set(CALLS)
+    for part in ("sender", "vectors", "alpha", "round", "version", "note"):
+        assert part in dir(Message)
     for kind in ("Probability", "Count", "Index", "Positive", "NonNegative"):
         assert f"`{kind}`" in GUIDE
         assert kind in schema.__all__
@@ -148,7 +142,7 @@ def test_the_tables_say_which_methods_need_yield_from() -> None:
     for name, keyword in re.findall(r"^\| `w\.(\w+)\(.*?` \| ?(\w*) \|", GUIDE, re.MULTILINE):
         assert hasattr(worker, name)
         assert (keyword == "yes") == needs_yield_from(name), name
-    assert len(CALLS) > 60
+    assert len(CALLS) > 45
     for name, column in CALLS.items():
         assert (column == "yield from") == needs_yield_from(name), name
 

@@ -171,7 +171,6 @@ PUBLIC = (
     "gossim.theory",
     "gossim.profiling",
     "gossim.algorithms",
-    "gossim.execute.functions",
     "gossim.analysis",
     "gossim.plots",
     "gossim.report",

@@ -186,7 +186,6 @@ def test_every_public_name_is_explained(pages: dict[str, Page]) -> None:
 @pytest.mark.system
 def test_every_verb_of_the_guide_is_in_the_reference(pages: dict[str, Page]) -> None:
     guide = (ROOT / "docs" / "reference" / "worker_methods.md").read_text("utf-8")
-    guide += (ROOT / "docs" / "reference" / "rows.md").read_text("utf-8").partition("<!-- tools/manual/")[0]
     rows = re.findall(r"^\| .+", guide, re.MULTILINE)
     verbs = {verb for row in rows for verb in re.findall(r"`w\.(\w+)", row)}
     explained = {place.rpartition(".")[2] for place in pages["reference/api/worker.html"].ids}

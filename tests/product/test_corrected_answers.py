@@ -95,12 +95,13 @@ class Inheriting(ALGORITHMS["dpsgd"]):
 
 @pytest.mark.parametrize(
     ("kind", "rounds", "is_warned"),
-    [(Named, 1, False), (Ignoring, 1, True), (Repeating, 3, False), (Inheriting, 3, False)],
+    [(Named, 1, False), (Ignoring, 3, True), (Repeating, 3, False), (Inheriting, 3, False)],
 )
 def test_only_an_algorithm_that_declares_its_rounds_has_them(kind, rounds, is_warned):
     scenario = gossim.load(AVERAGING | {"arms": {"mine": kind(gossip_rounds=3)}})
     assert scenario.arms["mine"].gossip_rounds == rounds
-    assert any("gossip_rounds = 3: has no effect" in warning for warning in scenario.warnings) == is_warned
+    (entry,) = gossim.run(scenario.override({"until": {"steps": 8}})).manifest["runs"]
+    assert any("not 3 times; `gossip_rounds`" in warning for warning in entry.get("warnings", [])) == is_warned
 
 
 @pytest.mark.parametrize(

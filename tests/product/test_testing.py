@@ -9,6 +9,7 @@ import torch
 
 import gossim
 from gossim import Algorithm, RunError, ScenarioError
+from gossim.algorithms import Vector
 from gossim.testing import check_algorithm, events, trajectory
 from support.algorithms import ALGORITHMS, PLAIN_ALONE
 from support.scenarios import only_arm, scenario
@@ -30,8 +31,7 @@ class Push(Algorithm):
     def worker(self, w: Any) -> Any:
         while True:
             self.take(w)
-            gradient = w.gradient()
-            yield w.compute()
+            gradient = yield from w.compute_gradient(counts=False)
             self.step(w, gradient)
             if not w.alone and w.rng.random() < 0.5:
                 yield from self.send(w, w.random_peer())
@@ -40,8 +40,9 @@ class Push(Algorithm):
         for message in w.receive():
             w.merge(message)
 
-    def step(self, w: Any, gradient: int) -> None:
+    def step(self, w: Any, gradient: Vector) -> None:
         w.step(gradient)
+        w.count_step()
 
     def send(self, w: Any, peer: int) -> Any:
         w.push(peer)
@@ -50,24 +51,23 @@ class Push(Algorithm):
 
 class LosesWeight(Push):
     def send(self, w: Any, peer: int) -> Any:
-        w.halved()
+        w.alpha /= 2
         yield from ()
 
 
-class KeepsRows(Push):
-    def step(self, w: Any, gradient: int) -> None:
-        w.draft(w.row)
-        w.step(gradient)
+class History(list[Vector]):
+    def __init__(self, w: Any):
+        super().__init__()
+
+
+class KeepsVectors(Push):
+    def step(self, w: Any, gradient: Vector) -> None:
+        w.state(History).append(w.x)
+        super().step(w, gradient)
 
 
 class NeverReceives(Push):
     def take(self, w: Any) -> None: ...
-
-
-class ReadsAFreedRow(Push):
-    def step(self, w: Any, gradient: int) -> None:
-        w.drop(gradient)
-        w.combine(w.row, (1.0, w.row), (-0.1, gradient))
 
 
 class WaitsForEver(Push):
@@ -90,19 +90,19 @@ class WaitsForLostAnswers(Push):
 
 
 class StepsTwice(Push):
-    def step(self, w: Any, gradient: int) -> None:
-        w.combine(w.row, (1.0, w.row), (-0.1, gradient))
-        w.step(gradient)
+    def step(self, w: Any, gradient: Vector) -> None:
+        w.x -= 0.1 * gradient
+        super().step(w, gradient)
 
 
 class ReadsTheTimeline(Push):
     def step(self, w, gradient):
         w.step(gradient, scale=1.0 if w.context.timeline.full else 0.5)
+        w.count_step()
 
 
 class NeverSteps(Push):
-    def step(self, w: Any, gradient: int) -> None:
-        w.drop(gradient)
+    def step(self, w: Any, gradient: Vector) -> None: ...
 
 
 @pytest.mark.parametrize("faults", [False, True])
@@ -114,9 +114,8 @@ def test_a_correct_algorithm_passes_the_check(faults: bool) -> None:
     ("wrong", "faults", "error", "expected"),
     [
         (LosesWeight(), False, AssertionError, "the weights sum to"),
-        (KeepsRows(), False, AssertionError, "the rows in use grow from at most"),
+        (KeepsVectors(), False, AssertionError, "the rows in use grow from at most"),
         (NeverReceives(), False, AssertionError, "the rows in use grow from at most"),
-        (ReadsAFreedRow(), False, RuntimeError, "was used after it was freed"),
         (WaitsForEver(), False, RunError, "is deadlocked"),
         (OneWaitsForEver(), False, AssertionError, "worker 0 computes nothing after 12 s: it appears to wait forever"),
         (WaitsForLostAnswers(), True, RunError, "is deadlocked"),

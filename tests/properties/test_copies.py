@@ -19,8 +19,7 @@ from support.drawn_scenarios import drawn_with_accounts
 
 pytestmark = pytest.mark.system
 
-ROW_METHODS = {"row", "rows", "context", "draft", "drop", "combine", "apply", "pack", "post", "gradient", "compute"}
-ROW_METHODS |= {"use_up", "give_back", "allreduce", "vector"}
+INTERNALS = {"row", "rows", "context"}
 
 
 @pytest.mark.parametrize("name", ALGORITHMS)
@@ -31,7 +30,7 @@ def test_a_file_uses_only_public_names_and_no_rows(name):
             assert node.module in ("gossim.algorithms", "gossim.schema")
             assert {alias.name for alias in node.names} <= set(sys.modules[node.module].__all__)
     attributes = {node.attr for node in ast.walk(tree) if isinstance(node, ast.Attribute)}
-    assert not attributes & ROW_METHODS
+    assert not attributes & INTERNALS
     assert ALGORITHMS[name].__bases__ == (gossim.Algorithm,)
     assert Capability.STATELESS in capabilities_of(ALGORITHMS[name])
 

@@ -89,7 +89,9 @@ def test_tables_and_verdicts_are_the_same_with_every_shortcut_and_with_none(name
             assert (found is None) == (expected is None), (label, edit)
             if found is None:
                 continue
-            shortcuts = capabilities_of(found.scenario.arms["arm"].algorithm) & Capability.FAST
+            shortcuts = capabilities_of(found.scenario.arms["arm"].algorithm) & (
+                Capability.PLANNED_STEPS | Capability.STATELESS
+            )
             assert bool(shortcuts) == (edit != "no_shortcut")
             for table in ("probes", "workers", "activities", "exchanges"):
                 one, other = getattr(found, table), getattr(expected, table)

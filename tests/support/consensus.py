@@ -33,16 +33,12 @@ class Averaging(Algorithm):
 
     def worker(self, w: Any) -> Any:
         while True:
-            gradient = w.gradient()
-            yield w.compute()
-            w.step(gradient)
+            w.step((yield from w.compute_gradient()))
             if w.rng.random() < self.chance:
                 other = w.peers.workers[w.random_peer()]
-                mean = w.draft(w.row)
-                w.combine(mean, (0.5, w.row), (0.5, other.row))
-                w.combine(w.row, (1.0, mean))
-                other.combine(other.row, (1.0, mean))
-                w.drop(mean)
+                mean = w.x / 2 + other.x / 2
+                w.x = mean
+                other.x = mean
 
 
 class Apart(Reference):

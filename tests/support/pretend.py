@@ -151,7 +151,7 @@ class Pretend:
         real = resolve_name("gossim.sim.nodes.messaging.Messaging.merge")
 
         def merge(worker, message):
-            worker.combine(worker.row, (0.5, worker.row), (0.5, message.row))
+            worker._combine(worker.row, (0.5, worker.row), (0.5, message.row))
             real(worker, message)
 
         self._set("gossim.sim.nodes.messaging.Messaging.merge", merge)

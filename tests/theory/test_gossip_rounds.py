@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import ClassVar
-
 import numpy as np
 import pytest
 
@@ -126,31 +124,10 @@ class Plain(DPSGD):
     pass
 
 
-class WithMethod(Plain):
-    def gossip_rounds(self, w):
-        yield from super().worker(w)
-
-    def worker(self, w):
-        yield from self.gossip_rounds(w)
-
-
-class WithConstant(DPSGD):
-    gossip_rounds: ClassVar[int] = 3
-
-    def average(self):
-        raise NotImplementedError
-
-
 @pytest.mark.parametrize(
-    ("algorithm", "rounds"),
-    [
-        (WithField(), 1),
-        (WithRequiredField(gossip_rounds=3), 1),
-        (WithMethod(), 1),
-        (WithConstant(), 1),
-        (Plain(gossip_rounds=3), 3),
-    ],
-    ids=["field", "required field", "method", "constant", "inherited"],
+    "algorithm",
+    [WithField(), WithRequiredField(gossip_rounds=3), Plain(gossip_rounds=3)],
+    ids=["field", "required field", "inherited"],
 )
-def test_a_subclass_with_a_member_of_that_name_keeps_its_results(algorithm, rounds):
-    np.testing.assert_allclose(run(algorithm).values()[-1], in_numpy(ORDERS[0], rounds), atol=1e-12)
+def test_a_subclass_has_the_rounds(algorithm):
+    np.testing.assert_allclose(run(algorithm).values()[-1], in_numpy(ORDERS[0], 3), atol=1e-12)

@@ -1,6 +1,6 @@
 """Generate the tables of the reference, and insert the commands' help into the site.
 
-Run this file to write the pages on keys, worker methods, rows, figures, columns, limits and packages again.
+Run this file to write the pages on keys, worker methods, figures, columns, limits and packages again.
 """
 
 import ast
@@ -30,8 +30,6 @@ from gossim.schema.describe import (
 
 ROOT = Path(__file__).resolve().parents[2]
 API = ROOT / "docs" / "reference" / "api"
-ROWS = API.parent / "rows.md"
-WRITTEN_BELOW = "<!-- tools/manual/listings.py writes what follows -->"
 HELP = "<!-- the help of each command -->"
 
 KEYS_INTRODUCTION = """\
@@ -56,8 +54,6 @@ This page describes each call that an algorithm can make. For an overview, start
 - A **node** is a worker or the parameter server. Messages wait in a node's **mailbox** until the node takes them.
 - A **vector** has one element per parameter of the model. A **scalar** is a single value that is computed from vectors,
   such as a norm. Both are computed lazily, unlike an ordinary Python **number**.
-- A **row** is a handle to the storage of one vector, in [the low-level interface](../rows.md). To
-  **release** a row means to give up this storage.
 - An **event** is a SimPy event, for which a worker waits with `yield`.
 - A round of an all-reduce **closes** when it stops accepting contributions.
 - W is the mixing matrix, α is a worker's mixing weight, and Q(v) is the compressed form of a vector v.
@@ -150,27 +146,13 @@ def methods_page() -> str:
     return (API.parent / "worker_methods.md").read_text(encoding="utf-8")
 
 
-def rows_introduction() -> str:
-    return ROWS.read_text(encoding="utf-8").partition(WRITTEN_BELOW)[0]
-
-
-def row_members() -> list[str]:
-    """Return the members of a worker that only the page on rows names."""
-    usual = members_named("w", methods_page())
-    return [name for name in members_named("w", rows_introduction()) if name not in usual]
-
-
 def method_tables() -> str:
     """Describe the public members, which are those that the page on worker methods names."""
     sections = [METHODS_INTRODUCTION]
     for variable, cls in {"w": Worker, "group": Group, "server": Server}.items():
         sections.append(member_tables(variable, cls, members_named(variable, methods_page())))
-    fields = ["vectors", "sender", "note", "alpha", "round", "version", "row", "rows"]
+    fields = ["vectors", "sender", "note", "alpha", "round", "version"]
     sections.append(member_tables("message", Message, fields))
-
-    methods = [name for name in row_members() if inspect.isfunction(getattr(Worker, name, None))]
-    anchors = "".join(f'<span id="w{name}"></span>' for name in methods)  # for links to this page
-    sections.append(f"## Rows\n\n{anchors}\nThe methods on rows have [their own page](../rows.md#worker).\n")
     return "\n".join(sections)
 
 
@@ -212,7 +194,6 @@ def pages() -> dict[Path, str]:
     return {
         API / "keys.md": f"# Keys of a scenario\n\n{note}\n\n{key_tables()}",
         API / "methods.md": f"# Arguments of worker methods\n\n{note}\n\n{method_tables()}",
-        ROWS: f"{rows_introduction()}{WRITTEN_BELOW}\n\n{member_tables('w', Worker, row_members())}",
         API / "figures.md": f"# Figures\n\n{note}\n\n{figure_table()}",
         API / "columns.md": f"# Columns of the tables\n\n{note}\n\n{COLUMNS_INTRODUCTION}\n{column_tables()}",
         API / "limits.md": f"# Size limits\n\n{note}\n\n{LIMITS_INTRODUCTION}\n{limit_table()}",

@@ -120,7 +120,7 @@ class LockstepWorld(World):
         self.steps.on_step = self._count_other_steps
 
     def leave(self, reason: str) -> NoReturn:
-        """Raise OutOfStep. If the algorithm catches it, `windows` raises it again."""
+        """Raise OutOfStep. If the algorithm catches it, `event_loop` raises it again."""
         self._reason = self._reason or f"at {self.clock.now_s:g} s, {reason}"
         self.finished = True
         raise OutOfStep(self._reason)

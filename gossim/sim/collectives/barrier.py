@@ -344,7 +344,7 @@ class AllReduceMean(Membership):
         round_.late[worker] = None
         if worker not in round_.guests:  # the round has not expected an update from a guest
             self.context.updates.discard(worker.index)
-        worker.give_back(row)
+        worker._give_back(row)
         if not meanwhile:
             worker.activity.enter("sending")
 
@@ -459,7 +459,7 @@ class AllReduceMean(Membership):
             self._distribute(round_, mean)
         for worker, joined in round_.joining.items():
             worker.drafts[mean] = None
-            worker.step(mean, own=False)
+            worker._step_with_row(mean, own=False)
             self._admit(worker, joined)
         rows.release(mean)
 
@@ -477,5 +477,5 @@ class AllReduceMean(Membership):
         share_weights(worker for worker in round_.arrived if worker in round_.entered)
 
     def _adopt_mean(self, worker: Member, mean: int) -> None:
-        worker.combine(worker.row, (1.0, mean))
-        worker.drop(mean)
+        worker._combine(worker.row, (1.0, mean))
+        worker._drop(mean)

@@ -139,6 +139,6 @@ class BarrierFreeMean(Averaging):
         yield round_.complete
         worker.drafts[round_.mean] = None
         if round_.weighted:
-            worker.combine(worker.row, (1.0, round_.mean))
-            worker.drop(round_.mean)
+            worker._combine(worker.row, (1.0, round_.mean))
+            worker._drop(round_.mean)
         round_.ended[worker].succeed(round_.mean)

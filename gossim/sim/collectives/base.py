@@ -53,7 +53,7 @@ def mean_row(context: Context, rows: Mapping[Member, int], weighted: bool, decod
     if decode is not None:
         decode(program, mean, terms)
     for worker in arrived:
-        worker.give_back(rows[worker])
+        worker._give_back(rows[worker])
     return mean
 
 
@@ -67,7 +67,7 @@ class Contribution(NamedTuple):
 
 
 class Averaging(ABC):
-    """The low-level form of `Group`. Every member contributes a vector in a row, and receives the mean.
+    """The all-reduce behind a `Group`. Every member contributes a vector in a row, and receives the mean.
 
     A worker calls `enter` when it starts its work for a round, and `arrive` with the result.
 

@@ -38,7 +38,7 @@ class Groups:
     def ask(
         self, worker: Member, size: int, lead: int | None, collective: Collective, timeout_s: float | None
     ) -> simpy.Event:
-        """Return an event whose value is the all-reduce of the worker's group. See `Worker.find_group`."""
+        """Return an event whose value is the all-reduce of the worker's group. See `Worker.group`."""
         asked = self.context.clock.event()
         if worker.index in self.of:
             return asked.succeed(self.of[worker.index])

@@ -31,19 +31,12 @@ class PartialMean:
     decode: Decode | None = None
     stages: tuple[int, ...] = ()
 
-    def __init__(
-        self,
-        context: Context,
-        members: Sequence[Member],
-        collective: Collective,
-        majority: bool,
-        size_bytes: int | None = None,
-    ):
+    def __init__(self, context: Context, members: Sequence[Member], collective: Collective, majority: bool):
         self.context = context
         self.members = members
         self.collective = CollectiveRun(context, collective, 0.0)
         self.majority = majority
-        self.size_bytes = size_bytes
+        self.size_bytes: int | None = None
         self._gradients: dict[Member, list[int]] = {}
         self._waiting: dict[Member, simpy.Event] = {}
         self._missed: set[Member] = set()  # members that were computing when a round ended
@@ -93,7 +86,7 @@ class PartialMean:
         if self.decode is not None:
             self.decode(program, mean, terms)
         for worker, row in contributions:
-            worker.give_back(row)
+            worker._give_back(row)
 
         contributors = [worker for worker, _ in contributions]
         members = [worker.index for worker in self.members]
@@ -114,7 +107,7 @@ class PartialMean:
         rows = self.context.program.rows
         rows.hold(mean, len(self.members))
         for worker in self.members:
-            worker.step(mean, own=False)
+            worker._step_with_row(mean, own=False)
         rows.release(mean)
         for worker in contributors:
             worker.count_step()

@@ -8,7 +8,6 @@ from typing import Any
 
 from ...cluster.collectives.buckets import Overlap
 from ...cluster.collectives.standard import Collective
-from ...errors import RunError
 from ..state.context import Context
 from ..state.protocols import Member
 from .barrier import AllReduceMean
@@ -19,8 +18,6 @@ from .by_messages import suited_to
 from .groups import Groups
 from .partial import PartialMean
 from .values import MeanOfValues
-
-NO_NOISE_IN_COLLECTIVES = "uses an all-reduce, in whose partial sums noise is not modelled; set it to 0 in this arm"
 
 
 class AllReduces:
@@ -60,7 +57,6 @@ class AllReduces:
         overlap: Overlap | None = None,
     ) -> Averaging:
         """Create an all-reduce among these workers: barrier-free, bucketed, or with a plain barrier."""
-        self._require_exact_links()
         common = (self.context, [self.workers[number] for number in members], collective)
         if not collective.in_front and not self.context.machines:
             return BarrierFreeMean(*common, reduction_s_per_byte, overlap)
@@ -72,7 +68,6 @@ class AllReduces:
         """Return the all-reduce of `Worker.all_mean`. It has no fixed members."""
         allreduce = self.by_members.get(())
         if not isinstance(allreduce, MeanOfValues):
-            self._require_exact_links()
             members = [worker for worker in self.workers if worker.takes_part and not worker.finished]
             if self.context.detector.is_on:  # the first round does not wait for those that returned during it
                 members = [worker for worker in members if worker.crashed_at is None] or members
@@ -80,17 +75,11 @@ class AllReduces:
             self.by_members[()] = allreduce
         return allreduce
 
-    def partial(self, collective: Collective, majority: bool, size_bytes: int | None) -> PartialMean:
+    def partial(self, collective: Collective, majority: bool) -> PartialMean:
         """Return the partial all-reduce of all workers."""
         if self._partial is None:
-            self._require_exact_links()
-            self._partial = PartialMean(self.context, self.workers, collective, majority, size_bytes)
+            self._partial = PartialMean(self.context, self.workers, collective, majority)
         return self._partial
-
-    def _require_exact_links(self) -> None:
-        """Raise RunError if the links add noise. Validation rejects this earlier for a subclass of `WithCollective`."""
-        if noise := self.context.settings.link_noise:
-            raise RunError(f"network.noise = {noise:g}: '{self.context.algorithm.name}' {NO_NOISE_IN_COLLECTIVES}")
 
     def crashed(self, worker: Member) -> None:
         """Remove a crashed `worker` from every all-reduce; see `Averaging.crashed`."""

@@ -88,7 +88,7 @@ class MeanOfValues(AllReduceMean):
                 del worker.drafts[mean]
                 return mean
             self._left_out.remove(worker)
-            worker.drop(mean)
+            worker._drop(mean)
             if not self._is_expected(call):
                 return None
 

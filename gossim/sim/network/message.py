@@ -32,7 +32,7 @@ class Message:
     Attributes:
         sender: The index of the sending node.
         receiver: The index of the receiving node.
-        rows: The rows that the message carries.
+        rows: The keys of its vectors in the mapping that `gossim.testing.events` yields.
         alpha: The weight α that the message carries, or None if the algorithm has no weights.
         sent: The time at which it was sent, in ticks (picoseconds).
         round: The sender's round, or None if the algorithm does not need it.
@@ -62,13 +62,11 @@ class Message:
 
     @property
     def vectors(self) -> tuple[Any, ...]:
-        """The vectors and scalars that the message carries. If you use this attribute, you do not have to release the
-        message's rows.
-        """
+        """The vectors and scalars that the message carries."""
         assert self.opener is not None
         return self.opener.open(self)
 
     @property
     def row(self) -> int:
-        """The first row. Most messages have only one."""
+        """The first of its `rows`. Most messages have only one."""
         return self.rows[0]

@@ -127,6 +127,8 @@ def _checked_method(name: str, keyword: str | None) -> Callable[..., Any]:
         if ends_round and worker.taken != worker._last_round_step:
             worker._last_round_step = worker.taken
             worker.round_calls += 1
+        elif ends_round:
+            worker.repeated_round_calls += 1
 
         # An algorithm that loops without taking simulated time would never end.
         now = context.clock.now

@@ -17,6 +17,7 @@ from ..core.clock import Clock
 from ..network.message import Message
 from ..state.protocols import Process
 from ..vectors.values import Vector, as_vector
+from .node import Deferred
 from .round_work import RoundWork
 from .rpc import Answer, Reply, Request
 
@@ -168,7 +169,7 @@ class Clients:
         invitation = Invitation(client, round, self.clock.event())
         self.invited[client] = invitation
         with _as_rows(self.server, vectors) as rows:
-            message = self.server.pack(client, *rows, version=self.server.version, note=invitation)
+            message = self.server._pack(client, *rows, version=self.server.version, note=invitation)
         size_bytes = sum(map(self.server.size_of, vectors))
         context.network.send(message, size_bytes, self.workers[client].take_in, reliable=True)
         if self.timeout_s is not None and self._may_fail:
@@ -294,7 +295,7 @@ def checked_clients(clients: Sequence[int], workers: int) -> set[int]:
 
 
 @contextmanager
-def _as_rows(node: Any, vectors: Sequence[Vector]) -> Iterator[list[int]]:
-    """Provide the row of each vector. A message of rows counts as merged only once it is used, not on arrival."""
+def _as_rows(node: Any, vectors: Sequence[Vector]) -> Iterator[list[Deferred]]:
+    """Provide the row of each vector."""
     leases = [as_vector(vector, "an invitation or its reply", node.context.leases).lease() for vector in vectors]
-    yield [lease.row for lease in leases]
+    yield [Deferred(lease.row) for lease in leases]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 from weakref import WeakSet
 
-from ...errors import AlgorithmError, RunError
+from ...errors import AlgorithmError
 from ..state.protocols import Compression, CoordinateSelection
 from ..vectors.values import Vector, as_vector
 from .node import Node
@@ -27,7 +27,7 @@ def compressed(node: Node, vector: Vector, compression: Compression | None, part
         compression.compress(node, row)
         return _sized_vector(node, row, compression.sent_bytes(node))
     if part is not None:
-        node.apply(row, part, (row,))
+        node._apply(row, part, (row,))
         if compression is not None:
             compression.compress(node, row, part)
     return _sized_vector(node, row, _sent_bytes(node, compression, part))
@@ -99,14 +99,14 @@ class RowCompressor:
         if self.sums_factors and not (droppable or settings.faults or settings.byzantine):
             self.memory = None  # every row counts, so the all-reduce keeps the mean of all e
         elif self.feedback:
-            self.memory = node.draft()
+            self.memory = node._draft()
         else:
             self.memory = None
         if self.memory is not None:
             node.state(_LostFeedbackCheck).add(self)
         self.previous_memory = None  # for `take_back`
         if self.feedback and droppable:
-            self.previous_memory = node.draft()
+            self.previous_memory = node._draft()
 
         self._mean: Any = None
         self._compress = None
@@ -121,26 +121,23 @@ class RowCompressor:
 
     def __call__(self, row: int) -> None:
         """Set v = row + βe, row ← Q(v) and e ← v − Q(v). An all-reduce that sums factors applies Q itself, later."""
-        if self.sums_factors and self._mean is None:
-            raise RunError("low_rank is summed by the all-reduce; call attach(group) on the Compressor before using it")
-
         if self.memory is not None:
             if self.previous_memory is not None:
-                self.w.combine(self.previous_memory, (1.0, self.memory))
-            self.w.combine(row, (1.0, row), (self.feedback, self.memory))
-            self.w.combine(self.memory, (1.0, row))
+                self.w._combine(self.previous_memory, (1.0, self.memory))
+            self.w._combine(row, (1.0, row), (self.feedback, self.memory))
+            self.w._combine(self.memory, (1.0, row))
             if self._mean is not None:
                 self._mean.memories[row] = self.memory
 
         if self._compress is not None:
             self._compress(row)
             if self.memory is not None:
-                self.w.combine(self.memory, (1.0, self.memory), (-1.0, row))
+                self.w._combine(self.memory, (1.0, self.memory), (-1.0, row))
 
     def take_back(self) -> None:
         """Restore e to its value before the last call, because that row was discarded."""
         if self.memory is not None and self.previous_memory is not None:
-            self.w.combine(self.memory, (1.0, self.previous_memory))
+            self.w._combine(self.memory, (1.0, self.previous_memory))
 
 
 class VectorCompressor:
@@ -167,7 +164,7 @@ class VectorCompressor:
 
         row = self._node._copy_to_row(vector)
         if part is not None:
-            self._node.apply(row, part, (row,))  # zero the coordinates outside the part
+            self._node._apply(row, part, (row,))  # zero the coordinates outside the part
         self._rows(row)
         return _sized_vector(self._node, row, self._rows.size_bytes)
 

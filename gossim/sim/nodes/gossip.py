@@ -334,5 +334,5 @@ class Gossiping(WithGradients):
             results.append(Scalar.stored_in(lease) if scalars[position] else Vector.stored_in(lease))
 
         for message in messages:
-            self.use_up(message)
+            self._use_up(message)
         return results

@@ -275,7 +275,7 @@ class Group:
         if keeps_rest and self.options.sums_factors and not worker.alone:
             worker.warn(REST_NOT_KEPT)
         if keeps_rest and (part is not None or compressor.compression is not None):
-            rest = vector - worker.vector(row)
+            rest = vector - worker._vector(row)
         del vector  # its row can be freed when the round closes
 
         computed = worker.pending_gradient
@@ -323,7 +323,7 @@ class Group:
         for _ in range(steps):
             self._worker.count_step()
         if self.options.size is not None:
-            self._worker.leave_group()
+            self._worker.allreduces.groups.leave(self._worker)
 
     def _has_met_outage(self) -> bool:
         """Return whether any worker has crashed so far, or a partition has begun."""
@@ -370,9 +370,9 @@ class Group:
             worker.context.program.rows.hold(lease.row)  # nothing overwrites it, so it needs no copy
             return lease.row
 
-        row: int = worker.draft(lease.row)
+        row: int = worker._draft(lease.row)
         if part is not None:
-            worker.apply(row, part, (row,))
+            worker._apply(row, part, (row,))
         compressor(row)
         return row
 

@@ -9,7 +9,6 @@ import simpy
 
 from ...errors import AlgorithmError
 from ...limits import MESSAGE_BYTES
-from ...program import Row
 from ..network.message import Message
 from ..vectors.values import Value, Vector, as_value
 from .traits import Trait, traits
@@ -65,10 +64,6 @@ class Mailbox(Valued):
             message = Message(self.index, receiver.index, rows, alpha, now, round, None, note, self, (False,))
             message.size_bytes = self.size_of(values[0])
             self._prepare(message)
-        elif Row in map(type, values):
-            contents = [value if isinstance(value, Row) else as_value(context.leases, value) for value in values]
-            message = self.pack(receiver.index, *contents, alpha=alpha, round=round, note=note)
-            message.scalars = message.scalars or (False,) * len(values)
         else:
             message = Message(self.index, receiver.index, (), alpha, context.clock.now, round, None, note, self)
             self._put_values(message, [as_value(context.leases, value) for value in values])

@@ -16,12 +16,13 @@ from ..state.context import Context
 from ..state.protocols import Peers
 from ..vectors.values import Vector
 from .mailbox import Mailbox
+from .node import Deferred
 from .round_ledger import RoundLedger
 from .traits import Trait, traits
 
 
 class Messaging(Mailbox):
-    """The part of a worker that sends rows, and the optional mixing weight α. No method takes simulated time."""
+    """The part of a worker that sends x, and the optional mixing weight α. No method takes simulated time."""
 
     activity: Activity
     told_round = -1  # the round of the last message that it has sent as part of a round
@@ -62,26 +63,27 @@ class Messaging(Mailbox):
         return self.context.graph(with_weights=True).weights(self.index, self._round - before)
 
     @traits(Trait.CHECKED)
-    def push(self, peer: int, row: Vector | int | None = None, size_bytes: int | None = None) -> None:
+    def push(self, peer: int, row: Vector | None = None, size_bytes: int | None = None) -> None:
         """Send the parameters x to a peer, together with half of the mixing weight α.
 
         The sender does not wait, and does not learn whether the message arrives.
 
         Args:
             peer: The index of the receiving worker.
-            row: A vector or a row to send instead of x, such as a quantized copy.
-            size_bytes: The transmitted size of each row. Defaults to that of a full parameter vector.
+            row: A vector to send instead of x, such as a quantized copy.
+            size_bytes: The transmitted size. Defaults to that of the vector.
         """
         if peer is None:
             raise AlgorithmError("w.push(): the peer is None; `w.random_peer()` returns that if there is no neighbour")
-        self.post(self.pack(peer, self.row if row is None else row, alpha=self.halved()), size_bytes)
+        sent = Deferred(self.row) if row is None else row
+        self._dispatch(self._pack(peer, sent, alpha=self._halve_alpha()), size_bytes)
 
     @traits(Trait.CHECKED)
     def spread(
         self,
         peers: Sequence[int],
         round: int | None = None,
-        row: Vector | int | None = None,
+        row: Vector | None = None,
         size_bytes: int | None = None,
     ) -> None:
         """Send the parameters x to several peers, and divide α equally among these peers and this worker.
@@ -102,8 +104,9 @@ class Messaging(Mailbox):
             parts = [self.alpha * type(kept)(share) for share in shares]  # α may be a fraction
             kept = self.alpha - sum(parts)
 
+        sent = Deferred(self.row) if row is None else row
         for peer, part in zip(peers, parts, strict=True):
-            self.post(self.pack(peer, self.row if row is None else row, alpha=part, round=round), size_bytes)
+            self._dispatch(self._pack(peer, sent, alpha=part, round=round), size_bytes)
         self.alpha = kept
 
     def _weight_shares(self, peers: Sequence[int], round: int | None) -> list[float]:
@@ -115,13 +118,8 @@ class Messaging(Mailbox):
             raise RunError(f"push-sum needs a positive diagonal, but row {self.index} has {1 - total:.3g} there")
         return shares
 
-    def post(self, message: Message, size_bytes: int | None = None) -> None:
-        """Send a message to its receiver's mailbox, without waiting.
-
-        Args:
-            message: A message created by `pack`.
-            size_bytes: The transmitted size of each row. Defaults to that of a full parameter vector.
-        """
+    def _dispatch(self, message: Message, size_bytes: int | None) -> None:
+        """Send a message to its receiver's mailbox. If `size_bytes` is given, it is that of each vector."""
         receiver: Any = self.peers.node(message.receiver)
         total_bytes = self._total_bytes(message, size_bytes)
         if message.round is not None:
@@ -149,8 +147,7 @@ class Messaging(Mailbox):
     def merge(self, message: Message) -> None:
         """Average the parameters in a message into x, using the mixing weights.
 
-        For a message with the parameters x' and the weight α', this sets x ← (αx + α'x')/(α + α') and α ← α + α'. The
-        message's rows are released.
+        For a message with the parameters x' and the weight α', this sets x ← (αx + α'x')/(α + α') and α ← α + α'.
         """
         total = self.alpha + message.alpha
         # Weights may be exact fractions, but the program's coefficients are floats. If both weights have underflowed
@@ -162,14 +159,12 @@ class Messaging(Mailbox):
             own_share = 0.5
             sender_share = 0.5
 
-        self.combine(self.row, (own_share, self.row), (sender_share, message.row))
+        self._combine(self.row, (own_share, self.row), (sender_share, message.row))
         self.alpha = total
-        self.use_up(message)
+        self._use_up(message)
 
-    def halved(self) -> Any:
-        """Halve the worker's α, and return the amount that was removed. Returns None if the algorithm has no
-        weights.
-        """
+    def _halve_alpha(self) -> Any:
+        """Halve α, and return the amount that was removed, or None if the algorithm has no weights."""
         if self.alpha is not None:
             self.alpha = self.alpha / 2
         return self.alpha
@@ -191,10 +186,10 @@ class Messaging(Mailbox):
         """
         note = None
         for fresh in [*self.receive(), *([answer] if answer else [])]:
-            self.combine(self.row, (1.0, fresh.row))
+            self._combine(self.row, (1.0, fresh.row))
             self.version = fresh.version or 0
             note = fresh.note
-            self.use_up(fresh)
+            self._use_up(fresh)
         return note
 
     def adopt(self, answer: Message | None = None) -> bool:
@@ -212,8 +207,8 @@ class Messaging(Mailbox):
         newest = max(messages, key=lambda message: message.version or 0, default=None)
         newer = newest is not None and (newest.version or 0) > self.version
         if newest is not None and newer:
-            self.combine(self.row, (1.0, newest.row))
+            self._combine(self.row, (1.0, newest.row))
             self.version = newest.version or 0
         for message in messages:
-            self.use_up(message)
+            self._use_up(message)
         return newer

@@ -3,15 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import NoReturn
 
 from ...errors import AlgorithmError
 from ...optimizers import Optimizer
 from ..state.context import Context
 from ..vectors.values import Vector, as_vector
-
-OWN_STATE = "if the algorithm keeps its own state there, rename that attribute, for example to `w.my_state`"
-"""Up to version 0.6, workers had no `optimizer_state`, so `hasattr` showed whether an algorithm had set one."""
 
 
 class OptimizerState(Mapping[str, Vector]):
@@ -52,13 +48,5 @@ class OptimizerState(Mapping[str, Vector]):
 
     def _index_of(self, name: str) -> int:
         if name not in self._indices:
-            raise KeyError(f"`w.optimizer_state` has no {name!r}; its names are {list(self._indices)}; {OWN_STATE}")
+            raise KeyError(f"`w.optimizer_state` has no {name!r}; its names are {list(self._indices)}")
         return self._indices[name]
-
-    def __getattr__(self, name: str) -> NoReturn:
-        raise AttributeError(f"`w.optimizer_state` has no attribute {name!r}; {OWN_STATE}")
-
-    def _reject_arithmetic(self, other: object) -> NoReturn:
-        raise AlgorithmError(f"`w.optimizer_state` is a mapping of the optimizer's vectors; {OWN_STATE}")
-
-    __add__ = __radd__ = __sub__ = __rsub__ = __mul__ = __rmul__ = __truediv__ = _reject_arithmetic

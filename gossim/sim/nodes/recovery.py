@@ -85,10 +85,10 @@ class Recovering(Asking):
 
         if answer is not None:
             self._lose_weight()
-            self.combine(self.row, (1.0, answer.row))
+            self._combine(self.row, (1.0, answer.row))
             self.alpha = answer.alpha
             self.version = answer.version or 0
-            self.use_up(answer)
+            self._use_up(answer)
             if self.optimizer:
                 self.optimizer.restart()
         else:
@@ -121,7 +121,7 @@ class Recovering(Asking):
     def begin_alone(self) -> None:
         """Recover without another worker: keep the local parameters, or reset them if the fault says so."""
         if self.returns == "reset":
-            self.combine(self.row, (1.0, INITIAL_ROW))
+            self._combine(self.row, (1.0, INITIAL_ROW))
             self._go_to_own_start()
             self.version = 0
             if self.optimizer:
@@ -129,7 +129,7 @@ class Recovering(Asking):
 
     def take_over(self, other: Recovering) -> None:
         """Set x and the optimizer's state to those of `other`."""
-        self.combine(self.row, (1.0, other.row))
+        self._combine(self.row, (1.0, other.row))
         if self.optimizer and other.optimizer:
             self.optimizer.take_over(other.optimizer)
 

@@ -37,15 +37,15 @@ class Rounds(Messaging):
         """Continue the learning-rate schedule where the other workers are."""
 
     @traits(Trait.CHECKED)
-    def tell(self, *rows: int, size_bytes: int | None = None) -> None:
-        """Send copies of rows to all neighbours. The messages are tagged with the current round.
+    def tell(self, *vectors: Any, size_bytes: int | None = None) -> None:
+        """Send vectors to all neighbours. The messages are tagged with the current round.
 
         Args:
-            *rows: The rows to send.
-            size_bytes: The transmitted size of each row. Defaults to that of a full parameter vector.
+            *vectors: The vectors, scalars or numbers to send.
+            size_bytes: The transmitted size of each of them. Defaults to its own size.
         """
         for peer in self.neighbours():
-            self.post(self.pack(peer, *rows, round=self._round), size_bytes)
+            self._dispatch(self._pack(peer, *vectors, round=self._round), size_bytes)
 
     @traits(Trait.WAITS_FOR_ROUND)
     def gather(

@@ -25,14 +25,15 @@ from ..network.message import Message
 from ..state.protocols import DistributedAlgorithm
 from ..vectors.values import Value
 from .node import Node
+from .pending import PendingGradient
 from .rounds import Rounds
 from .traits import Trait, traits
 
 Reply = Callable[..., None]
-"""The function `reply(*rows, alpha=None, version=None, size_bytes=None, note=None)` that a request handler receives."""
+"""The function `reply(*values, alpha=None, version=None, size_bytes=None, note=None)` that a handler receives."""
 
 Answer = Callable[[Any, Message | None, Reply], object]
-"""A request handler. It receives the node, the message (None if no rows were sent), and the reply function."""
+"""A request handler. It receives the node, the message (None if no data were sent), and the reply function."""
 
 
 def handler_for(algorithm: DistributedAlgorithm, question: str) -> Answer:
@@ -71,14 +72,13 @@ class Asking(Rounds):
         The argument `question` names a method of your algorithm, the request handler. gossim calls the handler as soon
         as the request arrives, even if the receiving node is computing. The handler gets three arguments: the receiving
         node, the message, and a function `reply`. The message is None if the request carries no data. The handler
-        answers by calling `reply`, either immediately or later. It may be a generator. If the message carries vectors
-        as low-level rows, the handler must release their storage. A request without data takes only the latency of the
-        link.
+        answers by calling `reply`, either immediately or later. It may be a generator. A request without data takes
+        only the latency of the link.
 
         Args:
             peer: The index of a worker or of the server.
             question: The name of the handler, a method `(self, node, message, reply)` of the algorithm.
-            rows: The vectors, scalars or rows to send.
+            rows: The vectors, scalars or numbers to send.
             timeout_s: The maximum time to wait for the reply. With None, there is no limit. If the scenario has
                 `heartbeat_timeout_s`, the wait for a worker also ends when its outage is detected or is over.
             reliable: Whether lost messages are retransmitted. A reliable request also detects that `peer` has failed,
@@ -89,8 +89,8 @@ class Asking(Rounds):
                 compute the data.
             meanwhile: Pass true if the worker computes while the request is under way. The results then do not count
                 that time as waiting.
-            size_bytes: The total transmitted size of the rows. Defaults to one full parameter vector per row.
-            note: Metadata to send with the rows. It does not add to the size of the message.
+            size_bytes: The total size of the request. Defaults to the sum of the sizes of the values.
+            note: Metadata to send with the values. It does not add to the size of the message.
 
         Returns:
             An event whose value is the reply (a `Message`), or None after `timeout_s`. A late reply goes to the
@@ -127,7 +127,7 @@ class Asking(Rounds):
         network = self.context.network
         rows = [rows] if isinstance(rows, Value) else rows
         if rows:
-            message = self.pack(peer, *rows, version=version, note=note)
+            message = self._pack(peer, *rows, version=version, note=note)
             size = self._total_bytes(message) if size_bytes is None else size_bytes
             self.transmit(message, size, request.reach, reliable, request.close)
         else:
@@ -137,19 +137,18 @@ class Asking(Rounds):
             self.context.clock.at_deadline(timeout_s, request.expire)
         return request.answered
 
-    def answered(self, asked: simpy.Event, computed: Any) -> Generator[simpy.Event, Any, Message | None]:
+    def answered(self, asked: simpy.Event, computed: PendingGradient) -> Generator[simpy.Event, Any, Message | None]:
         """Wait for the reply to a request while a gradient is being computed. Use `yield from`.
 
         Args:
             asked: The event that `ask` returned.
-            computed: The gradient computation that is under way. Pass the return value of
-                `compute_gradient(wait=False)`, or the event that `compute` returns. Once the gradient is finished, the
-                worker is idle until the reply arrives.
+            computed: The result of `compute_gradient(wait=False)`. Once that gradient is finished, the worker is idle
+                until the reply arrives.
 
         Returns:
             The reply, or None if the request timed out.
         """
-        yield asked | getattr(computed, "event", computed)
+        yield asked | computed.event
         if not asked.triggered:
             self.activity.enter("waiting")
         return (yield asked)
@@ -215,16 +214,16 @@ class Request:
 
     def reply(
         self,
-        *rows: Any,
+        *values: Any,
         alpha: Any = None,
         version: int | None = None,
         size_bytes: int | None = None,
         note: Any = None,
     ) -> None:
-        """Send copies of `rows` to the requester. `size_bytes` is the size per row, or the total without rows."""
+        """Send `values` to the requester. `size_bytes` is the size of each, or the total if there are none."""
         asker = self.asker
-        message = self.node.pack(asker.index, *rows, alpha=alpha, version=version, note=note)
-        size = asker._total_bytes(message, size_bytes) if rows else (size_bytes or 0)
+        message = self.node._pack(asker.index, *values, alpha=alpha, version=version, note=note)
+        size = asker._total_bytes(message, size_bytes) if values else (size_bytes or 0)
         self.node.transmit(message, size, self.arrive, self.reliable, self.fail)
 
     def arrive(self, answer: Message) -> None:
@@ -277,9 +276,9 @@ class MonitoredRequest(Request):
         self.attended_at = self.asker.context.clock.now
         super().attend(message)
 
-    def reply(self, *rows: Any, **options: Any) -> None:
+    def reply(self, *values: Any, **options: Any) -> None:
         self.attended_at = None
-        super().reply(*rows, **options)
+        super().reply(*values, **options)
 
     def close(self) -> None:
         super().close()

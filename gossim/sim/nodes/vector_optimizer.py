@@ -18,7 +18,7 @@ class VectorOptimizer:
     @property
     def x(self) -> Vector:
         """Its parameters. Assign to it to set them."""
-        return self._node.vector(self._row)
+        return self._node._vector(self._row)
 
     @x.setter
     def x(self, vector: Vector) -> None:

@@ -1,7 +1,7 @@
 """The `Worker` class: the interface in which algorithms are written.
 
 `Worker` inherits from a chain of classes, one per file and concern: `node`, `valued`, `mailbox`, `messaging`,
-`rounds`, `rpc`, `recovery`, `computing`, `row_methods`, `local_steps`, `gradients` and `gossip`.
+`rounds`, `rpc`, `recovery`, `computing`, `local_steps`, `gradients` and `gossip`.
 This file adds peer selection and collectives.
 
 Only the simulator calls `crash`, `come_back`, `begin_alone`, `take_over`, `take_in`, `heard` and `stop_stepping`.
@@ -16,12 +16,9 @@ from typing import Any, cast
 
 import simpy
 
-from ...cluster.collectives.buckets import Overlap
 from ...cluster.collectives.standard import Collective, RingCollective, RingGather
 from ...errors import AlgorithmError
 from ...rng import PeerRandom
-from ..collectives.base import Averaging
-from ..collectives.partial import PartialMean
 from ..collectives.registry import AllReduces
 from ..collectives.values import MeanCall
 from ..state.context import Context
@@ -43,16 +40,14 @@ class Worker(Gossiping):
 
     Methods that take simulated time either return an event, which the algorithm yields (`yield w.news()`), or are
     generators (`yield from w.compute_gradient()`). All other methods act at the current instant. Algorithms compute
-    with immutable vectors, such as `w.x`. The low-level methods take rows: integer handles that must be released.
+    with immutable vectors, such as `w.x`.
 
     Attributes:
         index: The worker's index, from 0 to M − 1.
-        row: The row that holds the worker's parameters x.
+        row: The key of the worker's parameters in the mapping that `gossim.testing.events` yields.
         gradients: The number of gradients that the worker has started to compute.
         rng: The worker's random number generator. It has the methods of a `numpy.random.Generator`.
         version: The version of the server parameters that the worker last loaded.
-        companion: The row of a second parameter vector x̃, which some algorithms keep next to x. It exists after a call
-            of `w.accompany`.
         optimizer: The worker's optimizer, or None in a timing-only run.
         context: The state shared by all nodes, with the run's `seed`, `settings`, `topology` and `message_bytes`.
         request: The request that this worker has sent, while it waits for the reply. It has the attributes `is_open`
@@ -276,17 +271,25 @@ class Worker(Gossiping):
 
         used = gathering(options.collective) if options.gathers else options.collective
         if trigger is not None:
-            partial = self.partial_allreduce(used, trigger == "majority")
+            partial = self.allreduces.partial(used, trigger == "majority")
             group = Group(self, options, partial)
             partial.size_bytes = group.size_bytes()
             return group
         if size is not None:
             if timeout_s is not None:
                 self.allreduces.groups.on_assigned = call_to_round
-            averaging = yield Worker.find_group(self, size, lead, used, timeout_s)
+            self.activity.enter("waiting")
+            averaging = yield self.allreduces.groups.ask(self, size, lead, used, timeout_s)
             return Group(self, options, averaging)
 
-        averaging = self.allreduce(used, backup, reduction_s_per_byte, timeout_s, members, options.overlap)
+        averaging = self.allreduces.among(
+            tuple(range(self.workers)) if members is None else tuple(members),
+            used,
+            backup=backup,
+            reduction_s_per_byte=reduction_s_per_byte,
+            timeout_s=timeout_s,
+            overlap=options.overlap,
+        )
         averaging.expect(self)
         group = Group(self, options, averaging)
         if (brings_back or context.algorithm.brings_back) and not averaging.includes(self):
@@ -334,9 +337,8 @@ class Worker(Gossiping):
 
         if collective is None:
             is_compressed = any(isinstance(item, Vector) and item.size_bytes is not None for item in values)
-            collective = self.allreduces.suited(RING_GATHER if is_compressed else RING)
-        elif self.context.is_strict:  # other classes have always run with the formula, and a warning
-            collective = self.allreduces.suited(collective)
+            collective = RING_GATHER if is_compressed else RING
+        collective = self.allreduces.suited(collective)
 
         own, *further = [item.lease() for item in values]
         scalars = tuple([isinstance(item, Scalar) for item in values])
@@ -364,77 +366,6 @@ class Worker(Gossiping):
             self.record_shared_mean(means[0])
         return tuple(means) if more else means[0]
 
-    def allreduce(
-        self,
-        collective: Collective,
-        backup: int = 0,
-        reduction_s_per_byte: float = 0.0,
-        timeout_s: float | None = None,
-        members: Sequence[int] | None = None,
-        overlap: Overlap | None = None,
-    ) -> Averaging:
-        """Return an `Averaging` object, through which several workers all-reduce rows. All members get the same object.
-
-        This is the low-level form of `group`. In each round, first call the object's method `enter`. To contribute a
-        row, call its method `arrive`, and yield the resulting event.
-
-        Args:
-            collective: The collective algorithm, which determines the duration.
-            backup: The number of slowest members that are not waited for.
-            reduction_s_per_byte: The time that the summation takes per byte.
-            timeout_s: The maximum time from a round's first contribution until the round closes. With None, a round
-                waits for all members.
-            members: The indices of the participating workers. Defaults to all workers.
-            overlap: The settings for overlapping the all-reduce with the backward pass. With this option, you must call
-                the returned object's method `computes(w)` at the start of each gradient.
-        """
-        return self.allreduces.among(
-            tuple(range(self.workers)) if members is None else tuple(members),
-            collective,
-            backup=backup,
-            reduction_s_per_byte=reduction_s_per_byte,
-            timeout_s=timeout_s,
-            overlap=overlap,
-        )
-
-    def partial_allreduce(self, collective: Collective, majority: bool, size_bytes: int | None = None) -> PartialMean:
-        """Return an all-reduce that does not wait for all workers. All workers get the same object.
-
-        To contribute a gradient, call the returned object's method `bring(w, gradient)`, and yield the result. At the
-        end of each round, every worker takes a step with the sum of the contributed gradients divided by M.
-
-        Args:
-            collective: The collective algorithm, which determines the duration.
-            majority: If true, a round starts when a randomly chosen worker contributes. If false, it starts at the
-                first contribution.
-            size_bytes: The transmitted size of a row. Defaults to that of a full parameter vector.
-        """
-        return self.allreduces.partial(collective, majority, size_bytes)
-
-    def find_group(
-        self, size: int, lead: int | None, collective: Collective, timeout_s: float | None = None
-    ) -> simpy.Event:
-        """Join a random group, formed from workers that are not in one. Use `yield`; this takes no simulated time.
-
-        Args:
-            size: The number of workers in a group.
-            lead: When this call forms new groups, it leaves out the workers that are more than this many rounds behind
-                the caller. With None, there is no limit.
-            collective: The collective algorithm, which determines the duration of the group's average.
-            timeout_s: The maximum time from a round's first contribution until the round closes. With None, a round
-                waits for all members.
-
-        Returns:
-            An event whose value is the all-reduce of the group. The worker stays in the group until it calls
-            `leave_group`.
-        """
-        self.activity.enter("waiting")
-        return self.allreduces.groups.ask(self, size, lead, collective, timeout_s)
-
-    def leave_group(self) -> None:
-        """Leave the group that `find_group` assigned."""
-        self.allreduces.groups.leave(self)
-
     def checkpoint(self, *vectors: Vector) -> Iterable[Any]:
         """Allow gossim to save or load a checkpoint here, if the scenario has `restart`. Use `yield from`.
 
@@ -448,17 +379,12 @@ class Worker(Gossiping):
     def _checkpoint_vectors(self, vectors: Sequence[Vector]) -> Generator[simpy.Event, Any, Sequence[Vector]]:
         if not self.context.restarts:
             return vectors
-        rows = [self.draft(as_vector(vector, "`w.checkpoint`", self.context.leases)) for vector in vectors]
+        rows = [self._draft(as_vector(vector, "`w.checkpoint`", self.context.leases)) for vector in vectors]
         yield from self.context.restarts.between_rounds(self)
-        restored = tuple(map(self.vector, rows))
+        restored = tuple(map(self._vector, rows))
         for row in rows:
-            self.drop(row)
+            self._drop(row)
         return restored
-
-    def take(self, row: int) -> None:
-        """Set x ← `row`, and release the row."""
-        self.combine(self.row, (1.0, row))
-        self.drop(row)
 
     def server(self) -> int:
         """Return the index of the algorithm's server, for `ask`. A run with one worker has no server."""

@@ -152,16 +152,9 @@ class Value:
             f"it, `{name}.clamp(min, max)` to limit it, or `{name}.map(function)` to apply a function"
         )
 
-    __bool__ = __float__ = __int__ = __round__ = __floor__ = __ceil__ = _has_no_number
+    __bool__ = __float__ = __int__ = __index__ = __round__ = __floor__ = __ceil__ = _has_no_number
     __lt__ = __le__ = __gt__ = __ge__ = __eq__ = __ne__ = _has_no_number
     __hash__ = object.__hash__
-
-    def __index__(self) -> NoReturn:
-        if isinstance(self, Scalar):
-            self._has_no_number()
-        raise AlgorithmError(
-            "this method takes a row, but got a vector: use its counterpart for vectors, or `w.draft(v)`"
-        )
 
     def _is_no_tensor(self, *_: object, **options: object) -> NoReturn:
         raise AlgorithmError(
@@ -473,7 +466,7 @@ def _stream_of(first: Value, reduces: bool) -> bytes:
     if reduces:
         return b"reduce"
     is_noise = isinstance(first, Vector) and not first.terms
-    return b"randn_like" if is_noise else b"map"  # earlier releases drew their noise under this name
+    return b"randn_like" if is_noise else b"map"
 
 
 def _with_constants(function: Callable[..., Any], arguments: tuple[Any, ...]) -> Callable[..., Any]:
@@ -490,7 +483,7 @@ def _with_constants(function: Callable[..., Any], arguments: tuple[Any, ...]) ->
     return with_constants
 
 
-ROW_AS_OPERAND = "a row is a handle, not a vector: get its value with `w.vector(row)`, and the parameters with `w.x`"
+ROW_AS_OPERAND = "a row is a handle, not a vector: use `w.x` or `message.vectors`"
 
 
 def as_number(number: object) -> float:
@@ -545,8 +538,8 @@ def _not_a_value(thing: object, need: str) -> str:
         return f"{need}, but got a generator: `yield from` is missing before the call of `{thing.__name__.lstrip('_')}`"
     if hasattr(type(thing), "vectors"):
         return f"{need}, but got a message: write `message.vectors[0]`"
-    if isinstance(thing, Scalar | Real):  # a `Row` is an integer, so arithmetic on it gives a plain number
-        return f"{need}, but got one number; a row is a handle, so `0.5 * row` is a number and not a vector"
+    if isinstance(thing, Scalar | Real):
+        return f"{need}, but got one number"
     if isinstance(thing, tuple | list) and any(isinstance(item, Value) for item in thing):
         return (
             f"{need}, but got a {type(thing).__name__} of them: select one, as in `vectors[0]`, or unpack them with `*`"

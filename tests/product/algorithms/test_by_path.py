@@ -33,9 +33,7 @@ class Shift(Algorithm):
         while True:
             for message in w.receive():
                 w.merge(message)
-            gradient = w.gradient()
-            yield w.compute()
-            w.step(gradient)
+            w.step((yield from w.compute_gradient()))
             if not w.alone and w.rng.random() < self.push_probability:
                 w.push((w.index + 1) % w.workers)
 

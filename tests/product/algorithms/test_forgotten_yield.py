@@ -17,23 +17,23 @@ class Mine(Algorithm):
             {}
             {}
     def once(self, w):
-        yield w.compute()
+        yield w.wait(1)
 once = Mine.once
 """
-NEVER = "if w.index < 0: yield w.compute()"
+NEVER = "if w.index < 0: yield w.wait(1)"
 
 
 @pytest.mark.parametrize(
     ("line", "other", "expected"),
     [
-        ("w.compute()", NEVER, "write `yield w.compute()`"),
-        ("w.compute()", "yield from w.local_steps(1)", "write `yield w.compute()`"),
+        ("w.wait(1)", NEVER, "write `yield w.wait(…)`"),
+        ("w.wait(1)", "yield from w.local_steps(1)", "write `yield w.wait(…)`"),
         ("yield from w.wait(1)", "", "write `yield w.wait(…)`"),
         ("w.local_steps(4)", NEVER, "write `yield from w.local_steps(…)`"),
         ("w.gossip(w.x, wait=True)", "yield from w.local_steps(1)", "write `yield from w.gossip(…)`"),
         ("w.all_mean(w.x, wait=True)", "yield from w.local_steps(1)", "write `yield from w.all_mean(…)`"),
         ("yield w.compute_gradient(wait=True)", "", "write `yield from w.compute_gradient(…)`"),
-        ("yield w.mix_in()", "", "write `yield from w.mix_in()`"),
+        ("yield w.mix()", "", "write `yield from w.mix()`"),
         ("self.once(w)", NEVER, "write `yield from self.once(…)`"),
         ("yield once(self, w)", "", "write `yield from once(…)`"),
         ("kept = w.local_steps(4)", NEVER, "no simulated time passes: is a `yield` missing"),
@@ -49,7 +49,7 @@ def test_the_error_names_the_line_and_what_to_write(line, other, expected, folde
 class NeverYields(gossim.Algorithm):
     def worker(self, w):
         while True:
-            w.compute()
+            w.wait(1)
 
 
 class YieldsLater(gossim.Algorithm):
@@ -58,10 +58,10 @@ class YieldsLater(gossim.Algorithm):
 
     def steps(self, w):
         while True:
-            gradient, computed = w.gradient(), w.compute()
-            yield computed | w.wait(0.01)
-            yield computed
-            w.step(gradient)
+            computing = w.compute_gradient(wait=False)
+            pause = w.wait(0.01)
+            yield computing | pause
+            w.step((yield from computing))
 
 
 def test_check_algorithm_rejects_no_yield_and_accepts_a_deferred_one():

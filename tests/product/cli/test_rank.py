@@ -39,8 +39,7 @@ class Idle(gossim.Algorithm):
     def worker(self, w):
         assert not w.context.settings.compute.stragglers
         while True:
-            yield w.compute()
-            w.count_step()
+            yield from w.compute_gradient()
 """
 
 

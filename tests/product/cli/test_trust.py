@@ -36,9 +36,7 @@ class Server(Algorithm):
 
     def worker(self, w):
         while True:
-            gradient = w.gradient()
-            yield w.compute()
-            w.step(gradient)
+            w.step((yield from w.compute_gradient()))
             if not w.alone and w.rng.random() < self.chance:
                 w.push(w.workers)
 
@@ -48,11 +46,8 @@ class Shift(Algorithm):
 
     def worker(self, w):
         while True:
-            for message in w.receive():
-                w.average(message) if hasattr(w, "average") else None
-            gradient = w.gradient()
-            yield w.compute()
-            w.step(gradient)
+            w.receive()
+            w.step((yield from w.compute_gradient()))
 
 
 def tiny():

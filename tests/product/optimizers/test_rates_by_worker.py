@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
 from typing import Any
 
 import numpy as np
@@ -174,7 +173,7 @@ def test_a_custom_server_does_not_choose_a_learning_rate() -> None:
     world = world_of(listed("easgd"))
     server = world.servers[0]
     with pytest.raises(RunError, match="one learning rate"):
-        server.step_along(SimpleNamespace(sender=0, row=0, version=None), 1.0)
+        server.step(server.zeros())
 
 
 def test_the_catalogue_says_that_rates_may_be_a_list() -> None:

@@ -87,13 +87,11 @@ class Accumulate(Algorithm):
 
     def worker(self, w):
         while True:
-            total = w.draft()
+            total = w.zeros()
             for _ in range(3):
-                gradient = w.gradient()
-                yield w.compute()
-                w.combine(total, (1.0, total), (1.0, gradient))
-                w.give_back(gradient)
+                total += yield from w.compute_gradient(counts=False)
             w.step(total)
+            w.count_step()
 
 
 def test_epochs_count_the_samples_of_accumulated_gradients(folder):

@@ -83,7 +83,7 @@ def pushes(w):
     while True:
         for message in w.receive():
             w.merge(message)
-        yield w.compute()
+        yield from w.compute_gradient(counts=False)
         w.push((w.index + 1) % w.workers)
 
 

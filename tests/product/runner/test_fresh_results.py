@@ -221,17 +221,6 @@ def test_a_merge_names_the_value_that_differs(code):
     assert "different values of `FACTOR`" in merged.stderr
 
 
-@pytest.mark.parametrize("use", [lambda state: state["m"], lambda state: 0.9 * state, lambda state: state.m])
-def test_an_own_optimizer_state_of_0_6_gets_its_remedy(use):
-    class Earlier(gossim.Algorithm):
-        def worker(self, w):
-            use(getattr(w, "optimizer_state", None))
-            yield w.wait(1)
-
-    with pytest.raises((gossim.RunError, KeyError, AttributeError), match="rename that attribute"):
-        gossim.run(BASE | {"arms": {"a": Earlier()}})
-
-
 def test_records_on_an_algorithm_point_to_the_log(caplog):
     class Recording(gossim.Algorithm):
         _records: list = []  # noqa: RUF012

@@ -136,7 +136,10 @@ def test_staleness_of_a_failed_run_covers_only_processed_messages() -> None:
     assert staleness(1000.0) == (None, seconds)
 
 
-@declare(Capability.FAST)
+FAST = Capability.PLANNED_STEPS | Capability.STATELESS | Capability.EPOCHS_BY_STEPS
+
+
+@declare(FAST)
 class Odd(Algorithm):
     """Worker 0 plans its steps, the others do something to it meanwhile, or on their own."""
 
@@ -147,16 +150,14 @@ class Odd(Algorithm):
         if w.index == 0:
             yield from w.local_steps()
         while True:
-            gradient = w.gradient()
-            yield w.compute()
-            w.step(gradient)
+            w.step((yield from w.compute_gradient()))
             first: Any = w.peers.workers[0]
             if self.what == "interfere":
-                first.gradient()
+                first.compute_gradient(wait=False)
             elif self.what == "compute":
-                yield first.compute()
+                yield from first.local_steps(1)
             elif self.what == "ask" and first.steps % 2:
-                w.combine(w.row, (0.5, w.row), (0.5, first.row))
+                w.x = w.x / 2 + first.x / 2
 
 
 @pytest.mark.parametrize("what", ["interfere", "compute", "ask"])
@@ -169,7 +170,7 @@ def test_a_declaration_of_planned_steps_is_ignored(what: str) -> None:
 @pytest.fixture
 def planned(monkeypatch: pytest.MonkeyPatch) -> None:
     """Plan steps, as if the inspection had missed what rules them out."""
-    monkeypatch.setattr("gossim.sim.state.context.capabilities_of", lambda _: Capability.FAST)
+    monkeypatch.setattr("gossim.sim.state.context.capabilities_of", lambda _: FAST)
 
 
 @pytest.mark.usefixtures("planned")

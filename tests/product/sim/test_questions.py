@@ -17,20 +17,16 @@ class Meets(Algorithm):
     question: str = "meet"
 
     def worker(self, w: Any) -> Any:
-        gradient = w.gradient()
-        yield w.compute()
-        w.step(gradient)
+        w.step((yield from w.compute_gradient()))
         if w.index == 0:
-            answer = yield w.ask(2, self.question, [w.row])
-            HEARD.append((w.now_s, answer.sender, len(answer.rows)))
-            w.combine(w.row, (0.5, answer.rows[0]), (0.5, answer.rows[1]))
-            w.use_up(answer)
+            answer = yield w.ask(2, self.question, [w.x])
+            HEARD.append((w.now_s, answer.sender, len(answer.vectors)))
+            w.x = sum(answer.vectors) / 2
         yield from w.local_steps()
 
     def meet(self, other: Any, message: Any, reply: Any) -> None:
         HEARD.append((other.now_s, other.index, message.sender))
-        reply(other.row, message.row)
-        other.use_up(message)
+        reply(other.x, message.vectors[0])
 
     def alone(self, other: Any) -> None:
         """Takes no message and no reply, and so answers nothing."""
@@ -71,19 +67,15 @@ class OfAServer(Meets):
 
     def worker(self, w: Any) -> Any:
         while True:
-            gradient = w.gradient()
-            yield w.compute()
+            gradient = yield from w.compute_gradient()
             if w.alone:
                 w.step(gradient)
                 continue
-            fresh = yield w.ask(w.server(), "step", [gradient])
-            w.give_back(gradient)
-            w.combine(w.row, (1.0, fresh.row))
-            w.use_up(fresh)
+            w.accept((yield w.ask(w.server(), "step", [gradient])))
 
     def step(self, server: Any, message: Any, reply: Any) -> None:
         worker = message.sender
-        server.step_along(message, 1.0)
+        server.step(message.vectors[0])
         server.answer(worker, reply)
 
 

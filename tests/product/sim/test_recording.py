@@ -18,42 +18,35 @@ class Visiting(Algorithm):
     explicit: bool = False
 
     def worker(self, w):
-        if self.action == "wrap":
-            step = w.step
-            w.step = lambda gradient: step(gradient, scale=0.5)
         while True:
             yield from self.train(w)
             if not w.alone:
-                w.take(w.draft((answer := (yield w.ask(w.random_peer(), "visit", [w.row], None))).row))
-                w.use_up(answer)
+                answer = yield w.ask(w.random_peer(), "visit", [w.x], None)
+                w.x = answer.vectors[0]
 
     def train(self, w):
         if not self.explicit:
             yield from w.local_steps_until(0.3) if self.action == "draw" else w.local_steps(3)
             return
         for _ in range(10**9 if self.action == "draw" else 3):
-            gradient = w.gradient()
-            yield w.compute()
-            w.step(gradient)
+            w.step((yield from w.compute_gradient()))
             if self.action == "draw" and w.rng.random() < 0.3:
                 return
 
     def visit(self, other, message, reply):
-        answer = other.draft(other.row)
+        answer = other.x
         if self.action == "write":
-            other.combine(other.row, (0.5, other.row), (0.5, message.row))
+            other.x = other.x / 2 + message.vectors[0] / 2
         elif self.action == "step":
-            other.step(other.gradient(message.row))
+            other.step(other.x - message.vectors[0])
         elif self.action == "read":
-            other.combine(answer, (other.mean_gradient_s + 1 / other.gradients, answer))
+            answer *= other.mean_gradient_s + 1 / other.gradients
         elif self.action == "draw":
-            other.combine(answer, (other.rng.random(), answer))
+            answer *= other.rng.random()
         reply(answer)
-        other.drop(answer)
-        other.use_up(message)
 
 
-@pytest.mark.parametrize("action", ["write", "step", "read", "draw", "wrap"])
+@pytest.mark.parametrize("action", ["write", "step", "read", "draw"])
 def test_local_steps_equal_an_explicit_loop_for_any_timeline(action):
     explicit, arm = (only_arm(algorithm=Visiting(action=action, explicit=flag)) for flag in (True, False))
     _, stats, rows = trajectory(explicit)
@@ -63,8 +56,8 @@ def test_local_steps_equal_an_explicit_loop_for_any_timeline(action):
         assert torch.equal(torch.stack(other_rows), torch.stack(rows))
 
 
-@pytest.mark.sample("wrap")
-@pytest.mark.parametrize("action", ["write", "wrap"])
+@pytest.mark.sample("read")
+@pytest.mark.parametrize("action", ["write", "read"])
 def test_results_depend_neither_on_seed_position_nor_on_probes(action):
     def final_loss(**sections):
         described = scenario(algorithm=Visiting(action=action), until={"time_s": 2}, **sections)

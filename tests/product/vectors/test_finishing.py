@@ -172,7 +172,9 @@ def test_a_pause_counts_as_waiting(average, overlaps):
     def worker(w):
         for _ in range(5):
             if overlaps:
-                yield w.compute() & w.wait(3)
+                computing = w.compute_gradient(wait=False)
+                yield w.wait(3)
+                yield from computing
             else:
                 yield from w.compute_gradient()
                 yield w.wait(3)

@@ -8,8 +8,8 @@ import pytest
 import torch
 
 import gossim
-from support.on_vectors import idle, run
-from support.scenarios import DIGITS
+from support.on_vectors import algorithm_of, idle, run
+from support.scenarios import DIGITS, scenario
 
 MISTAKES = {
     "comparison": (lambda w, g: g.norm() > 1, r"no value until it is read.*yield from w\.read"),
@@ -23,11 +23,13 @@ MISTAKES = {
     "tensor": (lambda w, g: g + torch.ones(5), r"inside `v\.map"),
     "item": (lambda w, g: g.norm().item(), r"w\.read"),
     "in place": (lambda w, g: g.add_(g), "immutable"),
-    "rows": (lambda w, g: w.draft() + w.draft() - w.row, "integer handle"),
-    "scaled row": (lambda w, g: w.combine(w.row, (1.0, 0.5 * w.row)), "integer handle"),
-    "scaled row as a step": (lambda w, g: w.step(0.5 * w.row), "row is a handle"),
-    "vector and row": (lambda w, g: g + w.row, r"w\.vector\(row\)"),
-    "vector as a row": (lambda w, g: w.combine(w.row, (1.0, g)), r"w\.draft\(v\)"),
+    "rows": (lambda w, g: w.row + w.row, "integer handle"),
+    "row as a step": (lambda w, g: w.step(w.row), "row is a handle"),
+    "vector and row": (lambda w, g: g + w.row, "row is a handle"),
+    "sent row": (lambda w, g: w.tell(w.row), "row is a handle"),
+    "output from a list": (lambda w, g: setattr(w, "output", []), "needs a vector"),
+    "assigned rate": (lambda w, g: setattr(w, "learning_rate", 0.1), "set by the scenario"),
+    "own optimizer state": (lambda w, g: setattr(w, "optimizer_state", 0), "the optimizer's vectors by name"),
     "x from a scalar": (lambda w, g: setattr(w, "x", g.norm()), "needs a vector"),
     "read without yield": (lambda w, g: w.read(g.norm()) > 1, r"write `yield from w\.read"),
     "gossip without yield": (lambda w, g: [w.gossip(g)], r"write `yield from w\.gossip"),
@@ -113,19 +115,13 @@ def test_a_step_limit_needs_gradients():
         run(idle, workers=1, until={"gradient_steps": 5})
 
 
-def test_an_algorithm_on_rows_may_keep_its_own_attributes_under_the_new_names(caplog):
+def test_local_steps_report_that_they_bypass_a_replaced_step():
     def worker(w):
-        w.x, w.output, w.learning_rate = w.draft(w.row), [], 0.05
-        while True:
-            gradient = w.gradient()
-            yield w.compute()
-            w.combine(w.x, (1.0, w.x), (-w.learning_rate, gradient))
-            w.combine(w.row, (1.0, w.x))
-            w.output.append(w.give_back(gradient))
-            w.count_step()
+        w.step = lambda gradient: None
+        yield from w.local_steps()
 
-    torch.testing.assert_close(run(worker)[2][-1], run(lambda w: w.local_steps())[2][-1])
-    assert "`w.x` is kept as the algorithm's own attribute" in caplog.text
+    (entry,) = gossim.run(scenario(algorithm=algorithm_of(worker))).manifest["runs"]
+    assert any("has no effect on `w.local_steps`" in text for text in entry["warnings"])
 
 
 def test_a_deadlock_names_the_waiting_line_even_if_only_the_last_probe_follows(caplog):

@@ -68,7 +68,7 @@ def test_a_sender_that_repeats_a_round_counts_once():
     def worker(w):
         if w.index == 2:
             yield w.wait(1.0)
-        w.tell(w.row)
+        w.tell(w.x)
         mixed = yield from w.mix()
         w.log("senders", len(mixed))
         yield from idle(w)

@@ -15,11 +15,11 @@ from support.several import DIM, scattered
 def averaged(changes: np.ndarray) -> np.ndarray:
     world, reference = scattered(only_arm(algorithm=ALGORITHMS["decoupled_diloco"]), seed=0)
     server = world.servers[0]
-    rows = [server.draft() for _ in changes]
+    rows = [server._draft() for _ in changes]
     reference.run(world.program.take())
     for row, change in zip(rows, changes, strict=True):
         reference.rows[row] = torch.tensor(change)
-    found = server.draft(norm_and_direction([1.0] * len(rows), [server.vector(row) for row in rows], 64))
+    found = server._draft(norm_and_direction([1.0] * len(rows), [server._vector(row) for row in rows], 64))
     reference.run(world.program.take())
     return reference.rows[found].numpy()
 

@@ -12,7 +12,7 @@ import pytest
 from pydantic import ValidationError, create_model
 
 from gossim.algorithms import ALGORITHMS as REGISTRY
-from gossim.algorithms import Algorithm, Capability, Worker, capabilities_of, declare
+from gossim.algorithms import Algorithm, Capability, capabilities_of, declare
 from gossim.algorithms._base import standard_parameter
 from gossim.real.controller import Controller
 from support.algorithms import ALGORITHMS
@@ -20,6 +20,7 @@ from support.engine import events_of
 from support.scenarios import only_arm, world_of
 
 NONE = Capability(0)
+FAST = Capability.PLANNED_STEPS | Capability.STATELESS | Capability.EPOCHS_BY_STEPS
 STANDARD = Capability.STANDARD_COLLECTIVE | Capability.STANDARD_BUCKETS
 STANDARD |= Capability.STANDARD_GROUP_SIZE | Capability.STANDARD_CLIENTS
 
@@ -47,13 +48,13 @@ def test_a_copy_of_a_built_in_algorithm_has_the_same_capabilities_and_events(nam
 class TwoGradients(Algorithm):
     def worker(self, w):
         while True:
-            w.give_back(w.gradient())
+            yield from w.compute_gradient(counts=False)
             yield from w.local_steps(1)
 
 
 @pytest.mark.parametrize(
     ("capabilities", "steps"),
-    [(NONE, 50), (Capability.PLANNED_STEPS | Capability.NO_YIELD_CHECKS, 50), (Capability.FAST, 100)],
+    [(NONE, 50), (Capability.PLANNED_STEPS, 50), (FAST, 100)],
 )
 def test_epochs_count_gradients_unless_declared_otherwise(capabilities, steps, monkeypatch):
     algorithm = declare(capabilities)(create_model("Declared", __base__=TwoGradients))()
@@ -78,7 +79,7 @@ class KeepsState(Algorithm):
 def test_an_algorithm_with_outside_state_runs_stepwise_in_any_module():
     cls = create_model("Anywhere", __base__=KeepsState, __module__="gossim.algorithms.anywhere")
     world = world_of(only_arm().model_copy(update={"algorithm": cls()}))
-    assert not capabilities_of(cls) & Capability.FAST
+    assert not capabilities_of(cls) & FAST
     assert world.steps.stepwise
 
 
@@ -100,16 +101,16 @@ def test_subclasses_inherit_the_meanings_of_fields(name, inherited):
 
 
 def test_overriding_or_patching_the_worker_method_voids_the_declaration(monkeypatch):
-    declared = declare(Capability.FAST)(create_model("Declared", __base__=KeepsState))
-    assert capabilities_of(declared) & Capability.FAST == Capability.EPOCHS_BY_STEPS  # the others are ignored
+    declared = declare(FAST)(create_model("Declared", __base__=KeepsState))
+    assert capabilities_of(declared) & FAST == Capability.EPOCHS_BY_STEPS  # the others are ignored
 
     class Overriding(declared):
         def worker(self, w):
             yield from super().worker(w)
 
-    assert not capabilities_of(Overriding) & Capability.FAST
+    assert not capabilities_of(Overriding) & FAST
     monkeypatch.setattr(declared, "worker", TwoGradients.worker)
-    assert not capabilities_of(declared) & Capability.FAST
+    assert not capabilities_of(declared) & FAST
 
 
 @pytest.mark.parametrize("field", ["group_size", "buckets", "collective", "capabilities", "planned_steps", "declare"])
@@ -152,7 +153,3 @@ def test_a_real_run_averages_ahead_only_if_every_gradient_is_averaged(folder):
     assert averages_ahead(only_arm(algorithm=copy))
     assert not averages_ahead(only_arm(algorithm={**copy, "backup": 1}))
     assert not averages_ahead(only_arm(algorithm=ALGORITHMS["local_sgd"]))
-
-
-def test_the_worker_class_keeps_its_released_import_path():
-    assert importlib.import_module("gossim.sim.worker").Worker is Worker

@@ -32,8 +32,7 @@ DRAWN = nn.Linear(64, 10), np.random.rand(), random.random()
 class Own(Algorithm):
     def worker(self, w):
         while True:
-            yield w.compute()
-            w.apply_gradient()
+            w.step((yield from w.compute_gradient()))
 
 
 def network():

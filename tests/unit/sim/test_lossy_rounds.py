@@ -24,8 +24,10 @@ class Mixing(gossim.Algorithm):
     def worker(self, w):
         while True:
             yield from w.local_steps(1)
-            w.tell(w.row)
-            yield from w.mix_in(self.patience_s)
+            w.tell(w.x)
+            mixed = yield from w.mix(self.patience_s)
+            own_weight = 1 - sum(weight for weight, _ in mixed)
+            w.x = sum((weight * message.vectors[0] for weight, message in mixed), own_weight * w.x)
             w.round += 1
 
 

@@ -75,12 +75,12 @@ def test_what_is_not_modelled_is_rejected(algorithm, rule):
 
 class OwnAllReduce(gossim.Algorithm):
     def worker(self, w):
-        w.allreduce(RingCollective())
+        yield from w.group(RingCollective())
         yield from w.local_steps()
 
 
-def test_a_custom_all_reduce_is_rejected_when_it_is_created():
-    with pytest.raises(gossim.RunError, match="uses an all-reduce"):
+def test_a_custom_all_reduce_is_rejected():
+    with pytest.raises(gossim.ScenarioError, match="uses an all-reduce"):
         iterates(1, **ZEROS, workers=2, algorithm=OwnAllReduce(), network=NOISY)
 
 
