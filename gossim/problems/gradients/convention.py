@@ -159,16 +159,12 @@ def _of_step(network: nn.Module, samples: Samples, step: Step, inputs: Inputs, t
 
 
 def _check_other_parameters(location: str, value: torch.Tensor, network: nn.Module) -> None:
-    """Report a loss that depends on parameters which no worker trains, such as those of the script's own module."""
-    if _parameters_of(value) <= set(network.parameters()):
-        return
-    message = (
-        f"{location}: depends on trainable parameters that are not in the worker's copy of the model, and would not be "
-        "trained; take them from the first argument of `problem.step`, or freeze them if they are constants"
-    )
-    if value.numel() == 1:
-        raise InputError(message)
-    warn_once(message)  # earlier releases accepted a loss per sample
+    """Reject a loss that depends on parameters which no worker trains, such as those of the script's own module."""
+    if not _parameters_of(value) <= set(network.parameters()):
+        raise InputError(
+            f"{location}: depends on trainable parameters that are not in the worker's copy of the model, and would "
+            "not be trained; take them from the first argument of `problem.step`, or freeze them if they are constants"
+        )
 
 
 def _parameters_of(value: torch.Tensor) -> set[nn.Parameter]:
@@ -205,8 +201,8 @@ def _accepted_by(
 ) -> Convention:
     """Return the convention with which a loss gets its targets. Raises InputError if a call of it fails.
 
-    They reach it as the user gave them. The exception are the losses that gossim 0.6 accepted with standard outputs:
-    those per sample, and plain means with a `reduction`. They keep its class numbers and its reshaping.
+    They reach it as the user gave them. The exception is a standard loss: one per sample, or a plain mean with a
+    `reduction`, on standard outputs. It gets classes that are numbered from 0, or a matrix of regression targets.
     """
 
     def returns_scalar(convention: Convention) -> bool:

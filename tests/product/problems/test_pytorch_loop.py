@@ -399,7 +399,10 @@ def test_a_penalty_must_use_the_model_of_the_worker():
     def loss(outputs, y):
         return functional.cross_entropy(outputs, y) + model[0].weight.square().sum()
 
-    for keys in ({"loss": loss}, {"step": with_loss(loss)}):
+    def loss_per_sample(outputs, y):
+        return functional.cross_entropy(outputs, y, reduction="none") + model[0].weight.square().sum()
+
+    for keys in ({"loss": loss}, {"loss": loss_per_sample}, {"step": with_loss(loss)}):
         with pytest.raises(InputError, match="not in the worker's copy"):
             gossim.run(scenario(model, sgd(model), **keys))
 
