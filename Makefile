@@ -91,7 +91,7 @@ test-slow: $(READY)
 
 test-all: $(READY)
 	@echo "This takes hours of processor time. It needs Chromium, pdflatex, Debian's dataset-fashion-mnist, CIFAR-10,"
-	@echo "transformers, peft, wandb, Panel, tvopt, python3.11 to python3.15 and a GPU."
+	@echo "transformers, peft, wandb, tvopt, python3.11 to python3.15 and a GPU."
 	@echo "The tests of what is missing are skipped, and named at the end."
 	@echo "It downloads several versions of torch, gigabytes each."
 	$(PYTEST) -m ''

@@ -20,7 +20,7 @@ PACKAGE = files(__package__)
 OWN_SCENARIO = "scenario"
 """The name of the lesson without questions in which `gossim lab` shows the user's scenario."""
 
-SHOWN_KEYS = ("name", "tab", "title", "text", "summary", "earlier", "explore", "axes")
+SHOWN_KEYS = ("name", "tab", "title", "text", "summary", "explore", "axes")
 
 STARTERS = ("gosgd_push", "gosgd_pull", "dpsgd", "allreduce")
 """The algorithms that the editor offers, written with vectors. All others start with `BLANK`."""

@@ -8,7 +8,6 @@
 #   axes               the fixed range of each chart
 #   text, explore      for a lesson without questions: its sentence, and its controls
 #   summary            paragraphs in place of that sentence, with commands in backticks
-#   earlier            marks a lesson without a tab that only old links open, with the `starts` of their questions
 #   questions          each has a run to `start` from, a `text`, `choices` and the index of the `correct` one, a `task`
 #                      and the `change` that it amounts to, the parts that it `shows`, and an `answer`
 #
@@ -66,7 +65,7 @@
       gossip: {algorithm: {name: gosgd_pull, pull_probability: 1}, until: {time_s: 280}}
   subject: race
   controls: [slowdown]
-  options: &moderate {slowdown: ["1", "2", "3", "5", "10"]}  # the learning rates are tuned for these
+  options: {slowdown: ["1", "2", "3", "5", "10"]}  # the learning rates are tuned for these
   explore: [slowdown]
 
 - name: pair
@@ -332,7 +331,7 @@
   title: SGD on two parameters
   scenario: &training
     workers: 8
-    problem: &bowl
+    problem:
       model: {name: quadratic, spectrum: [1, 2], optimum: [0, 0], start: [-6, 2], gradient_noise: 1}
       batch_size: 1
     optimizer: {learning_rate: 0.1}
@@ -570,106 +569,3 @@
   controls: []
   menus: *conditions
   explore: [setting, sync]
-
-- name: opening
-  title: An earlier race
-  earlier: {starts: [{}]}
-  summary: &without_messages
-    - >-
-      This link opens the race of gossim 0.6. Its workers have the same data, and their mean reaches the target sooner
-      without any messages. The tab “Race” has the current one.
-  scenario: &race_0_6
-    workers: 8
-    problem:
-      model: {name: quadratic, dim: 100, condition_number: 2, gradient_noise: 1}
-      batch_size: 1
-    optimizer: {learning_rate: 0.04}
-    topology: {name: complete}
-    target: {own_test_loss: 0.3}
-    until: {time_s: 360}
-    compute:
-      time_s: {distribution: lognorm, s: 0.1, scale: 1}
-      stragglers: [{workers: [7], factor: 5}]
-    network: {latency_s: 0.01, bandwidth_bytes_per_s: null}
-    probe: {every_s: 2, own_models: true}
-    dtype: float64
-    arms:
-      allreduce: {algorithm: {name: allreduce, collective: direct}, optimizer: {learning_rate: 0.08}}
-      gossip: {algorithm: {name: gosgd_push, push_probability: 1}, until: {time_s: 280}}
-  subject: race
-  controls: [slowdown]
-  options: *moderate
-
-- &who_wins
-  name: who_wins
-  title: An earlier race
-  earlier: {starts: [{}, {}, {values: {sync: backup}}, {values: {setting: slow_links, sync: backup}}]}
-  summary: *without_messages
-  scenario: *race_0_6
-  subject: race
-  controls: []
-  menus:
-    - key: setting
-      label: cluster
-      options:
-        - {value: straggler, label: one slow worker}
-        - {value: equal, label: equal workers, changes: {compute.stragglers: []}}
-        - value: slow_links
-          label: slow links
-          changes: {compute.stragglers: [], network.latency_s: 3}
-          by_arm: {gossip: {optimizer.learning_rate: 0.048}}
-    - key: sync
-      label: all-reduce
-      options:
-        - {value: plain, label: waits for all}
-        - value: backup
-          label: has a backup worker
-          by_arm: {allreduce: {algorithm.backup: 1, optimizer.learning_rate: 0.067}}
-        - value: accumulate
-          label: accumulates 4 gradients
-          by_arm: {allreduce: {optimizer.accumulate: 4, optimizer.learning_rate: 0.24}}
-
-- {<<: *who_wins, name: summary, earlier: {starts: [{}]}}
-
-- name: race
-  title: An earlier race
-  earlier: {starts: [{}]}
-  summary: &superseded
-    - >-
-      This link opens the race of gossim 0.5. It is not a fair comparison: both lanes have the same learning rate, and one
-      worker alone can beat both. The tab “Race” has the current one.
-  scenario: &earlier_race
-    workers: 8
-    problem: *bowl
-    optimizer: {learning_rate: 0.1}
-    topology: {name: complete}
-    target: {test_loss: 0.1}
-    until: {time_s: 160}
-    compute:
-      time_s: {distribution: lognorm, s: 0.1, scale: 1}
-      stragglers: [{workers: [7], factor: 5}]
-    network: {latency_s: 0.01, bandwidth_bytes_per_s: null}
-    probe: {every_s: 1}
-    dtype: float64
-    arms:
-      allreduce: {algorithm: {name: allreduce}}
-      gossip: *push_sum
-  subject: race
-  controls: [slowdown]
-  options: *moderate
-
-- name: rematch
-  title: An earlier race
-  earlier: {starts: [{}, {values: {data: different}}]}
-  summary: *superseded
-  scenario: *earlier_race
-  subject: race
-  controls: [slowdown, backup]
-  options: *moderate
-  menus:
-    - *data
-    - key: finish
-      label: finish line
-      options:
-        - {value: near, label: loss 0.1}
-        - {value: far, label: loss 0.03 for 10 s, changes: {target: {test_loss: 0.03, hold_probes: 11}}}

@@ -156,7 +156,7 @@ function explainIfShown() {
 
 function showTabs() {
   const course = lessons.filter(lesson => lesson.questions.length)
-  const tabs = lessons.filter(lesson => !lesson.earlier).map(lesson => {
+  const tabs = lessons.map(lesson => {
     const attributes = {id: `tab-${lesson.name}`, "aria-current": lesson.name === state.lesson}
     const numbered = [`${course.indexOf(lesson) + 1} `, html("span", {}, lesson.tab)]
     const texts = course.includes(lesson) ? numbered : [lesson.tab]

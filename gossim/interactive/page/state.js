@@ -3,12 +3,10 @@
 import {isEmbedded} from "./host.js"
 
 const OWN_KEYS = ["lesson", "question", "arm", "seed", "click", "code", "t"]
-// The playground of gossim 0.4 opened with this lesson, so its links could leave out the name.
-const FIRST_OF_0_4 = "rounds"
 
 const CLICK = /^(slow|stop|cut)_(\d+(?:-\d+)?)_([\d.]+)(?:_([\d.]+))?$/
 
-const startsOf = lesson => lesson.earlier?.starts ?? lesson.questions.map(question => question.start)
+const startsOf = lesson => lesson.questions.map(question => question.start)
 
 /** The state in which a lesson's question starts. */
 export function startOf(lesson, question = 0) {
@@ -25,9 +23,7 @@ export const identityOf = state => JSON.stringify({...state, values: {...state.v
 /** Read a state and a time from the URL. What it leaves out is as at the start of its question. */
 export function readLink(lessons) {
   const link = new URLSearchParams(location.hash.slice(1))
-  const named = name => lessons.find(each => each.name === name)
-  const unnamed = link.size && lessons[0].subject === "race" ? named(FIRST_OF_0_4) : lessons[0]
-  const lesson = named(link.get("lesson")) ?? unnamed
+  const lesson = lessons.find(each => each.name === link.get("lesson")) ?? lessons[0]
   const question = Number(link.get("question") ?? 1) - 1
   const start = startOf(lesson, question in startsOf(lesson) ? question : 0)
   const problems = []

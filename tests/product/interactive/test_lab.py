@@ -105,16 +105,6 @@ def test_the_command_serves_until_ctrl_c() -> None:
 
 
 @pytest.mark.slow
-def test_programs_written_for_a_panel_object_still_work() -> None:
-    with closing(gossim.lab()) as lab:
-        with pytest.deprecated_call(match="use the command gossim lab"):
-            assert lab.show(threaded=True, open=False).servable() is lab
-        assert fetched(lab.url, "/")[0] == 200
-        panel = pytest.importorskip("panel", reason="Panel is not installed")
-        assert lab.url in panel.Column(lab)[0].object
-
-
-@pytest.mark.slow
 @pytest.mark.parametrize("has_widgets", [True, False])
 def test_a_notebook_shows_a_widget_without_a_port_or_else_a_frame(has_widgets) -> None:
     hidden = "" if has_widgets else "import sys\nsys.modules['anywidget'] = None\n"

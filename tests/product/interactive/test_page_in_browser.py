@@ -84,27 +84,6 @@ def test_the_page_opens_with_the_race_and_one_slider(without_python: Page) -> No
 
 
 @pytest.mark.slow
-def test_the_links_of_0_5_open_their_races(page):
-    page.open("lesson=race")
-    page.page.press("#cursor", "End")
-    assert [page.text(f"#lane-{arm} .result") for arm in ("gossip", "allreduce")] == [
-        "finished after 44 s",
-        "finished after 128 s",
-    ]
-    page.open("lesson=rematch&question=2&finish=far")
-    assert page.page.input_value("#control-data") == "different"
-    assert "not a fair comparison" in page.text("#lesson")
-
-
-@pytest.mark.slow
-def test_the_links_of_0_6_open_their_races(page):
-    for link in ("lesson=opening", "lesson=summary", "lesson=who_wins&question=4"):
-        page.open(link)
-        assert "the race of gossim 0.6" in page.text("#lesson")
-    assert page.page.input_value("#control-setting") == "slow_links"
-
-
-@pytest.mark.slow
 def test_the_switch_to_pull_keeps_the_slow_worker(without_python):
     page = without_python
     page.open("lesson=push_sum&question=2&click=slow_7_0")
