@@ -8,7 +8,6 @@ import runpy
 import subprocess
 import sys
 from pathlib import Path
-from pkgutil import resolve_name
 from typing import Any
 
 import nbformat
@@ -97,12 +96,6 @@ def test_every_link_in_the_copies_has_its_file(folder):
     links = {link for cell in cells if cell.cell_type == "markdown" for link in re.findall(r"\]\((.*?)\)", cell.source)}
     assert links
     assert links <= {path.name for path in NOTEBOOKS}
-
-
-def test_the_deprecated_data_loader_of_a_released_notebook_still_works():
-    data = resolve_name("gossim.problems.data")
-    with pytest.warns(DeprecationWarning, match="load_data"):
-        assert data.loaded(data.DATA["digits"]()).classes == 10
 
 
 NUMBER = r"(\d+(?:\.\d+)?)"

@@ -70,14 +70,6 @@ def test_the_citation_names_the_latest_release() -> None:
     assert (citation["version"], citation["date-released"]) == releases[0]
 
 
-def test_a_link_to_an_earlier_release_finds_its_anchor_in_the_changelog() -> None:
-    """The site and GitHub derive different anchors from a heading."""
-    releases = re.findall(r"^## \[([\d.]+)\] - (.+)$", text("docs/reference/earlier_releases.md"), re.MULTILINE)
-    assert releases[-1][0] == "0.1.0"
-    anchors = [f"{version.replace('.', '')}{dash}{date}" for version, date in releases for dash in ("-", "---")]
-    assert re.findall(r'<span id="(.+?)">', text("CHANGELOG.md")) == anchors
-
-
 def test_the_lock_file_names_every_dependency_in_a_version_that_is_allowed() -> None:
     pins = re.findall(r"^([\w.-]+)==(.+)$", text("requirements.lock"), re.MULTILINE)
     locked = {name.lower().replace("_", "-"): version for name, version in pins}

@@ -171,9 +171,3 @@ def test_messages_are_as_large_as_in_a_run(said: int | None, dtype: str) -> None
     assert [fact.bytes_sent for fact in stats] == probes["bytes_sent"].to_list()
     assert [fact.time_s for fact in stats] == probes["time_s"].to_list()
     assert probes["bytes_sent"].iloc[-1] > 0
-
-
-def test_the_former_name_of_with_gradients_still_works():
-    with pytest.deprecated_call(match="use with_gradients"):
-        world, _, _ = trajectory(only_arm(), learns=True)
-    assert world.gradient_steps == 40

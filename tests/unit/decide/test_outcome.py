@@ -102,12 +102,3 @@ def test_a_saving_in_time_is_not_presented_as_one_in_cost(local_cost, words):
 def test_a_slower_candidate_that_costs_much_less_is_named():
     now = outcome({"ddp": [1.5], "alone": [1.8]}, trained=False, cost={"ddp": [6], "allreduce": [9], "alone": [1.8]})
     assert "is alone: 30% of the cost of ddp, in 1.2 times the time." in sentences.by_step_times(now, None, None)[3]
-
-
-@pytest.mark.parametrize(
-    ("old", "new"), [("now", "outcome"), ("half", "with_16_bits"), ("keep", "temporary_directory")]
-)
-def test_the_released_attributes_of_an_answer_still_work(old, new):
-    answer = Answer(outcome({"ddp": TIMES}), with_16_bits=outcome({"ddp": TIMES[:3]}), temporary_directory=object())
-    with pytest.deprecated_call(match=f"use Answer.{new}"):
-        assert getattr(answer, old) is getattr(answer, new)

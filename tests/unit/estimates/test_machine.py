@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-import io
 from types import SimpleNamespace
 from unittest.mock import Mock
 
 import psutil
 import pytest
-from rich.console import Console
 
 import gossim
 from gossim.estimates import machine as counting
-from gossim.estimates.limits import arms_s, default_jobs, likely_device, work_s
+from gossim.estimates.limits import default_jobs, likely_device
 from gossim.estimates.machine import cores, machine_bytes, visible_gpus
 from gossim.runner.plan import RunOptions, plan_run
 from gossim.runner.progress import NoProgress
-from gossim.runner.progress_bars import LiveProgress
 from support.scenarios import scenario
 
 ARMS = {name: {"algorithm": {"name": name}} for name in ("allreduce", "dpsgd")}
@@ -133,19 +130,6 @@ def test_an_imported_torch_counts_the_gpus(available, expected, driver):
     counting.sys.modules["torch"] = SimpleNamespace(cuda=cuda)
     assert visible_gpus() == expected
     driver.assert_not_called()
-
-
-def test_arms_s_is_deprecated_and_still_accepted_by_the_progress_bars():
-    described = scenario(arms=ARMS, repeats=3)
-    with pytest.warns(DeprecationWarning, match="work_s") as caught:
-        seconds = arms_s(described)
-    assert caught[0].filename == __file__
-    assert list(seconds) == list(ARMS)
-    assert 3 * sum(seconds.values()) == pytest.approx(work_s(described))
-    console = Console(file=io.StringIO())
-    assert LiveProgress(described, console, seconds).unit == "s simulated"
-    assert LiveProgress(described, console, estimated_s=seconds, jobs=2).unit == "s simulated"
-    assert LiveProgress(described, console, True).unit == "s"
 
 
 @pytest.mark.parametrize(("task_s", "dim", "jobs"), [(0.01, 100, 1), (60, 100, 4), (60, 10**9, 1)])

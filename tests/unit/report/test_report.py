@@ -19,7 +19,7 @@ from gossim.analysis.answer import answer_html
 from gossim.report import animation as animations
 from gossim.report.animation import node_layout
 from gossim.report.curves import tick_marks
-from gossim.report.page import animation_page, film_page, page
+from gossim.report.page import page
 from support.algorithms import OWN_PUSH
 from support.commands import gossim_command
 from support.reports import EVIL, data_of, small_run, weight_at
@@ -208,11 +208,3 @@ def test_report_does_not_import_a_custom_algorithm(folder: Path) -> None:
     done = gossim_command("report", "run", cwd=folder)
     assert done.returncode == 0, done.stderr
     assert "theirs" not in sys.modules
-
-
-def test_film_page_is_a_deprecated_alias_of_animation_page(results: Results) -> None:
-    with pytest.warns(DeprecationWarning, match="use gossim.report.animation_page") as caught:
-        deprecated = film_page(results)
-    assert caught[0].filename == __file__
-    assert deprecated == animation_page(results)
-    assert data_of(deprecated)["animation"]["arms"]

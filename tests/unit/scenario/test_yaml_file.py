@@ -1,4 +1,4 @@
-"""The deprecated `yaml_file.read`, which released analysis scripts import."""
+"""Where the paths in a scenario file are looked up."""
 
 from pathlib import Path
 
