@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import tarfile
 from pathlib import Path
 from typing import Annotated, ClassVar, Literal, Self
 
@@ -9,6 +10,7 @@ import numpy as np
 from pydantic import model_validator
 
 from ...errors import InputError
+from ...files.atomic import atomic_path, make_folder
 from ...files.trust import downloader
 from ...schema.bounds import Bounds
 from ...schema.fields import FileName
@@ -99,22 +101,35 @@ class CIFAR10(ImageSpec):
 
         cache_folder = pooch.os_cache("gossim")
         archive = self.URL.rpartition("/")[2]
-        unpacked = archive.replace("tar.gz", "unpacked")
         try:
-            files = pooch.retrieve(
-                self.URL,
-                f"md5:{self.MD5}",
-                fname=archive,
-                path=cache_folder,
-                downloader=downloader(),
-                processor=pooch.Untar(extract_dir=unpacked),
-            )
+            pooch.retrieve(self.URL, f"md5:{self.MD5}", fname=archive, path=cache_folder, downloader=downloader())
         except (OSError, ValueError) as error:
             raise InputError(
                 f"problem.data = {self.name}: was not found locally and could not be downloaded "
                 f"({type(error).__name__}); unpack {self.URL} and set problem.data.directory to that folder"
             ) from None
-        return Path(next(file for file in files if file.endswith(self.TEST_FILE))).parent
+
+        folder = Path(cache_folder, archive.replace("tar.gz", "unpacked"), self.FOLDER)
+        _extract(Path(cache_folder, archive), (*self.TRAIN_FILES, self.TEST_FILE), folder)
+        return folder
+
+
+def _extract(archive: Path, names: tuple[str, ...], folder: Path) -> None:
+    """Extract those of the named files that `folder` lacks, or has only in part.
+
+    Each file appears atomically, so several processes may do this at once.
+    """
+    make_folder(folder)
+    with tarfile.open(archive) as members:
+        for member in members:
+            file = folder / Path(member.name).name
+            is_complete = file.is_file() and file.stat().st_size == member.size
+            if file.name not in names or is_complete:
+                continue
+            content = members.extractfile(member)
+            assert content is not None
+            with atomic_path(file, lasting=True) as temporary:
+                temporary.write_bytes(content.read())
 
 
 def read_cifar_binary(path: Path, classes: int = 10, label_bytes: int = 1) -> tuple[np.ndarray, np.ndarray]:

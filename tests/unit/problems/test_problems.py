@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import hashlib
+import tarfile
 from pathlib import Path
 from typing import Any
 
@@ -239,6 +241,32 @@ def test_a_broken_or_missing_cifar10_says_what_to_do(tmp_path: Path, monkeypatch
     monkeypatch.setattr(pooch, "retrieve", refused)
     with pytest.raises(InputError, match=r"could not be downloaded .* set problem.data.directory to that folder"):
         CIFAR10().load()
+
+
+def test_an_interrupted_extraction_of_cifar10_is_mended(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (source := tmp_path / "source").mkdir()
+    write_cifar(source)
+    archive = tmp_path / "cifar-10-binary.tar.gz"
+    with tarfile.open(archive, "w:gz") as members:
+        members.add(source, CIFAR10.FOLDER)
+    monkeypatch.setattr(CIFAR10, "MD5", hashlib.md5(archive.read_bytes()).hexdigest())
+    monkeypatch.setattr("pooch.os_cache", lambda _: tmp_path)
+    folder = tmp_path / "cifar-10-binary.unpacked" / CIFAR10.FOLDER
+
+    def interrupted(file: Path, content: bytes) -> None:
+        with file.open("wb") as output:
+            output.write(content[:100])
+        raise KeyboardInterrupt
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Path, "write_bytes", interrupted)
+        with pytest.raises(KeyboardInterrupt):
+            CIFAR10().load()
+    assert not list(folder.iterdir())
+    assert len(CIFAR10().load().test_x) == 20
+
+    (folder / CIFAR10.TEST_FILE).write_bytes(bytes(3073))  # one whole record
+    assert len(CIFAR10().load().test_x) == 20
 
 
 def test_every_view_is_a_crop_of_its_sample() -> None:
