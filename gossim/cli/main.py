@@ -13,6 +13,7 @@ from .._version import __version__
 from ..errors import InputError, RunError, ScenarioError, printable
 from ..formatting import once_per_cause
 from ..process.call_cache import one_call
+from ..process.command_line import declare_own_arguments
 from ..process.console import configure_streams, new_console
 from ..process.gc_control import reduce_gc_frequency
 from ..process.signals import raise_if_interrupted
@@ -131,6 +132,7 @@ def main() -> None:
 
     try:
         with one_call():
+            declare_own_arguments(sys.argv[1:])
             if follow_rank_0(sys.argv[1:]):
                 return
             app()

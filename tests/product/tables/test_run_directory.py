@@ -22,7 +22,7 @@ from matplotlib.figure import Figure
 import gossim
 from gossim import InputError, Results, RunError, Scenario
 from support.cases import in_turn
-from support.commands import GOSSIM, command
+from support.commands import GOSSIM, command, gossim_command
 from support.drawing import only
 from support.files import hidden_files, write_manifest
 from support.interrupted import table_bytes
@@ -604,3 +604,13 @@ def test_the_tables_of_an_ended_run_survive_a_power_cut_and_no_file_stays_open(t
     ]  # each file and its folder: the tables, and the manifest twice
     assert set(table_bytes(tmp_path).values()) <= set(last)
     assert len(os.listdir("/dev/fd")) <= opened
+
+
+def test_the_manifest_has_only_the_arguments_of_gossims_own_commands(tmp_path, monkeypatch):
+    (tmp_path / "s.yaml").write_text(asked().to_yaml())
+    monkeypatch.setattr("sys.argv", ["gossim", "--token", "secret"])  # a script may have any name
+    with only():
+        gossim_command("run", "s.yaml", "--out=own", "--jobs=1", cwd=tmp_path)
+        results = gossim.run(asked(), out=tmp_path / "script", jobs=1)
+    assert Results.open(tmp_path / "own").manifest["command"] == ["gossim", "run", "s.yaml", "--out=own", "--jobs=1"]
+    assert results.manifest["command"] == ["gossim"]
