@@ -11,6 +11,8 @@ from ...errors import InputError
 from ...estimates.cost import mean_gradient_s
 from ...estimates.limits import require_feasible
 from ...formatting import round_significant
+from ...problems.data.csv import CSV
+from ...process.call_cache import warn_once
 from ...scenario.overrides import ScenarioDict, overlapping_keys, plain_copy, set_path
 from ...scenario.scenario import Scenario
 from ...scenario.yaml_file import read_scenario
@@ -73,6 +75,9 @@ def benchmark_scenario(name: str, shared: ScenarioDict, *overrides: Mapping[str,
     checked = alone(data, f"benchmark {name}")
     if not (checked.target and checked.until.gradient_steps and checked.repeats > 1):
         raise InputError("--set: a ranking needs a target, until.gradient_steps and at least 2 repeats")
+    if checked.problem and isinstance(checked.problem.data, CSV):
+        for note in checked.problem.data.notes():
+            warn_once(note)
     return data
 
 

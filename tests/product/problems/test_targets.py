@@ -76,10 +76,28 @@ def test_a_misspelled_class_is_noticed(folder):
     assert "the class 'red vine' has only this sample" in str(learning(table(["red vine", *names[1:]])).warnings)
 
 
-def test_a_row_index_column_is_reported(folder):
-    with pytest.raises(InputError, match="column 1 has no name other than 'Unnamed: 0'"):
-        gossim.run(learning(table(Y, **{"Unnamed: 0": range(30)})))
-    assert "column 'id' looks like a row index" in str(learning(table(Y, id=range(90, 0, -3))).warnings)
+@pytest.mark.parametrize("name", ["id", "ID", "PassengerId", "user_id", "Serial No.", "index", "Unnamed: 0", ""])
+def test_a_row_index_is_left_out(name, folder):
+    scenario = learning(table(Y, **{name: range(90, 0, -3)}))
+    assert scenario.problem.data.shape == (2,)
+    assert str(scenario.warnings).count("is a row index, and is left out") == 1
+
+
+@pytest.mark.parametrize("name", ["valid", "humid", "GRID", "Acid", "heat_index"])
+def test_another_column_that_counts_up_is_an_input(name, folder):
+    scenario = learning(table(Y, **{name: range(30)}))
+    assert scenario.problem.data.shape == (3,)
+    assert f"column '{name}' looks like a row index" in str(scenario.warnings)
+
+
+@pytest.mark.parametrize("values", [np.arange(30) // 2, np.arange(30) / 2])
+def test_an_id_without_unique_integers_is_an_input(values, folder):
+    assert learning(table(Y, id=values)).problem.data.shape == (3,)
+
+
+def test_a_row_index_may_begin_anew_in_each_split(folder):
+    data = table(Y, id=np.arange(30) % 10, split=np.repeat(["train", "validation", "test"], 10))
+    assert learning(data | {"validation": "own"}).problem.data.shape == (2,)
 
 
 class Accumulate(Algorithm):
