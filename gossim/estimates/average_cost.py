@@ -77,7 +77,6 @@ def simulate_collective(
     only_links = {"algorithm": SGD(), "problem": None, "optimizer": None, "topology": Complete(), "times_of": None}
     arm = arm.model_copy(update=only_links | {"until": Until(time_s=1.0)})
     start = ticks(time_s)
-    assert arm.network is not None
     while True:
         context = Context(
             arm, arm.algorithm, seed, size_bytes,
@@ -89,7 +88,7 @@ def simulate_collective(
         healed = None
         while not done.triggered and healed is None:
             clock.step()
-            healed = _end_of_partition(arm.network, members, clock.now) if clock.now >= start else None
+            healed = _end_of_partition(context.network.settings, members, clock.now) if clock.now >= start else None
         if done.triggered:
             seconds = (clock.now - ticks(time_s)) / PER_SECOND
             totals = accounting_totals(arm, context.network, seconds, 0.0)

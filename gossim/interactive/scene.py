@@ -102,8 +102,9 @@ def _has_only_lasting_cuts(arm: Arm) -> bool:
 
 def _cuts(arm: Arm, links: list[tuple[int, int]]) -> Iterator[Record]:
     for partition in arm.network.partitions if arm.network else ():
+        placed = partition.with_servers(arm.workers)
         for link in links:
-            if partition.separates(*link, partition.from_s):
+            if placed.separates(*link, partition.from_s):
                 yield {"link": link, "from_s": partition.from_s, "until_s": partition.until_s}
 
 

@@ -53,15 +53,32 @@ def test_a_late_worker_follows_a_schedule_in_steps_as_one_in_seconds(algorithm):
     assert loss(over_steps=200) == pytest.approx(loss(over_s=200), abs=0.02)
 
 
-def test_a_server_in_no_group_is_named():
-    fedavg = {"name": "local_sgd", "period": 2, "clients_per_round": 8}
-    spared = run(fedavg, network=split([0, 1, 2, 3], [4, 5, 6, 7]))
-    assert "add its index, 8, to a group" in " ".join(spared.scenario.warnings)
-    assert "the server was in no group" in screen(spared)
+FEDAVG = {"name": "local_sgd", "period": 2, "clients_per_round": 8}
 
-    placed = run(fedavg, network=split([0, 1, 2, 3, 8], [4, 5, 6, 7]))
-    assert "no group" not in " ".join([screen(placed), *placed.scenario.warnings])
-    assert placed.disturbances["steps_per_s_during"].item() < spared.disturbances["steps_per_s_during"].item() / 2
+
+@pytest.mark.parametrize(
+    "algorithm",
+    [
+        FEDAVG,
+        {"name": "fedasync", "local_steps": 2, "timeout_s": 2},
+        {"name": "allreduce", "collective": "parameter_server", "timeout_s": 2},
+    ],
+)
+@pytest.mark.parametrize(
+    ("other", "with_server"),
+    [([0, 1, 2], [3, 4, 5, 6, 7]), ([1, 2, 3, 4], [7, 6, 5, 0])],
+)
+def test_an_unlisted_server_is_in_the_largest_group(algorithm, other, with_server):
+    unlisted = run(algorithm, network=split(other, with_server))
+    listed = run(algorithm, network=split(other, [*with_server, 8]))
+    assert unlisted.probes.equals(listed.probes)
+    assert "no group" not in " ".join([screen(unlisted), *unlisted.scenario.warnings])
+
+
+def test_a_partition_of_some_workers_spares_the_server():
+    spared = run(FEDAVG, network=split([0], [1]))
+    assert "the server was in no group" in screen(spared)
+    assert spared.probes["gradient_steps"].equals(run(FEDAVG).probes["gradient_steps"])
 
 
 def test_a_stalled_all_reduce_is_not_drawn_as_sending():

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Annotated, Literal
 
-from pydantic import Tag, model_validator
+from pydantic import PrivateAttr, Tag, model_validator
 
 from ...rng import Purpose, draw_uniform, in_blocks
 from ...schema.chosen import ChosenBy
@@ -100,6 +100,9 @@ class NetworkPartition(Frozen):
     not in any group can reach all others. If the arms have different numbers of workers, each arm uses only the indices
     that exist in it.
 
+    If the groups cover all workers, a server that is not listed is in the group with the most workers. In a tie, that
+    is the group with the lowest worker.
+
     Attributes:
         from_s: The simulated time at which the partition starts, in seconds.
         until_s: The simulated time at which the partition ends, in seconds.
@@ -109,6 +112,7 @@ class NetworkPartition(Frozen):
     from_s: Quantity
     until_s: PositiveQuantity
     groups: Annotated[tuple[Indices, ...], AS_TUPLE]
+    _group_of_servers: int | None = PrivateAttr(default=None)
 
     @model_validator(mode="after")
     def _check_interval_and_groups(self) -> NetworkPartition:
@@ -127,8 +131,21 @@ class NetworkPartition(Frozen):
         first = next((worker for group in self.groups for worker in group if worker >= workers), None)
         return None if first is None else f"groups has {first}"
 
-    def group_of(self, worker: int) -> int | None:
-        return next((number for number, group in enumerate(self.groups) if worker in group), None)
+    def with_servers(self, workers: int) -> NetworkPartition:
+        """Return the partition for this many workers. If its groups cover them all, it also places the servers."""
+        members = [[node for node in group if node < workers] for group in self.groups]
+        if sum(map(len, members)) < workers:
+            return self
+        largest = max(filter(None, members), key=lambda group: (len(group), -min(group)))
+        placed = self.model_copy()
+        placed._group_of_servers = members.index(largest)
+        return placed
+
+    def group_of(self, node: int) -> int | None:
+        for number, group in enumerate(self.groups):
+            if node in group:
+                return number
+        return self._group_of_servers
 
     def unplaced(self, nodes: range) -> list[int]:
         """Return those of these nodes that are in no group, and so stay reachable for all."""
