@@ -170,7 +170,7 @@ def test_a_learning_rate_scales_all_groups(kind):
 
 
 @pytest.mark.parametrize("kind", [optim.Adam, optim.RMSprop])
-def test_a_scheduler_can_step_once_per_epoch(kind, caplog):
+def test_a_scheduler_can_step_once_per_epoch(kind):
     def losses(step_size, **schedule):
         model = network()
         optimizer = grouped(kind, model)
@@ -178,7 +178,37 @@ def test_a_scheduler_can_step_once_per_epoch(kind, caplog):
         return list(gossim.run(scenario(model, section, batch_size=25)).probes["test_loss"])
 
     assert losses(1, every="epoch") == losses(3)  # a share has 60 samples
-    assert "every epoch, so the learning rate is 0.05 in the first step and 0.0005 in step 8" in caplog.text
+
+
+def scheduled(make, steps, **schedule):
+    model = network()
+    optimizer = optim.SGD(model.parameters(), 0.3)
+    return scenario(model, {"name": (optimizer, make(optimizer)), "schedule": schedule}) | {"until": {"steps": steps}}
+
+
+@pytest.mark.parametrize(
+    ("make", "collapse"),
+    [
+        (partial(lr_scheduler.StepLR, step_size=3), 3),
+        (partial(lr_scheduler.CosineAnnealingLR, T_max=5), 4),
+        (partial(lr_scheduler.LambdaLR, lr_lambda=lambda step: [0, 0.5, 1, 0.5, 0.05][min(step, 4)]), 4),
+    ],
+)
+def test_a_scheduler_that_collapses_early_must_state_its_unit(make, collapse):
+    steps = 3 * collapse
+    with pytest.raises(InputError, match=f'after {collapse} of {steps} steps.*"every": "epoch".*"every": "step"'):
+        gossim.load(scheduled(make, steps))
+    assert "scheduler" not in str(gossim.load(scheduled(make, steps - 1)).warnings)
+    for every in ("step", "epoch"):
+        gossim.load(gossim.load(scheduled(make, steps, every=every)).to_data())
+
+
+@pytest.mark.parametrize(("command", "grid"), [(gossim.run, "vary"), (gossim.sweep, "over"), (gossim.tune, "over")])
+def test_a_collapse_at_a_later_value_is_rejected_before_any_work(command, grid, tmp_path):
+    described = scheduled(partial(lr_scheduler.StepLR, step_size=3), 6)
+    with pytest.raises(InputError, match="falls to a tenth"):
+        command(described, out=tmp_path / "out", **{grid: {"until.steps": [6, 60]}})
+    assert not (tmp_path / "out").exists()
 
 
 @pytest.mark.parametrize(("width", "jobs"), [(6, 2), (30_000, 1)])

@@ -1,0 +1,52 @@
+"""The check that a PyTorch scheduler was not meant to step once per epoch."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+
+from ..errors import InputError, RunError
+from ..optimizers.schedules import Scheduler
+from ..schema.violations import Violation
+from .arm import Arm
+from .derived import expected_steps
+
+MAX_PREVIEWED_STEPS = 100_000
+
+COLLAPSED_SHARE = 0.1 + 1e-9
+"""A tenth, with room for rounding."""
+
+
+def ambiguous_scheduler(arms: Mapping[str, Arm]) -> Violation | None:
+    """Return a violation if a scheduler does not state `every`, and its rate collapses in the first third of a run."""
+    for name, arm in arms.items():
+        schedule = arm.optimizer.schedule if arm.optimizer else None
+        if not isinstance(schedule, Scheduler) or "every" in schedule.model_fields_set:
+            continue
+
+        with suppress(InputError, RunError):  # the run reports the error
+            steps = expected_steps(arm)
+            step = _step_of_collapse(schedule, min(steps // 3, MAX_PREVIEWED_STEPS))
+            if step is not None:
+                rule = (
+                    f"if the scheduler steps after every optimizer step, the learning rate of arm '{name}' falls to a "
+                    f"tenth after {step:,} of {steps:,} steps; for once per epoch, write {_spelling('epoch')}, and "
+                    f"for once per step, {_spelling('step')}"
+                )
+                return Violation(("optimizer",), None, rule)
+    return None
+
+
+def _step_of_collapse(schedule: Scheduler, steps: int) -> int | None:
+    """Return the first number of steps, up to `steps`, after which the rate is a tenth of its peak so far."""
+    peak = 0.0
+    for step in range(steps + 1):
+        factor = schedule.at(step, 0)
+        peak = max(peak, factor)
+        if peak > 0 and factor <= COLLAPSED_SHARE * peak:
+            return step
+    return None
+
+
+def _spelling(every: str) -> str:
+    return f'`"optimizer": {{"name": (optimizer, scheduler), "schedule": {{"every": "{every}"}}}}`'
