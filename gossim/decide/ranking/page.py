@@ -13,6 +13,7 @@ from ...analysis.comparisons.significance import Standing, Verdict
 from ...analysis.measures.censored import median
 from ...controls.names import CONTROLS
 from ...files import yaml12
+from ...files.file_names import FileNames
 from ...formatting import format_3_digits
 from ...plots.figure_files import render
 from ...report.page import asset
@@ -59,7 +60,7 @@ def ranking_page(rules: Rules, stored: Stored, chart: bytes, unscored: int) -> s
             details.append(_details(benchmark, name, score))
 
     template = Template(Path(__file__).with_suffix(".html").read_text(encoding="utf-8"))
-    return template.substitute(
+    page = template.substitute(
         style=asset("page.css"),
         warnings="".join(f"<p><strong>{html.escape(text)}</strong></p>" for text in warnings),
         chart=base64.b64encode(chart).decode(),
@@ -69,6 +70,8 @@ def ranking_page(rules: Rules, stored: Stored, chart: bytes, unscored: int) -> s
         rules=_items(rules.description()),
         details="\n".join(details),
     )
+    scenarios = [score.scenario for scores in stored[SCORE].values() for score in scores.values()]
+    return FileNames([rules.benchmarks, scenarios]).in_html(page)
 
 
 def _paragraph(sentences: Iterable[str]) -> str:
@@ -181,11 +184,12 @@ def _verdict_cell(verdict: Verdict | None, words: dict[str, str]) -> str:
 
 def _details(benchmark: str, name: str, score: Score) -> str:
     lines = list(_result_lines(score)) if score.spent else []
+    scenario = FileNames(score.scenario).in_data(score.scenario)
     return (
         f'<aside id="{benchmark}-{html.escape(name)}" tabindex="-1"><a href="#closed">Close</a>'
         f"<h2>{html.escape(name)}: {benchmark.replace('_', ' ')}</h2>"
         f"<ul>{_items(lines + score.notes)}</ul>{_curves(score)}"
-        f"<p>The scenario, for <code>gossim run</code>:<pre>{html.escape(yaml12.write(score.scenario))}</pre></aside>"
+        f"<p>The scenario, for <code>gossim run</code>:<pre>{html.escape(yaml12.write(scenario))}</pre></aside>"
     )
 
 

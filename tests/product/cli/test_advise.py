@@ -184,3 +184,17 @@ def test_a_measured_allreduce_includes_its_reduction_time(folder):
     Path("times.csv").write_text("operation,workers,size_bytes,seconds\n" + "".join(rows))
     expected = {"allreduce": 0.401, "local_4": 0.1 + 0.301 / 4, "local_16": 0.1 + 0.301 / 16}
     assert step_times(expected, workers=4, network="times.csv", model_size="100MB") == pytest.approx(expected, abs=5e-4)
+
+
+def test_the_page_has_file_names_instead_of_absolute_paths(advise, folder, monkeypatch):
+    keep_candidates(monkeypatch, "dpsgd")
+    (private := folder / "private files").mkdir()
+    (private / "s.yaml").write_text("workers: 2\n")
+    for rank in range(2):
+        (private / f"rank{rank}.csv").write_text("step_time_s\n" + "1.0\n1.1\n" * 10)
+    done = advise(*sorted(private.iterdir()), "--model-size", "1MB", *LINKS)
+    assert done.returncode == 0, done.stderr
+    page = Path("runs/advice/report.html").read_text()
+    assert "rank1.csv" in page
+    assert "private files" not in page
+    assert folder.name not in page

@@ -46,6 +46,24 @@ def test_answer_table_and_scenario_are_in_the_page(results: Results, text: str) 
     assert html.escape(results.scenario.to_yaml()) in text
 
 
+def test_pages_have_file_names_instead_of_absolute_paths(tmp_path: Path) -> None:
+    files = [tmp_path / "José's private data" / name for name in ("a/values.csv", "b/values.csv", "own.csv")]
+    for file in files:
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text("value\n1\n2\n")
+    model = {"name": "average", "values": {"file": str(files[0])}}
+    scenario = {"title": "Means", "workers": 2, "until": {"steps": 3}, "problem": {"model": model}, "arms": ["dpsgd"]}
+    key = "problem.model.values.file"
+    varied = gossim.run(scenario, vary={key: [str(file) for file in files[:2]]}, jobs=1)
+    changed = gossim.run(gossim.load(scenario).override({key: str(files[2])}))
+
+    for shown, name in ((varied, "b/values.csv"), (changed, "own.csv")):
+        assert f"file: {name}" in page(shown)
+        for text in (page(shown), animation_page(shown)):
+            assert tmp_path.parent.name not in text
+            assert "private data" not in text
+
+
 def test_names_are_escaped(text: str) -> None:
     assert EVIL not in text
     assert html.escape(EVIL) in text
