@@ -40,8 +40,8 @@ if TYPE_CHECKING:
     from .runner.run import run
     from .runner.sweep import sweep
     from .runner.tune import tune
-    from .scenario.scenario import Scenario, load
-    from .scenario.sources import Source
+    from .scenario.scenario import Scenario
+    from .scenario.sources import Source, load
 
 __all__ = [
     "Algorithm",
@@ -71,7 +71,7 @@ _LAZY_EXPORTS = {
     "Scenario": "scenario.scenario",
     "advise": "decide.advice.api",
     "average": "runner.average",
-    "load": "scenario.scenario",
+    "load": "scenario.sources",
     "run": "runner.run",
     "sweep": "runner.sweep",
     "tune": "runner.tune",

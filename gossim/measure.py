@@ -79,7 +79,7 @@ def measure_gradients(file: str, sizes: Sequence[int] | None, repeats: int) -> s
     from .problems.device import device_name, device_named, suggesting_cpu
     from .problems.sampling.samples import samples_of
     from .problems.work import time_gradient
-    from .scenario.scenario import load
+    from .scenario.sources import load
 
     scenario = load(file)
     problem = scenario.problem

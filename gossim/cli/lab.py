@@ -34,7 +34,7 @@ def lab_command(
     permit_imports()
     from ..interactive.local_engine import DEFAULT_SCENARIO, LocalEngine
     from ..interactive.server import LabServer
-    from ..scenario.scenario import load
+    from ..scenario.sources import load
 
     loaded = None
     if scenario or changes:

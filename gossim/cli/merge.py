@@ -28,7 +28,7 @@ def merge_command(
         gossim merge runs/part1 runs/part2 --out runs/merged
     """
     if imports:
-        permit_imports()
+        permit_imports(directories[0])
     from ..runner.merge import merge as merging
 
     show_sweep(merging(directories, out, imports), out, quiet)

@@ -171,10 +171,14 @@ Imports = Annotated[
 ]
 
 
-def permit_imports() -> None:
-    """Add the working directory to `sys.path`, so that `package.module:name` finds the user's modules."""
+def permit_imports(stored: Path | None = None) -> None:
+    """Let `package.module:name` find the user's modules in the working directory, and those of a `stored` run."""
     if "" not in sys.path:
         sys.path.insert(0, "")
+    if stored is not None:
+        from ..scenario.modules import import_stored_modules
+
+        import_stored_modules(stored)
 
 
 def announce_reading(path: Path, quiet: bool) -> None:

@@ -33,7 +33,7 @@ def trace_command(
     if out is not None:
         require_suffix(out, ".json")
     if imports:
-        permit_imports()
+        permit_imports(directory)
     store = RunDirectory(directory)
     store.warn_of_successor()
     store.manifest()  # raises InputError unless this is a run directory

@@ -44,7 +44,7 @@ def weights_command(
     if out is not None:
         require_suffix(out, ".csv", ".parquet")
     if imports:
-        permit_imports()
+        permit_imports(directory)
     store = RunDirectory(directory)
     store.warn_of_successor()
     store.manifest()  # raises InputError unless this is a run directory

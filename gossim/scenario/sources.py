@@ -9,15 +9,33 @@ from typing import Any
 from ..errors import InputError
 from .arm import Arm
 from .defaults import with_defaults
+from .modules import read_and_import
 from .overrides import plain_copy, with_named_sections
-from .scenario import Scenario, load
+from .scenario import Scenario
 from .user_objects import with_names
-from .yaml_file import read_scenario
 
 Source = Scenario | Mapping[str, Any] | str | os.PathLike[str]
 """A `Scenario`, a dictionary, the path of a scenario file, or the name of a built-in scenario."""
 
 FORMS = "a Scenario, a dictionary, the path of a scenario file, or the name of a built-in scenario"
+
+
+def load(path: str | os.PathLike[str] | Mapping[str, Any]) -> Scenario:
+    """Load a scenario. If the scenario names custom algorithms, gossim imports them, which runs their code.
+
+    A path or a module in a file is looked up beside that file, and then in the working directory.
+
+    Args:
+        path: A YAML file, the name of a scenario that ships with gossim, or a dictionary with the content of a file.
+
+    Raises:
+        InputError: If a module of the file has the name of another one that is already imported.
+        ScenarioError: If the scenario is invalid. The error lists all problems found.
+    """
+    if not isinstance(path, str | os.PathLike):
+        return Scenario.parse(path)
+    file = os.fsdecode(path)
+    return Scenario.parse(read_and_import(file), file)
 
 
 def scenario_of(source: Source) -> Scenario:
@@ -34,7 +52,7 @@ def content_of(source: Source) -> tuple[Any, str]:
     """
     checked = _checked(source)
     if isinstance(checked, str):
-        return with_named_sections(read_scenario(checked)), checked
+        return with_named_sections(read_and_import(checked)), checked
     if isinstance(checked, Scenario):
         # A default interval must not count as stated, because it may not suit the other points of a sweep.
         given = plain_copy(checked._given)

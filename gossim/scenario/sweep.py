@@ -25,6 +25,7 @@ from .compared import SPLIT_LOSSES, unlike
 from .defaults import derived_values
 from .edits import Edits
 from .key_labels import with_shared_units
+from .modules import read_and_import
 from .overrides import (
     overlapping_keys,
     plain_copy,
@@ -41,7 +42,6 @@ from .unused import unused_settings
 from .user_objects import with_names
 from .vary import FIXED, with_common_probes
 from .warnings import partition_inputs, scenario_warnings
-from .yaml_file import read_scenario
 
 
 @dataclass(frozen=True)
@@ -181,7 +181,7 @@ class Sweep:
     @classmethod
     def load(cls, path: str | Path) -> Sweep:
         """Read a sweep from a file. Raises ScenarioError."""
-        return cls.parse(read_scenario(path), str(path))
+        return cls.parse(read_and_import(path), str(path))
 
     def cells(self, key: str) -> list[Any]:
         """Return the value of `key` at each point as it is written in a table; see `cells`."""

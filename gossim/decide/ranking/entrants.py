@@ -12,6 +12,7 @@ from ...algorithms import ALGORITHMS, Algorithm
 from ...errors import InputError, did_you_mean, error_line
 from ...process.global_rng import import_seeded
 from ...scenario.hints import variant_hint
+from ...scenario.modules import read_and_import
 from ...scenario.overrides import ScenarioDict, get_path, set_path
 from ...scenario.yaml_file import read_scenario
 
@@ -62,8 +63,8 @@ def _entrants(argument: str) -> Iterator[tuple[str, ScenarioDict]]:
     elif path.is_dir():
         yield from _in_folder(path)
     elif path.is_file():
-        sys.path.append(str(path.parent.resolve()))
         if path.suffix == ".py":
+            sys.path.append(str(path.parent.resolve()))
             yield from _classes(path)
         else:
             yield path.stem, _read_arm(path)
@@ -112,7 +113,7 @@ def _classes(file: Path) -> Iterator[tuple[str, ScenarioDict]]:
 
 def _read_arm(file: Path) -> ScenarioDict:
     """Read the arm of a YAML entrant."""
-    data = read_scenario(file)
+    data = read_and_import(file)
     if not isinstance(data, dict):
         data = {}
     tuned = data.pop(TUNE, None)

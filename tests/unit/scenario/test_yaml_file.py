@@ -34,10 +34,11 @@ def test_read_does_not_resolve_the_name_of_a_shipped_scenario() -> None:
         read(next(iter(shipped_scenarios())))
 
 
-def test_a_file_in_the_working_directory_precedes_one_beside_the_scenario(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    Path("scenarios").mkdir()
-    for file in ("data.csv", "scenarios/data.csv"):
-        Path(file).touch()
-    Path("scenarios/scenario.yaml").write_text("file: data.csv\n")
-    assert read_scenario("scenarios/scenario.yaml") == {"file": "data.csv"}
+@pytest.mark.parametrize("key", ["file", "start_from"])
+def test_a_file_beside_the_scenario_precedes_one_in_the_working_directory(key, folder):
+    Path("second").mkdir()
+    Path("data").touch()
+    Path("second/scenario.yaml").write_text(f"{key}: data\n")
+    assert read_scenario("second/scenario.yaml") == {key: "data"}
+    Path("second/data").touch()
+    assert read_scenario("second/scenario.yaml") == {key: str(Path("second/data"))}
