@@ -5,10 +5,11 @@ from pathlib import Path
 from gossim.scenario.yaml_file import read_scenario
 
 
-def test_a_file_in_the_working_directory_precedes_one_beside_the_scenario(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    Path("scenarios").mkdir()
-    for file in ("data.csv", "scenarios/data.csv"):
-        Path(file).touch()
-    Path("scenarios/scenario.yaml").write_text("file: data.csv\n")
-    assert read_scenario("scenarios/scenario.yaml") == {"file": "data.csv"}
+@pytest.mark.parametrize("key", ["file", "start_from"])
+def test_a_file_beside_the_scenario_precedes_one_in_the_working_directory(key, folder):
+    Path("second").mkdir()
+    Path("data").touch()
+    Path("second/scenario.yaml").write_text(f"{key}: data\n")
+    assert read_scenario("second/scenario.yaml") == {key: "data"}
+    Path("second/data").touch()
+    assert read_scenario("second/scenario.yaml") == {key: str(Path("second/data"))}
