@@ -29,7 +29,7 @@ def prepared(arm: Arm) -> Any:
 def simulate(problem: Problem, arm: Arm) -> int:
     """Run the simulator without writing files, and return the number of gradient steps."""
     plane = TrainingPlane(
-        problem, Batched(problem, Recorder(problem, Observations("gossip", 0), arm.probe).measure), arm.dtype
+        problem, Batched(problem, Recorder(problem, Observations("gossip", 0), arm.probe).measure), arm.precision
     )
     with plane.run_context():
         world = World(arm, arm.algorithm, 0, problem.dim * 4, arm.until.gradient_steps)

@@ -89,7 +89,7 @@ def measure_gradients(file: str, sizes: Sequence[int] | None, repeats: int) -> s
     if len(counts) < 2 or min(*counts, repeats) < 1:
         raise InputError("--batch-sizes needs at least two different values; they and --repeats must be at least 1")
     problem.require_samples()
-    samples = samples_of(problem.data, DTYPES[scenario.dtype], device_named(scenario.device))
+    samples = samples_of(problem.data, DTYPES[scenario.precision], device_named(scenario.device))
     loss = problem.loss_function()
     autocast = getattr(torch, problem.autocast) if problem.autocast else None
     with suggesting_cpu(samples.device):

@@ -144,7 +144,7 @@ def cost(
         if not on_gpu:
             memory |= _parameter_memory(arm, dim, steps, peers) | data_memory(arm, dim, on_gpu=False)
         if arm.probe.values is not False and dim <= FEW_PARAMETERS:
-            memory["for values (probe.values)"] = min(rows, seeds * probes * arm.workers) * dim * arm.number_bits / 8
+            memory["for values (probe.values)"] = min(rows, seeds * probes * arm.workers) * dim * arm.precision_bits / 8
         elif arm.probe.values:
             memory["for values (probe.values)"] = VALUES_COPIES * seeds * values_bytes(arm, dim)
         work_s += probes * PROBE_S + _operations(arm, dim, steps * arm.accumulate, probes) / FLOPS_PER_S
@@ -171,7 +171,7 @@ def _collective_messages(arm: Arm, steps: float, size_bytes: int) -> float:
 
 def values_bytes(arm: Arm, dim: int, grid: ProbeGrid | None = None) -> float:
     """Estimate the size of all workers' parameters in one seed, at the arm's probes or at those of a `grid`."""
-    row_bytes = dim * arm.number_bits // 8
+    row_bytes = dim * arm.precision_bits // 8
     size_bytes = (arm.network and arm.network.message_bytes) or row_bytes
     steps, shortest_s = run_length(arm, size_bytes)
     waiting_s = steps / arm.algorithm.training_at_once(arm.workers) * _waiting_s(arm, size_bytes)
@@ -262,7 +262,7 @@ def _state_changes(arm: Arm, end_s: float) -> float:
 
 def _parameter_memory(arm: Arm, dim: int, steps: float, peers: float) -> Amounts:
     """Estimate the memory of all rows on a CPU."""
-    row_bytes = dim * arm.number_bits // 8
+    row_bytes = dim * arm.precision_bits // 8
     if arm.problem and arm.problem.data and row_bytes >= LARGE_ROW_BYTES["cpu"]:
         rows = large_rows(arm, peers)
     else:
@@ -279,7 +279,7 @@ def _largest_batch(arm: Arm) -> int:
 def data_memory(arm: Arm, dim: int, on_gpu: bool) -> Amounts:
     """Estimate the memory of the data, the activations and the frozen parameters on the device that computes."""
     problem = arm.problem
-    itemsize = arm.number_bits // 8
+    itemsize = arm.precision_bits // 8
     samples = 0.0
     footprint = arm_footprint(arm)
     if problem and problem.data:

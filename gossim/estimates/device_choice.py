@@ -60,7 +60,7 @@ def _is_faster_on_cpu(arm: Arm) -> bool:
     """Return whether the arm has a small problem without data, whose time is that of the calls to PyTorch."""
     assert arm.problem is not None
     dim = arm.problem.parameters()
-    if arm.problem.data is not None or dim is None or arm.dtype == "tf32":
+    if arm.problem.data is not None or dim is None or arm.precision == "tf32":
         return False
     return arm.workers * dim <= FEW_NUMBERS
 

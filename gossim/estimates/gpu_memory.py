@@ -38,7 +38,7 @@ def gpu_memory(arm: Arm, dim: int | None, total_bytes: float) -> Amounts:
     """Estimate the memory of an arm on a GPU with `total_bytes`. `dim` is the size of a custom model."""
     assert arm.problem is not None
     dim = dim or arm.problem.parameters() or 0
-    row_bytes = max(1, dim * arm.number_bits // 8)
+    row_bytes = max(1, dim * arm.precision_bits // 8)
     peers = arm.algorithm.peers_each(arm) if arm.workers > 1 else 0
     held = ROWS * arm.nodes
     in_window = held

@@ -135,7 +135,7 @@ class TrainingFactory:
 
         assert arm.problem is not None
         device = self.devices[arm.device]
-        if arm.dtype == "tf32" and device.type != "cuda":
+        if arm.precision == "tf32" and device.type != "cuda":
             raise InputError(f"dtype = tf32: requires a GPU, but the device is {device.type}; use float32")
 
         partitioning = (arm.problem.data, arm.workers)
@@ -189,7 +189,7 @@ class TrainingFactory:
         assert arm.problem is not None
         settings = repr(arm.problem.model_dump())  # in JSON, a model's arguments inf, NaN and None would all be null
         model_seed = None if arm.problem.model.known else seed
-        return settings, arm.dtype, self.devices[arm.device].type, model_seed
+        return settings, arm.precision, self.devices[arm.device].type, model_seed
 
     def plane(self, arm: Arm, seed: int, observed: Observations) -> Plane:
         from .distributed import Divided
@@ -200,7 +200,7 @@ class TrainingFactory:
             executor = self.executor(problem, recorder.measure, arm.algorithm.reads_values())
         else:
             executor = Divided(self.executor, recorder, arm.workers, self.exchange)
-        return TrainingPlane(problem, executor, arm.dtype)
+        return TrainingPlane(problem, executor, arm.precision)
 
     def problem(self, arm: Arm, seed: int, like: Problem | None = None) -> Problem:
         """Build the problem of an arm. It shares the samples of `like`, a problem with the same settings, if given."""
@@ -221,7 +221,7 @@ class TrainingFactory:
             key = ("method", self._problem_key(arm, seed))
             device = self.devices[arm.device]
             with suggesting_cpu(device):
-                problem = build(arm.problem, arm.workers, seed, arm.dtype, device, like, call_cache().get(key))
+                problem = build(arm.problem, arm.workers, seed, arm.precision, device, like, call_cache().get(key))
             if problem.large_rows or is_gpu(device):  # a collection takes longer than a small task
                 expect_release(problem.network.modules() if hasattr(problem, "network") else [problem])
         call_cache()[key] = getattr(problem, "method", None)

@@ -121,7 +121,7 @@ class TorchPlane(_WithRows):
         from ..problems.build import build, device_named
 
         assert arm.problem is not None
-        problem = build(arm.problem, arm.workers, seed, arm.dtype, device_named(device_of_run({"": arm})))
+        problem = build(arm.problem, arm.workers, seed, arm.precision, device_named(device_of_run({"": arm})))
         super().__init__(arm, seed, problem, partial(Reference, problem))
         self.evaluate = partial(read, problem, self.executor)
 

@@ -35,10 +35,9 @@ class OptimizerSettings(Frozen):
     Attributes:
         learning_rate: The learning rate η: one number, or a list with one per worker.
         schedule: The schedule, which multiplies the learning rate by a factor f at each step.
-        progress: How a worker's position in the learning-rate schedule is determined. With `own`, each worker counts
-            its own steps, so slow workers lag behind. With `run`, all workers share one position, which is the mean of
-            their step counts. This key has no effect if the workers synchronize in rounds. If you pass a PyTorch
-            scheduler, the default is `run`.
+        progress: How a worker's position in the learning-rate schedule is determined. With `run`, all workers share
+            one position, which is the mean of their step counts. With `own`, each worker counts its own steps, so slow
+            workers lag behind. This key has no effect if the workers synchronize in rounds.
         weight_decay: The weight decay coefficient λ.
         clip_norm: The maximum norm of a gradient, over all parameters. A larger gradient is scaled down.
         accumulate: The number of minibatches whose gradients are averaged for one step. Each minibatch takes
@@ -50,7 +49,7 @@ class OptimizerSettings(Frozen):
     name: str
     learning_rate: LearningRate
     schedule: AnySchedule = Constant()
-    progress: Literal["own", "run"] = "own"
+    progress: Literal["own", "run"] = "run"
     weight_decay: NonNegative = 0.0
     clip_norm: Positive | None = None
     accumulate: Annotated[int, Bounds("an integer in [1, 65536]", ge=1, le=2**16), AS_INTEGER] = 1
@@ -91,6 +90,11 @@ class OptimizerSettings(Frozen):
     def counts_epochs(self) -> bool:
         """Whether a schedule is given in epochs."""
         return any("epochs" in schedule.units for schedule in self.all_schedules())
+
+    @property
+    def follows_run(self) -> bool:
+        """Whether a schedule counts the steps or the epochs of all workers together."""
+        return self.progress == "run" and any(schedule.units - {"s"} for schedule in self.all_schedules())
 
     @property
     def schedule_names(self) -> set[str]:

@@ -153,7 +153,7 @@ def compare(name: str, published: Published, results: Results) -> list[Row]:
     The seeds may differ, unless the result is exact. Any other arm gets the measures without a source's value.
     """
     from ..files.shipped import named_scenarios
-    from ..scenario.scenario import load
+    from ..scenario.sources import load
 
     scenario = load(named_scenarios()[name])
     is_comparable = not published.exact or scenario.seeds == results.scenario.seeds

@@ -47,7 +47,7 @@ def steps(probes: pd.DataFrame, arm: Arm) -> np.ndarray:
 def resolved_variance(probes: pd.DataFrame, arm: Arm) -> np.ndarray:
     """Return the consensus variance, or NaN where it nears the rounding errors of its first value."""
     values = variance(probes, arm)
-    precision = np.finfo(f"float{arm.number_bits}").eps
+    precision = np.finfo(f"float{arm.precision_bits}").eps
     return np.where(values > values[:1] * (100 * precision) ** 2, values, math.nan)
 
 

@@ -48,7 +48,7 @@ def check_arms(
     # This machine may lack the GPU that the cluster has, so such arms are checked on any device.
     on_gpus = {name: arm for name, arm in training.items() if remote and arm.device == "cuda"}
     for name, arm in on_gpus.items():
-        training[name] = arm.model_copy(update={"device": "auto", "dtype": f"float{arm.number_bits}"})
+        training[name] = arm.model_copy(update={"device": "auto", "dtype": f"float{arm.precision_bits}"})
     dims: dict[str, int] = {}
 
     def new_factory() -> TimingOnlyFactory | TrainingFactory | NumpyFactory:

@@ -6,19 +6,15 @@ from ..algorithms._preview import is_built_in
 from ..algorithms._rules import compressions
 from ..errors import NeedsTorch
 from ..estimates.cost import run_length
-from ..execute.planes import NUMPY
 from ..problems.models.average import Average
 from ..scenario.arm import Arm
 from ..scenario.scenario import Scenario
-from .identity import Identity
-from .lockstep.choice import obstacle
-from .task import Task
 
 MANY_WORKERS = 256
 """Batching saves time only with at least this many workers."""
 
 MANY_NUMBERS = 1000
-"""In lockstep, NumPy batches too. PyTorch then saves time only with this many numbers in each vector."""
+"""It also needs at least this many numbers in each vector."""
 
 MAX_NUMPY_STEPS = 120_000
 """With more steps in the tasks that gain, batching outweighs the import; see `benchmarks/executors.py`."""
@@ -31,20 +27,15 @@ def can_use_numpy(scenario: Scenario) -> bool:
 
 def is_faster_in_numpy(scenario: Scenario) -> bool:
     """Return whether the NumPy executor is likely to be the faster one for a scenario that it `can_use`."""
-    gaining = [arm for name, arm in scenario.arms.items() if _gains_from_torch(scenario, name)]
+    gaining = filter(_gains_from_torch, scenario.arms.values())
     steps = sum(run_length(arm, size_bytes=0)[0] for arm in gaining)
     return scenario.repeats * steps <= MAX_NUMPY_STEPS
 
 
-def _gains_from_torch(scenario: Scenario, name: str) -> bool:
-    arm = scenario.arms[name]
-    if arm.workers < MANY_WORKERS:
-        return False
-
+def _gains_from_torch(arm: Arm) -> bool:
     model = arm.problem.model if arm.problem else None
     assert isinstance(model, Average)
-    task = Task(scenario, Identity.of(scenario, executor=NUMPY), name, scenario.seed)
-    return model.dim >= MANY_NUMBERS or obstacle(task) is not None
+    return arm.workers >= MANY_WORKERS and model.dim >= MANY_NUMBERS
 
 
 def _needs_no_torch(arm: Arm) -> bool:

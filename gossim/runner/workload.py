@@ -148,7 +148,7 @@ def task_s(arm: Arm, device: str | None = None) -> float:
     if not (arm.problem and arm.problem.data and rough.steps):
         return rough.work_s
 
-    key = _Speed, repr(arm.problem.model_dump()), arm.dtype, arm.device, min(arm.workers, TIMED_WORKERS)
+    key = _Speed, repr(arm.problem.model_dump()), arm.precision, arm.device, min(arm.workers, TIMED_WORKERS)
     if key not in call_cache():
         call_cache()[key] = _timed_speed(arm, device)
     speed: _Speed = call_cache()[key]

@@ -81,7 +81,8 @@ class Settings(Frozen):
         probe: When and what to measure.
         save_models: `mean` saves the final mean model of each arm and seed, and `all` also saves each worker's model.
         dtype: The precision of the parameters: `float32` or `float64`. On a GPU, you can also choose `tf32` for faster
-            but less precise matrix products.
+            but less precise matrix products. `auto` is `float32`, except that plain averaging computes in `float64`.
+            A number in a message then still counts four bytes.
         device: `cpu`, `cuda`, or `auto`, which uses a GPU if it is expected to help.
     """
 
@@ -105,7 +106,7 @@ class Settings(Frozen):
     topology: AnyTopology = Complete()
     probe: ProbeSettings
     save_models: Annotated[str, named("choice", ("none", "mean", "all"))] = "none"
-    dtype: Annotated[str, named("dtype", ("float32", "float64", "tf32"))] = "float32"
+    dtype: Annotated[str, named("dtype", ("auto", "float32", "float64", "tf32"))] = "auto"
     device: Annotated[str, named("device", ("auto", "cpu", "cuda")), BeforeValidator(_reject_gpu_index)] = "auto"
 
     @model_validator(mode="after")
@@ -357,8 +358,20 @@ class Settings(Frozen):
 
     @property
     def number_bits(self) -> int:
-        """The size of one parameter in bits, both in memory and in a message."""
+        """The size of one parameter in a message, in bits."""
         return 64 if self.dtype == "float64" else 32
+
+    @property
+    def precision(self) -> str:
+        """The `dtype` in which the parameters are computed. Plain averaging must resolve values that lie close."""
+        if self.dtype != "auto":
+            return self.dtype
+        return "float64" if self.problem and self.problem.model.name == "average" else "float32"
+
+    @property
+    def precision_bits(self) -> int:
+        """The size of one parameter in memory, in bits."""
+        return 64 if self.precision == "float64" else 32
 
     @property
     def batch_sizes(self) -> list[int]:
@@ -393,11 +406,11 @@ class Settings(Frozen):
         if self.until.epochs is None or problem is None or not (problem.data and problem.batch_size):
             return None
         if self.has_full_batches:
-            rounds = self.until.epochs * problem.data.epoch_samples / (self.global_batch_size * self.accumulate)
+            rounds = self.until.epochs * problem.data.counted_samples / (self.global_batch_size * self.accumulate)
             return math.ceil(min(rounds * self.workers, 2.0**62))
         # Validation has rejected per-worker batch sizes together with `epochs`.
         samples_per_step = problem.batch_sizes(workers=1)[0] * self.accumulate
-        return math.ceil(min(self.until.epochs * problem.data.epoch_samples / samples_per_step, 2.0**62))
+        return math.ceil(min(self.until.epochs * problem.data.counted_samples / samples_per_step, 2.0**62))
 
     @property
     def sends_a_network(self) -> bool:

@@ -10,7 +10,6 @@ import pytest
 import gossim
 from support.algorithms import ALGORITHMS
 from support.commands import ENVIRONMENT
-from support.interrupted import NEVER, Stopped
 from support.processes import ran
 from support.shown import screen
 
@@ -181,25 +180,6 @@ def test_the_chosen_executor_runs_every_algorithm_that_averages(name, dtype, tol
             run(scenario)
     else:
         np.testing.assert_allclose(run(scenario).probes["mean_error"], expected, atol=tolerance)
-
-
-def test_a_directory_keeps_its_executor_until_it_is_replaced(folder):
-    short = RING | {"until": {"steps": 5}}
-    first = run(short, out=folder / "run", executor="batched", figures=False)
-    assert run(short, out=folder / "run", figures=False).manifest == first.manifest
-    assert run(short, out=folder / "run", figures=False, force=True).manifest["executor"] == "numpy"
-
-
-def test_a_run_that_gains_seeds_keeps_its_executor_and_its_tasks(folder, monkeypatch):
-    monkeypatch.setattr("gossim.runner.executor_choice.MAX_NUMPY_STEPS", 100)
-    monkeypatch.setattr("gossim.runner.executor_choice._gains_from_torch", lambda *_: True)
-    short = RING | {"until": {"steps": 5}, "dtype": "float32"}
-    run(short | {"repeats": 2}, out=folder / "run", figures=False)
-    for reused in (2, 3):
-        progress = Stopped(NEVER)
-        results = run(short | {"repeats": 3}, out=folder / "run", figures=False, progress=progress)
-        assert (results.manifest["executor"], len(progress.began)) == ("numpy", 3 - reused)
-    assert run(short | {"repeats": 3}).manifest["executor"] == "batched"
 
 
 @pytest.mark.parametrize("executor", ["numpy", "batched"])

@@ -145,7 +145,7 @@ def test_the_figures_follow_the_question(folder):
 
         gossim.run(TIMING | {"baseline": "ring"}, "out", vary={"workers": [2, 4]}, quiet=True)
         assert Path("out/figures/overview.png").stat().st_mtime_ns != drawn
-        assert json.loads(Path("out/manifest.json").read_text())["figures_baseline"] == "ring"
+        assert json.loads(Path("out/manifest.json").read_text())["question"]["baseline"] == "ring"
 
 
 @pytest.mark.parametrize(

@@ -27,7 +27,7 @@ def gradients_of(arm, seed=0, workers=None, dtype=None, device="cpu"):
     It has `initial()`, `gradient(x, worker, step)` for one worker, and `gradients(x, workers, steps)` for several.
     """
     problem = present(arm.problem)
-    return build(problem, workers or arm.workers, seed, dtype or arm.dtype, torch.device(device))
+    return build(problem, workers or arm.workers, seed, dtype or arm.precision, torch.device(device))
 
 
 def saved_activation_bytes(call):

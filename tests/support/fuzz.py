@@ -219,7 +219,7 @@ def _trajectory(
     from gossim.sim.world import World
     from support.engine import reader_of
 
-    problem = build(arm.problem, arm.workers, seed, arm.dtype, device_named("cpu"))
+    problem = build(arm.problem, arm.workers, seed, arm.precision, device_named("cpu"))
     if rounding:
         exact, drawn = problem.gradient, torch.Generator().manual_seed(seed)
 

@@ -62,7 +62,7 @@ def floors_of(results: RunData) -> dict[str, dict[str, Floor]]:
 def _floors_of_task(
     arm: Arm, probes: pd.DataFrame, solution: Mapping[str, float], final_norm: float | None
 ) -> dict[str, Floor]:
-    epsilon = np.float64(np.finfo(f"float{arm.number_bits}").eps)
+    epsilon = np.float64(np.finfo(f"float{arm.precision_bits}").eps)
     times_s = probes["time_s"].to_numpy()
     losses = probes["train_loss"].to_numpy()
 

@@ -32,7 +32,7 @@ ROUNDING_STEPS = 1000
 
 def rounding_reach(arm: Arm, magnitude: float) -> np.float64:
     """Return the distance that rounding errors may explain in an arm whose vectors have this norm."""
-    return ROUNDING_STEPS * np.float64(np.finfo(f"float{arm.number_bits}").eps) * magnitude
+    return ROUNDING_STEPS * np.float64(np.finfo(f"float{arm.precision_bits}").eps) * magnitude
 
 
 def solution_of(arm: Arm, seed: int) -> dict[str, float]:

@@ -53,7 +53,7 @@ def _values_at(run: RunData, arm: str, seed: int, times_s: np.ndarray, coordinat
         InputError: If the rows of the table are not vectors of one length.
     """
     settings = run.scenario.arms[arm]
-    dtype = np.dtype(f"<f{settings.number_bits // 8}")
+    dtype = np.dtype(f"<f{settings.precision_bits // 8}")
     values: np.ndarray | None = None
     is_filled = np.zeros((len(times_s), settings.workers), dtype=bool)
     sizes: set[int] = set()

@@ -41,6 +41,24 @@ def _about_baseline(block: RankedArms) -> Iterator[str]:
         yield f"The baseline {quoted(block, baseline)} has no {measure}, so no arm can be compared with it."
 
 
+def winner_with_average(block: RankedArms) -> Iterator[str]:
+    """Name the arm that leads with the final average, if a measure without it has another winner."""
+    with_average = dict(SPENT.values()).get(block.measure)
+    if with_average not in block.tasks.rows:
+        return
+
+    arms = [arm for arm in block.order if arm not in block.tasks.disqualified]
+    totals = {arm: total for arm in arms if math.isfinite(total := block.median(arm, with_average))}
+    if not totals or block.order[0] not in totals:
+        return
+    first = block.order[0]
+    best = min(totals, key=totals.__getitem__)
+    best_total, first_total = (format_value(block, totals[arm]) for arm in (best, first))
+    if best_total != first_total:
+        against = f"against {first_total} for {quoted(block, first)}"
+        yield f"With the final average, the arm {quoted(block, best)} leads with {best_total}, {against}."
+
+
 def about_target(comparison: Comparison) -> Iterator[str]:
     """Say that the metric ignores the target, or that it omits a notable final average."""
     metric = comparison.metric

@@ -8,12 +8,11 @@ from typing import Any
 
 import numpy as np
 
-from ...analysis.measures.final_average import is_held
 from ...analysis.measures.summary import TIME_TO_MODEL
 from ...errors import InputError
-from ...estimates.average_cost import Charge, average_over_links
+from ...runner.tuning.criteria import trial_criteria
 from ...runner.tuning.early_stopping import UNBOUNDED, TrialBatch, run_batch_locally
-from ...runner.tuning.search import SortKey, trial_criteria
+from ...runner.tuning.search import SortKey
 from ...runner.tuning.trial import TrialProgress
 from ...scenario.arm import Arm
 from ...scenario.overrides import ScenarioDict, merged_arm, plain_copy, set_path
@@ -70,8 +69,9 @@ class Trials:
         self.tried: list[ScenarioDict] = []
         self.best: SortKey | None = None
         self.error = ""
-        self.loss, target = trial_criteria(Scenario.parse(data))
-        self.data = data | {"seed": seeds[0], "repeats": len(seeds), "target": target}
+        self.criteria = trial_criteria(Scenario.parse(data))
+        self.loss = self.criteria.loss
+        self.data = data | {"seed": seeds[0], "repeats": len(seeds)}
 
     def race(self, candidates: Sequence[ScenarioDict]) -> int | None:
         """Run the candidates that are new, and return the index of the best if it beats all earlier ones."""
@@ -82,7 +82,8 @@ class Trials:
         (arm,) = self.data["arms"].values()
         arms = {name: with_values(arm, values) for name, values in untried.items()}
         batch = TrialBatch(list(arms), self.loss, self.best or UNBOUNDED)
-        result = run_batch_locally(Scenario.parse(self.data | {"arms": arms}, "the trials"), batch, self.limits)
+        scenario = self.criteria.applied(Scenario.parse(self.data | {"arms": arms}, "the trials"))
+        result = run_batch_locally(scenario, batch, self.limits)
 
         winner = None
         for name, values in untried.items():
@@ -107,7 +108,7 @@ class Trials:
         return []
 
     def spent(self) -> dict[str, list[float]]:
-        """Return the mean time of the best trials if all have reached the target, and otherwise their final loss."""
+        """Return the best trials' mean time to the model, or their final loss if one has missed the target."""
         assert self.best is not None
         misses, time_s, loss = self.best
         return {"time_s": [math.nan if misses else time_s], FINAL_LOSS: [loss if misses else math.nan]}
@@ -116,12 +117,11 @@ class Trials:
 def evaluate(data: ScenarioDict, limits: bool = True) -> Score:
     """Run the only arm of a scenario on its seeds, each until the target."""
     scenario = Scenario.parse(data)
-    ((name, arm),) = scenario.arms.items()
-    assert scenario.target is not None
+    (name,) = scenario.arms
     result = run_batch_locally(scenario, TrialBatch([name], "train_loss", stops_losers=False), limits)
     trials = {seed: result.trials[name, seed] for seed in scenario.seeds}
 
-    rows = [_spent(arm, scenario.target.measure, seed, trial) for seed, trial in trials.items()]
+    rows = list(map(_spent, trials.values()))
     spent = {column: [row[column] for row in rows] for column in rows[0]}
     curves = [np.transpose(trial.curve).tolist() for trial in trials.values()]
 
@@ -130,17 +130,13 @@ def evaluate(data: ScenarioDict, limits: bool = True) -> Score:
     return Score(data, spent, curves, warnings + errors)
 
 
-def _spent(arm: Arm, measure: str, seed: int, trial: TrialProgress) -> dict[str, float]:
+def _spent(trial: TrialProgress) -> dict[str, float]:
     """Return what one run has spent at the target, and with the final average. All values are NaN if it missed."""
     probe = trial.at_target
     if not probe:
         return dict.fromkeys([*AT_TARGET, TIME_TO_MODEL, BYTES_TO_MODEL], math.nan)
 
-    charge = Charge()
-    if not is_held(arm, measure, trial.observed, probe["time_s"], trial.distances):
-        charge = average_over_links(arm, seed, probe["time_s"], trial.members)
-
     spent = {column: probe[column] for column in AT_TARGET}
-    spent[TIME_TO_MODEL] = probe["time_s"] + charge.time_s
-    spent[BYTES_TO_MODEL] = probe["bytes_sent"] + charge.bytes_sent
+    spent[TIME_TO_MODEL] = probe["time_s"] + trial.charge.time_s
+    spent[BYTES_TO_MODEL] = probe["bytes_sent"] + trial.charge.bytes_sent
     return spent

@@ -22,7 +22,7 @@ from .problems import problem_of
 def require_supported(arm: Arm) -> None:
     """Raise NeedsTorch if a setting of an arm, other than its problem and its algorithm, needs PyTorch."""
     needs = {
-        "dtype": arm.dtype == "tf32" or _has_rounded_points(arm),
+        "dtype": arm.precision == "tf32" or _has_rounded_points(arm),
         "device": arm.device == "cuda",
         "save_models": arm.save_models != "none",
         "probe.gradient_gap": arm.probe.gradient_gap,
@@ -36,7 +36,7 @@ def require_supported(arm: Arm) -> None:
 
 def _has_rounded_points(arm: Arm) -> bool:
     """Return whether float32 changes the workers' points. Only a run with PyTorch warns of that, or rejects it."""
-    if arm.dtype != "float32" or arm.problem is None:
+    if arm.precision != "float32" or arm.problem is None:
         return False
     try:
         return bool(float32_warnings(arm.problem, arm.problem.parameters() or 1, arm.workers, seed=0))

@@ -159,11 +159,11 @@ def problem_of(arm: Settings, seed: int) -> ArrayProblem:
     if arm.problem is None or not isinstance(arm.problem.model, Average | Quadratic):
         name = "none" if arm.problem is None else arm.problem.model.name
         raise NeedsTorch(f"problem.model = {name}: without PyTorch, the model must be average or quadratic")
-    if arm.dtype == "tf32":
+    if arm.precision == "tf32":
         raise NeedsTorch("dtype = tf32: without PyTorch, it must be float32 or float64")
     spec = arm.problem.model
     points = arm.problem.given_start() or Points(0.0, spec.dim)
-    starts = points.rows(arm.workers, seed).astype(arm.dtype)
+    starts = points.rows(arm.workers, seed).astype(arm.precision)
     if isinstance(spec, Average):
         return ArrayAverage(starts)
     return ArrayQuadratic(spec, starts[0], arm.problem.batch_sizes(arm.workers), seed)

@@ -21,7 +21,7 @@ from ..task import Task
 from ._conversion import is_mapped
 from ._dataset import Dataset, torch_type
 from ._on_demand import OnDemand, seen, subset
-from ._splits import Validation, held_out, held_out_count, stratified_split
+from ._splits import FOR_TRIALS, Validation, held_out, held_out_count, stratified_split
 from ._targets import Tasks
 
 TEST_SHARE = 0.2
@@ -40,6 +40,7 @@ class DataSpec(Frozen):
         partition: How the training samples are divided among the workers.
         validation: The fraction or the number of training samples to hold out for validation. By default, there is no
             validation split. If your own file or function provides a validation split, select it with the value `own`.
+            Tuning writes `trials`, which holds out a fifth, but keeps the length of an epoch.
     """
 
     cacheable: ClassVar[bool] = True
@@ -95,6 +96,11 @@ class DataSpec(Frozen):
         """Return the number of samples in each split."""
         test = self.test_samples or round(self.train_samples * TEST_SHARE / (1 - TEST_SHARE))
         return {"train": self.epoch_samples, "test": test, "validation": self.train_samples - self.epoch_samples}
+
+    @property
+    def counted_samples(self) -> int:
+        """The number of samples that count as an epoch. Trials keep the steps and schedules of the final runs."""
+        return self.train_samples if self.validation == FOR_TRIALS else self.epoch_samples
 
     def hold_out(self, data: Dataset) -> Dataset:
         """Return the data with the validation split held out, if one is requested. Raises InputError."""

@@ -21,8 +21,16 @@ RULE = (
 )
 
 
+FOR_TRIALS = "trials"
+"""The value with which trials hold out `TRIAL_SHARE` of the training samples, although an epoch still counts all."""
+
+TRIAL_SHARE = 0.2
+
+
 def is_validation(value: Any) -> bool:
-    return value in (None, "own") or (type(value) is int and value > 0) or (isinstance(value, float) and 0 < value < 1)
+    if value in (None, "own", FOR_TRIALS):
+        return True
+    return (type(value) is int and value > 0) or (isinstance(value, float) and 0 < value < 1)
 
 
 def _check(value: Any) -> Any:
@@ -31,11 +39,13 @@ def _check(value: Any) -> Any:
     return value
 
 
-Validation = Annotated[Any, PlainValidator(_check, json_schema_input_type=Positive | Literal["own"] | None)]
+Validation = Annotated[Any, PlainValidator(_check, json_schema_input_type=Positive | Literal["own", "trials"] | None)]
 
 
-def held_out_count(requested: float, samples: int) -> int:
+def held_out_count(requested: Any, samples: int) -> int:
     """Convert a fraction (rounding up) or a count to a number of samples. Raises InputError if none would remain."""
+    if requested == FOR_TRIALS:
+        requested = TRIAL_SHARE
     count = requested if isinstance(requested, int) else max(1, math.ceil(round(requested * samples, 6)))
     if count >= samples:
         raise InputError(f"problem.data.validation = {requested}: leaves none of the {samples:,} samples to train on")

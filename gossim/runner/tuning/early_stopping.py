@@ -1,8 +1,9 @@
 """Race the variants of an arm to the target, and stop each as soon as it cannot be the fastest.
 
 A trial is simulated as in a full run, but its probes evaluate only the measure of the target, and it stops when it
-reaches the target. Its time to the target is therefore that of the full trial, to the bit. A race cannot show that a
-trial would not diverge later, so its winners are only candidates, which `gossim.runner.tune` runs in full.
+reaches the target. Its time to the target is therefore that of the full trial, to the bit, and so is its final average.
+A race cannot show that a trial would not diverge later, so its winners are only candidates, which `gossim.runner.tune`
+runs in full.
 """
 
 from __future__ import annotations
@@ -60,12 +61,14 @@ class TrialBatch(NamedTuple):
         loss: The column of the loss that breaks ties.
         bound: The sort key of the best variant of this arm outside the batch.
         stops_losers: Whether to stop a variant that cannot win, for example because one of its trials has diverged.
+        counts_average: Whether the times include the final average.
     """
 
     names: Sequence[str]
     loss: str
     bound: SortKey = UNBOUNDED
     stops_losers: bool = True
+    counts_average: bool = True
 
 
 class BatchResult(NamedTuple):
@@ -119,6 +122,7 @@ class _Race:
         self.job = job
         self.bound = batch.bound
         self.stops_losers = batch.stops_losers
+        self.counts_average = batch.counts_average
         scenario = job.task.scenario
         assert scenario.target is not None
         target = scenario.target
@@ -185,11 +189,11 @@ class _Race:
         undecided = {name: trials for name, trials in self.trials.items() if name not in self.keys}
         for name, trials in undecided.items():
             if all(trial.state in ("reached", "missed") for trial in trials):
-                key = _key(trials)
+                key = _key(trials, self.counts_average)
                 self.keys[name] = key
                 self.bound = min(self.bound, key)
         for name, trials in undecided.items():
-            if self.stops_losers and name not in self.keys and _is_beaten(trials, self.bound):
+            if self.stops_losers and name not in self.keys and _is_beaten(trials, self.bound, self.counts_average):
                 self.keys[name] = None
                 for trial in trials:
                     trial.stop("out")
@@ -200,7 +204,7 @@ class _Race:
         planes = TrainingFactory({task.name: task.arm}, task.identity.executor, auto=task.identity.device)
         problem = planes.problem(task.arm, task.seed)
         executor = planes.executor(problem, trial.begin(problem), task.arm.algorithm.reads_values())
-        plane = TrainingPlane(problem, executor, task.arm.dtype)
+        plane = TrainingPlane(problem, executor, task.arm.precision)
         try:
             build_world = partial(new_world, task, task.arm, with_timeline=False)
             world, _ = lockstep.begin(task, plane, build_world, restart_reason)
@@ -273,16 +277,21 @@ def _windows(world: World, task: Task, evaluate: Evaluate = needs_own_buffer) ->
     return world.checked_windows(min(gradients, WINDOW_GRADIENTS * task.arm.workers), freed_rows, evaluate)
 
 
-def _key(trials: Sequence[Trial]) -> SortKey:
+def _time_s(trial: Trial, counts_average: bool) -> float:
+    """Return the time of a trial that has reached the target, or a lower bound on that of a running one."""
+    return trial.progress.time_s + (trial.progress.charge.time_s if counts_average else 0.0)
+
+
+def _key(trials: Sequence[Trial], counts_average: bool) -> SortKey:
     """Return the sort key of a variant whose trials have all reached or missed the target."""
     times = pd.Series(
-        [trial.progress.time_s if trial.state == "reached" else math.nan for trial in trials], dtype=float
+        [_time_s(trial, counts_average) if trial.state == "reached" else math.nan for trial in trials], dtype=float
     )
     missed, mean, loss = sort_key(times, pd.Series([trial.final_loss for trial in trials], dtype=float))
     return missed, mean, loss if missed == len(trials) else -math.inf
 
 
-def _is_beaten(trials: Sequence[Trial], bound: SortKey) -> bool:
+def _is_beaten(trials: Sequence[Trial], bound: SortKey, counts_average: bool) -> bool:
     """Return whether a variant sorts after `bound` even if all its running trials reach the target at once.
 
     A trial that reaches the target later only raises the mean time, and one that misses it raises the number of missed
@@ -290,7 +299,7 @@ def _is_beaten(trials: Sequence[Trial], bound: SortKey) -> bool:
     """
     if any(trial.state == "out" for trial in trials):
         return True
-    times = [trial.progress.time_s for trial in trials if trial.state != "missed"]
+    times = [_time_s(trial, counts_average) for trial in trials if trial.state != "missed"]
     missed = len(trials) - len(times)
     mean_s = math.fsum(times) / max(1, len(times))
     bound_missed, bound_s, _ = bound

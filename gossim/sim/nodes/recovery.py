@@ -39,6 +39,8 @@ class Recovering(Asking):
         context = self.context
         self.stop_stepping()
         self.crashes += 1
+        if self.up:
+            context.mean_steps.add_workers(-1, context.steps.taken)
         self.up = False
         self.gone = permanently
         self.takes_part = False
@@ -73,6 +75,8 @@ class Recovering(Asking):
 
     def come_up(self) -> None:
         """End an outage. The worker takes part again only when it has its parameters."""
+        if not self.up:
+            self.context.mean_steps.add_workers(1, self.context.steps.taken)
         self.up = True
         if self.context.network.weights:
             self.context.network.weights.came_up(self.index)

@@ -155,13 +155,6 @@ def test_an_excluded_field_is_never_lost(code):
         gossim.run(overridden, vary=RATE)
 
 
-def test_a_run_with_an_excluded_field_keeps_its_stored_name(code):
-    gossim.run(BASE | {"arms": {"a": {"name": "ways:Fields", "hidden": 2}}}, "out")
-    for hidden in (2, 3):
-        gossim.run(BASE | {"arms": {"a": code.Fields(hidden=hidden)}}, "out")
-        assert Path("out/earlier").exists() == (hidden == 3)
-
-
 def test_a_listed_subclass_keeps_the_name_of_its_arm(code):
     assert list(gossim.load(BASE | {"arms": [code.Sub(), code.Fields()]}).arms) == ["dpsgd", "Fields"]
 
@@ -219,15 +212,3 @@ def test_a_merge_names_the_value_that_differs(code):
         gossim.sweep(BASE | {"arms": [code.Global]}, {"workers": [2, 3]}, f"part{part}", part=(part, 2), jobs=1)
     merged = gossim_command("merge", "part1", "part2", "--out", "all", "--import", cwd=Path.cwd())
     assert "different values of `FACTOR`" in merged.stderr
-
-
-def test_records_on_an_algorithm_point_to_the_log(caplog):
-    class Recording(gossim.Algorithm):
-        _records: list = []  # noqa: RUF012
-
-        def worker(self, w):
-            self._records.append(w.index)
-            yield from w.local_steps(4)
-
-    gossim.run(BASE | {"arms": {"a": Recording()}, "repeats": 2})
-    assert "use `w.log`" in caplog.text

@@ -1,6 +1,5 @@
 """Stored results are reused only if a model factory still returns the same weights."""
 
-import json
 import os
 import shutil
 import subprocess
@@ -83,12 +82,8 @@ def test_an_unfinished_run_resumes_unless_the_weights_are_known_to_differ(warm, 
     with kept_in_earlier("copy", CHANGED):
         gossim.run(warm, "copy")
     save()
-    manifest = json.loads(Path("run/manifest.json").read_text())
-    weights = manifest.pop("initial_weights")
-    Path("run/manifest.json").write_text(json.dumps(manifest))
-    assert gossim.run(warm, "run", progress=(progress := Stopped(NEVER))).manifest["initial_weights"] == weights
+    gossim.run(warm, "run", progress=(progress := Stopped(NEVER)))
     assert progress.before == [("arm", 0)]
-    assert caplog.text.count("without recording the model's initial weights") == 1
 
 
 def test_a_sweep_recomputes_stale_points_and_does_not_merge_them(warm):

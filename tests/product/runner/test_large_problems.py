@@ -62,27 +62,12 @@ def test_an_arm_keeps_its_own_interval_and_the_answer_says_whom_that_favors(larg
     assert 'rounded up to the next probe, which favors "pull"' in " ".join(str(results).split())
 
 
-def test_kept_defaults_are_named_until_the_run_is_forced(large, caplog):
-    gossim.run(large, "run")
-    gossim.run(large.override({"target.test_loss": 1.0}), "run")
-    assert "keeps the defaults with which it began, `probe.every_s: 0.6`, `probe.thin_after: 10`" in caplog.text
-    assert gossim.run(large.override({"target.test_loss": 1.0}), "run", force=True).scenario.probe.every_s == 0.1
-
-
 @pytest.mark.parametrize("key", ["probe.every_s", "probe.train_samples", "probe.thin_after"])
 def test_stating_or_deleting_a_key_is_an_edit(large, key):
     short = large.override({"until.steps": 20, "arms": ["sgd"]})
     for scenario in (short.override({key: 5}), short):
         assert gossim.run(scenario, "deleted").scenario == scenario
     assert gossim.run(short.override({key: 7}), "deleted").scenario == short.override({key: 7})
-
-
-def test_a_far_longer_point_of_a_stored_sweep_thins_out(folder):
-    small = LARGE | {"problem": {"model": {"name": "quadratic", "dim": 2}}, "arms": ["sgd"], "compute": {"time_s": 1}}
-    gossim.sweep(small, {"compute.time_s": [0.01]}, "out")
-    stored, added = gossim.sweep(small, {"compute.time_s": [0.01, 1]}, "out").sweep.points
-    assert added.scenario.probe.every_s == stored.scenario.probe.every_s
-    assert (stored.scenario.probe.thin_after, added.scenario.probe.thin_after) == (None, 500)
 
 
 def test_fewer_test_samples_do_not_switch_off_the_default(large):

@@ -12,7 +12,7 @@ import pytest
 
 import gossim
 from support.commands import gossim_command
-from support.files import sha256, written
+from support.files import written
 from support.scenarios import BASE, scenario
 from support.stored import kept_in_earlier
 
@@ -112,15 +112,6 @@ def test_a_project_is_checked_in_its_new_place(transfer, folder, monkeypatch):
     gossim.run(MINE, "out")
     transfer(folder / "project", folder / "copy")
     enter(folder / "copy", monkeypatch)
-    assert_reused_until_edited()
-
-
-def test_the_helpers_that_earlier_releases_listed_are_checked():
-    define(LOADS["import"])
-    manifest = gossim.run(MINE, "out").manifest
-    del manifest["loaded"]
-    manifest["inputs"]["rules.py"] = sha256(RULES)
-    Path("out/manifest.json").write_text(json.dumps(manifest))
     assert_reused_until_edited()
 
 

@@ -136,16 +136,3 @@ def test_the_page_s_slurm_script_runs_as_a_shell_script(tmp_path: Path) -> None:
         assert ran(["bash", "sweep.sbatch"], tmp_path, env | task).returncode == 0
     assert ran(["bash", "-c", joined], tmp_path, env).returncode == 0
     assert (tmp_path / "runs" / "straggler_sweep" / "sweep.parquet").exists()
-
-
-def test_parts_with_other_defaults_get_a_remedy_that_works(folder):
-    race = {"workers": 2, "until": {"steps": 8}, "problem": "average", "arms": ["dpsgd"], "sweep": {"workers": [2, 3]}}
-    with pytest.MonkeyPatch.context() as earlier_version:
-        earlier_version.setattr("gossim.scenario.defaults.default_probes", lambda *_: {"probe.every_s": 4.0})
-        gossim.sweep(race, out="one", part=(1, 2), jobs=1)
-    gossim.sweep(race, out="two", part=(2, 2), jobs=1)
-
-    with pytest.raises(InputError, match=r"other defaults than one.*probe\.every_s was 4\.0.*older part with --force"):
-        merge(["one", "two"], "merged")
-    gossim.sweep(race, out="one", part=(1, 2), jobs=1, force=True)
-    assert list(merge(["one", "two"], "merged").table["workers"]) == [2, 3]

@@ -232,7 +232,7 @@ def test_an_edit_of_the_stored_sweep_leaves_no_outdated_figure(undone):
     Path("out/sweep.yaml").write_text(yaml.safe_dump(original))
     succeed(line)
     assert not list(Path("out/figures").glob("[!.]*"))
-    assert Path("out/earlier/1/figures/comparison.png").read_text() == "edited"
+    assert [file.read_text() for file in Path("out").glob("earlier/*/figures/comparison.png")] == ["edited"]
 
 
 def test_a_merge_into_an_edited_sweep_leaves_no_outdated_figure():
@@ -265,23 +265,6 @@ def test_a_named_destination_is_overwritten():
         "overview.png": True,
         "page.html": True,
     }
-
-
-def test_a_sweep_without_a_record_keeps_its_figures_until_it_is_forced(caplog):
-    line = "sweep sweep.yaml --jobs 1 --out out"
-    succeed(line)
-    for record in Path("out").rglob(".gossim-written"):
-        record.unlink()
-    Path("out/figures/overview.png").write_text("as an earlier version drew it")
-
-    succeed(line)
-    assert Path("out/figures/overview.png").read_text() == "as an earlier version drew it"
-    assert "kept in" not in caplog.text
-
-    succeed(f"{line} --force")
-    succeed(f"{line} --force")
-    kept = {path.as_posix() for path in Path("out/earlier").rglob("*.*")}
-    assert kept == {"out/earlier/1/figures/overview.png", "out/earlier/1/figures/overview.svg"}
 
 
 @pytest.mark.slow

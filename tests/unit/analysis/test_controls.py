@@ -250,7 +250,7 @@ def test_a_search_over_another_key_also_tunes_the_rate_of_each_arm():
     over = {"arms.first.algorithm.period": [2, 4], "arms.second.optimizer.learning_rate": [0.3, 0.4]}
     arms = {"first": {"algorithm": {"name": "local_sgd", "period": 2}}, "second": "dpsgd", "third": "adpsgd"}
     options = TuneOptions(over, 1, None, widen=False, prune=False, controls=True, limits=False)
-    values = options.prepare(gossim.load(TASK | {"arms": arms}), None, is_stored=False).search.values
+    values = options.prepare(gossim.load(TASK | {"arms": arms}), is_stored=False).search.values
     rates = {arm: grids[f"arms.{arm}.optimizer.learning_rate"] for arm, grids in values.items()}
     assert rates["first"] == rates["third"] == rates["one_worker"]
     assert rates["second"] == [0.3, 0.4]

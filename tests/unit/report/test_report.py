@@ -17,6 +17,7 @@ import gossim
 from gossim import InputError, Results
 from gossim.analysis.answer import answer_html
 from gossim.report import animation as animations
+from gossim.report import animation_page
 from gossim.report.animation import node_layout
 from gossim.report.curves import tick_marks
 from gossim.report.page import page

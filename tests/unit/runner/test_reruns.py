@@ -12,7 +12,6 @@ from pandas.testing import assert_frame_equal
 
 import gossim
 from gossim.columns import TABLES
-from gossim.runner.stored import reruns
 from gossim.runner.stored.task_store import TaskStore
 from support.commands import gossim_command
 from support.scenarios import BASE
@@ -131,7 +130,7 @@ def test_an_interrupted_extension_continues(moved, computed, monkeypatch):
             raise KeyboardInterrupt
         path.rename(target)
 
-    monkeypatch.setattr(reruns, "rename", rename)
+    monkeypatch.setattr("gossim.tables.earlier_runs.rename", rename)
     with pytest.raises(KeyboardInterrupt):
         gossim.run(FIRST | {"repeats": 3}, "run", figures=False)
     gossim.run(FIRST | {"repeats": 3}, "run", figures=False)

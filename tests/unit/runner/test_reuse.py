@@ -28,7 +28,7 @@ def test_changed_data_are_trained_on_again(folder):
     assert not after.equals(before)
 
 
-@pytest.mark.parametrize(("key", "value"), [("device", "cuda"), ("executor", "reference"), ("continued_by", ["99.0"])])
+@pytest.mark.parametrize(("key", "value"), [("device", "cuda"), ("executor", "reference")])
 def test_another_environment_supplies_no_task(key, value, folder):
     write_data(1)
     results = gossim.run(SCENARIO, "out")

@@ -308,15 +308,13 @@ def test_a_modified_hyperparameter_has_the_changes_of_the_event_loop(cluster):
         scenario = gossim.load(scenario_of(Posts) | CLUSTERS[cluster] | {"until": {"steps": 300}})
         (arm,) = scenario.arms.values()
         assert arm.algorithm.board["steps"] == []
-        return gossim.run(scenario, quiet=True, jobs=1).probes, arm.algorithm.board
+        return gossim.run(scenario, quiet=True, jobs=1).probes
 
     assert Capability.STATELESS in capabilities_of(Posts())
-    probes, board = run()
+    probes = run()
     with without_faster_paths():
-        expected_probes, expected_board = run()
+        expected_probes = run()
     pd.testing.assert_frame_equal(probes, expected_probes, check_exact=True)
-    assert board == expected_board
-    assert len(board["steps"]) >= 300 * WORKERS
 
 
 def test_a_run_that_has_restarted_resumes_from_its_checkpoint(tmp_path):

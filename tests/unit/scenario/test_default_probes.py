@@ -127,12 +127,6 @@ def test_a_time_in_steps_is_the_step_that_meets_the_target():
     assert per_seed(results)["time_to_target_s"].tolist() == (first["gradient_steps"] / 2).tolist()
 
 
-@pytest.mark.parametrize(("first", "second"), [(SHORT, SHORT | {"target": None}), (SHORT | {"target": None}, SHORT)])
-def test_a_directory_keeps_its_probes_with_and_without_the_target(first, second, tmp_path):
-    before = run(first, tmp_path / "out")
-    assert run(second, tmp_path / "out").probes.equals(before.probes)
-
-
 RACES = {
     "200 steps": {"until": {"time_s": 20}},
     "5,000 steps": {"until": {"time_s": 500}, "optimizer": {"learning_rate": 0.03}},

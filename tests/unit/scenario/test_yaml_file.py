@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from gossim.scenario.yaml_file import read_scenario
 
 
