@@ -28,7 +28,7 @@ SIZES = {
     "gosgd_pull": [(128, 200_000), (1000, 100_000), (1000, 200_000)],
     "dpsgd": [(8, 400_000), (1000, 4_000_000), (10_000, 4_000_000)],
 }
-"""The workers and their total steps, on both sides of the choice. D-PSGD has no cluster, so it runs in lockstep."""
+"""The workers and their total steps. D-PSGD has no cluster, so it runs in lockstep."""
 
 SCRIPT = "import gossim, json, sys; gossim.run(json.loads(sys.argv[1]), executor=sys.argv[2], quiet=True)"
 

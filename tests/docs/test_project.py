@@ -43,7 +43,7 @@ def test_a_wheel_holds_the_examples_types_and_the_license(tmp_path: Path, monkey
     assert {"gossim/py.typed", "gossim/scenarios/straggler.yaml", "gossim/report/page.css"} <= set(names)
     notebooks = {f"gossim/notebooks/{path.name}" for path in (ROOT / "analysis").glob("*.ipynb")}
     assert {name for name in names if name.startswith("gossim/notebooks/")} == notebooks
-    assert {"gossim/scenarios/teaching/course.yaml", "gossim/analysis/summary.py"} <= set(names)
+    assert {"gossim/scenarios/teaching/course.yaml", "gossim/analysis/answer.py"} <= set(names)
     assert f"gossim-{gossim.__version__}.dist-info/licenses/LICENSE" in names
 
 

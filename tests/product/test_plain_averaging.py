@@ -301,3 +301,11 @@ def test_a_divergence_without_randomness_needs_no_more_seeds():
     answer = screen(gossim.sweep(scenario, {"arms.a.algorithm.gamma": [0.5, 1, 9]}, quiet=True, jobs=1))
     assert "diverged" in answer
     assert "too few seeds" not in answer
+
+
+def test_large_values_are_averaged_in_float64_and_sent_in_four_bytes():
+    model = {"name": "average", "values": [101_325 + 3 * worker for worker in range(16)]}
+    scenario = {"workers": 16, "topology": "ring", "until": {"steps": 100}, "problem": {"model": model}}
+    default, exact = (run(scenario | {"arms": ["dpsgd"]} | stated).summary() for stated in ({}, {"dtype": "float64"}))
+    assert default["averaging_time_s"].item() == exact["averaging_time_s"].item() == 84
+    assert default["bytes_sent"].item() == exact["bytes_sent"].item() / 2

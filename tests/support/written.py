@@ -23,7 +23,7 @@ TRAINING = CLUSTER | {
     "problem": {"model": "logistic", "data": "digits", "batch_size": 4},
     "optimizer": {"learning_rate": 0.1},
 }
-AVERAGING = CLUSTER | {"problem": {"model": {"name": "average", "values": [1, 2, 6]}}}
+AVERAGING = CLUSTER | {"problem": {"model": {"name": "average", "values": [1, 2, 6]}}, "dtype": "float32"}
 
 
 def near(expected):

@@ -60,7 +60,7 @@ def test_the_verdict(printed, keys, samples, verdict):
 
 def test_rounding_errors_give_no_factor():
     probes = pd.DataFrame({"time_s": [0, 1, 2, 3], "consensus_variance": [1, 1e-4, 1e-8, 1e-14]})
-    arm = SimpleNamespace(number_bits=32)
+    arm = SimpleNamespace(precision_bits=32)
     assert factor("", resolved_variance, 0, 2, seconds).of(probes, arm) == pytest.approx(1e-4)
     assert math.isnan(factor("", resolved_variance, 0, 3, seconds).of(probes, arm))
 

@@ -19,7 +19,6 @@ optimizer:
   nesterov: true
   weight_decay: 1.0e-4
   groups: [{pattern: "*norm*", weight_decay: 0}]
-  progress: run
   schedule:
     name: warmup
     over_steps: 125

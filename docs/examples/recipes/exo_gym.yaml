@@ -12,7 +12,6 @@ optimizer:
   learning_rate: 4.0e-4
   clip_norm: 1
   accumulate: 2
-  progress: run
   schedule: {name: warmup, over_steps: 1000, then: {name: cosine, over_steps: 4000, final_factor: 0.1}}
 arms:
   diloco:

@@ -25,7 +25,6 @@ optimizer:
       optimizer: {name: adamw, learning_rate: 0.044, beta2: 0.99, weight_decay: 0.00125}
     - pattern: ["tok_embeddings.*", "output.*"]
       optimizer: {name: adamw, learning_rate: 0.044, beta2: 0.99, weight_decay: 0.00125}
-  progress: run
   schedule: {name: "mine:early_warmup", warmup: 500, total: 8160}
 arms:
   muloco:

@@ -17,7 +17,6 @@ optimizer:
   weight_decay: 0.1
   clip_norm: 1
   accumulate: 16
-  progress: run
   schedule: {name: warmup, over_steps: 1000, then: {name: cosine, over_steps: 87000}}
 arms:
   diloco:

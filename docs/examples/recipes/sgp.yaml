@@ -15,7 +15,6 @@ optimizer:
   momentum: 0.9
   nesterov: true
   weight_decay: 1.0e-4
-  progress: run
   schedule: {name: "mine:staircase", per_epoch: 1252, nodes: 4}
 topology:
   name: mixing_matrix

@@ -189,6 +189,11 @@ class ReadSpec(DataSpec):
         return self.train_samples
 
     @property
+    def counted_samples(self) -> int:
+        held_out_samples = self.split_sizes()["validation"] if self.validation == FOR_TRIALS else 0
+        return self.train_samples + held_out_samples
+
+    @property
     def shape(self) -> tuple[int, ...]:
         return load_data(self).shape
 

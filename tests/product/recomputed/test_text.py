@@ -67,6 +67,7 @@ def distance_before(edge):
 
 MEDIANS = {
     "time to target": time_cell,
+    "time to model": time_cell,
     "vs sync (95% CI)": speed_cell,
     "vs sync (difference, 95% CI)": difference_cell,
     "suboptimality": median("suboptimality"),

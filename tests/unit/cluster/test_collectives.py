@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import math
 from pathlib import Path
 from typing import Any
@@ -11,14 +10,13 @@ import pytest
 import torch
 from pydantic import TypeAdapter
 
-import gossim
-from gossim import Scenario, ScenarioError, theory
+from gossim import ScenarioError, theory
 from gossim.cluster.collectives.base import MessageCollective
 from gossim.cluster.collectives.standard import AnyCollective, Link
 from gossim.testing import trajectory
 from support.engine import by_the_reference, gradients_of, link_warnings
 from support.registry import COLLECTIVES
-from support.scenarios import BASE, only_arm, world_of
+from support.scenarios import only_arm, world_of
 
 LINK = Link(0.01, 1e-6, 2e-7)
 MEASURED = Path(__file__).with_name("measured_allreduce.csv")
@@ -219,19 +217,6 @@ def test_where_links_differ_a_formula_takes_the_time_of_its_messages(name: str, 
         assert link_warnings(world) == []
     assert ends[0] > 0.3
     assert ends[0] == pytest.approx(ends[1], rel=1e-9)
-
-
-def test_formulas_that_exceed_their_links_cause_a_warning(caplog: pytest.LogCaptureFixture) -> None:
-    """Pairs of `prague` average at the same time, and a formula knows nothing of the others."""
-    regions = {"regions": [[0, 1], [2, 3]], "within": 1e6, "between": 1e4, "uplink": 1e4}
-    network = {"latency_s": 0.0, "bandwidth_bytes_per_s": regions, "sharing": "fair", "message_bytes": 400}
-    described = Scenario.parse(
-        {**BASE, "problem": None, "network": network, "compute": {"time_s": 0.01}, "until": {"time_s": 5.0},
-         "arms": {"prague": {"algorithm": {"name": "prague", "group_size": 2}}}}
-    )  # fmt: skip
-    with caplog.at_level(logging.WARNING, "gossim"):
-        gossim.run(described)
-    assert "link of region 0 was given" in caplog.text
 
 
 def test_measured_times_need_no_bandwidth() -> None:

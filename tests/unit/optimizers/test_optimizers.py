@@ -133,7 +133,7 @@ def test_schedules_use_local_steps_or_simulated_time(pace: str) -> None:
         workers=2,
         until={"time_s": 4.0},
         compute={"time_s": 0.1, "stragglers": [{"workers": [1], "factor": 4}]},
-        optimizer={"learning_rate": 0.8, "schedule": {"name": "step", pace: over, "factor": 0.5}},
+        optimizer={"learning_rate": 0.8, "schedule": {"name": "step", pace: over, "factor": 0.5}, "progress": "own"},
     )
     world = world_of(arm)
     rates = rates_of(world)
@@ -245,6 +245,7 @@ def test_the_schedule_continues_after_recovery(torchs: Callable[..., torch.optim
             "name": torchs.__name__.lower(),
             "learning_rate": RATE,
             "schedule": {"name": "cosine", "over_steps": 12},
+            "progress": "own",
         },
         faults=[{"name": "crash", "workers": [1], "at_s": 0.65, "back_after_s": 0.05, "parameters": parameters}],
     )

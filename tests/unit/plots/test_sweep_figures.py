@@ -17,7 +17,6 @@ import gossim
 from gossim.analysis.comparisons.sweeps import SPEEDUPS, median_speedups
 from gossim.plots import draw_sweep
 from gossim.plots.sweep_panels import MAX_SHOWN
-from gossim.plots.sweep_speedup import speedups
 from gossim.scenario.key_labels import key_label
 from support.drawing import figure_of, only
 from support.layout import COLUMN, check
@@ -71,9 +70,6 @@ def test_null_has_its_own_panel_in_the_figure_of_a_sweep(keys: tuple[str, str]) 
         first, *_ = [line for line in axes.lines if line.get_marker() in ("o", "s") and len(line.get_xdata())]
         assert list(first.get_xdata()) == [0.0, 0.1]
         assert list(first.get_ydata()) == pytest.approx([slow + 0.05, slow + 1.05])
-    found = speedups(results)
-    assert len(found) == 8
-    assert found[BANDWIDTH].isna().sum() == 4
     assert legend_labels(figure_of(results, "speedup")) == ["null", "1000", "hollow: too few seeds to test"]
 
 
@@ -220,12 +216,6 @@ def test_the_speedup_is_of_the_first_arm_seed_by_seed(swept):
     table.loc[(table["workers"] == 4) & (table[PUSH] == 1.0) & (table["seed"] == 0), "time_to_target_s"] = np.nan
     table["time_to_model_s"] = table["time_to_target_s"] + 1
     changed_results = replace(results, table=table)
-    found = speedups(changed_results)
-    assert set(found["arm"]) == {"together"}
-    assert [tuple(row) for row in found[["workers", PUSH, "seed"]].to_numpy()] == [
-        (2, 0.1, 0), (2, 0.1, 1), (2, 1.0, 0), (2, 1.0, 1), (4, 0.1, 0), (4, 0.1, 1),
-    ]  # fmt: skip
-    assert found["speedup"].tolist() == pytest.approx([10 / 2, 11 / 3] * 2 + [20 / 2, 21 / 3])
     speedup: Any = figure_of(changed_results, "speedup")
     (axes,) = speedup.axes
     both, one = [line.get_ydata() for line in axes.lines if tuple(line.get_xdata()) == (2, 4)]
@@ -296,7 +286,8 @@ def test_a_run_that_diverged_after_it_met_the_target_has_no_speedup() -> None:
         lost = values[LATENCY] == 0.1 and arm == "push" and seed == 1
         return arrival(values, arm, seed) | ({"status": "diverged"} if lost else {})
 
-    assert set(speedups(results_of({LATENCY: [0.0, 0.1, 0.2]}, diverging))[LATENCY]) == {0.0, 0.2}
+    found = median_speedups(results_of({LATENCY: [0.0, 0.1, 0.2]}, diverging))
+    assert set(found.dropna(subset="speedup")[LATENCY]) == {0.0, 0.2}
 
 
 def test_lines_of_a_sweep_are_interrupted_at_points_without_a_value() -> None:

@@ -10,9 +10,9 @@ from gossim.runner.executor_choice import is_faster_in_numpy
     ("arm", "workers", "dim", "steps", "is_numpy"),
     [
         ("gosgd_push", 255, 1000, 100_000, True),
-        ("gosgd_push", 256, 1, 230, True),
-        ("gosgd_push", 256, 1, 240, False),
-        ("dpsgd", 256, 999, 100_000, True),  # in lockstep
+        ("gosgd_push", 256, 1000, 230, True),
+        ("gosgd_push", 256, 1000, 240, False),
+        ("dpsgd", 256, 999, 100_000, True),
         ("dpsgd", 256, 1000, 240, False),
     ],
 )
