@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from .problems.scoring.metrics import COLUMN
+from .settings.measure_names import MEAN_DISTANCE
 
 
 class Column(NamedTuple):
@@ -25,8 +26,6 @@ _ARM = Column("arm", "str", "", "name of the arm")
 _SEED = Column("seed", "int64", "", "random seed; arms with the same seed use the same random numbers")
 _TIME = Column("time_s", "float64", "s", "simulated time")
 
-MEAN_DISTANCE = "mean_consensus_distance"
-"""In `probes`, the mean consensus distance since the previous probe. In a summary, that of the whole run."""
 
 PROBES = (
     _ARM,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +18,9 @@ from ..cluster.network.pair_rates import BandwidthMatrix, RegionBandwidth
 from ..cluster.network.places import ByPlace, Places
 from ..errors import InputError
 from ..settings import Settings
-from ..tables.kept_files import kept_in
+
+Write = Callable[[str, str], Path]
+"""Stores a text under a file name, and returns the path of the file."""
 
 REGION_GAP = 4
 """Links of a matrix lead to another region if they are this many times as slow as the next faster link."""
@@ -82,13 +84,13 @@ def _matrix_regions(cluster: Settings, size_bytes: int) -> list[int]:
     return list(connected_components(seconds <= ordered[gaps.argmax()], directed=False)[1])
 
 
-def subcluster(cluster: Settings, members: Sequence[int], folder: Path | None) -> dict[str, Any]:
+def subcluster(cluster: Settings, members: Sequence[int], write: Write | None) -> dict[str, Any]:
     """Return the sections of an arm that has only `members`, which are renumbered from 0.
 
     Args:
         cluster: The settings of the whole cluster.
         members: The remaining workers, in ascending order.
-        folder: The directory for the remaining parts of logs and matrices, or None if nothing may be written.
+        write: Stores the remaining parts of logs and matrices, or None if nothing may be written.
 
     Raises:
         InputError: If a section cannot be renumbered.
@@ -111,18 +113,18 @@ def subcluster(cluster: Settings, members: Sequence[int], folder: Path | None) -
     log = cluster.compute.time_s
     if isinstance(log, Replay):
         rows = (f"{n},{time!r}\n" for n, old in enumerate(members) for time in log.of_worker(old).seconds.tolist())
-        file = _store(folder, "steps", "rank,seconds\n" + "".join(rows))
+        file = _store(write, "steps", "rank,seconds\n" + "".join(rows))
         applied = {key: None for key, value in log if value is not None and key != "at_end"}  # such as warm_up
         sections["compute"]["time_s"] = applied | {"replay": file, "worker": "rank", "column": "seconds", "unit": "s"}
     sections |= {name: _renumbered_rules(data[name], members) for name in ("faults", "byzantine") if data.get(name)}
-    if network := _network(cluster, data["network"], members, folder):
+    if network := _network(cluster, data["network"], members, write):
         sections["network"] = network
     return sections
 
 
-def fast_subcluster(cluster: Settings, members: Sequence[int], folder: Path | None) -> dict[str, Any]:
+def fast_subcluster(cluster: Settings, members: Sequence[int], write: Write | None) -> dict[str, Any]:
     """Like `subcluster`, for members that are chosen for their speed, so that none is among the `drawn_stragglers`."""
-    sections = subcluster(cluster, members, folder)
+    sections = subcluster(cluster, members, write)
     drawn = drawn_stragglers(cluster)
     if drawn:
         rules = [rule for rule in cluster.compute.stragglers if rule not in drawn]
@@ -152,7 +154,7 @@ def _fixed_numbering(cluster: Settings) -> str | None:
     return next((name for name, has in present.items() if has), None)
 
 
-def _network(cluster: Settings, data: dict[str, Any], members: Sequence[int], folder: Path | None) -> dict[str, Any]:
+def _network(cluster: Settings, data: dict[str, Any], members: Sequence[int], write: Write | None) -> dict[str, Any]:
     """Return the keys of `network` that change if only `members` remain."""
     network = cluster.network
     changed: dict[str, Any] = {}
@@ -168,7 +170,7 @@ def _network(cluster: Settings, data: dict[str, Any], members: Sequence[int], fo
         new: dict[str, Any] = {side: _select(written[side], members) for side in sides}
         if isinstance(section, LatencyMatrix | BandwidthMatrix):
             rows = (",".join(map(repr, row)) + "\n" for row in _matrix(section, members).tolist())
-            new |= {"matrix": _store(folder, key.partition("_")[0], "".join(rows)), "unit": unit}
+            new |= {"matrix": _store(write, key.partition("_")[0], "".join(rows)), "unit": unit}
             new |= {"factor": 1} if written.get("factor", 1) != 1 else {}  # the stored values include it
         elif isinstance(section, Regions | RegionBandwidth):
             regions = [_renumbered(region, members) for region in section.regions]
@@ -214,13 +216,11 @@ def _select(values: Sequence[Any], members: Sequence[int]) -> list[Any]:
     return [values[worker] for worker in members]
 
 
-def _store(folder: Path | None, name: str, text: str) -> str:
+def _store(write: Write | None, name: str, text: str) -> str:
     """Write a table under its digest, so that it does not overwrite that of an earlier answer, and return its path."""
-    if folder is None:
+    if write is None:
         raise InputError(f"the file with the {name} would have to be rewritten")
-    file = folder / f"{name}-{hashlib.sha256(text.encode()).hexdigest()[:8]}.csv"
-    kept_in(folder).write(file, text)
-    return str(file)
+    return str(write(f"{name}-{hashlib.sha256(text.encode()).hexdigest()[:8]}.csv", text))
 
 
 def drawn_speeds(cluster: Settings) -> list[Straggler]:

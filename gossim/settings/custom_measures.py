@@ -6,26 +6,12 @@ from typing import Annotated, Any
 
 from pydantic import AfterValidator, BeforeValidator, model_validator
 
-from ..columns import MEAN_DISTANCE, PROBES
 from ..limits import NAME_CHARACTERS
 from ..problems.scoring.metrics import COLUMN
 from ..process.copies import SUFFIX
 from ..schema.fields import Frozen
 from ..schema.violations import broken_at, rule_error
-
-RESERVED = frozenset(
-    {
-        *(column.name for column in PROBES if column.name != MEAN_DISTANCE),  # stored runs may have such a measure
-        *("cost", "energy_kwh", "goodput"),
-        *("steps_per_s", "idle_share", "seeds", "finished", "diverged", "reached", "status", "chosen", "name"),
-        *("time_to_target_s", "cost_to_target", "energy_to_target_kwh", "bytes_to_target", "hold_probes"),
-        *("time_to_model_s", "cost_to_model", "energy_to_model_kwh", "bytes_to_model", "median_time_to_model_s"),
-    }
-)
-"""The names that `probes`, summaries and the tables of sweeps and trials already use, besides losses and metrics."""
-
-LOGGED = "logged_"
-"""The prefix of the columns that summarize `w.log`."""
+from .measure_names import LOGGED, RESERVED
 
 
 class CustomMeasure(Frozen):

@@ -13,10 +13,10 @@ from statistics import fmean
 import numpy as np
 import pandas as pd
 
-from ...columns import MEAN_DISTANCE
 from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...scenario.arm import Arm
 from ...settings import AGREEMENT
+from ...settings.measure_names import MEAN_DISTANCE
 from ...tables.run_data import RunData
 from .averaging import BIAS, REMAINING
 from .records import Floor

@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pandas as pd
 
-from ...settings.custom_measures import LOGGED
+from ...settings.measure_names import LOGGED
 from ...tables.run_data import RunData
 
 LAST = "_last"

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pandas as pd
 
-from ...columns import MEAN_DISTANCE
 from ...scenario.scenario import Scenario
 from ...settings import AGREEMENT
+from ...settings.measure_names import MEAN_DISTANCE
 from ...tables.run_data import RunData
 from .disturbances import DIGITS
 from .mixing_weights import ALPHA_IN_FLIGHT, LARGEST_ALPHA, SMALLEST_ALPHA

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 from ...controls.subcluster import (
+    Write,
     drawn_speeds,
     drawn_stragglers,
     fast_subcluster,
@@ -34,9 +33,9 @@ def fastest_drawn_factor(cluster: Arm) -> float | None:
     return distribution.quantile(1 - 0.5 ** (1 / max(1, count)))
 
 
-def fastest_drawn_machine(cluster: Arm, members: list[int], folder: Path) -> ScenarioDict:
+def fastest_drawn_machine(cluster: Arm, members: list[int], write: Write) -> ScenarioDict:
     """Return the sections of an arm whose one member has the `fastest_drawn_factor` in every seed."""
-    sections = fast_subcluster(cluster, members, folder)
+    sections = fast_subcluster(cluster, members, write)
     drawn = [*drawn_speeds(cluster), *drawn_stragglers(cluster)]
     kept = [rule for rule in cluster.compute.stragglers if rule not in drawn]
     rules = [*renumbered_stragglers(kept, members), {"workers": [0], "factor": fastest_drawn_factor(cluster)}]

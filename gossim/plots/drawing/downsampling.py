@@ -8,7 +8,7 @@ from copy import copy
 import numpy as np
 import pandas as pd
 
-from ...columns import MEAN_DISTANCE
+from ...settings.measure_names import MEAN_DISTANCE
 from ...tables.run_data import RunData
 
 MAX_DRAWN_PROBES = 5000

@@ -18,3 +18,7 @@ def test_no_custom_measure_can_have_the_name_of_a_column_of_probes():
     for name in {column.name for column in PROBES} - {"mean_consensus_distance"}:  # released versions allowed it
         with pytest.raises(ValueError, match="choose another"):
             CustomMeasure(name=name, function="mine:measure")
+
+
+def test_no_custom_measure_can_take_the_name_of_a_column():
+    assert {column.name for column in PROBES} - RESERVED == {MEAN_DISTANCE}
