@@ -13,8 +13,8 @@ import torch
 
 import gossim
 from gossim.analysis import load_dataset
-from gossim.estimates.machine import cores
 from gossim.runner.workload import task_s
+from gossim.scenario.estimates.machine import cores
 
 from .models import MLP, MNIST, TEXT
 

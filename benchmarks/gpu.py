@@ -26,7 +26,7 @@ import gossim
 from benchmarks.arms import RATE, arm_of
 from benchmarks.whole import CNN, DIGITS, simulate
 from benchmarks.work import PUSH, RATES, scenario_of
-from gossim.errors import InputError
+from gossim.base.errors import InputError
 from gossim.problems.build import build
 from gossim.problems.device import device_named, repeatable
 from gossim.problems.problem import Problem

@@ -23,8 +23,8 @@ import torch
 from torch import nn
 
 import gossim
-from gossim.estimates.cost import cost
 from gossim.profiling import Stopwatch
+from gossim.scenario.estimates.cost import cost
 
 
 class CustomMLP(nn.Sequential):

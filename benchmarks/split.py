@@ -20,13 +20,13 @@ from rich.console import Console
 from rich.table import Table
 
 from benchmarks.arms import arm_of
-from gossim.execute.partitioning import Division
-from gossim.execute.planes import TrainingFactory
+from gossim.numeric.partitioning import Division
+from gossim.numeric.planes import TrainingFactory
 from gossim.runner.backends.torchrun import ProcessGroup
 from gossim.scenario.arm import Arm
 from gossim.scenario.derived import message_bytes, parameter_bytes, steps_limit, window_size
-from gossim.sim.world import World
 from gossim.tables.probe_rows import Observations
+from gossim.timing.world import World
 
 WORKERS, STEPS, REPETITIONS = 32, 20, 2
 CNN = {"model": {"name": "gosgd_cnn"}, "data": {"name": "mnist5k"}, "batch_size": 20}

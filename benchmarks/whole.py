@@ -6,15 +6,15 @@ from typing import Any
 
 import torch
 
-from gossim.execute.batched import Batched
-from gossim.execute.planes import TrainingPlane
-from gossim.execute.recorder import Recorder
+from gossim.numeric.batched import Batched
+from gossim.numeric.planes import TrainingPlane
+from gossim.numeric.recorder import Recorder
 from gossim.problems.build import build
 from gossim.problems.problem import Problem
 from gossim.scenario.arm import Arm
 from gossim.scenario.derived import window_size
-from gossim.sim.world import World
 from gossim.tables.probe_rows import Observations
+from gossim.timing.world import World
 
 DIGITS = {"data": {"name": "digits"}, "batch_size": 20}
 CNN = {"model": {"name": "gosgd_cnn"}, "data": {"name": "mnist5k"}, "batch_size": 20}

@@ -9,16 +9,16 @@ The command `gossim run straggler` has these stages. A task is one arm with one 
 1. `Scenario.parse` in `scenario/scenario.py` validates the input, and resolves its defaults.
 2. `prepare_run` in `runner/run.py` plans the tasks, and `run_tasks` in `runner/scheduler.py` hands them to processes.
 3. `simulate_group` in `runner/group.py` alternates the next two stages, for several small tasks at once.
-4. `World.event_loop` in `sim/world.py` is the SimPy event loop. Each worker runs its algorithm, such as
+4. `World.event_loop` in `timing/world.py` is the SimPy event loop. Each worker runs its algorithm, such as
    `GoSGDPull.worker` in `algorithms/gosgd_pull.py`. Its calls take simulated time, and emit operations, but touch no
    tensor.
-5. `ParameterBuffer.run` in `execute/batched.py` carries out the operations with PyTorch. For this small MLP,
+5. `ParameterBuffer.run` in `numeric/batched.py` carries out the operations with PyTorch. For this small MLP,
    `Dense.descend` in `problems/gradients/dense.py` computes SGD steps from explicit formulas.
-6. `Recorder.measure` in `execute/recorder.py` measures the losses and the consensus distance ‖x_m − x̄‖ at each probe.
+6. `Recorder.measure` in `numeric/recorder.py` measures the losses and the consensus distance ‖x_m − x̄‖ at each probe.
 7. `weight_totals` in `analysis/measures/mixing_weights.py` checks that Σα = 1, and `answer_text` in
    `analysis/answer.py` compares the arms.
 
-For the general form of stage 5, read `execute/reference.py`, `problems/gradients/supervised.py`, which uses autograd,
+For the general form of stage 5, read `numeric/reference.py`, `problems/gradients/supervised.py`, which uses autograd,
 and `optimizers/sgd.py`.
 """
 
@@ -29,8 +29,8 @@ import os
 from typing import TYPE_CHECKING, Any
 
 from ._version import __version__ as __version__
-from .errors import InputError, RunError, ScenarioError
-from .process import file_audit as _file_audit  # noqa: F401 (it observes the user's modules from here on)
+from .base.errors import InputError, RunError, ScenarioError
+from .base.process import file_audit as _file_audit  # noqa: F401 (it observes the user's modules from here on)
 
 if TYPE_CHECKING:
     from .algorithms import Algorithm

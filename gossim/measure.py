@@ -25,11 +25,11 @@ import numpy as np
 import torch
 import torch.distributed as dist
 
-from .errors import InputError
-from .files.atomic import write_text
-from .files.guards import reject_special_file, require_suffix
-from .process.call_cache import one_call
-from .schema.quantities import in_unit
+from .base.errors import InputError
+from .base.files.atomic import write_text
+from .base.files.guards import reject_special_file, require_suffix
+from .base.process.call_cache import one_call
+from .base.validation.quantities import in_unit
 
 SIZES = (1_000, 10_000, 100_000, 1_000_000, 10_000_000)
 IDLE_S = 0.5

@@ -22,7 +22,7 @@ import pytest
 from hypothesis import settings
 
 from gossim import __version__
-from gossim.process.gc_control import reduce_gc_frequency  # noqa: TID251 (no test depends on it)
+from gossim.base.process.gc_control import reduce_gc_frequency  # noqa: TID251 (no test depends on it)
 from support.algorithms import ALGORITHMS, NEW, WEIGHTED
 
 gc.disable()  # until the tests are collected
@@ -196,7 +196,7 @@ def short_samples(pretend):
 @pytest.fixture
 def short_searches(monkeypatch):
     """Tune the learning rates of controls on two values with one seed, for tests that do not need the best rate."""
-    monkeypatch.setattr("gossim.controls.arms.RATE_FACTORS", (0.5, 1.0))
+    monkeypatch.setattr("gossim.scenario.controls.arms.RATE_FACTORS", (0.5, 1.0))
     monkeypatch.setattr("gossim.runner.tuning.stages.RATE_SEEDS", 1)
     monkeypatch.setattr("gossim.runner.tuning.rounds.MAX_ROUNDS", 0)
 

@@ -27,7 +27,7 @@ from matplotlib.figure import Figure
 import gossim
 from gossim.analysis import per_seed
 from gossim.analysis.answer import compare_results
-from gossim.formatting import format_score
+from gossim.base.formatting import format_score
 from gossim.report import animation_page
 
 from .first_run import VARIED

@@ -16,9 +16,9 @@ from collections import Counter
 from pathlib import Path
 from typing import NamedTuple
 
+from gossim.base.errors import InputError
+from gossim.base.formatting import counted
 from gossim.cli.reproduce import open_finished
-from gossim.errors import InputError
-from gossim.formatting import counted
 from gossim.published.catalogue import RESULTS
 from gossim.published.comparison import HEADINGS, Row, compare
 

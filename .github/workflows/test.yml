@@ -43,4 +43,4 @@ jobs:
           cache: pip
           cache-dependency-path: requirements.lock
       - run: python -m pip install --constraint requirements.lock --editable . pytest hypothesis
-      - run: python -m pytest -m slow tests/product/test_smoke.py
+      - run: python -m pytest -m slow tests/product/cli/test_smoke.py

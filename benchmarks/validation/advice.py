@@ -26,9 +26,9 @@ from typing import Any
 import pandas as pd
 
 import gossim
+from gossim.base.files import yaml12
+from gossim.base.files.atomic import write_text
 from gossim.decide.advice.answer import Answer
-from gossim.files import yaml12
-from gossim.files.atomic import write_text
 
 from .namespaces import Machine, cluster, launch, started
 from .page import PAGE

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from statistics import median
 
-from gossim.files.atomic import write_text
+from gossim.base.files.atomic import write_text
 
 from .row import TOTAL, WAITING, Row
 

@@ -9,7 +9,7 @@ import json
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from gossim.files.atomic import write_text
+from gossim.base.files.atomic import write_text
 
 from .page import PAGE
 from .recorded import DATA, PACKET_BYTES, SEGMENT_BYTES

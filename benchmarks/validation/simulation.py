@@ -8,8 +8,8 @@ from typing import Any
 
 from gossim.scenario.arm import Arm
 from gossim.scenario.scenario import Scenario
-from gossim.sim.core.timeline import Interval
-from gossim.sim.world import World
+from gossim.timing.core.timeline import Interval
+from gossim.timing.world import World
 
 KEPT = 10**7
 """The largest number of intervals in a timeline, which is more than any of these runs has."""

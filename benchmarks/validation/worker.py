@@ -19,9 +19,9 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
-from gossim.files.atomic import write_text
+from gossim.base.files.atomic import write_text
+from gossim.base.rng import PeerRandom
 from gossim.measure import measure_operations
-from gossim.rng import PeerRandom
 from gossim.scenario.arm import Arm
 
 from .cases import CASES, ROUNDS, SEEDS, SIZE_BYTES, UNTIL_S, arm_for

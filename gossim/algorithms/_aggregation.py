@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Annotated, ClassVar, Literal, NamedTuple
 
+from ..base.validation.chosen import ChosenBy
+from ..base.validation.fields import Count, Frozen, PositiveQuantity
 from ..program import Program
-from ..schema.chosen import ChosenBy
-from ..schema.fields import Count, Frozen, PositiveQuantity
-from ..sim.collectives.base import Decode
+from ..timing.collectives.base import Decode
 
 Terms = Sequence[tuple[float, int]]
 """The vectors to aggregate, as pairs of a weight and a row. The weights sum to 1."""

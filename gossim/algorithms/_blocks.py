@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from typing import Any, ClassVar, NamedTuple
 
 from ..program import Program
-from ..sim.nodes.worker import Worker
-from ..sim.vectors.values import Vector
+from ..timing.nodes.worker import Worker
+from ..timing.vectors.values import Vector
 from ._compression import TopK
 
 

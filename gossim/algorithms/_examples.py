@@ -6,7 +6,7 @@ import re
 import textwrap
 from typing import Any
 
-from ..files import yaml12
+from ..base.files import yaml12
 from ._base import Algorithm
 
 

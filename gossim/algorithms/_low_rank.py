@@ -17,9 +17,9 @@ import math
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from ..base.rng import Purpose, key
 from ..program import Program
-from ..rng import Purpose, key
-from ..sim.state.context import Context
+from ..timing.state.context import Context
 
 Matrices = tuple[tuple[int, int, int], ...]
 """The compressed tensors of a vector, each as (index of its first element, n, m)."""

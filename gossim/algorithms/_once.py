@@ -6,8 +6,8 @@ from collections.abc import Callable, Hashable
 from functools import lru_cache
 from typing import TypeVar
 
-from ..errors import AlgorithmError
-from ..process.call_cache import call_cache
+from ..base.errors import AlgorithmError
+from ..base.process.call_cache import call_cache
 
 Result = TypeVar("Result", bound=Hashable)
 

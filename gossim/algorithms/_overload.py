@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..cluster.durations import Distribution
-from ..settings import Settings
+from ..timing.settings import Settings
 from ._base import Algorithm
 from ._rules import TOLERATE_FAILURES, compressions, may_fail
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from ..sim.network.message import Message
-from ..sim.nodes.node import Deferred
-from ..sim.nodes.rpc import Reply
-from ..sim.nodes.worker import Worker
-from ..sim.vectors.values import Vector
+from ..timing.network.message import Message
+from ..timing.nodes.node import Deferred
+from ..timing.nodes.rpc import Reply
+from ..timing.nodes.worker import Worker
+from ..timing.vectors.values import Vector
 from ._compression import Compression
 
 

@@ -11,15 +11,15 @@ from contextlib import suppress
 from functools import cache
 from typing import Any, NamedTuple
 
-from ..errors import RunError
-from ..schema.periods import periods_in_epochs
-from ..settings import Settings
-from ..sim.core.summary import Observed
-from ..sim.inspection.code import methods_used
-from ..sim.inspection.effects import effects_of
-from ..sim.inspection.watch import SharedStateError, SharedStateWatch
-from ..sim.state.context import ROUND_METHODS, Call
-from ..sim.world import World
+from ..base.errors import RunError
+from ..base.validation.periods import periods_in_epochs
+from ..timing.core.summary import Observed
+from ..timing.inspection.code import methods_used
+from ..timing.inspection.effects import effects_of
+from ..timing.inspection.watch import SharedStateError, SharedStateWatch
+from ..timing.settings import Settings
+from ..timing.state.context import ROUND_METHODS, Call
+from ..timing.world import World
 
 REDUCED_WORKERS = 256
 MAX_WORKERS = 4096

@@ -8,19 +8,19 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
+from ..base.limits import REPLAYED_MESSAGES
+from ..base.validation.violations import truncated_yaml
 from ..cluster.byzantine import most_faulty
 from ..cluster.collectives.base import Collective, MessageCollective
 from ..cluster.collectives.standard import RingCollective
 from ..cluster.topology import WeightUse
-from ..limits import REPLAYED_MESSAGES
-from ..schema.violations import truncated_yaml
-from ..settings import Settings
-from ..sim.collectives.by_messages import has_too_many_messages, suited_to
-from ..sim.inspection.capabilities import is_strict
-from ..sim.nodes.group import BACKWARD_SHARE, GroupOptions, gathering
-from ..sim.nodes.traits import Trait
-from ..sim.nodes.worker import methods_with
-from ..sim.state.context import Call
+from ..timing.collectives.by_messages import has_too_many_messages, suited_to
+from ..timing.inspection.capabilities import is_strict
+from ..timing.nodes.group import BACKWARD_SHARE, GroupOptions, gathering
+from ..timing.nodes.traits import Trait
+from ..timing.nodes.worker import methods_with
+from ..timing.settings import Settings
+from ..timing.state.context import Call
 from ._compression import Compression, LowRank
 from ._preview import is_built_in
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..settings import Settings
+from ..timing.settings import Settings
 from ._base import Algorithm
 
 MIXING = "dpsgd, gosgd_push or local_sgd"

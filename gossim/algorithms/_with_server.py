@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from ..schema.fields import Timeout
-from ..settings import Settings
+from ..base.validation.fields import Timeout
+from ..timing.settings import Settings
 from ._base import Algorithm
 from ._rules import NEEDS_REPLY_TIMEOUT, may_fail
 

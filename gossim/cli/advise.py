@@ -7,8 +7,8 @@ from typing import Annotated, Any
 
 import typer
 
-from ..errors import printable
-from ..process.console import new_console, show_table, show_warnings
+from ..base.errors import printable
+from ..base.process.console import new_console, show_table, show_warnings
 from .log_options import (
     LOG,
     Clock,

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import typer
 
-from ..errors import InputError
+from ..base.errors import InputError
 from .options import INTERRUPTED
 
 if TYPE_CHECKING:  # slow to import, and not needed for help
@@ -46,7 +46,7 @@ def require_memory_for_ranks(scenario: Scenario, gradients: bool, split: bool = 
     """Raise InputError if torchrun's local ranks do not fit into memory together, unless they split each task."""
     if world_size() == 1 or split:
         return
-    from ..estimates.limits import affordable_jobs
+    from ..scenario.estimates.limits import affordable_jobs
 
     local_ranks = int(os.environ["LOCAL_WORLD_SIZE"])
     affordable = affordable_jobs(scenario, gradients, local_ranks)

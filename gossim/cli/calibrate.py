@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from ..errors import InputError, did_you_mean, printable
-from ..process.console import new_console, show_warnings
+from ..base.errors import InputError, did_you_mean, printable
+from ..base.process.console import new_console, show_warnings
 from .options import quantity_parser
 
 if TYPE_CHECKING:

@@ -14,11 +14,11 @@ from rich import box
 from rich.markup import escape
 from rich.table import Table
 
-from ..errors import InputError, RunError, did_you_mean
-from ..files import yaml12
-from ..files.shipped import named_scenarios, scenario_groups
+from ..base.errors import InputError, RunError, did_you_mean
+from ..base.files import yaml12
+from ..base.files.shipped import named_scenarios, scenario_groups
+from ..base.validation.describe import describe_key, key_meaning, keys, parameters, without_attributes
 from ..scenario.hints import variant_hint
-from ..schema.describe import describe_key, key_meaning, keys, parameters, without_attributes
 
 
 def catalogue(topic: str, workers: int = 16) -> Table:
@@ -113,7 +113,7 @@ def scenario_sections() -> dict[str, type[BaseModel]]:
     from ..optimizers.base import OptimizerSettings
     from ..problems import ProblemSettings
     from ..scenario.shared import Shared
-    from ..settings import ProbeSettings, Target, Until
+    from ..timing.settings import ProbeSettings, Target, Until
 
     return {
         "scenario": Shared,

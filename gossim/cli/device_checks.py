@@ -9,12 +9,12 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from .._version import __version__
-from ..errors import error_line
-from ..estimates.machine import cores, machine_bytes, torch_supports_cuda, visible_gpus
-from ..formatting import readable_bytes
+from ..base.errors import error_line
+from ..base.formatting import readable_bytes
 from ..problems import device as devices
 from ..profiling import Stopwatch
 from ..runner.run import run
+from ..scenario.estimates.machine import cores, machine_bytes, torch_supports_cuda, visible_gpus
 
 WORKERS = 4
 

@@ -6,8 +6,8 @@ from typing import Annotated
 
 import typer
 
-from ..errors import RunError
-from ..process.console import new_console
+from ..base.errors import RunError
+from ..base.process.console import new_console
 
 
 def doctor_command(

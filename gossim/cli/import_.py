@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from ..errors import InputError, printable
-from ..process.console import show_warnings
+from ..base.errors import InputError, printable
+from ..base.process.console import show_warnings
 from .log_options import Clock, Column, DropAbove, Pattern, StepsPerRow, Subtract, Unit, WarmUp, Where, WorkerColumn
 
 if TYPE_CHECKING:
@@ -62,7 +62,7 @@ def import_command(
         gossim import log train.csv --column step_ms --out steps.csv
         gossim import kineto rank0.json rank1.json --out steps.csv
     """
-    from ..files.guards import require_suffix
+    from ..base.files.guards import require_suffix
     from ..readers.hints import OPTIONS
     from ..readers.step_logs.options import LogChoices
     from ..readers.step_logs.text_logs import PRESETS
@@ -94,7 +94,7 @@ def import_command(
 
 
 def _import_logs(files: list[Path], out: Path, choices: LogChoices) -> None:
-    from ..files.atomic import write_text
+    from ..base.files.atomic import write_text
     from ..readers.read_report import numbered, step_statistics
     from ..readers.step_logs.read import read_machine_times
 
@@ -113,7 +113,7 @@ def _import_logs(files: list[Path], out: Path, choices: LogChoices) -> None:
 
 
 def _import_profiles(files: list[Path], out: Path, name: str | None) -> None:
-    from ..files.atomic import write_text
+    from ..base.files.atomic import write_text
     from ..readers.profilers.kineto import read_kineto
     from ..readers.profilers.nsys import read_nsys
     from ..readers.profilers.steps import by_rank, steps_csv

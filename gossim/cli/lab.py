@@ -9,7 +9,7 @@ from typing import Annotated
 
 import typer
 
-from ..process.console import show_warnings
+from ..base.process.console import show_warnings
 from .options import Changes, OptionalScenario, Quiet, parse_set_option, permit_imports
 
 

@@ -7,9 +7,9 @@ from typing import Annotated
 
 import typer
 
-from ..errors import InputError
-from ..limits import SPECTRUM_WORKERS
-from ..process.console import new_console
+from ..base.errors import InputError
+from ..base.limits import SPECTRUM_WORKERS
+from ..base.process.console import new_console
 
 
 class Topic(StrEnum):

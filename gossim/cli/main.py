@@ -10,13 +10,13 @@ from typing import Annotated, Any
 import typer
 
 from .._version import __version__
-from ..errors import InputError, RunError, ScenarioError, printable
-from ..formatting import once_per_cause
-from ..process.call_cache import one_call
-from ..process.command_line import declare_own_arguments
-from ..process.console import configure_streams, new_console
-from ..process.gc_control import reduce_gc_frequency
-from ..process.signals import raise_if_interrupted
+from ..base.errors import InputError, RunError, ScenarioError, printable
+from ..base.formatting import once_per_cause
+from ..base.process.call_cache import one_call
+from ..base.process.command_line import declare_own_arguments
+from ..base.process.console import configure_streams, new_console
+from ..base.process.gc_control import reduce_gc_frequency
+from ..base.process.signals import raise_if_interrupted
 from .advise import advise_command
 from .backend_choice import follow_rank_0
 from .calibrate import calibrate_command

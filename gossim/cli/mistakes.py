@@ -7,8 +7,8 @@ import shlex
 from difflib import get_close_matches
 from typing import Any
 
-from ..errors import InputError
-from ..files.shipped import named_scenarios
+from ..base.errors import InputError
+from ..base.files.shipped import named_scenarios
 from .help_pages import CommandHelp
 
 

@@ -16,9 +16,9 @@ from typing import Annotated
 
 import typer
 
-from ..errors import InputError, closest
-from ..files.shipped import named_scenarios, shipped_notebooks
-from ..process.console import new_console
+from ..base.errors import InputError, closest
+from ..base.files.shipped import named_scenarios, shipped_notebooks
+from ..base.process.console import new_console
 
 QUESTION = """
 # To state your question, name a measure, such as mean_consensus_distance, and the arm to compare the others with:
@@ -94,8 +94,8 @@ def _show_choices() -> None:
 
 
 def _copy_notebooks(folder: Path) -> None:
-    from ..files.atomic import write_text
-    from ..files.guards import path_errors
+    from ..base.files.atomic import write_text
+    from ..base.files.guards import path_errors
 
     copies = {folder / notebook.name: notebook for notebook in shipped_notebooks()}
     with path_errors(folder):
@@ -118,8 +118,8 @@ def _algorithms() -> Mapping[str, type]:
 
 def _copy_algorithm(name: str, out: str) -> None:
     from ..algorithms._examples import example_arm
-    from ..files.atomic import write_text
-    from ..files.guards import path_errors
+    from ..base.files.atomic import write_text
+    from ..base.files.guards import path_errors
 
     algorithm = _algorithms()[name]
     file = Path(out)
@@ -144,9 +144,9 @@ def _copy_algorithm(name: str, out: str) -> None:
 
 
 def _copy_scenario(name: str, out: str) -> None:
-    from ..files import yaml12
-    from ..files.atomic import write_text
-    from ..files.guards import path_errors
+    from ..base.files import yaml12
+    from ..base.files.atomic import write_text
+    from ..base.files.guards import path_errors
     from ..scenario.json_schema import json_schema
     from ..scenario.overrides import with_named_sections
 

@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 from typing import Any
 
-from ..formatting import shell_line
+from ..base.formatting import shell_line
 
 
 def controls_command(path: Path, options: dict[str, Any]) -> str:

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Annotated, Any, get_args
 
 import typer
 
-from ..errors import InputError
-from ..files.shipped import named_scenarios, scenario_file
+from ..base.errors import InputError
+from ..base.files.shipped import named_scenarios, scenario_file
 
 if TYPE_CHECKING:
     from ..analysis.measures.cells import View
@@ -64,7 +64,7 @@ def parse_set_option(changes: list[str], flag: str = "--set") -> dict[str, Any]:
     """Parse `KEY=VALUE` arguments, whose values are YAML. `flag` names the option in error messages."""
     import yaml
 
-    from ..files import yaml12
+    from ..base.files import yaml12
 
     overrides: dict[str, Any] = {}
     for change in changes:
@@ -101,7 +101,7 @@ def parse_vary_option(options: list[str], flag: str = "--vary") -> dict[str, lis
     """Parse `KEY=V1,V2` arguments into lists by key. The values are a YAML list without its brackets."""
     import yaml
 
-    from ..files import yaml12
+    from ..base.files import yaml12
 
     grid: dict[str, list[Any]] = {}
     for option in options:
@@ -148,7 +148,7 @@ def quantity_parser(unit: str) -> Callable[[str], float]:
     """Return a parser for a non-negative number in `unit`. It also accepts explicit units, as in `2min`."""
 
     def parse(text: str) -> float:
-        from ..schema.quantities import in_unit
+        from ..base.validation.quantities import in_unit
 
         try:
             number = float(in_unit(text, unit))

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from ..errors import InputError, ProcessLost
+from ..base.errors import InputError, ProcessLost
 from .options import INTERRUPTED, quantity_parser
 
 if TYPE_CHECKING:
@@ -34,8 +34,8 @@ LAUNCHERS = {"RANK": "WORLD_SIZE", "SLURM_PROCID": "SLURM_STEP_NUM_TASKS"}
 def real_processes(context: typer.Context, verify: bool, patience_s: float) -> RealProcesses:
     """Return the backend of a real run. Under a launcher, ranks other than 0 do their work here and then exit."""
     os.environ.setdefault("TORCH_CPP_LOG_LEVEL", "ERROR")  # no C++ stack trace for a lost connection
-    from ..real.launch import Launched
     from ..runner.backends.real import RealProcesses, start_member
+    from ..runner.real.launch import Launched
 
     processes = RealProcesses(verify, patience_s)
     names = next((pair for pair in LAUNCHERS.items() if {*pair} <= {*os.environ}), ())
@@ -60,7 +60,7 @@ def real_processes(context: typer.Context, verify: bool, patience_s: float) -> R
 
 def preface(scenario: Scenario, times_of: Path | None) -> str:
     """Describe how long a real run takes, and which scenario settings it or a `--times-of` simulation ignores."""
-    from ..estimates.cost import run_length
+    from ..scenario.estimates.cost import run_length
     from ..scenario.warnings import real_run_warnings
 
     if times_of:

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from ..errors import InputError, did_you_mean, printable
-from ..files.shipped import named_scenarios
-from ..formatting import counted
-from ..process.console import new_console, show_table, show_warnings
+from ..base.errors import InputError, did_you_mean, printable
+from ..base.files.shipped import named_scenarios
+from ..base.formatting import counted
+from ..base.process.console import new_console, show_table, show_warnings
 from .options import Changes, Jobs, Varied, parse_vary_option, permit_imports
 from .overrides import default_name, load_with_changes
 

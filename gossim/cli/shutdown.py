@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import cache
 from types import FrameType
 
-from ..process.signals import STOP_SIGNALS, Terminated
+from ..base.process.signals import STOP_SIGNALS, Terminated
 from . import watchdog
 from .options import INTERRUPTED
 

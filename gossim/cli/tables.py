@@ -12,8 +12,8 @@ from rich.table import Table
 from ..analysis.text.rendering import terminal_table
 from ..analysis.text.summary_table import shown_table
 from ..analysis.weights.gradient_weights import GradientWeights
-from ..errors import printable
-from ..formatting import format_percent
+from ..base.errors import printable
+from ..base.formatting import format_percent
 from ..profiling import SHARES
 from ..results import Results, ResultsSideBySide
 

@@ -9,7 +9,7 @@ from typing import Annotated
 
 import typer
 
-from ..files.guards import require_suffix
+from ..base.files.guards import require_suffix
 from .options import Imports, permit_imports
 
 

@@ -7,15 +7,15 @@ import shlex
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ..controls.synchronous import parsed_algorithm
-from ..controls.timeouts import HEARTBEAT, Timeouts, harmless_timeout_s, loses_all_workers
-from ..errors import InputError, RunError
+from ..base.errors import InputError, RunError
+from ..base.validation.violations import one_line
 from ..scenario.arm import Arm
 from ..scenario.assumed import assumed_hyperparameters
+from ..scenario.controls.synchronous import parsed_algorithm
+from ..scenario.controls.timeouts import HEARTBEAT, Timeouts, harmless_timeout_s, loses_all_workers
 from ..scenario.overrides import ScenarioDict, get_path, plain_copy, set_path, with_values
 from ..scenario.scenario import Scenario
-from ..schema.violations import one_line
-from ..sim.state.recipe import Recipe
+from ..timing.state.recipe import Recipe
 
 
 def remedy(data: Mapping[str, Any], arguments: Sequence[str]) -> str | None:

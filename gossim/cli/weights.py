@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from ..errors import InputError
-from ..files.guards import require_suffix
-from ..process.console import new_console, show_table
+from ..base.errors import InputError
+from ..base.files.guards import require_suffix
+from ..base.process.console import new_console, show_table
 from .options import Imports, permit_imports
 
 if TYPE_CHECKING:

@@ -2,5 +2,5 @@
 
 Most classes here are immutable sections of a scenario. They validate the user's input and provide durations, rates and
 graphs, either from formulas, from seeded random streams or from measurement files. This package does not run the
-simulation: `gossim.sim` uses these models to decide when each event happens.
+simulation: `gossim.timing` uses these models to decide when each event happens.
 """

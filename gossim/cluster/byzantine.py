@@ -7,10 +7,10 @@ from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import BeforeValidator
 
-from ..rng import Purpose
-from ..schema.bounds import Bounds
-from ..schema.chosen import ChosenBy
-from ..schema.fields import LARGEST_NUMBER, PositiveQuantity, scalar_or_per_worker
+from ..base.rng import Purpose
+from ..base.validation.bounds import Bounds
+from ..base.validation.chosen import ChosenBy
+from ..base.validation.fields import LARGEST_NUMBER, PositiveQuantity, scalar_or_per_worker
 from .selection import Chosen
 
 Number = Annotated[float, Bounds("in [-1e100, 1e100]", ge=-LARGEST_NUMBER, le=LARGEST_NUMBER)]

@@ -13,8 +13,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ..errors import InputError
-from ..formatting import round_significant
+from ..base.errors import InputError
+from ..base.formatting import round_significant
 from ..readers.network.message_times import MeasuredCase
 from .collectives.standard import Collective, Link, RingCollective
 

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Annotated, NamedTuple
 
-from ..errors import InputError
+from ..base.errors import InputError
+from ..base.validation.fields import Count, FileName, Frozen
+from ..base.validation.unit_names import RATE, TIME
 from ..readers.from_file import FromFile, Reading, cache_by_file
 from ..readers.text.column_units import SAMPLES, unit_validator
 from ..readers.text.header import ColumnSpec
 from ..readers.text.numerals import POSITIVE
 from ..readers.text.table import Table
-from ..schema.fields import Count, FileName, Frozen
-from ..schema.unit_names import RATE, TIME
 
 
 class Device(NamedTuple):

@@ -10,18 +10,18 @@ from typing import Annotated, Any, Literal
 import numpy as np
 from pydantic import AfterValidator, ConfigDict, PrivateAttr, model_validator
 
-from ..errors import RunError, did_you_mean
-from ..formatting import counted
+from ..base.errors import RunError, did_you_mean
+from ..base.formatting import counted
+from ..base.rng import Purpose, in_blocks
+from ..base.validation.chosen import ChosenBy
+from ..base.validation.fields import LARGEST_NUMBER, FileName, Frozen, PositiveQuantity, Quantity
+from ..base.validation.unit_names import RATE, TIME, UNITS
+from ..base.validation.violations import broken_at, one_line, rule_error
 from ..readers.from_file import Reading, cache_by_file, try_reading
 from ..readers.step_logs.checks import mixed_batch_sizes, step_log_warnings
 from ..readers.text.column_units import stated_units, unit_validator
 from ..readers.text.numerals import POSITIVE
 from ..readers.text.table import Table
-from ..rng import Purpose, in_blocks
-from ..schema.chosen import ChosenBy
-from ..schema.fields import LARGEST_NUMBER, FileName, Frozen, PositiveQuantity, Quantity
-from ..schema.unit_names import RATE, TIME, UNITS
-from ..schema.violations import broken_at, one_line, rule_error
 from .scipy_distributions import SIMPLE_DRAWS, SIMPLE_QUANTILES, SIMPLE_SHAPES, continuous_distributions, known_valid
 
 NON_NEGATIVE_EXAMPLES = "lognorm, gamma, expon, weibull_min or truncnorm"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ..errors import InputError
-from ..formatting import join_truncated
+from ..base.errors import InputError
+from ..base.formatting import join_truncated
 from ..readers.formats import Content, contents_of
 from ..readers.hints import HintStyle
 from ..readers.network.link_tests import read_links

@@ -6,10 +6,10 @@ from typing import Annotated, Any
 
 from pydantic import model_validator
 
-from ..errors import InputError
-from ..schema.fields import Frozen, Quantity, must, scalar_or_per_worker
-from ..schema.quantities import price_per_hour
-from ..schema.violations import broken_at
+from ..base.errors import InputError
+from ..base.validation.fields import Frozen, Quantity, must, scalar_or_per_worker
+from ..base.validation.quantities import price_per_hour
+from ..base.validation.violations import broken_at
 
 PerWorker: Any = scalar_or_per_worker(Quantity)
 

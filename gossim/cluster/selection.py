@@ -10,10 +10,10 @@ from typing import Annotated, ClassVar
 
 from pydantic import model_validator
 
-from ..rng import Purpose, cached_draws, stream
-from ..schema.bounds import Bounds
-from ..schema.fields import AS_INTEGER, AS_TUPLE, LARGEST, Frozen, Probability
-from ..schema.violations import broken_at, rule_error
+from ..base.rng import Purpose, cached_draws, stream
+from ..base.validation.bounds import Bounds
+from ..base.validation.fields import AS_INTEGER, AS_TUPLE, LARGEST, Frozen, Probability
+from ..base.validation.violations import broken_at, rule_error
 
 SignedIndex = Annotated[int, Bounds("the index of a worker", ge=-LARGEST, le=LARGEST), AS_INTEGER]
 

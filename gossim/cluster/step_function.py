@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ..units import PER_SECOND, ticks
+from ..base.units import PER_SECOND, ticks
 
 
 class StepFunction(NamedTuple):

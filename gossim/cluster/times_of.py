@@ -6,9 +6,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ..errors import InputError, RunError, error_line
+from ..base.errors import InputError, RunError, error_line
+from ..base.validation.fields import FileName
 from ..readers.from_file import FromFile, Reading, cache_by_file
-from ..schema.fields import FileName
 
 SIZE_TOLERANCE = 1.25
 """The factor by which a message size may lie outside the range of measured sizes."""

@@ -10,9 +10,9 @@ from typing import Any
 import pandas as pd
 
 from ..analysis.measures.censored import median
-from ..errors import InputError, printable
-from ..files.json_files import damaged, read_mapping
-from ..formatting import format_3_digits
+from ..base.errors import InputError, printable
+from ..base.files.json_files import damaged, read_mapping
+from ..base.formatting import format_3_digits
 from ..runner.stored.other_version import other_version
 from ..scenario.warnings import log_warnings
 from ..tables.layouts import ADVICE, MAP, RANKING, benchmark_folders

@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from ..errors import InputError
-from ..formatting import readable_bytes
+from ..base.errors import InputError
+from ..base.formatting import readable_bytes
 from .site import build
 
 

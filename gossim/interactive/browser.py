@@ -7,8 +7,8 @@ import json
 from contextlib import redirect_stdout
 from functools import lru_cache
 
-from ..files import yaml12
-from ..process.gc_control import gc_paused
+from ..base.files import yaml12
+from ..base.process.gc_control import gc_paused
 from .engine import answer, to_json
 from .lessons import Lesson
 from .request import Request

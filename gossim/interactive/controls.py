@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ..base.formatting import readable_bytes, round_significant
+from ..base.limits import LAB_WORKERS
 from ..cluster.topology.base import GraphSettings
-from ..formatting import readable_bytes, round_significant
-from ..limits import LAB_WORKERS
 from ..problems.models._formula import Formula
 from ..scenario.arm import Arm
 

@@ -16,8 +16,8 @@ from typing import NamedTuple
 
 import pooch
 
-from ..errors import InputError
-from ..files.atomic import atomic_path, make_folder
+from ..base.errors import InputError
+from ..base.files.atomic import atomic_path, make_folder
 
 PYTHON = "3.14"
 PLATFORMS = ("pyemscripten_2026_0_wasm32", "manylinux2014_x86_64")

@@ -8,9 +8,9 @@ from importlib.util import find_spec
 from typing import Any
 
 from ..algorithms import Algorithm
-from ..errors import InputError, NeedsTorch, RunError, did_you_mean, error_summary, located_error
-from ..files import yaml12
-from ..files.trust import trusting
+from ..base.errors import InputError, NeedsTorch, RunError, did_you_mean, error_summary, located_error
+from ..base.files import yaml12
+from ..base.files.trust import trusting
 from ..scenario.scenario import Scenario
 from .controls import Control
 from .experiment import Experiment, experiment_of

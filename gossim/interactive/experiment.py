@@ -7,11 +7,11 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ..algorithms import Algorithm
+from ..base.errors import InputError, ScenarioError, did_you_mean
+from ..base.files.trust import trusting
+from ..base.formatting import round_significant
+from ..base.limits import LAB_WORKERS
 from ..cluster.collectives.standard import Collective
-from ..errors import InputError, ScenarioError, did_you_mean
-from ..files.trust import trusting
-from ..formatting import round_significant
-from ..limits import LAB_WORKERS
 from ..scenario.arm import Arm
 from ..scenario.overrides import WORKER_RULES, ScenarioDict, get_path, merged_arm, set_path, with_absolute_indices
 from ..scenario.scenario import Scenario

@@ -9,7 +9,7 @@ from importlib.resources import files
 from typing import Any
 
 from ..algorithms import Worker
-from ..files import yaml12
+from ..base.files import yaml12
 from ..scenario.scenario import Scenario
 from .controls import Control, Option, controls_of
 from .experiment import can_change

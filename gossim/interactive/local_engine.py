@@ -6,8 +6,8 @@ import threading
 import time
 from typing import Any
 
-from ..errors import InputError, did_you_mean
-from ..estimates.limits import require_feasible
+from ..base.errors import InputError, did_you_mean
+from ..scenario.estimates.limits import require_feasible
 from ..scenario.scenario import Scenario
 from ..scenario.sources import scenario_of
 from .engine import answer, to_json

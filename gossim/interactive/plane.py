@@ -9,15 +9,15 @@ from typing import Any
 
 import numpy as np
 
-from ..errors import NeedsTorch
-from ..execute.in_numpy import NumpyExecutor, problem_of
-from ..execute.in_numpy.plane import NumpyFactory
-from ..execute.recorder import Recorder
+from ..base.errors import NeedsTorch
+from ..base.rng import Purpose, stream
+from ..numeric.in_numpy import NumpyExecutor, problem_of
+from ..numeric.in_numpy.plane import NumpyFactory
+from ..numeric.recorder import Recorder
 from ..program import Op, Probe
-from ..rng import Purpose, stream
 from ..scenario.arm import Arm
-from ..sim.vectors.readings import Evaluate
 from ..tables.probe_rows import Observations
+from ..timing.vectors.readings import Evaluate
 
 MAX_SHOWN = 2
 """A vector with more coordinates is shown by its projection on one random direction, which keeps merges linear."""
@@ -115,10 +115,10 @@ class TorchPlane(_WithRows):
     """The plane of any arm that has a problem."""
 
     def __init__(self, arm: Arm, seed: int):
-        from ..estimates.device_choice import device_of_run
-        from ..execute.expressions import read
-        from ..execute.reference import Reference
+        from ..numeric.expressions import read
+        from ..numeric.reference import Reference
         from ..problems.build import build, device_named
+        from ..scenario.estimates.device_choice import device_of_run
 
         assert arm.problem is not None
         problem = build(arm.problem, arm.workers, seed, arm.precision, device_named(device_of_run({"": arm})))

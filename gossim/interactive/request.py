@@ -6,8 +6,8 @@ from typing import Annotated, Any, Literal
 
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 
-from ..errors import InputError
-from ..limits import LAB_CLICKS, LAB_WORKERS
+from ..base.errors import InputError
+from ..base.limits import LAB_CLICKS, LAB_WORKERS
 from ..scenario.shared import MAX_SEED
 
 Seconds = Annotated[float, Field(ge=0, le=1e6)]

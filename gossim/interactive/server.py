@@ -15,8 +15,8 @@ from socketserver import TCPServer
 from typing import Any
 from urllib.parse import urlsplit
 
-from ..errors import InputError
-from ..limits import LAB_REQUEST_BYTES
+from ..base.errors import InputError
+from ..base.limits import LAB_REQUEST_BYTES
 from .bundle import engine_files
 from .downloads import is_downloaded
 from .engine import to_json

@@ -8,8 +8,8 @@ import re
 from collections.abc import Sequence
 from pathlib import Path
 
-from ..errors import InputError
-from ..files.atomic import atomic_path, contents, make_folder
+from ..base.errors import InputError
+from ..base.files.atomic import atomic_path, contents, make_folder
 from .bundle import engine_files
 from .downloads import download
 from .engine import to_json

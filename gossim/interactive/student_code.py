@@ -8,7 +8,7 @@ import traceback
 from types import ModuleType
 
 from ..algorithms import Algorithm
-from ..errors import InputError, RunError, error_line, error_summary
+from ..base.errors import InputError, RunError, error_line, error_summary
 
 MODULE = "my_algorithm"
 FILE = f"{MODULE}.py"

@@ -10,13 +10,13 @@ from collections.abc import Callable, Sequence
 from itertools import islice
 from typing import Any
 
+from ..base.units import PER_SECOND
 from ..program import Op
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, steps_limit
-from ..sim.network.message import Message
-from ..sim.nodes.node import Node
-from ..sim.world import World
-from ..units import PER_SECOND
+from ..timing.network.message import Message
+from ..timing.nodes.node import Node
+from ..timing.world import World
 from .formulas import Formula, follow_gradients, formulas_of
 from .plane import Plane
 

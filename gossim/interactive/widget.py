@@ -7,7 +7,7 @@ from typing import Any
 import anywidget
 import traitlets
 
-from ..errors import InputError
+from ..base.errors import InputError
 from .engine import to_json
 from .lessons import PACKAGE
 from .local_engine import BUDGETS_S, LocalEngine

@@ -11,10 +11,10 @@ from typing import Annotated, Any
 
 from pydantic import AfterValidator
 
-from ..process.copies import is_copy
+from ..base.process.copies import is_copy
+from ..base.validation.chosen import ChosenBy
+from ..base.validation.violations import broken_at
 from ..program import Program
-from ..schema.chosen import ChosenBy
-from ..schema.violations import broken_at
 from .adam import AdamOptimizer, AdamSettings, AdamWSettings
 from .base import Optimizer, OptimizerSettings, SimulatedClock
 from .from_torch import TorchOptimizer, TorchSettings

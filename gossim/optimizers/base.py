@@ -6,9 +6,9 @@ import math
 from fractions import Fraction
 from typing import Annotated, Any, ClassVar, Literal, NamedTuple, Protocol, Self
 
+from ..base.validation.bounds import Bounds
+from ..base.validation.fields import AS_INTEGER, AS_TUPLE, Frozen, NonNegative, Positive, scalar_or_per_worker
 from ..program import Program
-from ..schema.bounds import Bounds
-from ..schema.fields import AS_INTEGER, AS_TUPLE, Frozen, NonNegative, Positive, scalar_or_per_worker
 from .groups import Group
 from .schedules import AnySchedule, Constant, Schedule, Scheduler
 

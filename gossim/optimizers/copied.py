@@ -5,9 +5,9 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import TYPE_CHECKING
 
-from ..errors import InputError
-from ..process.call_cache import call_cache
-from ..process.copies import COPIES
+from ..base.errors import InputError
+from ..base.process.call_cache import call_cache
+from ..base.process.copies import COPIES
 
 if TYPE_CHECKING:  # torch
     from .template import History, Template

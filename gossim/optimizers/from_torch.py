@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Annotated, Any, NamedTuple
 
-from ..errors import InputError
+from ..base.errors import InputError
+from ..base.validation.fields import AS_TUPLE
 from ..program import Program
-from ..schema.fields import AS_TUPLE
 from .base import Optimizer, OptimizerSettings, SimulatedClock
 from .copied import history_of, template_of
 from .groups import Shapes

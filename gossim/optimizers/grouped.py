@@ -6,8 +6,8 @@ import math
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from ..errors import InputError
-from ..formatting import join_truncated
+from ..base.errors import InputError
+from ..base.formatting import join_truncated
 from ..program import Apply, Combine, NoProgram, Program
 from ..program.piecewise import UNCHANGED, Piece, Piecewise, WeightedSum
 from .base import Optimizer, OptimizerSettings, SimulatedClock

@@ -8,9 +8,9 @@ from typing import Annotated, ClassVar, Literal, NamedTuple
 
 from pydantic import BeforeValidator, model_validator
 
-from ..schema.bounds import Bounds
-from ..schema.fields import AS_INTEGER, AS_TUPLE, Fraction01, NonNegative, Positive, must
-from ..schema.violations import broken_at
+from ..base.validation.bounds import Bounds
+from ..base.validation.fields import AS_INTEGER, AS_TUPLE, Fraction01, NonNegative, Positive, must
+from ..base.validation.violations import broken_at
 from .base import Optimizer, OptimizerSettings
 
 

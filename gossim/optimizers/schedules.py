@@ -14,14 +14,14 @@ from typing import Annotated, Any, ClassVar, Literal, Self
 
 from pydantic import ConfigDict, PrivateAttr, model_validator
 
-from ..errors import InputError, RunError, error_line
-from ..files import trust
-from ..process.copies import is_copy
-from ..process.global_rng import import_seeded
-from ..schema.chosen import ChosenBy
-from ..schema.fields import AS_TUPLE, Count, Counts, Frozen, Index, Lasting, PositiveQuantity, Probability
-from ..schema.violations import broken_at, rule_error
-from ..units import ticks
+from ..base.errors import InputError, RunError, error_line
+from ..base.files import trust
+from ..base.process.copies import is_copy
+from ..base.process.global_rng import import_seeded
+from ..base.units import ticks
+from ..base.validation.chosen import ChosenBy
+from ..base.validation.fields import AS_TUPLE, Count, Counts, Frozen, Index, Lasting, PositiveQuantity, Probability
+from ..base.validation.violations import broken_at, rule_error
 from .copied import history_of, template_of
 
 

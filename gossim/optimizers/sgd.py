@@ -6,9 +6,9 @@ from typing import Literal
 
 from pydantic import model_validator
 
+from ..base.validation.fields import Fraction01
+from ..base.validation.violations import broken_at
 from ..program import Program
-from ..schema.fields import Fraction01
-from ..schema.violations import broken_at
 from .base import Optimizer, OptimizerSettings, SimulatedClock
 from .schedules import Constant
 

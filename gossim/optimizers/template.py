@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 import torch
 
-from ..errors import InputError, RunError, error_line
+from ..base.errors import InputError, RunError, error_line
 
 CHECKED_STEPS = 12
 NOT_HYPERPARAMETERS = ("params", "param_names")

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from ..analysis.measures.sampled_distance import arms_in_step
 from ..analysis.measures.side_by_side import SideBySide
-from ..files.trust import Trust, trusting
+from ..base.files.trust import Trust, trusting
+from ..base.validation.violations import truncated_yaml
 from ..scenario.compared import unlike_terms
 from ..scenario.scenario import Scenario
-from ..schema.violations import truncated_yaml
 from .losses import shown_loss
 from .metrics import requested_metrics
 

@@ -9,7 +9,7 @@ from matplotlib.figure import Figure
 
 from ..analysis.measures.sampled_distance import depends_on_phase
 from ..analysis.measures.scored_model import scored_model
-from ..formatting import column_words
+from ..base.formatting import column_words
 from ..problems.scoring.metrics import SUBOPTIMALITY, of_mean_model, on_part, part_of
 from ..tables.run_data import RunData
 from .drawing.arm_panels import curve_panels, draw_curves, finish_curves, has_arm_panels

@@ -16,7 +16,7 @@ from matplotlib.patches import Patch
 from matplotlib.ticker import MaxNLocator
 
 from ..analysis.measures.shares import stored_shares
-from ..formatting import format_percent
+from ..base.formatting import format_percent
 from ..tables.run_data import RunData
 from .drawing.layout import finish_figure
 from .names import as_text

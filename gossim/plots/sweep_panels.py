@@ -15,9 +15,9 @@ from matplotlib.ticker import FixedLocator, FuncFormatter, NullFormatter
 from ..analysis.comparisons.sweeps import time_column
 from ..analysis.measures.records import SweepData
 from ..analysis.measures.summary import TIME_TO_MODEL, TIME_TO_TARGET
+from ..base.validation.violations import truncated_yaml
 from ..scenario.key_labels import in_one_unit, key_label, key_words, needs_prefix, value_label
 from ..scenario.variant_names import abbreviated
-from ..schema.violations import truncated_yaml
 from .names import as_text
 from .style import points
 

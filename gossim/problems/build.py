@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 
 import torch
 
-from ..errors import InputError
+from ..base.errors import InputError
 from .checks.check import check_gradients as check_gradients
 from .closed_form import AverageProblem, NoiseProblem, QuadraticProblem
 from .data import load_data, worker_indices

@@ -18,8 +18,8 @@ from scipy.sparse.linalg import LinearOperator, cg
 from scipy.special import log_softmax, logsumexp, softmax
 from threadpoolctl import threadpool_limits
 
-from ..errors import InputError
-from ..process.call_cache import call_cache
+from ..base.errors import InputError
+from ..base.process.call_cache import call_cache
 from .data import worker_indices
 from .models.logistic import Logistic
 from .partition import RedrawnShare

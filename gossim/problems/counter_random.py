@@ -13,7 +13,7 @@ from copy import copy
 
 import torch
 
-from ..rng import Purpose, key
+from ..base.rng import Purpose, key
 from .device import is_gpu
 
 

@@ -6,7 +6,7 @@ import math
 
 import torch
 
-from ..process.global_rng import GLOBAL_RNG_LOCK
+from ..base.process.global_rng import GLOBAL_RNG_LOCK
 from .build import build
 from .partition import IID
 from .problem import Problem

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from ..process.call_cache import call_cache
+from ..base.process.call_cache import call_cache
 from .models import ModelSpec
 
 

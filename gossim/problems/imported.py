@@ -8,10 +8,10 @@ from contextlib import suppress
 from numbers import Integral
 from typing import Any
 
-from ..errors import InputError, error_line
-from ..files import trust
-from ..process.copies import COPIES, SUFFIX
-from ..process.global_rng import import_seeded
+from ..base.errors import InputError, error_line
+from ..base.files import trust
+from ..base.process.copies import COPIES, SUFFIX
+from ..base.process.global_rng import import_seeded
 
 
 def import_named(path: str, name: str) -> Any:

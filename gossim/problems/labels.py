@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from ..errors import InputError
-from ..process.call_cache import call_cache
-from ..schema.violations import truncated_yaml
+from ..base.errors import InputError
+from ..base.process.call_cache import call_cache
+from ..base.validation.violations import truncated_yaml
 from .data import Dataset
 from .data._targets import IGNORED
 from .models import ModelSpec

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Any, Self
 
 import torch
 
-from ..errors import InputError, error_line
-from ..process.gc_control import collect_young_cycles
-from ..process.global_rng import seeded
+from ..base.errors import InputError, error_line
+from ..base.process.gc_control import collect_young_cycles
+from ..base.process.global_rng import seeded
+from ..base.rng import Purpose
 from ..program.expressions import Selection
-from ..rng import Purpose
 from .closed_form import FormulaProblem
 from .counter_random import StepKeys
 from .device import deterministic_algorithms, is_gpu

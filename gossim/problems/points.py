@@ -9,13 +9,13 @@ from typing import Annotated, Any, Literal, NamedTuple
 import numpy as np
 from pydantic import BeforeValidator, ConfigDict, model_validator
 
-from ..errors import InputError, did_you_mean
-from ..files import trust
+from ..base.errors import InputError, did_you_mean
+from ..base.files import trust
+from ..base.rng import Purpose, cached_draws, stream
+from ..base.validation.fields import AS_TUPLE, LARGEST_NUMBER, Bounds, FileName, Frozen, must
+from ..base.validation.violations import broken_at, rule_error
 from ..readers.from_file import FromFile, Reading
 from ..readers.matrices.vectors import read_vectors, skipped_lines_hint
-from ..rng import Purpose, cached_draws, stream
-from ..schema.fields import AS_TUPLE, LARGEST_NUMBER, Bounds, FileName, Frozen, must
-from ..schema.violations import broken_at, rule_error
 
 NUMBERS_PER_STREAM = 4096
 """Workers with short vectors share a random stream, up to this many numbers, because creating one takes 20 µs."""

@@ -10,7 +10,7 @@ from typing import Any, Self
 import numpy as np
 import torch
 
-from ..errors import RunError
+from ..base.errors import RunError
 from ..program.expressions import Selection
 from .counter_random import StepKeys
 from .scores import Losses as Losses

@@ -9,9 +9,9 @@ from typing import Any, NamedTuple
 import numpy as np
 from pydantic import BaseModel
 
-from ..errors import InputError
-from ..rng import Purpose
-from ..schema.violations import broken_at
+from ..base.errors import InputError
+from ..base.rng import Purpose
+from ..base.validation.violations import broken_at
 from .models._formula import Formula
 from .points import Points, Source, parse_source
 from .settings import ProblemSettings

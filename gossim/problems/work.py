@@ -12,8 +12,8 @@ from torch import nn
 from torch.nn.attention import SDPBackend, sdpa_kernel
 from torch.utils.flop_counter import FlopCounterMode
 
-from ..errors import InputError
-from ..process.global_rng import seeded
+from ..base.errors import InputError
+from ..base.process.global_rng import seeded
 from .gradients.convention import find_convention
 from .gradients.layers import cast_floats, in_train_mode
 from .gradients.objective import Objective

@@ -1,5 +1,4 @@
-"""The list of a run's tensor operations, called its program. The package `sim` writes this list, and the package
-`execute` computes it.
+"""The list of a run's tensor operations, called its program. The timing plane writes it for the numeric plane.
 
 Operations act on *rows*: numbered parameter vectors in the parameter buffer. The timing plane handles only row indices
 and never sees a tensor. `operations` defines the operations, `program` allocates rows and collects operations into

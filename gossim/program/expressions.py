@@ -1,4 +1,4 @@
-"""The functions that the vectors of an algorithm add to a program. `gossim.execute.expressions` computes them.
+"""The functions that the vectors of an algorithm add to a program. `gossim.numeric.expressions` computes them.
 
 A scalar is stored in the first element of a row whose other elements are zero.
 """

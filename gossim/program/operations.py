@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple, NoReturn
 
-from ..errors import AlgorithmError
+from ..base.errors import AlgorithmError
 
 MANY_TERMS = 4
 """A `Combine` adds its terms from left to right. One with more terms than this is a matrix product instead."""
@@ -78,7 +78,7 @@ class Apply(NamedTuple):
     """Apply a nonlinear function: row `out` ← f(`rows`). `out` may be one of `rows`.
 
     `function` is a NamedTuple of plain values that never depend on the content of a row. Its type identifies f and the
-    number of input rows, and its fields are the arguments of f. `gossim.execute.functions` computes f in batches.
+    number of input rows, and its fields are the arguments of f. `gossim.numeric.functions` computes f in batches.
     """
 
     out: int

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any, Protocol
 
-from ..errors import AlgorithmError
+from ..base.errors import AlgorithmError
 from .operations import INITIAL_ROW, Apply, Combine, Grad, LocalSteps, Op, Probe, Row
 
 PROBED_ROWS = 2**17

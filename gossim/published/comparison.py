@@ -152,7 +152,7 @@ def compare(name: str, published: Published, results: Results) -> list[Row]:
 
     The seeds may differ, unless the result is exact. Any other arm gets the measures without a source's value.
     """
-    from ..files.shipped import named_scenarios
+    from ..base.files.shipped import named_scenarios
     from ..scenario.sources import load
 
     scenario = load(named_scenarios()[name])

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import ClassVar
 
 from ..algorithms import Algorithm, Message, Process, Reply, Worker
-from ..settings import Settings
+from ..timing.settings import Settings
 
 
 class PairsInCycles(Algorithm):

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Annotated
 
 from ..algorithms import Algorithm, Process, Worker
-from ..schema.fields import AS_TUPLE, Quantity
-from ..settings import Settings
+from ..base.validation.fields import AS_TUPLE, Quantity
+from ..timing.settings import Settings
 
 
 class SampledEvents(Algorithm):

@@ -11,7 +11,7 @@ from functools import lru_cache
 
 import torch
 
-from ..errors import InputError
+from ..base.errors import InputError
 
 
 def random_quadratic(

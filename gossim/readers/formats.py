@@ -6,8 +6,8 @@ import re
 from contextlib import suppress
 from enum import StrEnum
 
-from ..files.guards import require_regular_file
-from ..limits import LOG_BYTES, LOG_LINES
+from ..base.files.guards import require_regular_file
+from ..base.limits import LOG_BYTES, LOG_LINES
 from .from_file import within_memory
 from .network.ping import MARKERS as PING_MARKERS
 from .step_logs.text_logs import preset_of

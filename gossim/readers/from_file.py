@@ -10,10 +10,10 @@ from typing import Any, Concatenate, Generic, NamedTuple, ParamSpec, Self, TypeV
 
 from pydantic import model_validator
 
-from ..errors import InputError
-from ..files import trust
-from ..schema.fields import Frozen
-from ..schema.violations import broken_at, rule_error
+from ..base.errors import InputError
+from ..base.files import trust
+from ..base.validation.fields import Frozen
+from ..base.validation.violations import broken_at, rule_error
 from .matrices.packed import PACKED
 from .text.table import UnitError
 

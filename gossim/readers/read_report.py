@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
-from ..formatting import counted, join_truncated, readable_time
+from ..base.formatting import counted, join_truncated, readable_time
 
 REPEAT_FACTOR = 1.5
 """Repeated measurements are reported if they differ by more than this factor."""

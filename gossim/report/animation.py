@@ -15,14 +15,14 @@ from ..analysis.measures.slow_workers import slow_in_first_seed
 from ..analysis.measures.time_use import time_shares
 from ..analysis.text.causes import describe_shares
 from ..analysis.weights.alpha_history import AlphaHistory, Changes, NoHistory, alpha_history
-from ..errors import RunError
-from ..files.trust import Trust, trusting
-from ..formatting import round_significant
+from ..base.errors import RunError
+from ..base.files.trust import Trust, trusting
+from ..base.formatting import round_significant
 from ..plots.losses import shown_loss
 from ..plots.style import of_first_seed
 from ..scenario.arm import Arm
-from ..sim.core.timeline import TIMELINE_INTERVALS
 from ..tables.run_data import RunData
+from ..timing.core.timeline import TIMELINE_INTERVALS
 
 MAX_WORKERS = 64
 """The maximum number of workers shown per arm. The workers with the lowest indices are shown."""

@@ -6,16 +6,16 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from ..algorithms._base import is_expected_to_read
-from ..errors import InputError, NeedsTorch, error_line
-from ..estimates.device_choice import device_of_run
-from ..estimates.limits import ScenarioRejected, require_feasible
-from ..execute.in_numpy.plane import NumpyFactory
-from ..execute.planes import NUMPY, TimingOnlyFactory, TrainingFactory, training_factory
-from ..process.memory import is_out_of_memory
+from ..base.errors import InputError, NeedsTorch, error_line
+from ..base.process.memory import is_out_of_memory
+from ..numeric.in_numpy.plane import NumpyFactory
+from ..numeric.planes import NUMPY, TimingOnlyFactory, TrainingFactory, training_factory
 from ..scenario.arm import Arm
 from ..scenario.derived import message_bytes, parameter_bytes
+from ..scenario.estimates.device_choice import device_of_run
+from ..scenario.estimates.limits import ScenarioRejected, require_feasible
 from ..scenario.scenario import Scenario
-from ..sim.state.recipe import Recipe
+from ..timing.state.recipe import Recipe
 from .identity import Identity
 from .task import OutOfMemory
 

@@ -11,19 +11,19 @@ import numpy as np
 from ..algorithms import ALGORITHMS, Algorithm
 from ..algorithms._preview import preview
 from ..analysis.answer import log_diagnosis
-from ..errors import InputError, NeedsTorch, RunError, ScenarioError
-from ..execute.planes import NUMPY
+from ..base.errors import InputError, NeedsTorch, RunError, ScenarioError
+from ..base.validation.violations import truncated_yaml
+from ..numeric.planes import NUMPY
 from ..readers.matrices.entries import SparseMatrix
 from ..readers.matrices.frames import is_frame, is_series, lists_links
 from ..results import Results
 from ..scenario.scenario import Scenario
 from ..scenario.user_objects import with_names
 from ..scenario.warnings import log_warnings
-from ..schema.violations import truncated_yaml
-from ..sim.core.summary import Observed
-from ..sim.inspection.code import methods_used
-from ..sim.nodes.traits import Trait
-from ..sim.nodes.worker import methods_with
+from ..timing.core.summary import Observed
+from ..timing.inspection.code import methods_used
+from ..timing.nodes.traits import Trait
+from ..timing.nodes.worker import methods_with
 from .run import run
 
 SOURCE = "gossim.average"

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from ..algorithms._preview import is_built_in
 from ..algorithms._rules import compressions
-from ..errors import NeedsTorch
-from ..estimates.cost import run_length
+from ..base.errors import NeedsTorch
 from ..problems.models.average import Average
 from ..scenario.arm import Arm
+from ..scenario.estimates.cost import run_length
 from ..scenario.scenario import Scenario
 
 MANY_WORKERS = 256
@@ -41,7 +41,7 @@ def _gains_from_torch(arm: Arm) -> bool:
 def _needs_no_torch(arm: Arm) -> bool:
     if not arm.measures("mean_error") or not is_built_in(type(arm.algorithm)) or compressions(arm.algorithm):
         return False
-    from ..execute.in_numpy.plane import require_supported
+    from ..numeric.in_numpy.plane import require_supported
 
     try:
         require_supported(arm)

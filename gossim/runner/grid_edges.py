@@ -9,7 +9,7 @@ from typing import Any, Literal
 import pandas as pd
 
 from ..analysis.measures.cells import chosen_values
-from ..errors import InputError
+from ..base.errors import InputError
 from ..report.paper_tables import Choice
 from ..scenario.scenario import Scenario
 from ..scenario.vary import Variant, with_arms

@@ -6,7 +6,7 @@ import math
 from collections import Counter
 from typing import Protocol
 
-from ..process.activity import report_activity, tell_once
+from ..base.process.activity import report_activity, tell_once
 from ..scenario.arm import Arm
 from ..scenario.derived import steps_limit
 from ..scenario.sweep import Point
@@ -59,7 +59,7 @@ def share_done(arm: Arm, limit: int | None, time_s: float, gradient_steps: int) 
 
 
 class PlainProgress(NoProgress):
-    """Reports the totals of all tasks to `gossim.process.activity`. `tasks` is their number, if it is known."""
+    """Reports the totals of all tasks to `gossim.base.process.activity`. `tasks` is their number, if it is known."""
 
     def __init__(self, tasks: int = 0):
         self.tasks = tasks

@@ -11,11 +11,11 @@ from importlib.util import find_spec
 from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple
 
-from ..errors import InputError, ProcessLost
-from ..estimates.grouping import BatchingKey, batching_key, groups_of
-from ..estimates.machine import under_torchrun
-from ..process.memory import release_memory
-from ..process.signals import signals_deferred
+from ..base.errors import InputError, ProcessLost
+from ..base.process.memory import release_memory
+from ..base.process.signals import signals_deferred
+from ..scenario.estimates.grouping import BatchingKey, batching_key, groups_of
+from ..scenario.estimates.machine import under_torchrun
 from .backends.base import Backend, Cluster, CustomCluster, ThisProcess
 from .backends.processes import Processes
 from .lockstep import LOCKSTEP, exchanges_in_lockstep

@@ -9,9 +9,9 @@ from __future__ import annotations
 import math
 
 from ..analysis.measures.target import Streak, is_higher_better
-from ..sim.world import World
 from ..tables.probe_rows import Row
 from ..tables.recording import Recording
+from ..timing.world import World
 from .task import Task
 
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from ..errors import RunError, error_line
-from ..estimates.recorded_values import OF_TRIALS, records_values
+from ..base.errors import RunError, error_line
 from ..profiling import Stopwatch
 from ..scenario.arm import Arm
+from ..scenario.estimates.recorded_values import OF_TRIALS, records_values
 from ..scenario.inputs.loaded_files import Loaded, loaded_now, own_packages
 from ..scenario.scenario import Scenario
 from ..tables.manifest import TaskEntry
@@ -15,7 +15,7 @@ from ..tables.parts import Parts, RecordedTables
 from .identity import Identity
 
 if TYPE_CHECKING:  # torch
-    from ..execute.distributed import RowExchange
+    from ..numeric.distributed import RowExchange
 
 CHECKPOINT_EVERY_S = 60.0
 

@@ -1,7 +1,7 @@
 """Announce long work before it starts, with a duration from gradients and probes that are timed on this machine.
 
 Only this message and the number of processes depend on the timings. Whatever can affect a result uses the counts of
-`gossim.estimates`.
+`gossim.scenario.estimates`.
 """
 
 from __future__ import annotations
@@ -14,22 +14,22 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from ..errors import InputError, RunError
-from ..estimates.cost import DENSE_MODELS, FLOPS_PER_S, LONG_S, MOVE_FLOPS, cost, run_length
-from ..estimates.device_choice import device_of_run
-from ..estimates.machine import cores
-from ..execute.planes import TrainingFactory
-from ..formatting import counted, duration
-from ..process.activity import is_quiet, tell_once
-from ..process.call_cache import call_cache, call_state, is_first_time
-from ..process.global_rng import GLOBAL_RNG_LOCK
+from ..base.errors import InputError, RunError
+from ..base.formatting import counted, duration
+from ..base.process.activity import is_quiet, tell_once
+from ..base.process.call_cache import call_cache, call_state, is_first_time
+from ..base.process.global_rng import GLOBAL_RNG_LOCK
+from ..numeric.planes import TrainingFactory
 from ..scenario.arm import Arm
 from ..scenario.default_probes import scored_samples
 from ..scenario.derived import message_bytes, parameter_bytes, steps_limit
+from ..scenario.estimates.cost import DENSE_MODELS, FLOPS_PER_S, LONG_S, MOVE_FLOPS, cost, run_length
+from ..scenario.estimates.device_choice import device_of_run
+from ..scenario.estimates.machine import cores
 from ..scenario.scenario import Scenario
-from ..settings import ProbeSettings
-from ..sim.inspection.effects import is_self_contained
-from ..sim.world import World
+from ..timing.inspection.effects import is_self_contained
+from ..timing.settings import ProbeSettings
+from ..timing.world import World
 
 MAX_UNDERESTIMATE = 30
 SLOW_SAMPLE_S = 0.02

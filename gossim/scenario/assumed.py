@@ -10,10 +10,10 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any
 
 from ..algorithms import ALGORITHMS
+from ..base.process.console import DEFAULTS
+from ..base.validation.describe import ASSUMED_DEFAULTS
+from ..base.validation.violations import Violation, truncated_yaml
 from ..problems import MODELS
-from ..process.console import DEFAULTS
-from ..schema.describe import ASSUMED_DEFAULTS
-from ..schema.violations import Violation, truncated_yaml
 from .defaults import NO_CLUSTER, is_stated, is_timing_only, omits_cluster
 from .overrides import ScenarioDict, get_path
 

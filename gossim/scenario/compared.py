@@ -8,10 +8,10 @@ from typing import Any
 
 from pydantic import PrivateAttr
 
-from ..files.trust import OWN, Trust, trusting
+from ..base.files.trust import OWN, Trust, trusting
+from ..base.validation.violations import truncated_yaml
 from ..problems.scoring.metrics import SUBOPTIMALITY, of_mean_model, part_of
-from ..schema.violations import truncated_yaml
-from ..settings import Settings
+from ..timing.settings import Settings
 from .arm import Arm
 from .overrides import plain_copy
 from .shared import Shared

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..schema.describe import ASSUMED_DEFAULTS
-from ..schema.quantities import UNIT_INHERITING_KEYS, WITH_UNIT, unit_of_key
+from ..base.validation.describe import ASSUMED_DEFAULTS
+from ..base.validation.quantities import UNIT_INHERITING_KEYS, WITH_UNIT, unit_of_key
 from .scenario import Scenario
 
 DIALECT = "https://json-schema.org/draft/2020-12/schema"

@@ -7,8 +7,8 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ..formatting import readable_time, with_prefix
-from ..schema.quantities import unit_of_key
+from ..base.formatting import readable_time, with_prefix
+from ..base.validation.quantities import unit_of_key
 from .arm import Arm
 
 PARTITION = "problem.data.partition"

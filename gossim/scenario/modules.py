@@ -15,11 +15,11 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from ..errors import InputError
-from ..files.shipped import scenario_file
-from ..files.trust import current_trust
-from ..process.global_rng import import_seeded
-from ..process.user_code import is_users_file
+from ..base.errors import InputError
+from ..base.files.shipped import scenario_file
+from ..base.files.trust import current_trust
+from ..base.process.global_rng import import_seeded
+from ..base.process.user_code import is_users_file
 from .yaml_file import lookup_folders, read_scenario
 
 IMPORT_PATH = re.compile(r"(\w+(?:\.\w+)*):[\w.]+")

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any, TypeGuard
 
-from ..files import yaml12
-from ..schema.violations import NEEDS_NUMBER, Violation
+from ..base.files import yaml12
+from ..base.validation.violations import NEEDS_NUMBER, Violation
 from .compared import Compared
 from .overrides import get_path, plain_copy, set_path
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 
-from ..errors import InputError, RunError
+from ..base.errors import InputError, RunError
+from ..base.validation.violations import Violation
 from ..optimizers.schedules import Scheduler
-from ..schema.violations import Violation
 from .arm import Arm
 from .derived import expected_steps
 

@@ -6,7 +6,7 @@ import os
 from collections.abc import Mapping
 from typing import Any
 
-from ..errors import InputError
+from ..base.errors import InputError
 from .arm import Arm
 from .defaults import with_defaults
 from .modules import read_and_import

@@ -12,15 +12,15 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from ..errors import ScenarioError, did_you_mean
-from ..files.trust import trusting
-from ..limits import SWEEP_POINTS
+from ..base.errors import ScenarioError, did_you_mean
+from ..base.files.trust import trusting
+from ..base.limits import SWEEP_POINTS
+from ..base.process.call_cache import one_call
+from ..base.validation.quantities import convert_grid_values
+from ..base.validation.violations import Violation, truncated_yaml
 from ..problems.data import DataFactory
 from ..problems.data._targets import Tasks, inferred_tasks
-from ..process.call_cache import one_call
-from ..schema.quantities import convert_grid_values
-from ..schema.violations import Violation, truncated_yaml
-from ..settings import Settings
+from ..timing.settings import Settings
 from .compared import SPLIT_LOSSES, unlike
 from .defaults import derived_values
 from .edits import Edits

@@ -9,15 +9,15 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable, Iterator
 from typing import Any, NamedTuple, Protocol
 
+from ..base.validation.places import KeyPath
+from ..base.validation.violations import Violation
 from ..cluster.compute.replay import Replay
 from ..cluster.network.bandwidth import UpDown
 from ..cluster.network.latency import LatencyMatrix, Regions
 from ..cluster.network.link_rates import PAIRED
 from ..cluster.network.over_time import OverTime
 from ..cluster.selection import Chosen
-from ..schema.places import KeyPath
-from ..schema.violations import Violation
-from ..settings import Settings
+from ..timing.settings import Settings
 from .compared import Compared
 
 

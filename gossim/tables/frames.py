@@ -10,9 +10,9 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ..columns import DERIVED, SCORED, TABLES, Column, columns_of
-from ..files.atomic import atomic_path
-from ..files.guards import path_errors
+from ..base.files.atomic import atomic_path
+from ..base.files.guards import path_errors
+from .columns import DERIVED, SCORED, TABLES, Column, columns_of
 from .probe_rows import Columns
 
 STRING_DTYPE = pd.Series([""]).dtype

@@ -7,9 +7,9 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from ..files.atomic import atomic_path, delete, link, make_folder, rename
-from ..files.written import is_as_written, is_regular, record
-from ..process.call_cache import call_cache, is_in_call
+from ..base.files.atomic import atomic_path, delete, link, make_folder, rename
+from ..base.files.written import is_as_written, is_regular, record
+from ..base.process.call_cache import call_cache, is_in_call
 from ..scenario.warnings import log_warnings
 from .earlier_runs import is_kept, next_earlier
 

@@ -9,12 +9,12 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ..columns import TABLES
-from ..errors import InputError
-from ..files.guards import path_errors
-from ..files.json_files import read_mapping
-from ..files.written import is_regular
+from ..base.errors import InputError
+from ..base.files.guards import path_errors
+from ..base.files.json_files import read_mapping
+from ..base.files.written import is_regular
 from ..scenario.yaml_file import read_scenario
+from .columns import TABLES
 from .manifest import FINAL_STATUSES, status
 from .migrations import awaited_result, versions_in
 from .model_files import FOLDER as MODELS

@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from ..errors import InputError
-from ..files.atomic import atomic_path
-from ..files.guards import path_errors, reject_symlinks
+from ..base.errors import InputError
+from ..base.files.atomic import atomic_path
+from ..base.files.guards import path_errors, reject_symlinks
 
 FOLDER = "models"
 

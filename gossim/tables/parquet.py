@@ -16,9 +16,9 @@ from typing import BinaryIO
 import numpy as np
 import pandas as pd
 
-from ..columns import LATER, TABLES
-from ..errors import InputError
+from ..base.errors import InputError
 from ..scenario.scenario import Scenario
+from .columns import LATER, TABLES
 from .frames import table
 from .pieces import PIECE_ROWS, write_pieces
 from .run_data import RunData

@@ -19,10 +19,10 @@ from typing import Any, NamedTuple
 import pandas as pd
 from pydantic import ValidationError
 
-from ..columns import OPTIONAL, TABLES
-from ..errors import InputError, RunError
-from ..files.atomic import TEMPORARY_NAME, atomic_path, delete, make_folder
+from ..base.errors import InputError, RunError
+from ..base.files.atomic import TEMPORARY_NAME, atomic_path, delete, make_folder
 from ..scenario.inputs.loaded_files import LOADED, Loaded, checked_record
+from .columns import OPTIONAL, TABLES
 from .frames import table
 from .manifest import Entry, TaskEntry
 from .model_files import ModelFiles, Models

@@ -12,7 +12,7 @@ from typing import Any, BinaryIO
 import pandas as pd
 import pyarrow as pa
 
-from ..columns import BINARY
+from .columns import BINARY
 from .frames import concat_tables
 
 PIECE_ROWS = 2**15

@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 
 import pandas as pd
 
-from ..columns import TABLES
 from ..scenario.scenario import Scenario
+from .columns import TABLES
 from .frames import table as new_table
 from .model_files import ModelFiles
 from .stored_table import StoredTable

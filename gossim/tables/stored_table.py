@@ -11,9 +11,9 @@ from typing import get_args
 import numpy as np
 import pandas as pd
 
-from ..columns import LATER, SCORED, TABLES
-from ..errors import InputError
-from ..sim.core.timeline import ActivityKind
+from ..base.errors import InputError
+from ..timing.core.timeline import ActivityKind
+from .columns import LATER, SCORED, TABLES
 from .pieces import PIECE_ROWS
 
 MEASURED = ("time_s", "start_s", "end_s", "busy_s", "waiting_s", "computing_s", "sending_s", "down_s")

@@ -47,7 +47,7 @@ def imports_in(text: str) -> set[str]:
 
 
 def dotted_names_in(text: str) -> set[str]:
-    """Return names such as `gossim.sim.worker.Worker` that occur outside of import statements."""
+    """Return names such as `gossim.timing.worker.Worker` that occur outside of import statements."""
     return {name for name in DOTTED_NAME.findall(IMPORT.sub("", text)) if not name.endswith(FILE_SUFFIXES)}
 
 
@@ -93,18 +93,18 @@ def test_product_tests_import_only_public_names_from_partly_public_packages() ->
 
 def test_private_names_are_detected() -> None:
     text = """
-        import gossim.rng
+        import gossim.base.rng
         from gossim import Algorithm, theory
         from gossim.plots import (
             draw as plot,
             style,
         )
-        from gossim.schema.fields import Probability
+        from gossim.base.validation.fields import Probability
         gossim.Results.open(gossim.runner.run.run(gossim.load("gossim.schema.json")))
     """
     assert private_references(text, public_names(), dotted=True) == [
         "from gossim.plots import draw",
-        "from gossim.schema.fields import Probability",
+        "from gossim.base.validation.fields import Probability",
         "gossim.runner.run.run",
-        "import gossim.rng",
+        "import gossim.base.rng",
     ]

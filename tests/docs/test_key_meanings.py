@@ -7,8 +7,8 @@ from pkgutil import resolve_name
 
 from pydantic import BaseModel
 
-from gossim.schema.describe import key_meaning, keys
-from gossim.schema.shared_keys import SHARED_KEYS
+from gossim.base.validation.describe import key_meaning, keys
+from gossim.base.validation.shared_keys import SHARED_KEYS
 from support.commands import ROOT, command
 
 API = ROOT / "docs" / "reference" / "api"

@@ -188,17 +188,11 @@ def test_every_public_name_is_documented(module: str) -> None:
 
 def test_the_layers_in_the_docs_are_those_of_the_contract() -> None:
     page = text("docs/internals/architecture.md")
-    written = re.findall(r"^    ([\w, ]+)$", page.partition("## Layers")[2].partition("## ")[0], re.MULTILINE)
-    assert [set(line.split(", ")) for line in written] == LAYERS[::-1]
+    cells = re.findall(r"^\| (.+?) \|", page.partition("## The packages")[2].partition("## ")[0], re.MULTILINE)
+    assert [set(re.findall(r"`(\w+)(?:/|\.py)`", cell)) for cell in cells[1:]] == LAYERS[::-1]
     rows = re.findall(r"^\| `(\w+)(?:/|\.py)` \|", text("docs/reference/api/packages.md"), re.MULTILINE)
     assert len(rows) == len(set(rows))
     assert set(rows) == {name for name in set().union(*LAYERS) if (ROOT / "gossim" / name).is_dir()}
-
-
-def test_the_architecture_assigns_every_package_to_the_core_or_the_tools() -> None:
-    cells = re.findall(r"^\| (?:core|tools) \| (.+?) \|", text("docs/internals/architecture.md"), re.MULTILINE)
-    packages = [path.parent.name for path in (ROOT / "gossim").glob("*/__init__.py")]
-    assert sorted(re.findall(r"`(\w+)/`", " ".join(cells))) == sorted(packages)
 
 
 def test_the_files_that_answer_common_questions_have_what_is_said_to_be_there() -> None:

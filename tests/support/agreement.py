@@ -7,11 +7,11 @@ from typing import Any, NamedTuple
 import torch
 
 from gossim import RunError
-from gossim.execute.batched import batched_executor
-from gossim.execute.reference import Reference
+from gossim.numeric.batched import batched_executor
+from gossim.numeric.reference import Reference
 from gossim.program import Probe
 from gossim.scenario.derived import message_bytes, steps_limit
-from gossim.sim.world import World
+from gossim.timing.world import World
 from support.engine import gradients_of, reader_of
 from support.ledger import recorded
 

@@ -17,11 +17,11 @@ import pytest
 import typer
 from typer.testing import CliRunner
 
+from gossim.base.errors import InputError
+from gossim.base.files import atomic
+from gossim.base.process.signals import STOP_SIGNALS
 from gossim.cli.main import app, main
-from gossim.errors import InputError
-from gossim.files import atomic
 from gossim.measure import measure_cluster
-from gossim.process.signals import STOP_SIGNALS
 
 ROOT = Path(__file__).parents[2]
 FLUSH = atomic.flush_to_disk
@@ -110,7 +110,7 @@ def cheap():
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("typer.main.get_command", built)
         patch.setattr("typer.testing._get_command", built)
-        patch.setattr("gossim.files.atomic.flush_to_disk", lambda path: None)
+        patch.setattr("gossim.base.files.atomic.flush_to_disk", lambda path: None)
         patch.setattr("gossim.cli.shutdown._pipe_to_watchdog", lambda: None)
         yield
 

@@ -9,10 +9,10 @@ import numpy as np
 import torch
 
 from gossim import Algorithm
-from gossim.execute.batched import Batched
-from gossim.execute.reference import Reference
+from gossim.base.validation.fields import Probability
+from gossim.numeric.batched import Batched
+from gossim.numeric.reference import Reference
 from gossim.program import INITIAL_ROW, Combine
-from gossim.schema.fields import Probability
 from gossim.testing import trajectory
 from support.scenarios import only_arm
 

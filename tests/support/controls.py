@@ -1,8 +1,8 @@
 """The controls of a scenario, without running them."""
 
 import gossim
-from gossim.controls.arms import ControlRules
-from gossim.controls.synchronous import stops_by_default as stops_by_default
+from gossim.scenario.controls.arms import ControlRules
+from gossim.scenario.controls.synchronous import stops_by_default as stops_by_default
 
 
 def controls_of(data):

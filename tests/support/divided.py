@@ -11,12 +11,12 @@ from typing import Any, TypeVar
 import torch
 
 from gossim import RunError
-from gossim.execute.batched import Batched
-from gossim.execute.distributed import Divided
+from gossim.numeric.batched import Batched
+from gossim.numeric.distributed import Divided
 from gossim.runner.checkpoint import rows_in_use
 from gossim.scenario.derived import message_bytes, steps_limit
-from gossim.sim.world import World
 from gossim.tables.probe_rows import Measurements
+from gossim.timing.world import World
 from support.engine import gradients_of
 from support.speed import LONGEST_S
 

@@ -8,11 +8,11 @@ from typing import Any
 
 import torch
 
-from gossim import rng
-from gossim.execute.expressions import read
-from gossim.execute.functions import apply
-from gossim.execute.recorder import Recorder
-from gossim.execute.reference import Reference
+from gossim.base import rng
+from gossim.numeric.expressions import read
+from gossim.numeric.functions import apply
+from gossim.numeric.recorder import Recorder
+from gossim.numeric.reference import Reference
 from gossim.problems.build import build
 from gossim.program import Probe
 from gossim.scenario.derived import message_bytes

@@ -18,13 +18,13 @@ from pathlib import Path
 import pytest
 from matplotlib.figure import Figure
 
-from gossim.columns import OPTIONAL, TABLES
+from gossim.base.files.atomic import RECORD
+from gossim.base.files.written import is_as_written
+from gossim.base.process import file_audit
 from gossim.decide.advice.candidates import timing_totals
 from gossim.decide.advice.selection import CandidateSelector
 from gossim.decide.ranking.benchmarks import benchmarks_file
-from gossim.files.atomic import RECORD
-from gossim.files.written import is_as_written
-from gossim.process import file_audit
+from gossim.tables.columns import OPTIONAL, TABLES
 from support.commands import gossim_command
 from support.rankings import keep_entrants
 

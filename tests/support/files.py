@@ -6,7 +6,7 @@ import hashlib
 import json
 from pathlib import Path
 
-from gossim.files import yaml12
+from gossim.base.files import yaml12
 
 
 def sha256(text: str) -> str:

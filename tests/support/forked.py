@@ -11,9 +11,9 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from gossim.base.process.children import forking_beside_threads
+from gossim.base.process.signals import STOP_SIGNALS
 from gossim.cli.main import main
-from gossim.process.children import forking_beside_threads
-from gossim.process.signals import STOP_SIGNALS
 from gossim.runner import figures
 from gossim.runner.backends import preload, processes
 from gossim.runner.stored.sweep_directory import SweepDirectory

@@ -73,7 +73,7 @@ ODD: tuple[Any, ...] = (
 
 def mutated(random: np.random.Generator) -> bytes:
     """Return the text of a scenario with a random change, which may make it invalid."""
-    from gossim.files import yaml12
+    from gossim.base.files import yaml12
 
     if random.random() < 0.5:
         data = yaml12.read(pick(random, sorted((ROOT / "scenarios").glob("*.yaml"))).read_text())
@@ -152,7 +152,7 @@ DIVERGED = 1e100
 
 def check_valid(random: np.random.Generator, folder: Path) -> Outcome:
     """Batched = reference = step by step = timing-only = a repetition; Σα = 1; time never decreases."""
-    from gossim.errors import ScenarioError
+    from gossim.base.errors import ScenarioError
     from gossim.scenario.scenario import Scenario
 
     try:
@@ -171,8 +171,8 @@ def _check_executors(arm: Any, seed: int, window: int) -> bool:
     """Return whether the run began. With a random graph that is not connected, it does not."""
     import torch
 
-    from gossim.execute.batched import Batched
-    from gossim.execute.reference import Reference
+    from gossim.numeric.batched import Batched
+    from gossim.numeric.reference import Reference
 
     plain = _trajectory(arm, Reference, seed, 10**9, stepwise=True)
     moved: list[float] | None = None
@@ -197,7 +197,7 @@ def _moved_by_rounding(arm: Any, seed: int, plain: list[Any]) -> list[float]:
     Some runs enlarge such errors, such as those of Adam, which divides by the size of gradients, on their way to
     infinity.
     """
-    from gossim.execute.reference import Reference
+    from gossim.numeric.reference import Reference
 
     other = _trajectory(arm, Reference, seed, 10**9, stepwise=True, rounding=True)[2]
     apart = [float((mine - theirs).abs().max()) for mine, theirs in zip(other, plain, strict=True)]
@@ -213,10 +213,10 @@ def _trajectory(
     """
     import torch
 
-    from gossim.errors import RunError
+    from gossim.base.errors import RunError
     from gossim.problems.build import build, device_named
     from gossim.scenario.derived import message_bytes, steps_limit
-    from gossim.sim.world import World
+    from gossim.timing.world import World
     from support.engine import reader_of
 
     problem = build(arm.problem, arm.workers, seed, arm.precision, device_named("cpu"))
@@ -255,7 +255,7 @@ def _check_ledgers(arm: Any, seed: int, window: int) -> None:
 
 def _check_tables(described: Any) -> str:
     import gossim
-    from gossim.columns import NEEDS_PARAMETERS, TABLES
+    from gossim.tables.columns import NEEDS_PARAMETERS, TABLES
 
     def run(**options: Any) -> Any:
         try:
@@ -321,7 +321,7 @@ def check_mutated(random: np.random.Generator, folder: Path) -> Outcome:
 
 def _described(path: Path) -> Any:
     """Return the scenario in a file, or the first point of a sweep. Returns None if it names unsuitable code."""
-    from gossim.errors import ScenarioError
+    from gossim.base.errors import ScenarioError
     from gossim.scenario.scenario import Scenario
     from gossim.scenario.sweep import Sweep
     from gossim.scenario.yaml_file import read_scenario
@@ -334,8 +334,8 @@ def _described(path: Path) -> Any:
 
 
 def _small(described: Any) -> bool:
-    from gossim.errors import InputError
-    from gossim.estimates.cost import cost
+    from gossim.base.errors import InputError
+    from gossim.scenario.estimates.cost import cost
 
     try:
         events = sum(sum(cost(arm).events.values()) for arm in described.arms.values())

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from gossim.errors import NeedsTorch
-from gossim.execute.in_numpy import NumpyExecutor, problem_of
+from gossim.base.errors import NeedsTorch
+from gossim.numeric.in_numpy import NumpyExecutor, problem_of
 from gossim.scenario.derived import message_bytes, steps_limit
-from gossim.sim.world import World
+from gossim.timing.world import World
 
 __all__ = ["NeedsTorch", "by_numpy", "numpy_events", "problem_of"]
 

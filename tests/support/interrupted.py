@@ -8,9 +8,9 @@ from typing import Any
 from unittest.mock import Mock, patch
 
 from gossim.runner.checkpoint import Checkpoints
-from gossim.sim.state.probe_stats import ProbeStats
 from gossim.tables.parts import Parts
 from gossim.tables.recording import Recording
+from gossim.timing.state.probe_stats import ProbeStats
 from support.registry import ALL_TABLES, TABLES
 
 
@@ -77,7 +77,7 @@ def interrupted_at(line: int) -> Any:
 
     def at_call(frame: Any, *_: Any) -> Any:
         nonlocal calls
-        if not frame.f_code.co_filename.endswith(("gossim/tables/probe_rows.py", "gossim/execute/recorder.py")):
+        if not frame.f_code.co_filename.endswith(("gossim/tables/probe_rows.py", "gossim/numeric/recorder.py")):
             return None
         calls += frame.f_code.co_name == "measure" and isinstance(frame.f_locals["stats"], ProbeStats)  # not a sample
         return at_line if calls == 3 else None

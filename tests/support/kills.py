@@ -15,9 +15,9 @@ from typing import Any, NamedTuple
 
 import yaml
 
+from gossim.base.errors import InputError
+from gossim.base.process.signals import STOP_SIGNALS
 from gossim.cli.options import INTERRUPTED
-from gossim.errors import InputError
-from gossim.process.signals import STOP_SIGNALS
 from gossim.results import Results
 from support.commands import GOSSIM, ROOT
 from support.interrupted import table_bytes

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from gossim.errors import RunError
+from gossim.base.errors import RunError
 from gossim.program import Probe
 from gossim.scenario.arm import Arm
 from gossim.scenario.derived import message_bytes, steps_limit
-from gossim.sim.world import World
 from gossim.tables.probe_rows import activities, exchanges
+from gossim.timing.world import World
 
 
 def ledger(arm: Arm, seed: int, with_gradients: bool, window: int) -> Any:

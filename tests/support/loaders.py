@@ -12,7 +12,7 @@ from torch.nn import functional
 from torch.nn.utils.rnn import pad_sequence
 from torch.utils import data
 
-from gossim.execute.planes import TrainingPlane
+from gossim.numeric.planes import TrainingPlane
 
 WORKERS = 2
 BATCH = 4

@@ -9,8 +9,8 @@ from typing import Any
 import numpy as np
 
 import gossim
+from gossim.base.files import yaml12
 from gossim.decide.study.trials import evaluate
-from gossim.files import yaml12
 from gossim.interactive.browser import respond
 from gossim.interactive.lessons import course, starter_code
 from gossim.plots.timeline import ACTIVITIES

@@ -76,10 +76,10 @@ class Pretend:
 
     def pairs_are_counted_up_to(self, workers):
         for function in ("by_pair", "exchange_of"):
-            self._set(f"gossim.sim.network.traffic.{function}.__defaults__", (workers,))
+            self._set(f"gossim.timing.network.traffic.{function}.__defaults__", (workers,))
 
     def memory(self, size_bytes):
-        self._set("gossim.estimates.limits.machine_bytes", lambda: size_bytes)
+        self._set("gossim.scenario.estimates.limits.machine_bytes", lambda: size_bytes)
 
     def gpu(self, total_bytes=2**34, free_bytes=None):
         """Give the machine a CUDA device with this much memory, and return it. See `support.gpu`."""
@@ -99,8 +99,8 @@ class Pretend:
     def cores(self, count, control_groups):
         """Let the machine have these cores, and its control groups in this folder. The file `own` there names ours."""
         self._set(os, "sched_getaffinity", lambda _: range(count), raising=False)
-        self._set("gossim.estimates.machine.CGROUP", control_groups)
-        self._set("gossim.estimates.machine.PROCESS_CGROUP", control_groups / "own")
+        self._set("gossim.scenario.estimates.machine.CGROUP", control_groups)
+        self._set("gossim.scenario.estimates.machine.PROCESS_CGROUP", control_groups / "own")
 
     def versions(self, **versions):
         others = {**identity.versions(), **versions}
@@ -111,7 +111,7 @@ class Pretend:
             self._set(f"gossim.{module}.find_spec", lambda _: None)
 
     def no_libyaml(self):
-        self._set("gossim.files.yaml12.CParser", None)
+        self._set("gossim.base.files.yaml12.CParser", None)
 
     def writing_fails(self, what, error=None, after=0):
         """Let one of the WRITERS raise an error, by default that of a full disk, after it has written some files."""
@@ -132,7 +132,7 @@ class Pretend:
             FLUSH(path)
             flushed.append(path.read_bytes() if path.is_file() else None)
 
-        self._set("gossim.files.atomic.flush_to_disk", flush)
+        self._set("gossim.base.files.atomic.flush_to_disk", flush)
         return flushed
 
     def short_runs_share_banks(self):
@@ -144,17 +144,17 @@ class Pretend:
 
     def arithmetic_is(self, work):
         """Call `work()` in place of the arithmetic of a run."""
-        self._set("gossim.execute.batched.Batched.run", lambda *_: work())
+        self._set("gossim.numeric.batched.Batched.run", lambda *_: work())
 
     def a_merge_averages_twice(self):
         """Change the timing plane, as another version of gossim may."""
-        real = resolve_name("gossim.sim.nodes.messaging.Messaging.merge")
+        real = resolve_name("gossim.timing.nodes.messaging.Messaging.merge")
 
         def merge(worker, message):
             worker._combine(worker.row, (0.5, worker.row), (0.5, message.row))
             real(worker, message)
 
-        self._set("gossim.sim.nodes.messaging.Messaging.merge", merge)
+        self._set("gossim.timing.nodes.messaging.Messaging.merge", merge)
 
     def intervals(self, *intervals):
         """Give each bursty straggler these intervals: whether it is slow, and until when."""

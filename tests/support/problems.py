@@ -8,11 +8,11 @@ from typing import Any, ClassVar, Literal
 import numpy as np
 import pooch
 
+from gossim.base.process.copies import COPIES
 from gossim.problems import build
 from gossim.problems.data import DataFactory, Dataset, DataSpec, load_data
 from gossim.problems.data.fashion_mnist import DEBIAN
 from gossim.problems.gradients import dropout, network_problem, norms
-from gossim.process.copies import COPIES
 from support.registry import DATA
 from support.scenarios import DIGITS
 

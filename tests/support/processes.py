@@ -12,7 +12,7 @@ from pathlib import Path
 
 import psutil
 
-from gossim.process.signals import STOP_SIGNALS
+from gossim.base.process.signals import STOP_SIGNALS
 from support.commands import ENVIRONMENT, ROOT
 from support.speed import LONGEST_S
 
@@ -78,7 +78,7 @@ def ran(
 def imported_by(*commands, draws=None):
     """Return the modules that a new process has after these commands. It `draws` at most one figure, itself."""
     one_figure = (
-        "import gossim.plots as plots, gossim.estimates.machine as machine; machine.cores = lambda: 1\n"
+        "import gossim.plots as plots, gossim.scenario.estimates.machine as machine; machine.cores = lambda: 1\n"
         f"plots.FIGURES = {{{draws!r}: plots.FIGURES[{draws!r}]}}\n"
     )
     code = (

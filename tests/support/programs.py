@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 import torch
 from hypothesis import strategies as st
 
-from gossim.execute.functions import columns
+from gossim.numeric.functions import columns
 from gossim.program import Program
 from gossim.scenario.arm import Arm
 from support.algorithms import ALGORITHMS, UNRELIABLE, reliable_enough
@@ -100,8 +100,8 @@ def recorded_steps_and_pulls(arm):
     """Return an arm's problem, and `[worker, its step, the peer that it then pulls from]` for each step, in order."""
     from unittest.mock import patch
 
-    from gossim.sim.nodes.checked_worker import CheckedWorker
     from gossim.testing import _problem_of, trajectory
+    from gossim.timing.nodes.checked_worker import CheckedWorker
 
     turns = []
     count_step = CheckedWorker.count_step

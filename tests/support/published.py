@@ -9,7 +9,7 @@ from typing import Any
 
 import numpy as np
 
-from gossim.rng import Purpose, stream
+from gossim.base.rng import Purpose, stream
 from support.several import Several, observed
 
 M, K, ETA = 5, 25, 0.05

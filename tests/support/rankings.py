@@ -43,8 +43,8 @@ def keep_benchmarks(patch: pytest.MonkeyPatch, *names: str, **of_small_size: obj
     config["benchmarks"] = {name: config["benchmarks"][name] for name in names}
     config["sizes"]["small"] |= of_small_size
     patch.setattr("gossim.decide.ranking.rules.benchmarks_file", lambda: config)
-    patch.setattr("gossim.controls.synchronous.SAMPLE_STEPS", 32)
-    patch.setattr("gossim.controls.synchronous.BUCKET_COUNTS", (4,))
+    patch.setattr("gossim.scenario.controls.synchronous.SAMPLE_STEPS", 32)
+    patch.setattr("gossim.scenario.controls.synchronous.BUCKET_COUNTS", (4,))
 
 
 def keep_entrants(patch: pytest.MonkeyPatch, *names: str) -> None:

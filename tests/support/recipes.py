@@ -11,8 +11,8 @@ from torch.nn.utils import clip_grad_norm_, parameters_to_vector
 from torch.optim import SGD, Adam, AdamW
 from torch.optim.lr_scheduler import LambdaLR, LinearLR, MultiStepLR
 
-from gossim.execute.batched import batched_executor
-from gossim.execute.reference import Reference
+from gossim.numeric.batched import batched_executor
+from gossim.numeric.reference import Reference
 from gossim.problems.build import build
 from gossim.testing import trajectory
 from support.scenarios import CPU, only_arm

@@ -11,14 +11,14 @@ from gossim.cluster.faults import FAULTS
 from gossim.cluster.network.message_loss import LOSSES
 from gossim.cluster.topology import TOPOLOGIES
 from gossim.cluster.topology.mixing import MIXING
-from gossim.columns import DERIVED, LATER, OPTIONAL
-from gossim.columns import TABLES as ALL_TABLES
 from gossim.optimizers import OPTIMIZERS, SCHEDULES
 from gossim.plots import FIGURES
 from gossim.plots.comparable import COMPARED
 from gossim.problems import DATA, MODELS
 from gossim.problems.partition import PARTITIONS
-from gossim.sim.network.network import SHARING
+from gossim.tables.columns import DERIVED, LATER, OPTIONAL
+from gossim.tables.columns import TABLES as ALL_TABLES
+from gossim.timing.network.network import SHARING
 
 TABLES = {name: columns for name, columns in ALL_TABLES.items() if name not in OPTIONAL}
 """Those of which every run has a file."""

@@ -10,11 +10,11 @@ import pandas as pd
 from gossim import Results, RunError
 from gossim.analysis.measures import summary
 from gossim.analysis.text.summary_table import shown_table
-from gossim.estimates import limits
-from gossim.files.trust import Trust, trusting
+from gossim.base.files.trust import Trust, trusting
 from gossim.runner import merge as merging
 from gossim.runner import tune as tuning
 from gossim.runner.plan import RunOptions, plan_run
+from gossim.scenario.estimates import limits
 from gossim.scenario.inputs import input_hashes
 from gossim.tables.frames import table
 from support.registry import TABLES

@@ -9,15 +9,15 @@ from typing import Any
 import torch
 from pydantic.fields import FieldInfo
 
-from gossim.estimates.cost import cost
 from gossim.scenario.arm import Arm
 from gossim.scenario.compared import Compared
+from gossim.scenario.estimates.cost import cost
 from gossim.scenario.overrides import set_path
 from gossim.scenario.scenario import Scenario
 from gossim.scenario.shared import Shared
-from gossim.settings import Settings
-from gossim.sim.nodes.checked_worker import GENERATOR_METHODS
-from gossim.sim.world import World
+from gossim.timing.nodes.checked_worker import GENERATOR_METHODS
+from gossim.timing.settings import Settings
+from gossim.timing.world import World
 
 CPU = torch.device("cpu")
 

@@ -8,11 +8,11 @@ from typing import Any
 import numpy as np
 import torch
 
-from gossim.execute.reference import Reference
+from gossim.numeric.reference import Reference
 from gossim.problems.closed_form import QuadraticProblem
 from gossim.problems.models.quadratic import Quadratic
-from gossim.sim.world import World
 from gossim.testing import trajectory
+from gossim.timing.world import World
 from support.scenarios import CPU, only_arm
 
 DIM = 5

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from matplotlib.text import Text
 
+from gossim.base.validation.describe import parameters
 from gossim.cli import catalogue, list_, tables
 from gossim.plots.names import from_label
-from gossim.schema.describe import parameters
 
 TOPICS = [str(topic) for topic in list_.Topic if topic != "scenarios"]
 

@@ -8,7 +8,7 @@ from typing import Any
 import torch
 from pydantic import TypeAdapter
 
-from gossim.execute.reference import Reference
+from gossim.numeric.reference import Reference
 from gossim.optimizers import AnyOptimizer, optimizer_for
 from gossim.program import Apply, Combine, Program
 from support.engine import windows_of

@@ -8,9 +8,9 @@ from functools import partial
 from typing import Any
 
 from gossim.cluster.network.section import NetworkSettings
-from gossim.sim.core.clock import Clock
-from gossim.sim.core.timeline import Timeline
-from gossim.sim.network.network import Network
+from gossim.timing.core.clock import Clock
+from gossim.timing.core.timeline import Timeline
+from gossim.timing.network.network import Network
 
 Flow = tuple[int, int, float, float]
 """Sender, receiver, bytes, and the start in seconds."""

@@ -7,7 +7,7 @@ import pandas as pd
 import pytest
 
 from gossim import Results, Scenario
-from gossim.columns import TABLES
+from gossim.tables.columns import TABLES
 from support.runs import table
 
 NAN = float("nan")

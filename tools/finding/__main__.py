@@ -8,12 +8,12 @@ from typing import Any, NamedTuple
 import pandas as pd
 import typer
 
-from gossim.controls.names import NO_COMMUNICATION, SYNC_BEST, WITHOUT_COMMUNICATION
+from gossim.base.files.atomic import write_text
 from gossim.decide.map.entrants import GOSSIP, LOCAL, SYNC
 from gossim.decide.study.axes import MOMENTUM, NESTEROV
 from gossim.decide.study.score import SCORE
-from gossim.files.atomic import write_text
 from gossim.plots.figure_files import write_figures
+from gossim.scenario.controls.names import NO_COMMUNICATION, SYNC_BEST, WITHOUT_COMMUNICATION
 from gossim.scenario.key_labels import PARTITION
 from gossim.scenario.overrides import LEARNING_RATE, ScenarioDict
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pandas as pd
 
-from gossim.files.atomic import write_text
+from gossim.base.files.atomic import write_text
 from gossim.scenario.overrides import ScenarioDict
 
 TRACES = Path(__file__).with_name("traces")

@@ -12,13 +12,9 @@ from pathlib import Path
 from pydantic import BaseModel
 from typer.testing import CliRunner
 
-from gossim import columns, limits
 from gossim.algorithms import Group, Message, Server, Worker
-from gossim.cli.catalogue import scenario_sections
-from gossim.cli.main import app
-from gossim.plots import FIGURES, SHARES_FIGURE, WEIGHT_FIGURES
-from gossim.plots.shares import draw_shares
-from gossim.schema.describe import (
+from gossim.base import limits
+from gossim.base.validation.describe import (
     derived_default,
     described_field,
     docstring_entries,
@@ -27,6 +23,11 @@ from gossim.schema.describe import (
     keys,
     meanings,
 )
+from gossim.cli.catalogue import scenario_sections
+from gossim.cli.main import app
+from gossim.plots import FIGURES, SHARES_FIGURE, WEIGHT_FIGURES
+from gossim.plots.shares import draw_shares
+from gossim.tables import columns
 
 ROOT = Path(__file__).resolve().parents[2]
 API = ROOT / "docs" / "reference" / "api"

@@ -2,7 +2,7 @@
 
 `<!-- each of gossim.algorithms.ALGORITHMS -->`: every entry of a registry, under the names that scenarios use.
 `<!-- each file of gossim.theory -->`: the modules of a package, with their members.
-`<!-- one: gossim.settings.Until as until -->`: a single section of a scenario.
+`<!-- one: gossim.timing.settings.Until as until -->`: a single section of a scenario.
 `<!-- whole: gossim.Results as {…} -->`: an object with its members, and options of mkdocstrings.
 
 Each entry shows its docstring and its parameters, with constraints and defaults as in `gossim list`. For readers of the
@@ -22,8 +22,8 @@ from typing import Any
 
 from pydantic import BaseModel
 
+from gossim.base.validation.describe import describe_key, key_meaning, keys
 from gossim.cli.catalogue import scenario_sections
-from gossim.schema.describe import describe_key, key_meaning, keys
 
 ROOT = Path(__file__).resolve().parents[2]
 LISTINGS = runpy.run_path(str(Path(__file__).with_name("listings.py")))  # hooks have no package

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...controls.names import controls_in
+from ...scenario.controls.names import controls_in
 from ..measures.cells import BUDGETS, View
 from ..measures.censored import Times, median
 from ..measures.summary import SPENT, TIME_TO_MODEL

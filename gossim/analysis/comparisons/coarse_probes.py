@@ -8,9 +8,9 @@ from typing import NamedTuple
 
 import pandas as pd
 
-from ...formatting import round_significant
+from ...base.formatting import round_significant
 from ...scenario.scenario import Scenario
-from ...settings import Settings
+from ...timing.settings import Settings
 from ..measures.averaging import AVERAGING_TIME
 from ..measures.censored import median
 from ..measures.summary import TIME_TO_TARGET

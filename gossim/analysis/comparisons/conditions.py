@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from ...controls.names import controls_in
 from ...scenario.arm import Arm
+from ...scenario.controls.names import controls_in
 from ...scenario.overrides import merged_arm
 from ...scenario.scenario import Scenario
 

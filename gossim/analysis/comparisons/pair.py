@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import NamedTuple
 
-from ...formatting import format_score
+from ...base.formatting import format_score
 from ..measures.censored import median
 from ..measures.durations import are_unequal, needs_durations
 from ..measures.throughput import THROUGHPUTS

@@ -28,7 +28,7 @@ from typing import Literal, NamedTuple
 import numpy as np
 from numpy.typing import ArrayLike
 
-from ...errors import InputError
+from ...base.errors import InputError
 from ..measures.censored import Times, median, missing_as_infinite
 
 POWER = 0.8

@@ -21,8 +21,8 @@ from typing import Any
 import pandas as pd
 
 from ...algorithms._by_path import Unimported
-from ...errors import InputError
-from ...files.guards import path_errors
+from ...base.errors import InputError
+from ...base.files.guards import path_errors
 from ...scenario.arm import Arm
 from ...tables.kept_files import OVERWRITING, Writer
 from ...tables.run_data import RunData

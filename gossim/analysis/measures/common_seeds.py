@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 
-from ...columns import TABLES
+from ...tables.columns import TABLES
 from ...tables.run_data import RunData
 from ...tables.stored_table import StoredTable, rows_of_runs
 from .sharing import shared, sharing_anew

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ...errors import InputError
+from ...base.errors import InputError
 from ...problems.data import Dataset
 from ...scenario.arm import Arm
 from ...scenario.sources import Source, single_arm

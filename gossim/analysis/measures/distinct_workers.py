@@ -6,10 +6,10 @@ from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from statistics import mode
 
+from ...base.errors import InputError, RunError
+from ...base.files.trust import trusting
 from ...cluster.topology import Complete
 from ...cluster.topology.spectral import DENSE
-from ...errors import InputError, RunError
-from ...files.trust import trusting
 from ...tables.run_data import RunData
 from .censored import median
 from .slow_workers import slow_in_first_seed

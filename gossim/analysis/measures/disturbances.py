@@ -11,12 +11,12 @@ from typing import Literal, NamedTuple
 
 import pandas as pd
 
+from ...base.formatting import round_significant
 from ...cluster.faults import Crash
 from ...cluster.selection import Chosen
-from ...columns import DISTURBANCES
-from ...formatting import round_significant
 from ...scenario.arm import Arm
 from ...scenario.scenario import Scenario
+from ...tables.columns import DISTURBANCES
 from ...tables.frames import with_types
 from ...tables.run_data import RunData
 

@@ -8,7 +8,7 @@ import numpy as np
 import pandas as pd
 
 from ...scenario.scenario import Scenario
-from ...settings.measure_names import MEAN_DISTANCE
+from ...timing.settings.measure_names import MEAN_DISTANCE
 
 SHOWN_PROBES = 80
 """The most probes that a figure shows as cells or as bands. More would be too narrow to see, and slow to draw."""

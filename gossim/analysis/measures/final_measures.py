@@ -6,7 +6,7 @@ import pandas as pd
 
 from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...scenario.scenario import Scenario
-from ...settings.measure_names import MEAN_DISTANCE
+from ...timing.settings.measure_names import MEAN_DISTANCE
 from .averaging import AVERAGING_TIME, BIAS
 from .mixing_weights import ALPHA_COLUMNS
 from .optional_measures import GRADIENT_STALENESS, MESSAGE_STALENESS

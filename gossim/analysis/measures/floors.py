@@ -15,9 +15,9 @@ import pandas as pd
 
 from ...problems.scoring.metrics import SUBOPTIMALITY
 from ...scenario.arm import Arm
-from ...settings import AGREEMENT
-from ...settings.measure_names import MEAN_DISTANCE
 from ...tables.run_data import RunData
+from ...timing.settings import AGREEMENT
+from ...timing.settings.measure_names import MEAN_DISTANCE
 from .averaging import BIAS, REMAINING
 from .records import Floor
 from .sharing import shared

@@ -5,8 +5,8 @@ from __future__ import annotations
 import numpy as np
 import pandas as pd
 
-from ...settings.measure_names import LOGGED
 from ...tables.run_data import RunData
+from ...timing.settings.measure_names import LOGGED
 
 LAST = "_last"
 """The suffix of a summary's columns, without which the log `a_se` would collide with the standard error of `a`."""

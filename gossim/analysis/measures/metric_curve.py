@@ -5,9 +5,9 @@ from __future__ import annotations
 import pandas as pd
 
 from ...scenario.scenario import Scenario
-from ...settings import AGREEMENT
-from ...settings.measure_names import MEAN_DISTANCE
 from ...tables.run_data import RunData
+from ...timing.settings import AGREEMENT
+from ...timing.settings.measure_names import MEAN_DISTANCE
 from .disturbances import DIGITS
 from .mixing_weights import ALPHA_IN_FLIGHT, LARGEST_ALPHA, SMALLEST_ALPHA
 from .optional_measures import ALPHA_SUM

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 
 import pandas as pd
 
-from ...formatting import round_significant
+from ...base.formatting import round_significant
 from ...tables.run_data import RunData
 from .mixing_weights import weight_totals
 

@@ -10,9 +10,9 @@ import numpy as np
 import pandas as pd
 
 from ...scenario.scenario import Scenario
-from ...sim.core.summary import Observed
 from ...tables.manifest import TaskEntry
 from ...tables.run_data import RunData
+from ...timing.core.summary import Observed
 from .censored import median
 from .final_measures import sign_of
 from .samples import rows_at

@@ -10,10 +10,10 @@ from typing import Any, Self
 
 import pandas as pd
 
-from ...columns import TABLES
-from ...errors import InputError
+from ...base.errors import InputError
 from ...scenario.edits import Edits
 from ...scenario.scenario import Scenario
+from ...tables.columns import TABLES
 from ...tables.run_data import Origin, RunData
 from .summary import MEDIAN_TIME_TO_MODEL, SPENT, summarise
 

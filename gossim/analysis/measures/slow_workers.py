@@ -12,8 +12,8 @@ from itertools import product
 import numpy as np
 import pandas as pd
 
+from ...base.errors import InputError
 from ...cluster.compute.compute_time import RecordingExhausted
-from ...errors import InputError
 from ...scenario.arm import Arm
 from ...tables.run_data import RunData
 from .samples import rows_at

@@ -12,8 +12,8 @@ from statistics import fmean
 
 import numpy as np
 
+from ...base.errors import InputError
 from ...cluster.byzantine import sound_workers
-from ...errors import InputError
 from ...problems.models.average import Average
 from ...problems.models.quadratic import Quadratic
 from ...problems.points import InFile

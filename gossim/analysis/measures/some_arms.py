@@ -8,9 +8,9 @@ from typing import Self
 
 import pandas as pd
 
-from ...columns import TABLES
-from ...errors import InputError, did_you_mean
+from ...base.errors import InputError, did_you_mean
 from ...scenario.scenario import Scenario
+from ...tables.columns import TABLES
 from ...tables.run_data import Origin, RunData
 
 

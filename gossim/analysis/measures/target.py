@@ -10,11 +10,11 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ...estimates.average_cost import NEVER
+from ...scenario.estimates.average_cost import NEVER
 from ...scenario.scenario import Scenario
-from ...settings import Target
-from ...settings.probe_grid import ProbeGrid
 from ...tables.manifest import TaskEntry
+from ...timing.settings import Target
+from ...timing.settings.probe_grid import ProbeGrid
 from .final_average import RECORDED, Pieces, charge_at
 
 

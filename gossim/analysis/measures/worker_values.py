@@ -8,7 +8,7 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
-from ...errors import InputError, did_you_mean
+from ...base.errors import InputError, did_you_mean
 from ...tables.run_data import RunData
 
 MAX_SHOWN_PROBES = 1000

@@ -6,7 +6,7 @@ import math
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
-from ...formatting import joined
+from ...base.formatting import joined
 from ..comparisons.comparison import Comparison
 from ..comparisons.pair import Pair
 from ..comparisons.ranked_arms import RankedArms

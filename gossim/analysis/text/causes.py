@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
-from ...formatting import format_ratio, format_share, format_workers, joined, round_significant
+from ...base.formatting import format_ratio, format_share, format_workers, joined, round_significant
 from ...scenario.arm import Arm
 from ..comparisons.caveats import slowdown_of_single
 from ..comparisons.pair import Pair

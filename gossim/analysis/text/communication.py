@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ...controls.fairness import unequal_sections
-from ...controls.names import CONTROLS, NO_COMMUNICATION, SYNC_NESTEROV
-from ...formatting import counted, joined
+from ...base.formatting import counted, joined
+from ...scenario.controls.fairness import unequal_sections
+from ...scenario.controls.names import CONTROLS, NO_COMMUNICATION, SYNC_NESTEROV
 from ..comparisons.equal_work import with_longer_runs
 from ..comparisons.paired_tasks import PairedTasks
 from ..comparisons.significance import Verdict

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
-from ...formatting import join_truncated
+from ...base.formatting import join_truncated
 from ..comparisons.caveats import is_only_rounding
 from ..comparisons.ranked_arms import RankedArms, rows_of
 from ..measures.censored import median

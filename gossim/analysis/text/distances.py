@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...formatting import format_score, join_truncated, joined_names
-from ...schema.violations import truncated_yaml
-from ...settings.measure_names import MEAN_DISTANCE
+from ...base.formatting import format_score, join_truncated, joined_names
+from ...base.validation.violations import truncated_yaml
+from ...timing.settings.measure_names import MEAN_DISTANCE
 from ..comparisons.comparison import Comparison
 from ..comparisons.distances import (
     EQUAL_SCORES,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Iterator
 
-from ...formatting import counted, format_ratio, format_score, joined_names
+from ...base.formatting import counted, format_ratio, format_score, joined_names
 from ...scenario.scenario import Scenario
 from ..comparisons.equal_work import score_at_equal_time
 from ..comparisons.pair import Durations, Pair

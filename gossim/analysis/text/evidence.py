@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from ...formatting import counted, format_ratio
+from ...base.formatting import counted, format_ratio
 from ..comparisons.caveats import COARSE_RESOLUTION
 from ..comparisons.pair import Pair
 from ..comparisons.paired_tasks import PairedTasks

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ...formatting import counted
+from ...base.formatting import counted
 from ..measures.fidelity import RELATIVE, Deviation
 
 QUANTITIES = dict(zip(RELATIVE, ("time", "steps", "messages", "staleness", "train loss"), strict=True))

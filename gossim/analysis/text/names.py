@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from ...formatting import column_words, joined, joined_names
+from ...base.formatting import column_words, joined, joined_names
 from ...scenario.key_labels import short_key_words, value_label
 from ...scenario.scenario import Scenario
 from ...scenario.variant_names import MAX_VALUE_LENGTH, abbreviated

@@ -6,11 +6,11 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from ...controls.arms import ControlRules
-from ...controls.names import CONTROLS
-from ...errors import InputError
-from ...formatting import shell_line
-from ...process.copies import SUFFIX
+from ...base.errors import InputError
+from ...base.formatting import shell_line
+from ...base.process.copies import SUFFIX
+from ...scenario.controls.arms import ControlRules
+from ...scenario.controls.names import CONTROLS
 from ...scenario.scenario import Scenario
 from ..comparisons.comparison import Comparison
 from ..measures.diagnosis import OVERLOADED

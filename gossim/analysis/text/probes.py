@@ -5,13 +5,13 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Mapping, Sequence
 
-from ...formatting import join_truncated, joined, joined_names, round_significant
+from ...base.formatting import join_truncated, joined, joined_names, round_significant
 from ...scenario.default_probes import EVERY, PROBE_KEYS, THIN_AFTER
 from ...scenario.defaults import derived_values
 from ...scenario.scenario import Scenario
 from ...scenario.variant_names import short_names
-from ...settings import Settings
-from ...settings.measure_names import MEAN_DISTANCE
+from ...timing.settings import Settings
+from ...timing.settings.measure_names import MEAN_DISTANCE
 from ..comparisons.caveats import UnresolvedPeak
 from ..comparisons.coarse_probes import SUGGESTED_PROBES, CoarseProbes
 from ..measures.run import MeasuredRun

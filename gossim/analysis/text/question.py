@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
-from ...formatting import joined_names
+from ...base.formatting import joined_names
 from ..comparisons.comparison import Comparison
 from ..comparisons.ranked_arms import RankedArms
 from ..measures.final_measures import SPENT_TO_TARGET

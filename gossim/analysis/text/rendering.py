@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pandas as pd
 
-from ...errors import printable
-from ...process.console import new_console, show_table
+from ...base.errors import printable
+from ...base.process.console import new_console, show_table
 
 if TYPE_CHECKING:
     from rich.table import Table

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Iterator
 
-from ...formatting import column_words
+from ...base.formatting import column_words
 from ..comparisons.caveats import have_same_results, have_same_times
 from ..comparisons.comparison import Comparison
 from ..comparisons.pair import Pair, PairStatus, compare_pair

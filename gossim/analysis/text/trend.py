@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from ...formatting import joined
+from ...base.formatting import joined
 from ..comparisons.pair import Pair, PairStatus
 from ..comparisons.ranked_arms import durations_differ, rows_of
 from ..comparisons.trends import Trend

@@ -8,17 +8,17 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ...algorithms._by_path import Unimported
-from ...errors import InputError, RunError
-from ...files.trust import Trust, trusting
+from ...base.errors import InputError, RunError
+from ...base.files.trust import Trust, trusting
+from ...base.units import PER_SECOND, ticks
 from ...program import Op, Probe
 from ...scenario.arm import Arm
 from ...scenario.derived import message_bytes, steps_limit
 from ...scenario.inputs.input_hashes import strings_in
-from ...sim.network.message import Message
-from ...sim.state.probe_stats import ProbeStats
-from ...sim.world import World
 from ...tables.run_data import RunData
-from ...units import PER_SECOND, ticks
+from ...timing.network.message import Message
+from ...timing.state.probe_stats import ProbeStats
+from ...timing.world import World
 
 MAX_EVENTS = 500_000
 """The number of events after which a replay is abandoned."""

@@ -6,15 +6,15 @@ from typing import Any
 
 import pandas as pd
 
-from ...columns import LATER, NEEDS_PARAMETERS
-from ...errors import InputError
+from ...base.errors import InputError
 from ...scenario.inputs.input_hashes import changed_inputs, inputs
 from ...scenario.inputs.loaded_files import LOADED, current_digests, files_of
 from ...scenario.scenario import Scenario
-from ...sim.state.probe_stats import ProbeStats
-from ...sim.world import World
+from ...tables.columns import LATER, NEEDS_PARAMETERS
 from ...tables.probe_rows import Observations, activities, exchanges
 from ...tables.run_data import RunData
+from ...timing.state.probe_stats import ProbeStats
+from ...timing.world import World
 
 RecordedRun = dict[str, Any]
 """The tables that the timing plane fills, by name. `probes` and `workers` contain only the last probe."""

@@ -14,13 +14,13 @@ from collections.abc import Callable, Iterable
 import numpy as np
 import pandas as pd
 
+from ...base.errors import InputError, RunError
 from ...cluster.faults import outages_of
-from ...errors import InputError, RunError
 from ...optimizers.sgd import LinearStandIn
 from ...scenario.arm import Arm
-from ...sim.inspection.effects import effects_of
 from ...tables.manifest import TaskEntry
 from ...tables.run_data import RunData
+from ...timing.inspection.effects import effects_of
 from ..measures.shares import UNFAIR, Shares
 from ..measures.slow_workers import SLOW_FACTOR, STANDARD_ERRORS, slow_workers
 from .gradient_weights import Unrolled, replayed, unroll

@@ -8,8 +8,8 @@ from collections.abc import Collection, Iterable, Sequence
 from statistics import fmean
 
 from ...algorithms._compression import FragmentFunction
-from ...errors import InputError
-from ...limits import TAPE_SIZE
+from ...base.errors import InputError
+from ...base.limits import TAPE_SIZE
 from ...problems.starts import InitialWeightsFunction, PointFunction
 from ...program import INITIAL_ROW, Apply, Combine, Grad, LocalSteps, Op, Probe, expanded
 

@@ -7,8 +7,8 @@ from typing import Any, NamedTuple
 
 from pydantic import model_validator
 
-from ...schema.fields import Frozen
-from ...schema.violations import broken_at
+from ...base.validation.fields import Frozen
+from ...base.validation.violations import broken_at
 from .message_rounds import Load, Round, loads
 
 

@@ -9,10 +9,10 @@ from typing import Annotated, Literal, NamedTuple
 
 from pydantic import Discriminator, Tag, WithJsonSchema
 
-from ...errors import InputError
-from ...limits import BUCKETS
-from ...schema.fields import must
-from ...schema.violations import truncated_yaml
+from ...base.errors import InputError
+from ...base.limits import BUCKETS
+from ...base.validation.fields import must
+from ...base.validation.violations import truncated_yaml
 
 DDP_FIRST_BYTES = 2**20
 DDP_BYTES = 25 * 2**20

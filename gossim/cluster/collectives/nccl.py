@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 
-from ...schema.fields import Count
+from ...base.validation.fields import Count
 from .base import Collective, CollectiveCost, Link, ring_cost
 
 

@@ -6,12 +6,12 @@ from bisect import bisect_left
 from math import ceil
 from typing import Annotated, Literal
 
-from ...errors import InputError
+from ...base.errors import InputError
+from ...base.validation.fields import Count, FileName
+from ...base.validation.unit_names import SIZE, TIME
 from ...readers.from_file import FromFile, Reading
 from ...readers.network.message_times import MeasuredCase, read_times
 from ...readers.text.column_units import unit_validator
-from ...schema.fields import Count, FileName
-from ...schema.unit_names import SIZE, TIME
 from .base import Collective, CollectiveCost, Link, ring_cost
 
 

@@ -14,8 +14,8 @@ import math
 from collections.abc import Sequence
 from typing import Annotated, Literal
 
-from ...schema.chosen import ChosenBy
-from ...schema.fields import Count
+from ...base.validation.chosen import ChosenBy
+from ...base.validation.fields import Count
 from .base import NOTHING, Collective, CollectiveCost, Link, MessageCollective, ring_cost
 from .message_rounds import Load, Round, Sending, broadcast, exchange, fold_members, reduction, ring, side_by_side
 from .nccl import Nccl

@@ -10,9 +10,9 @@ from typing import Annotated, Any, Literal, NamedTuple
 import numpy as np
 from pydantic import Discriminator, Tag
 
-from ...rng import LARGEST_BLOCK, Blocks, Purpose
-from ...schema.fields import AS_TUPLE, AtLeastATick, Frozen, tagged
-from ...units import PER_SECOND, ticks
+from ...base.rng import LARGEST_BLOCK, Blocks, Purpose
+from ...base.units import PER_SECOND, ticks
+from ...base.validation.fields import AS_TUPLE, AtLeastATick, Frozen, tagged
 from ..durations import Distribution, DurationDistribution
 from .replay import Recorded, Replay
 from .stragglers import AnyStraggler, Slowdown

@@ -7,14 +7,14 @@ from typing import Annotated, Any, NamedTuple
 import numpy as np
 from pydantic import AfterValidator
 
-from ...formatting import join_truncated
+from ...base.formatting import join_truncated
+from ...base.validation.fields import Count, FileName, Index, named
+from ...base.validation.quantities import step_unit
+from ...base.validation.violations import rule_error
 from ...readers.from_file import FromFile, Reading, cache_by_file
 from ...readers.matrices.labels import Hosts
 from ...readers.step_logs.options import LogChoices
 from ...readers.step_logs.read import read_machine_times
-from ...schema.fields import Count, FileName, Index, named
-from ...schema.quantities import step_unit
-from ...schema.violations import rule_error
 from ..selection import one_based_hint
 
 AT_END = ("wrap", "stop")

@@ -10,13 +10,13 @@ from typing import Annotated, Any, ClassVar, Literal, NamedTuple
 
 from pydantic import Discriminator, Tag, model_validator
 
-from ...errors import RunError
-from ...limits import BURSTY_INTERVALS
-from ...rng import Purpose, draw_uniform, in_blocks, stream
-from ...schema.bounds import Bounds
-from ...schema.chosen import ChosenBy
-from ...schema.fields import AS_TUPLE, Frozen, Lasting, PositiveQuantity, Probability, Quantity, must
-from ...schema.violations import broken_at
+from ...base.errors import RunError
+from ...base.limits import BURSTY_INTERVALS
+from ...base.rng import Purpose, draw_uniform, in_blocks, stream
+from ...base.validation.bounds import Bounds
+from ...base.validation.chosen import ChosenBy
+from ...base.validation.fields import AS_TUPLE, Frozen, Lasting, PositiveQuantity, Probability, Quantity, must
+from ...base.validation.violations import broken_at
 from ..durations import Distribution, NumberDistribution
 from ..selection import Chosen
 

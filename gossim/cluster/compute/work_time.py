@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pydantic import model_validator
 
-from ...schema.fields import Count, Frozen, PositiveQuantity, Quantity, SomeProbability
-from ...schema.violations import rule_error
+from ...base.validation.fields import Count, Frozen, PositiveQuantity, Quantity, SomeProbability
+from ...base.validation.violations import rule_error
 
 
 class WorkTime(Frozen):

@@ -9,8 +9,8 @@ from typing import Annotated, Any, NamedTuple, Protocol
 
 from pydantic import Discriminator, Tag
 
-from ...rng import Purpose
-from ...schema.fields import AS_TUPLE, Frozen, PositiveQuantity
+from ...base.rng import Purpose
+from ...base.validation.fields import AS_TUPLE, Frozen, PositiveQuantity
 from ..device_trace import Device
 from ..durations import Distribution, RateDistribution
 from ..step_function import StepFunction, constant

@@ -8,15 +8,15 @@ from typing import Annotated, Any
 
 from pydantic import Discriminator, Tag, model_validator
 
+from ...base.rng import Purpose
+from ...base.validation.fields import AS_TUPLE, Frozen, Indices, PositiveQuantity, Quantity
+from ...base.validation.unit_names import TIME
+from ...base.validation.violations import rule_error
 from ...readers.from_file import FromFile, Reading
 from ...readers.matrices.labels import as_integers
 from ...readers.matrices.matrix import Matrix, MatrixChoices
 from ...readers.matrices.rows import MatrixSource, read_source, source_name
 from ...readers.text.column_units import unit_validator
-from ...rng import Purpose
-from ...schema.fields import AS_TUPLE, Frozen, Indices, PositiveQuantity, Quantity
-from ...schema.unit_names import TIME
-from ...schema.violations import rule_error
 from ..durations import Distribution, DurationDistribution
 from .over_time import LatencyOverTime
 from .places import PlaceLatency

@@ -9,8 +9,8 @@ from typing import Annotated, Any, Literal, NamedTuple
 
 from pydantic import Discriminator, Tag
 
-from ...schema.fields import PositiveQuantity
-from ...units import PER_SECOND, ticks
+from ...base.units import PER_SECOND, ticks
+from ...base.validation.fields import PositiveQuantity
 from ..device_trace import Device
 from ..step_function import StepFunction, bytes_carried, constant, transfer_pieces
 from .bandwidth import Rates, UpDown, measured_rates, payload_rates, rate_of, rates_of

@@ -7,10 +7,10 @@ from typing import Annotated, Literal
 
 from pydantic import PrivateAttr, Tag, model_validator
 
-from ...rng import Purpose, draw_uniform, in_blocks
-from ...schema.chosen import ChosenBy
-from ...schema.fields import AS_TUPLE, Frozen, Indices, PositiveQuantity, Probability, Quantity, tagged
-from ...schema.violations import broken_at, rule_error
+from ...base.rng import Purpose, draw_uniform, in_blocks
+from ...base.validation.chosen import ChosenBy
+from ...base.validation.fields import AS_TUPLE, Frozen, Indices, PositiveQuantity, Probability, Quantity, tagged
+from ...base.validation.violations import broken_at, rule_error
 
 
 class MessageLoss(Frozen):

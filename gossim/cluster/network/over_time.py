@@ -8,18 +8,18 @@ from typing import Annotated, ClassVar, Literal, NamedTuple, Self
 
 from pydantic import model_validator
 
-from ...errors import InputError
-from ...files import trust
+from ...base.errors import InputError
+from ...base.files import trust
+from ...base.rng import Purpose, stream
+from ...base.units import PER_SECOND, ticks
+from ...base.validation.fields import FileName, Lasting
+from ...base.validation.unit_names import RATE, TIME
+from ...base.validation.violations import broken_at
 from ...readers.from_file import FromFile, Reading, cache_by_file
 from ...readers.text.column_units import SAMPLES, unit_validator
 from ...readers.text.header import ColumnSpec
 from ...readers.text.numerals import POSITIVE, RANK, SECONDS, Rule
 from ...readers.text.table import Table
-from ...rng import Purpose, stream
-from ...schema.fields import FileName, Lasting
-from ...schema.unit_names import RATE, TIME
-from ...schema.violations import broken_at
-from ...units import PER_SECOND, ticks
 from ..selection import one_based_hint
 from ..step_function import StepFunction, constant
 

@@ -6,13 +6,13 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Discriminator, PrivateAttr, Tag, model_validator
 
+from ...base.validation.fields import AS_TUPLE, Frozen, Indices, PositiveQuantity
+from ...base.validation.unit_names import RATE
+from ...base.validation.violations import broken_at
 from ...readers.from_file import FromFile, Reading, cache_by_file, try_reading
 from ...readers.matrices.matrix import Matrix, MatrixChoices, align_matrix, matrix_name, read_matrix
 from ...readers.matrices.rows import MatrixSource, read_source, source_name
 from ...readers.text.column_units import unit_validator
-from ...schema.fields import AS_TUPLE, Frozen, Indices, PositiveQuantity
-from ...schema.unit_names import RATE
-from ...schema.violations import broken_at
 from ..durations import Distribution, RateDistribution
 from .bandwidth import missing_rates, surplus_rates
 from .latency import LatencyMatrix, beyond_regions, check_regions, in_no_region, missing_rows

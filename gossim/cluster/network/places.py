@@ -9,7 +9,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from itertools import accumulate
 
-from ...schema.fields import Frozen, Index, PositiveQuantity
+from ...base.validation.fields import Frozen, Index, PositiveQuantity
 
 GBIT_PER_S = (
     (6.8, 0.21, 0.13, 0.12),

@@ -6,10 +6,19 @@ from typing import Annotated, Any
 
 from pydantic import ValidationInfo, field_validator, model_validator
 
-from ...limits import MESSAGE_BYTES
-from ...schema.bounds import Bounds
-from ...schema.fields import AS_INTEGER, AS_TUPLE, Frozen, Lasting, NonNegative, PositiveQuantity, Quantity, named
-from ...schema.violations import broken_at, violations
+from ...base.limits import MESSAGE_BYTES
+from ...base.validation.bounds import Bounds
+from ...base.validation.fields import (
+    AS_INTEGER,
+    AS_TUPLE,
+    Frozen,
+    Lasting,
+    NonNegative,
+    PositiveQuantity,
+    Quantity,
+    named,
+)
+from ...base.validation.violations import broken_at, violations
 from ..durations import DurationDistribution
 from .bandwidth import UpDown, measured_rates
 from .latency import Latency, LatencyMatrix, Regions
@@ -20,7 +29,7 @@ from .pair_rates import BandwidthMatrix, RegionBandwidth
 from .places import ByPlace, Places
 
 SHARINGS = ("none", "fifo", "fair")
-"""The modes in which concurrent transfers share a worker's links; see `gossim.sim.network.link_sharing`."""
+"""The modes in which concurrent transfers share a worker's links; see `gossim.timing.network.link_sharing`."""
 
 
 class NetworkSettings(Frozen):

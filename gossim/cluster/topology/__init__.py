@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from ...schema.chosen import ChosenBy
+from ...base.validation.chosen import ChosenBy
 from .base import Topology, TopologySettings
 from .base_graph import BaseK
 from .equi import EquiDyn, EquiStatic

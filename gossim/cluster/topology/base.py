@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Self
 
 from pydantic import BeforeValidator, Discriminator, Tag, model_validator
 
-from ...errors import RunError
+from ...base.errors import RunError
+from ...base.validation.fields import Frozen, SomeProbability, named
+from ...base.validation.violations import broken_at
 from ...readers.matrices.entries import SparseMatrix
 from ...readers.matrices.mixing import fraction_or_nan
-from ...schema.fields import Frozen, SomeProbability, named
-from ...schema.violations import broken_at
 from .given_weights import GivenWeights, WeightUse
 from .mixing import CHOSEN_MIXING, DIRECTED_MIXING, MIXING, UNDIRECTED_MIXING, constant
 from .spectral import DENSE, second_modulus

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 import numpy as np
 
+from ...base.validation.fields import Count
 from ...readers.matrices.entries import SparseMatrix
-from ...schema.fields import Count
 from .base import Topology, TopologySettings
 from .mixing import with_diagonal
 from .spectral import worst_deviation

@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING, Any, Literal, Self
 import numpy as np
 from pydantic import model_validator
 
-from ...errors import InputError
-from ...files import trust
+from ...base.errors import InputError
+from ...base.files import trust
+from ...base.validation.fields import FileName
+from ...base.validation.violations import broken_at, rule_error, truncated_yaml
 from ...readers.from_file import FromFile, Reading, cache_by_file
 from ...readers.matrices.edges import Edge, read_edges
 from ...readers.matrices.entries import SparseMatrix
 from ...readers.matrices.graph_files import is_graph_file, read_graph
-from ...schema.fields import FileName
-from ...schema.violations import broken_at, rule_error, truncated_yaml
 from ..selection import one_based_hint
 from .base import MaybeDirected, parts
 from .given_weights import ANYWAY, HOW_TO_SPLIT, GivenWeights

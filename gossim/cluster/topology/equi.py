@@ -12,11 +12,11 @@ from typing import Any, ClassVar, Literal
 
 import numpy as np
 
-from ...errors import RunError
-from ...limits import DRAWN_SHIFTS
+from ...base.errors import RunError
+from ...base.limits import DRAWN_SHIFTS
+from ...base.rng import Purpose, stream
+from ...base.validation.fields import Count, SomeProbability, scalar_or_per_worker
 from ...readers.matrices.entries import SparseMatrix
-from ...rng import Purpose, stream
-from ...schema.fields import Count, SomeProbability, scalar_or_per_worker
 from .base import CACHED_ROUNDS, Topology, TopologySettings
 from .by_matrices import ByMatrices, Fixed
 from .given_weights import HOW_TO_SPLIT

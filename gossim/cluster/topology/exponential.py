@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from functools import lru_cache
 from typing import TYPE_CHECKING, Annotated, ClassVar, Literal
 
+from ...base.validation.fields import named
 from ...readers.matrices.entries import SparseMatrix
-from ...schema.fields import named
 from .base import GraphSettings, Topology
 from .mixing import DIRECTED_MIXING, MIXING
 from .spectral import worst_deviation

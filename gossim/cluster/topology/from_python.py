@@ -10,8 +10,8 @@ from typing import Any, TypeVar
 
 import numpy as np
 
-from ...errors import InputError
-from ...limits import YAML_CHARACTERS
+from ...base.errors import InputError
+from ...base.limits import YAML_CHARACTERS
 from ...readers.matrices.frames import (
     frame_links,
     frame_matrix,

@@ -8,15 +8,15 @@ from typing import Annotated, Any
 import numpy as np
 from pydantic import AfterValidator
 
-from ...errors import InputError
-from ...limits import MIXING_SEQUENCE
+from ...base.errors import InputError
+from ...base.limits import MIXING_SEQUENCE
+from ...base.validation.violations import rule_error
 from ...readers.from_file import Reading
 from ...readers.matrices.edges import Edge, edges_of, reject_adjacency_matrix
 from ...readers.matrices.entries import SparseMatrix
 from ...readers.matrices.mixing import square_matrix, weight_of
 from ...readers.matrices.packed import DAMAGED, PACKED, pack_bytes, unpack_bytes
 from ...readers.text.numerals import RANK
-from ...schema.violations import rule_error
 
 
 def pack(triples: np.ndarray) -> str:

@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal
 import numpy as np
 from pydantic import model_validator
 
+from ...base.rng import Purpose, stream
+from ...base.validation.chosen import ChosenBy
+from ...base.validation.fields import SomeProbability
+from ...base.validation.violations import broken_at
 from ...readers.matrices.entries import SparseMatrix
-from ...rng import Purpose, stream
-from ...schema.chosen import ChosenBy
-from ...schema.fields import SomeProbability
-from ...schema.violations import broken_at
 from .base import GraphSettings, Topology, TopologySettings
 from .edge_list import EdgeList
 from .given_weights import GivenWeights

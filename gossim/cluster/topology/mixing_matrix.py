@@ -6,14 +6,14 @@ from typing import Literal, Self
 
 from pydantic import field_validator, model_validator
 
-from ...errors import InputError
-from ...files import trust
+from ...base.errors import InputError
+from ...base.files import trust
+from ...base.validation.fields import FileName, scalar_or_per_worker
+from ...base.validation.violations import rule_error
 from ...readers.from_file import FromFile, Reading
 from ...readers.matrices.entries import SparseMatrix
 from ...readers.matrices.labels import Labelled
 from ...readers.matrices.mixing import in_one_order, read_weights
-from ...schema.fields import FileName, scalar_or_per_worker
-from ...schema.violations import rule_error
 from .base import Topology, TopologySettings
 from .by_matrices import Fixed, Periodic
 from .given_weights import HOW_TO_SPLIT, GivenWeights, asymmetry, unreached

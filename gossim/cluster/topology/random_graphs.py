@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal
 
-from ...errors import RunError
-from ...rng import Purpose, stream
-from ...schema.bounds import Bounds
-from ...schema.fields import AS_INTEGER, Count, Probability, SomeProbability
+from ...base.errors import RunError
+from ...base.rng import Purpose, stream
+from ...base.validation.bounds import Bounds
+from ...base.validation.fields import AS_INTEGER, Count, Probability, SomeProbability
 from .base import GraphSettings, MaybeDirected
 from .given_weights import HOW_TO_SPLIT
 

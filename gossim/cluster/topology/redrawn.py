@@ -7,9 +7,9 @@ import random
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
+from ...base.rng import Purpose, cached_draws, key
+from ...base.validation.fields import Count
 from ...readers.matrices.entries import SparseMatrix
-from ...rng import Purpose, cached_draws, key
-from ...schema.fields import Count
 from .base import CACHED_ROUNDS, Topology, TopologySettings
 from .mixing import MIXING
 from .random_graphs import regular_graph, unfit_degree

@@ -6,7 +6,7 @@ import math
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar, Literal
 
-from ...schema.fields import Count
+from ...base.validation.fields import Count
 from .base import GraphSettings, Static, Topology
 
 if TYPE_CHECKING:

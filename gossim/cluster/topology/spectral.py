@@ -9,8 +9,8 @@ from typing import Protocol
 
 import numpy as np
 
-from ...errors import RunError
-from ...limits import SPECTRUM_WORKERS
+from ...base.errors import RunError
+from ...base.limits import SPECTRUM_WORKERS
 from ...readers.matrices.entries import AnyMatrix, SparseMatrix
 from .mixing import symmetric
 

@@ -10,7 +10,7 @@ from dataclasses import fields
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from ...errors import InputError, did_you_mean
+from ...base.errors import InputError, did_you_mean
 from .inputs.options import Options
 from .inputs.parse import ask
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ...controls.subcluster import regions_of
-from ...estimates.average_cost import average_over_links
-from ...formatting import duration, readable_bytes
+from ...base.formatting import duration, readable_bytes
+from ...scenario.controls.subcluster import regions_of
 from ...scenario.derived import message_bytes
+from ...scenario.estimates.average_cost import average_over_links
 from .candidates import ALLREDUCE, Change, Note
 from .outcome import AdviceResults
 

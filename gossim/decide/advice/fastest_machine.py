@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from ...controls.subcluster import (
+from ...scenario.arm import Arm
+from ...scenario.controls.subcluster import (
     Write,
     drawn_speeds,
     drawn_stragglers,
@@ -10,7 +11,6 @@ from ...controls.subcluster import (
     relative_step_times,
     renumbered_stragglers,
 )
-from ...scenario.arm import Arm
 from ...scenario.overrides import ScenarioDict
 
 

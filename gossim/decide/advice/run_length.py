@@ -11,7 +11,7 @@ import numpy as np
 
 from ...cluster.compute.replay import Replay
 from ...cluster.durations import Empirical
-from ...settings import Settings
+from ...timing.settings import Settings
 
 TOLERANCE = 0.005
 """The relative error of the mean step time at which a run represents its log."""

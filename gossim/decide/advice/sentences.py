@@ -9,7 +9,7 @@ import math
 
 from ...analysis.comparisons.significance import compare_times, fewest_seeds
 from ...analysis.measures.censored import median
-from ...formatting import counted, duration, format_3_digits
+from ...base.formatting import counted, duration, format_3_digits
 from .candidates import MIN_GAIN, Change
 from .outcome import AdviceResults
 from .tables import percent

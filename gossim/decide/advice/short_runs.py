@@ -19,7 +19,7 @@ from ...cluster.compute.replay import Replay
 from ...cluster.durations import Distribution
 from ...cluster.network.over_time import OverTime
 from ...scenario.overrides import ScenarioDict
-from ...settings import Settings
+from ...timing.settings import Settings
 from .run_length import STANDARD_ERROR, StepLog
 
 MAX_SMALL_CLUSTER = 32

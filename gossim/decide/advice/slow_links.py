@@ -5,13 +5,13 @@ from __future__ import annotations
 import math
 
 from ...algorithms._low_rank import Factorization
-from ...controls import synchronous
-from ...errors import InputError
-from ...formatting import readable_bytes
+from ...base.errors import InputError
+from ...base.formatting import readable_bytes
 from ...scenario.arm import Arm
+from ...scenario.controls import synchronous
 from ...scenario.derived import message_bytes, parameter_bytes
 from ...scenario.overrides import ScenarioDict
-from ...sim.state.recipe import Recipe
+from ...timing.state.recipe import Recipe
 
 RANKS = (32, 16, 8, 4, 2, 1)
 """The ranks of PowerSGD, from the most accurate to the smallest."""

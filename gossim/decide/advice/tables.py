@@ -10,7 +10,7 @@ import numpy as np
 from ...analysis.comparisons.significance import fewest_seeds
 from ...analysis.measures.censored import median
 from ...analysis.text.rendering import ShownTable
-from ...formatting import format_3_digits
+from ...base.formatting import format_3_digits
 from .candidates import Change
 from .outcome import AdviceResults
 

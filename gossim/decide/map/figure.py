@@ -11,7 +11,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.patches import Patch, Rectangle
 
-from ...formatting import counted
+from ...base.formatting import counted
 from ...plots.drawing.layout import finish_figure
 from ...plots.names import as_text, shorten_text, verbatim, wrap_text
 from ...plots.style import SLIDE_INCHES, inches, points, style

@@ -7,12 +7,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from ...errors import InputError
-from ...estimates.cost import mean_gradient_s
-from ...estimates.limits import require_feasible
-from ...formatting import round_significant
+from ...base.errors import InputError
+from ...base.formatting import round_significant
+from ...base.process.call_cache import warn_once
 from ...problems.data.csv import CSV
-from ...process.call_cache import warn_once
+from ...scenario.estimates.cost import mean_gradient_s
+from ...scenario.estimates.limits import require_feasible
 from ...scenario.overrides import ScenarioDict, overlapping_keys, plain_copy, set_path
 from ...scenario.scenario import Scenario
 from ...scenario.yaml_file import read_scenario

@@ -14,11 +14,11 @@ from matplotlib.patches import Patch
 
 from ...algorithms import ALGORITHMS
 from ...analysis.measures.censored import median
-from ...controls.names import CONTROLS, NO_COMMUNICATION, SYNCHRONOUS
-from ...formatting import format_3_digits
+from ...base.formatting import format_3_digits
 from ...plots.drawing.layout import finish_figure
 from ...plots.names import as_text
 from ...plots.style import inches, points, style
+from ...scenario.controls.names import CONTROLS, NO_COMMUNICATION, SYNCHRONOUS
 from ...scenario.overrides import get_path
 from ..family_colours import GOSSIP_COLOUR, LOCAL_COLOUR, SYNCHRONOUS_COLOUR
 from ..study.score import Score, Scores, order

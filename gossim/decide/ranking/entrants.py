@@ -9,8 +9,8 @@ from functools import cache
 from pathlib import Path
 
 from ...algorithms import ALGORITHMS, Algorithm
-from ...errors import InputError, did_you_mean, error_line
-from ...process.global_rng import import_seeded
+from ...base.errors import InputError, did_you_mean, error_line
+from ...base.process.global_rng import import_seeded
 from ...scenario.hints import variant_hint
 from ...scenario.modules import read_and_import
 from ...scenario.overrides import ScenarioDict, get_path, set_path

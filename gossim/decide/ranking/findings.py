@@ -13,8 +13,8 @@ from ...algorithms import ALGORITHMS
 from ...analysis.comparisons.communication import against_controls
 from ...analysis.comparisons.significance import MAX_SEEDS, Standing, Verdict, compare_times, seeds_range, spread
 from ...analysis.measures.censored import median
-from ...controls.names import BASELINES, WITHOUT_COMMUNICATION
-from ...formatting import format_3_digits, round_significant
+from ...base.formatting import format_3_digits, round_significant
+from ...scenario.controls.names import BASELINES, WITHOUT_COMMUNICATION
 from ..study.score import FINAL_LOSS, SCORE, SCREENING, Score, Scores, order, search_key, search_order
 from .leads import attribution, leads
 from .rules import Rules, Stored

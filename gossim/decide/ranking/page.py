@@ -11,16 +11,16 @@ from string import Template
 
 from ...analysis.comparisons.significance import Standing, Verdict
 from ...analysis.measures.censored import median
-from ...controls.names import CONTROLS
-from ...files import yaml12
-from ...files.file_names import FileNames
-from ...formatting import format_3_digits
+from ...base.files import yaml12
+from ...base.files.file_names import FileNames
+from ...base.formatting import format_3_digits
 from ...plots.figure_files import render
 from ...report.page import asset
+from ...scenario.controls.names import CONTROLS
 from ...scenario.overrides import LEARNING_RATE, ScenarioDict, get_path
 from ...scenario.variant_names import format_values
-from ...settings import Target
 from ...tables.kept_files import kept_in
+from ...timing.settings import Target
 from ..study.score import SCORE, SCREENING, Score, Scores, order, search_order
 from .chart import draw_chart
 from .findings import format_screening, format_time, further, places, screening_quality, summary

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ...analysis.measures.target import is_higher_better
 from ...analysis.measures.trivial_predictor import held_out_scores, scorable_data
-from ...formatting import format_3_digits
+from ...base.formatting import format_3_digits
 from ...problems.scoring.metrics import of_mean_model
 from ...scenario.scenario import Scenario
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from ...errors import InputError, RunError, located_error
-from ...process.signals import raise_if_interrupted
+from ...base.errors import InputError, RunError, located_error
+from ...base.process.signals import raise_if_interrupted
 from ...scenario.overrides import ScenarioDict
 from .axes import Grid
 from .score import SCORE, SCREENING, TUNING, Score

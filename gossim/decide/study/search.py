@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...formatting import round_significant
+from ...base.formatting import round_significant
 from ...runner.tuning.widening import MAX_ROUNDS
 from ...scenario.overrides import LEARNING_RATE, ScenarioDict
 from .axes import MOMENTUM, Axis, Grid

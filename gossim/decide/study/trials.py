@@ -9,7 +9,8 @@ from typing import Any
 import numpy as np
 
 from ...analysis.measures.summary import TIME_TO_MODEL
-from ...errors import InputError
+from ...base.errors import InputError
+from ...base.validation.violations import violations
 from ...runner.tuning.criteria import trial_criteria
 from ...runner.tuning.early_stopping import UNBOUNDED, TrialBatch, run_batch_locally
 from ...runner.tuning.search import SortKey
@@ -18,8 +19,7 @@ from ...scenario.arm import Arm
 from ...scenario.overrides import ScenarioDict, merged_arm, plain_copy, set_path
 from ...scenario.scenario import Scenario
 from ...scenario.warnings import scenario_warnings
-from ...schema.violations import violations
-from ...settings import Settings
+from ...timing.settings import Settings
 from .score import AT_TARGET, BYTES_TO_MODEL, FINAL_LOSS, Score
 
 CLUSTER_SECTIONS = ("compute", "network", "faults")

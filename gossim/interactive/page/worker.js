@@ -38,7 +38,7 @@ async function load() {
   pyodide.unpackArchive(archive, "zip", {extractDir: pyodide.runPython("import site; site.getsitepackages()[0]")})
   report(AFTER.unpack)
   pyodide.runPython("import sys; sys.dont_write_bytecode = True")
-  pyodide.pyimport("gossim.process.gc_control").reduce_gc_frequency()
+  pyodide.pyimport("gossim.base.process.gc_control").reduce_gc_frequency()
   const {respond} = pyodide.pyimport("gossim.interactive.browser")
   report(AFTER.import)
   return respond

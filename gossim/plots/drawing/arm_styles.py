@@ -15,8 +15,8 @@ from ...analysis.measures.records import SweepData
 from ...scenario.arm import Arm
 from ...scenario.sources import reject_as_results
 from ...scenario.variant_names import varied_values
-from ...settings.probe_grid import GOLDEN
 from ...tables.run_data import RunData
+from ...timing.settings.probe_grid import GOLDEN
 from ..style import points
 
 Colour = tuple[float, ...]

@@ -8,8 +8,8 @@ from copy import copy
 import numpy as np
 import pandas as pd
 
-from ...settings.measure_names import MEAN_DISTANCE
 from ...tables.run_data import RunData
+from ...timing.settings.measure_names import MEAN_DISTANCE
 
 MAX_DRAWN_PROBES = 5000
 """The maximum number of probes plotted per arm and seed, roughly the width of a large figure in pixels."""

@@ -17,8 +17,8 @@ from ...algorithms.dpsgd import DPSGD
 from ...algorithms.gosgd_pull import GoSGDPull
 from ...algorithms.gosgd_push import GoSGDPush
 from ...algorithms.local_sgd import LocalSGD
+from ...base.errors import InputError
 from ...cluster.durations import ScipyDistribution
-from ...errors import InputError
 from ...optimizers.schedules import Constant
 from ...optimizers.sgd import SGDSettings
 from ...problems.models.noise import Noise

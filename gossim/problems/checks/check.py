@@ -15,8 +15,8 @@ from typing import NamedTuple
 import torch
 from torch import nn
 
-from ...errors import InputError, error_line
-from ...process.global_rng import GLOBAL_RNG_LOCK
+from ...base.errors import InputError, error_line
+from ...base.process.global_rng import GLOBAL_RNG_LOCK
 from ..counter_random import normals
 from ..device import is_gpu, repeatable
 from ..gradients.generators import generator_moved_by

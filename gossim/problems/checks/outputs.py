@@ -7,7 +7,7 @@ from operator import itemgetter
 
 import torch
 
-from ...errors import InputError
+from ...base.errors import InputError
 from ..gradients.rounding import confirmed
 from ..gradients.supervised import SupervisedProblem
 from ..sampling.samples import map_inputs

@@ -11,10 +11,10 @@ from typing import Any
 
 import numpy as np
 
-from ...errors import InputError
-from ...files import trust
-from ...limits import SPLIT_SAMPLES
-from ...schema.violations import truncated_yaml
+from ...base.errors import InputError
+from ...base.files import trust
+from ...base.limits import SPLIT_SAMPLES
+from ...base.validation.violations import truncated_yaml
 from ..task import Task
 from ._base import TEST_SHARE
 from ._columns import column_ranks, respellings

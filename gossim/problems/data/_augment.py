@@ -7,8 +7,8 @@ from typing import Any, NamedTuple
 
 from pydantic import model_validator
 
-from ...schema.fields import Count, Frozen, Index
-from ...schema.violations import broken_at, rule_error
+from ...base.validation.fields import Count, Frozen, Index
+from ...base.validation.violations import broken_at, rule_error
 
 
 class Augment(Frozen):

@@ -11,11 +11,11 @@ from typing import ClassVar, Self
 import numpy as np
 from pydantic import model_validator
 
-from ...errors import InputError
-from ...process.call_cache import call_cache
-from ...process.global_rng import GLOBAL_RNG_LOCK
-from ...schema.fields import Frozen
-from ...schema.violations import broken_at
+from ...base.errors import InputError
+from ...base.process.call_cache import call_cache
+from ...base.process.global_rng import GLOBAL_RNG_LOCK
+from ...base.validation.fields import Frozen
+from ...base.validation.violations import broken_at
 from ..partition import IID, AnyPartition, WorkerSamples
 from ..task import Task
 from ._conversion import is_mapped

@@ -6,8 +6,8 @@ from typing import ClassVar
 
 import numpy as np
 
-from ...errors import InputError
-from ...schema.fields import Count
+from ...base.errors import InputError
+from ...base.validation.fields import Count
 from ..task import Task
 from ._base import TEST_SHARE, ReadSpec
 from ._dataset import Dataset

@@ -17,10 +17,10 @@ import torch
 from torch.overrides import TorchFunctionMode
 from torch.utils.data import default_collate
 
-from ...errors import InputError, error_line
-from ...formatting import join_truncated
-from ...process.activity import report_activity
-from ...process.pickles import ByContent
+from ...base.errors import InputError, error_line
+from ...base.formatting import join_truncated
+from ...base.process.activity import report_activity
+from ...base.process.pickles import ByContent
 from ..indices import derived_keys
 from ..task import Task
 from ..threads import one_thread

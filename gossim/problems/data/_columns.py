@@ -9,7 +9,7 @@ from decimal import Decimal
 
 import numpy as np
 
-from ...errors import InputError
+from ...base.errors import InputError
 from ...readers.text.header import fold_name
 from ...readers.text.numerals import number_or_nan
 from ._dataset import Dataset

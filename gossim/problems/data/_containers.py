@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from ...process.global_rng import seeded
+from ...base.process.global_rng import seeded
 from ._conversion import to_array
 from ._loaders import is_loader
 

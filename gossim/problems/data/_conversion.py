@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from ...limits import DENSE_BYTES
+from ...base.limits import DENSE_BYTES
 from ._fields import pack
 
 WITH_STEP = "`problem.step` accepts any structure of tensors"

@@ -11,7 +11,7 @@ from typing import Any
 
 import numpy as np
 
-from ...errors import InputError
+from ...base.errors import InputError
 from ..task import Task
 from ._augment import Views
 from ._conversion import is_mapped

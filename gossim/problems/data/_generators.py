@@ -14,8 +14,8 @@ from typing import Any
 
 import numpy as np
 
-from ...process.global_rng import GLOBAL_RNG_LOCK
-from ...process.user_code import global_value
+from ...base.process.global_rng import GLOBAL_RNG_LOCK
+from ...base.process.user_code import global_value
 
 MAX_VISITED = 20_000
 MAX_CONTAINER_SIZE = 1000

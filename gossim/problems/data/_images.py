@@ -8,8 +8,8 @@ from typing import Annotated, Any, Self
 import numpy as np
 from pydantic import PlainValidator, model_validator
 
-from ...schema.fields import AS_TUPLE, Frozen, Probability, SomeProbability
-from ...schema.violations import broken_at, rule_error
+from ...base.validation.fields import AS_TUPLE, Frozen, Probability, SomeProbability
+from ...base.validation.violations import broken_at, rule_error
 from ._augment import Augment, Views
 from ._base import DataSpec
 from ._dataset import Dataset

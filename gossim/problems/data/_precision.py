@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from ...errors import InputError
+from ...base.errors import InputError
 from ._dataset import Dataset
 from ._fields import fields_of
 from ._on_demand import seen

@@ -16,8 +16,8 @@ from contextlib import suppress
 from functools import cache
 from typing import Any, NamedTuple
 
-from ...process.call_cache import at_end_of_call, call_cache, is_in_call, warn_once
-from ...process.children import end_with_parent, forking_beside_threads, kill_pool, this_process
+from ...base.process.call_cache import at_end_of_call, call_cache, is_in_call, warn_once
+from ...base.process.children import end_with_parent, forking_beside_threads, kill_pool, this_process
 
 Request = tuple[int, int]
 """The index of a sample, and the seed of its random transforms."""

@@ -11,7 +11,7 @@ from typing import Any
 
 import numpy as np
 
-from ...errors import InputError, error_line
+from ...base.errors import InputError, error_line
 from ..indices import derived_keys
 from ._conversion import different_shapes, from_samples, inputs_and_target, snapshot, unused_keys
 from ._fields import fields_of

@@ -8,9 +8,9 @@ from typing import Annotated, Any, Literal
 import numpy as np
 from pydantic import PlainValidator
 
-from ...errors import InputError
-from ...schema.fields import Positive
-from ...schema.violations import rule_error
+from ...base.errors import InputError
+from ...base.validation.fields import Positive
+from ...base.validation.violations import rule_error
 from ..task import Task
 
 NAMES = ("validation", "valid", "val", "dev")

@@ -12,9 +12,9 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ...errors import InputError
-from ...process.activity import report_activity
-from ...rng import Purpose, stream
+from ...base.errors import InputError
+from ...base.process.activity import report_activity
+from ...base.rng import Purpose, stream
 from ..indices import in_order
 from ._fields import main_field
 from ._generators import reachable

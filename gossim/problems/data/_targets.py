@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...errors import InputError
-from ...process.call_cache import call_cache
+from ...base.errors import InputError
+from ...base.process.call_cache import call_cache
 from ...readers.text.header import fold_name
 from ..task import Task
 

@@ -9,7 +9,7 @@ import numpy as np
 import torch
 from torch.utils import _pytree, data
 
-from ...process.global_rng import seeded
+from ...base.process.global_rng import seeded
 from ._conversion import LABEL_KEYS, to_array
 
 

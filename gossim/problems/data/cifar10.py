@@ -9,12 +9,12 @@ from typing import Annotated, ClassVar, Literal, Self
 import numpy as np
 from pydantic import model_validator
 
-from ...errors import InputError
-from ...files.atomic import atomic_path, make_folder
-from ...files.trust import downloader
-from ...schema.bounds import Bounds
-from ...schema.fields import FileName
-from ...schema.violations import broken_at
+from ...base.errors import InputError
+from ...base.files.atomic import atomic_path, make_folder
+from ...base.files.trust import downloader
+from ...base.validation.bounds import Bounds
+from ...base.validation.fields import FileName
+from ...base.validation.violations import broken_at
 from ._augment import Augment
 from ._dataset import Dataset
 from ._images import ImageSpec, Standardize

@@ -9,9 +9,9 @@ from typing import ClassVar, Literal
 
 import numpy as np
 
-from ...errors import InputError
-from ...files.trust import downloader
-from ...schema.fields import FileName
+from ...base.errors import InputError
+from ...base.files.trust import downloader
+from ...base.validation.fields import FileName
 from ._dataset import Dataset
 from ._images import ImageSpec
 

@@ -8,10 +8,10 @@ from typing import Any, Literal
 
 import numpy as np
 
-from ...errors import InputError, error_line
-from ...limits import DENSE_BYTES
+from ...base.errors import InputError, error_line
+from ...base.limits import DENSE_BYTES
+from ...base.validation.fields import FileName
 from ...readers.from_file import cache_by_file
-from ...schema.fields import FileName
 from ._arrays import file_version, from_arrays, require_readable
 from ._base import ReadSpec
 from ._columns import standardize_columns

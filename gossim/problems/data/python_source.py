@@ -9,7 +9,7 @@ from typing import ClassVar, Literal
 
 import numpy as np
 
-from ...errors import InputError
+from ...base.errors import InputError
 from ._bytes import BytesSpec, windows
 from ._dataset import Dataset
 

@@ -7,9 +7,9 @@ from typing import ClassVar, Literal
 
 import numpy as np
 
-from ...errors import InputError
+from ...base.errors import InputError
+from ...base.validation.fields import FileName
 from ...readers.text.cells import is_utf16
-from ...schema.fields import FileName
 from ._arrays import file_version, require_readable
 from ._bytes import BytesSpec, windows
 from ._dataset import Dataset

@@ -13,10 +13,10 @@ from typing import Any
 import torch
 from torch import nn
 
-from ...errors import CachedDrawsError, InputError, error_line
-from ...process.call_cache import warn_once
-from ...process.copies import COPIES
-from ...process.global_rng import seeded
+from ...base.errors import CachedDrawsError, InputError, error_line
+from ...base.process.call_cache import warn_once
+from ...base.process.copies import COPIES
+from ...base.process.global_rng import seeded
 from ..data import Dataset
 from ..device import is_gpu
 from ..sampling.samples import IGNORED, Inputs, Samples, main_input, map_inputs

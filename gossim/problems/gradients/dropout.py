@@ -12,7 +12,7 @@ from contextlib import AbstractContextManager, nullcontext
 import torch
 from torch import nn
 
-from ...process.global_rng import seeded, torch_seeded
+from ...base.process.global_rng import seeded, torch_seeded
 from ..counter_random import mix, uniforms
 from .layers import require_supported_layers
 from .norms import replace_layer

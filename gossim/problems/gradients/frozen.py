@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 import torch
 from torch import nn
 
-from ...process.call_cache import call_cache
+from ...base.process.call_cache import call_cache
 
 Copied = TypeVar("Copied")
 

@@ -9,10 +9,10 @@ from typing import Any, TypeVar
 import numpy as np
 import torch
 
-from ...errors import CachedDrawsError
-from ...process.global_rng import seeded
-from ...rng import Purpose
-from ...rng import key as key_of
+from ...base.errors import CachedDrawsError
+from ...base.process.global_rng import seeded
+from ...base.rng import Purpose
+from ...base.rng import key as key_of
 
 Returned = TypeVar("Returned")
 

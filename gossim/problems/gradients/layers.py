@@ -12,9 +12,9 @@ from torch.nn.utils.prune import BasePruningMethod
 from torch.nn.utils.spectral_norm import SpectralNorm
 from torch.nn.utils.weight_norm import WeightNorm
 
-from ...errors import InputError
-from ...process.call_cache import warn_once
-from ...process.user_code import members_of
+from ...base.errors import InputError
+from ...base.process.call_cache import warn_once
+from ...base.process.user_code import members_of
 from .norms import KINDS, can_be_frozen, freeze, is_frozen
 
 HOOKS = ("_forward_hooks", "_forward_pre_hooks", "_backward_hooks", "_backward_pre_hooks")

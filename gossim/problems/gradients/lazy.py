@@ -11,7 +11,7 @@ import torch
 from torch import nn
 from torch.nn.modules.lazy import LazyModuleMixin
 
-from ...errors import InputError, error_line
+from ...base.errors import InputError, error_line
 from .layers import layer_name
 
 

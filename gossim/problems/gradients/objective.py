@@ -14,8 +14,8 @@ from torch import nn
 from torch.func import functional_call
 from torch.nn.functional import pad
 
-from ...errors import InputError
-from ...process.global_rng import seeded
+from ...base.errors import InputError
+from ...base.process.global_rng import seeded
 from ..sampling.samples import IGNORED, Inputs, main_input, map_inputs
 from ..scoring.arranged import as_classes, as_numbers, without_ignored
 from ..scoring.losses import CrossEntropy, CustomLoss, Loss, Step, described, scored_samples

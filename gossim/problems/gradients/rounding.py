@@ -11,7 +11,7 @@ from typing import NamedTuple, Protocol, Self, TypeVar
 
 import torch
 
-from ...errors import InputError, error_line
+from ...base.errors import InputError, error_line
 from ..counter_random import normals
 from ..problem import Problem
 from ..threads import one_thread

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple, TypeVar
 import torch
 from torch import nn
 
-from ...errors import InputError, RunError, error_line
+from ...base.errors import InputError, RunError, error_line
 from ..device import is_gpu
 from ..sampling.samples import Inputs, map_inputs
 from ..threads import one_thread

@@ -11,8 +11,8 @@ from typing import Any
 import torch
 from torch import nn
 
-from ...process.call_cache import warn_once
-from ...process.global_rng import seeded
+from ...base.process.call_cache import warn_once
+from ...base.process.global_rng import seeded
 from ..sampling.samples import Inputs, Samples, map_inputs
 from ..tolerance import is_close
 from .objective import Convention, tensors_in

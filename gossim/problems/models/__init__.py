@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from ...schema.by_file import classes_by_file
-from ...schema.chosen import ChosenBy
+from ...base.validation.by_file import classes_by_file
+from ...base.validation.chosen import ChosenBy
 from ._base import ModelSpec
 from ._factory import Factory
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, ClassVar
 
-from ...schema.fields import Frozen
+from ...base.validation.fields import Frozen
 from ..task import Task
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from pydantic import ConfigDict
 
-from ...errors import InputError, error_line
+from ...base.errors import InputError, error_line
 from ..imported import import_named
 from ..task import Task
 from ._base import ModelSpec

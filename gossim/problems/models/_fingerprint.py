@@ -18,7 +18,7 @@ import numpy as np
 import torch
 from torch import nn
 
-from ...process.global_rng import GLOBAL_RNG_LOCK
+from ...base.process.global_rng import GLOBAL_RNG_LOCK
 from ..threads import one_thread
 from ..tolerance import dense_parts
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from ...schema.fields import Count
+from ...base.validation.fields import Count
 from ..points import Points
 from ._base import ModelSpec
 

@@ -6,8 +6,8 @@ from typing import ClassVar, Literal
 
 from pydantic import model_validator
 
-from ...rng import Purpose
-from ...schema.fields import Count
+from ...base.rng import Purpose
+from ...base.validation.fields import Count
 from ..points import AnyPoints, Points, shape_of
 from ._formula import Formula
 

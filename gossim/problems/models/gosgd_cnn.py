@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, ClassVar, Literal
 
-from ...schema.fields import Fraction01
+from ...base.validation.fields import Fraction01
 from ..task import Task
 from ._base import ModelSpec, channels_last
 

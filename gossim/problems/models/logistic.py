@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Literal
 
-from ...errors import InputError
+from ...base.errors import InputError
 from ..task import Task
 from ._base import ModelSpec
 

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, ClassVar, Literal
 
 from pydantic import model_validator
 
-from ...schema.fields import Count, Fraction01
-from ...schema.violations import broken_at
+from ...base.validation.fields import Count, Fraction01
+from ...base.validation.violations import broken_at
 from ..task import Task
 from ._base import ModelSpec, channels_last
 

@@ -6,7 +6,7 @@ import itertools
 import math
 from typing import TYPE_CHECKING, Literal
 
-from ...schema.fields import Counts, Fraction01
+from ...base.validation.fields import Counts, Fraction01
 from ._base import ModelSpec
 
 if TYPE_CHECKING:

@@ -7,10 +7,10 @@ from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import ConfigDict, model_validator
 
-from ...errors import InputError
-from ...rng import Purpose
-from ...schema.fields import must
-from ...schema.violations import broken_at
+from ...base.errors import InputError
+from ...base.rng import Purpose
+from ...base.validation.fields import must
+from ...base.validation.violations import broken_at
 from ..imported import import_named
 from ..points import AnyPoints, Points
 from ._formula import Formula

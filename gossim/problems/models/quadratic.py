@@ -7,11 +7,11 @@ from typing import Annotated, ClassVar, Literal
 import numpy as np
 from pydantic import model_validator
 
-from ...files import trust
-from ...rng import Purpose
-from ...schema.bounds import Bounds
-from ...schema.fields import Count, NonNegative
-from ...schema.violations import broken_at
+from ...base.files import trust
+from ...base.rng import Purpose
+from ...base.validation.bounds import Bounds
+from ...base.validation.fields import Count, NonNegative
+from ...base.validation.violations import broken_at
 from ..points import AnyPoints, Drawn, Points, Spaced, array_of, shape_of
 from ._formula import Formula
 

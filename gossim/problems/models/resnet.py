@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Literal
 
 from pydantic import model_validator
 
-from ...schema.fields import Count
-from ...schema.violations import broken_at
+from ...base.validation.fields import Count
+from ...base.validation.violations import broken_at
 from ..task import Task
 from ._base import ModelSpec, channels_last
 

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 import numpy as np
 import torch
 
-from ...errors import RunError
+from ...base.errors import RunError
 from ..data._dataset import torch_type
 from ..indices import SampleIndices, in_order
 

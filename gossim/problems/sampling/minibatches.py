@@ -9,8 +9,8 @@ from typing import Literal, NamedTuple
 
 import numpy as np
 
-from ...errors import InputError
-from ...rng import Purpose, key, stream
+from ...base.errors import InputError
+from ...base.rng import Purpose, key, stream
 from ..indices import SampleIndices, derived_keys, in_order, shuffled
 from ..partition import RedrawnShare, WorkerSamples
 from ..problem import Numbers

@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 import torch
 from torch.nn.functional import cross_entropy, mse_loss
 
-from ...errors import InputError, error_line
+from ...base.errors import InputError, error_line
 from ..imported import function_of_outputs, ignored_label, loss_option
 from ..sampling.samples import IGNORED
 from ..tolerance import InFloat64, is_close

@@ -12,9 +12,9 @@ from typing import IO
 
 import numpy as np
 
-from ...errors import InputError
-from ...files.guards import require_regular_file
-from ...limits import ARRAY_NUMBERS, ARRAYS_IN_FILE
+from ...base.errors import InputError
+from ...base.files.guards import require_regular_file
+from ...base.limits import ARRAY_NUMBERS, ARRAYS_IN_FILE
 
 
 @contextmanager

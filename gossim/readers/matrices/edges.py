@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
-from ...errors import InputError
-from ...limits import EDGE_LIST_CELLS
+from ...base.errors import InputError
+from ...base.limits import EDGE_LIST_CELLS
 from ..from_file import Reading, cache_by_file
 from ..text.cells import Line, TableText, require_table_size
 from ..text.header import HEADER_SEARCH_LINES, fold_name

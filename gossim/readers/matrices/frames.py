@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ...errors import InputError
+from ...base.errors import InputError
 from ..text.header import fold_name
 from .edges import endpoint_columns, reject_adjacency_matrix, weight_column
 from .entries import SparseMatrix

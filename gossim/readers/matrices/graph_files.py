@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from xml.etree import ElementTree
 
-from ...errors import InputError
-from ...limits import GRAPH_BYTES, GRAPH_NESTING
+from ...base.errors import InputError
+from ...base.limits import GRAPH_BYTES, GRAPH_NESTING
 from ..from_file import cache_by_file
 from ..text.cells import decode_file, require_file_size
 from .labels import Labelled, worker_order

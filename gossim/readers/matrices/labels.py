@@ -11,8 +11,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import combinations
 from typing import Generic, NamedTuple, Protocol, TypeVar, runtime_checkable
 
-from ...errors import InputError
-from ...formatting import join_truncated
+from ...base.errors import InputError
+from ...base.formatting import join_truncated
 from ..text.header import fold_name
 from ..text.numerals import number_or_nan
 

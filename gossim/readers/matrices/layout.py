@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ...errors import InputError
+from ...base.errors import InputError
 from ..text.cells import Line
 from ..text.numerals import is_failed_number, number_or_nan, readings, without_unit
 from ..text.table import SUMMARY

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple, TypeVar
 
-from ...errors import InputError
-from ...formatting import join_truncated
-from ...limits import LINK_MATRIX_CELLS, YAML_CHARACTERS
-from ...schema.unit_names import UNITS, normalise_unit, unit_key
+from ...base.errors import InputError
+from ...base.formatting import join_truncated
+from ...base.limits import LINK_MATRIX_CELLS, YAML_CHARACTERS
+from ...base.validation.unit_names import UNITS, normalise_unit, unit_key
 from ..formats import Content, contents_of
 from ..from_file import Reading, cache_by_file
 from ..hints import KEYS, HintStyle

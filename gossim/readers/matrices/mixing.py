@@ -9,9 +9,9 @@ from typing import Any
 
 import numpy as np
 
-from ...errors import InputError
-from ...limits import MIXING_ROWS, MIXING_SEQUENCE, MIXING_TABLE_CELLS, MIXING_WEIGHTS
-from ...schema.fields import LARGEST_NUMBER
+from ...base.errors import InputError
+from ...base.limits import MIXING_ROWS, MIXING_SEQUENCE, MIXING_TABLE_CELLS, MIXING_WEIGHTS
+from ...base.validation.fields import LARGEST_NUMBER
 from ..from_file import Reading, cache_by_file
 from ..text.cells import Line, TableText, require_table_size, without_trailing_comment
 from ..text.numerals import Rule, is_failed_number, number_or_nan, numbers_in, readings, require

@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import zlib
 
-from ...errors import InputError
+from ...base.errors import InputError
 
 PACKED = "packed:"
 """The start of a packed string. It continues with base64 of zlib of the content."""

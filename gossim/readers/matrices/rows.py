@@ -7,11 +7,11 @@ from typing import Annotated, Any
 
 from pydantic import AfterValidator, Discriminator, Tag
 
-from ...errors import InputError
-from ...limits import LINK_MATRIX_CELLS
-from ...schema.fields import AS_TUPLE, FileName, Quantity
-from ...schema.quantities import in_unit
-from ...schema.unit_names import UNITS, unit_key
+from ...base.errors import InputError
+from ...base.limits import LINK_MATRIX_CELLS
+from ...base.validation.fields import AS_TUPLE, FileName, Quantity
+from ...base.validation.quantities import in_unit
+from ...base.validation.unit_names import UNITS, unit_key
 from ..from_file import Reading
 from ..text.numerals import POSITIVE, SECONDS, require
 from .matrix import Matrix, MatrixChoices, assumed_unit, matrix_name, mirrors_zeros, read_matrix

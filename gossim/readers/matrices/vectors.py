@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...errors import InputError, did_you_mean
-from ...limits import VALUE_CELLS
+from ...base.errors import InputError, did_you_mean
+from ...base.limits import VALUE_CELLS
 from ..from_file import Reading, cache_by_file
 from ..text.cells import Line, TableText, require_table_size, without_trailing_comment
 from ..text.header import HEADER_SEARCH_LINES, ColumnSpec, fold_name

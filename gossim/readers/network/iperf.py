@@ -12,8 +12,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from ...errors import InputError
-from ...formatting import counted, readable_rate
+from ...base.errors import InputError
+from ...base.formatting import counted, readable_rate
 from ..from_file import within_memory
 from ..read_report import ReadReport
 from ..text.cells import decode_file, text_lines

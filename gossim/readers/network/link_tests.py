@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from statistics import median
 from typing import NamedTuple
 
-from ...formatting import readable_rate, readable_time
+from ...base.formatting import readable_rate, readable_time
 from ..hints import HintStyle
 from ..read_report import REPEAT_FACTOR, ReadReport
 from .iperf import read_iperf

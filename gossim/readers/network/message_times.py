@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from statistics import median
 from typing import NamedTuple
 
-from ...errors import InputError, did_you_mean
-from ...formatting import counted, join_truncated
+from ...base.errors import InputError, did_you_mean
+from ...base.formatting import counted, join_truncated
 from ..formats import Content, contents_of
 from ..from_file import Reading, cache_by_file
 from ..hints import KEYS, HintStyle

@@ -14,9 +14,9 @@ from functools import lru_cache
 from statistics import fmean, median
 from typing import NamedTuple
 
-from ...errors import InputError
-from ...formatting import readable_time
-from ...schema.unit_names import UNITS, normalise_unit, time_unit_key
+from ...base.errors import InputError
+from ...base.formatting import readable_time
+from ...base.validation.unit_names import UNITS, normalise_unit, time_unit_key
 from ..from_file import within_memory
 from ..hints import HintStyle
 from ..read_report import ReadReport

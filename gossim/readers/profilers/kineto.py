@@ -13,10 +13,10 @@ from typing import Any
 
 import numpy as np
 
-from ...errors import InputError
-from ...files.guards import require_regular_file
-from ...limits import TRACE_BYTES, TRACE_NESTING
-from ...schema.violations import truncated_yaml
+from ...base.errors import InputError
+from ...base.files.guards import require_regular_file
+from ...base.limits import TRACE_BYTES, TRACE_NESTING
+from ...base.validation.violations import truncated_yaml
 from ..from_file import within_memory
 from ..text.numerals import Rule, number_or_nan, require
 from .steps import DURATION, INSTANT, Profile, ProfiledStep, in_order, on_device

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
-from ...errors import InputError
-from ...schema.violations import truncated_yaml
+from ...base.errors import InputError
+from ...base.validation.violations import truncated_yaml
 from ..formats import require_log_size
 from ..from_file import within_memory
 from ..text.header import ColumnSpec

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
-from ...errors import InputError
+from ...base.errors import InputError
 from ..text.numerals import Rule
 
 DURATION = Rule("a number > 0", lambda x: 0 < x < 1e18)

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...errors import InputError
+from ...base.errors import InputError
 from ..read_report import ReadReport
 from ..text.numerals import number_or_nan
 from ..text.table import Table

@@ -9,7 +9,7 @@ from itertools import pairwise
 
 import numpy as np
 
-from ...formatting import join_truncated
+from ...base.formatting import join_truncated
 from ..hints import HintStyle
 from ..text.header import fold_name
 from ..text.numerals import readings

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import numpy as np
 
-from ...errors import InputError
-from ...formatting import readable_time
+from ...base.errors import InputError
+from ...base.formatting import readable_time
 from ..read_report import ReadReport
 from ..text.column_units import stem
 from .by_worker import Source, StepRows

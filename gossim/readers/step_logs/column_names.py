@@ -9,8 +9,8 @@ from functools import lru_cache
 from pathlib import Path
 from typing import NamedTuple
 
-from ...schema.quantities import STEPS_PER_S
-from ...schema.unit_names import normalise_unit, time_unit_key
+from ...base.validation.quantities import STEPS_PER_S
+from ...base.validation.unit_names import normalise_unit, time_unit_key
 from ..text.header import ColumnSpec, fold_name
 from ..text.numerals import readings
 

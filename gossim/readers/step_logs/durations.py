@@ -7,9 +7,9 @@ from itertools import compress
 
 import numpy as np
 
-from ...errors import InputError, did_you_mean
-from ...formatting import readable_time
-from ...schema.quantities import WITH_UNIT, step_seconds
+from ...base.errors import InputError, did_you_mean
+from ...base.formatting import readable_time
+from ...base.validation.quantities import WITH_UNIT, step_seconds
 from .by_worker import Source, StepRows, Steps, clock_in
 from .checks import mixed_batch_sizes, rises_like_a_clock, step_log_warnings
 from .clock import Comparison, Readings, compare

@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from ...errors import InputError, did_you_mean
-from ...formatting import join_truncated, readable_time
+from ...base.errors import InputError, did_you_mean
+from ...base.formatting import join_truncated, readable_time
 from ..read_report import ReadReport
 from ..text.cells import Line
 from ..text.numerals import readings

@@ -6,9 +6,9 @@ import re
 from collections.abc import Sequence
 from itertools import islice
 
-from ...errors import InputError
-from ...formatting import join_truncated
-from ...limits import LOG_CELLS, LOG_COLUMNS
+from ...base.errors import InputError
+from ...base.formatting import join_truncated
+from ...base.limits import LOG_CELLS, LOG_COLUMNS
 from ..formats import require_log_size
 from ..read_report import ReadReport
 from ..text.cells import SEPARATORS, TableText, decode_file, text_lines

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from decimal import Decimal
 from typing import NamedTuple
 
-from ...errors import InputError, did_you_mean
-from ...formatting import join_truncated
+from ...base.errors import InputError, did_you_mean
+from ...base.formatting import join_truncated
 from ..read_report import ReadReport
 from ..text.header import fold_name
 from ..text.numerals import RANK

@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from pydantic import AfterValidator
 
-from ...schema.unit_names import SIZE, TIME, UNITS, normalise_unit, size_unit_key, time_unit_key, unit_key
-from ...schema.violations import rule_error
+from ...base.validation.unit_names import SIZE, TIME, UNITS, normalise_unit, size_unit_key, time_unit_key, unit_key
+from ...base.validation.violations import rule_error
 
 SAMPLES = re.compile("samples?|images?|img|examples?|items?|inference|records?")
 GRADIENTS = re.compile("gradients?|steps?|iterations?|iter|it|batch|minibatch")

@@ -7,10 +7,10 @@ import re
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
-from ...errors import InputError
-from ...schema.fields import LARGEST_NUMBER, SMALLEST_NUMBER
-from ...schema.quantities import WITH_UNIT
-from ...schema.unit_names import size_unit_key, unit_key
+from ...base.errors import InputError
+from ...base.validation.fields import LARGEST_NUMBER, SMALLEST_NUMBER
+from ...base.validation.quantities import WITH_UNIT
+from ...base.validation.unit_names import size_unit_key, unit_key
 
 
 class Rule(NamedTuple):

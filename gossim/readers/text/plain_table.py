@@ -11,7 +11,7 @@ from typing import Any, TextIO
 
 import numpy as np
 
-from ...limits import LINE_CHARACTERS, SAMPLES_BYTES
+from ...base.limits import LINE_CHARACTERS, SAMPLES_BYTES
 from ..from_file import within_memory
 from .cells import require_file_size
 from .numerals import Rule, numbers_in, without_unit

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Sequence
 from functools import partial
 from itertools import compress, pairwise
 
-from ...errors import InputError
-from ...schema.unit_names import SIZE, UNITS, size_unit_key, unit_key
+from ...base.errors import InputError
+from ...base.validation.unit_names import SIZE, UNITS, size_unit_key, unit_key
 from .cells import Line, TableText
 from .column_units import GRADIENTS, is_unitless_name, stated_units, unit_mismatch
 from .header import ColumnError, ColumnSpec, find_header

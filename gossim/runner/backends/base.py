@@ -9,12 +9,12 @@ from collections.abc import Callable, Generator, Mapping, Sequence
 from concurrent.futures import Executor, Future
 from typing import Any, NamedTuple, Protocol, Self
 
-from ...errors import InputError, RunError, error_line
-from ...estimates.device_choice import device_of_run
-from ...estimates.limits import ScenarioRejected
-from ...execute.planes import TrainingFactory
-from ...process.call_cache import one_call, warn_once
-from ...process.copies import UNKNOWN
+from ...base.errors import InputError, RunError, error_line
+from ...base.process.call_cache import one_call, warn_once
+from ...base.process.copies import UNKNOWN
+from ...numeric.planes import TrainingFactory
+from ...scenario.estimates.device_choice import device_of_run
+from ...scenario.estimates.limits import ScenarioRejected
 from ...scenario.inputs.value_hashes import is_ignored, is_value, label_of, source_of, without_values
 from ...scenario.scenario import Scenario
 from ...tables.manifest import TaskEntry

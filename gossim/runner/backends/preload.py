@@ -4,11 +4,11 @@
 
 from __future__ import annotations
 
-from ...process.gc_control import reduce_gc_frequency
+from ...base.process.gc_control import reduce_gc_frequency
 
 reduce_gc_frequency()  # first, because it speeds up the imports; forked processes inherit the setting
 
-from ...execute import batched, recorder, reference, runtime
+from ...numeric import batched, recorder, reference, runtime
 from ...problems import build
 from ...problems.checks import check
 from . import base

@@ -20,14 +20,14 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ...errors import InputError, RunError, error_line
-from ...estimates.grouping import MAX_RUNS
-from ...estimates.machine import cores, visible_gpus
-from ...process.activity import ProbeTimer, warn_of_slow_probes
-from ...process.call_cache import call_cache, use_process_wide_cache
-from ...process.children import end_with_parent, forking_beside_threads, kill_pool, this_process
-from ...process.signals import TERMINATION_SIGNALS, signal_blocked_in_children, signals_deferred
+from ...base.errors import InputError, RunError, error_line
+from ...base.process.activity import ProbeTimer, warn_of_slow_probes
+from ...base.process.call_cache import call_cache, use_process_wide_cache
+from ...base.process.children import end_with_parent, forking_beside_threads, kill_pool, this_process
+from ...base.process.signals import TERMINATION_SIGNALS, signal_blocked_in_children, signals_deferred
 from ...profiling import SHARES, NullStopwatch, Stopwatch
+from ...scenario.estimates.grouping import MAX_RUNS
+from ...scenario.estimates.machine import cores, visible_gpus
 from ...scenario.typed_code import define_code, packed_code
 from ..group import simulate_group
 from ..identity import list_changes

@@ -18,9 +18,9 @@ from unittest.mock import patch
 import ray
 from ray._private import ray_constants, services
 
-from ...errors import InputError, ProcessLost, error_line
-from ...estimates.machine import cores
-from ...process.signals import STOP_SIGNALS
+from ...base.errors import InputError, ProcessLost, error_line
+from ...base.process.signals import STOP_SIGNALS
+from ...scenario.estimates.machine import cores
 from ...scenario.warnings import log_warnings
 from .base import Backend
 

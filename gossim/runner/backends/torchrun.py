@@ -14,7 +14,7 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
-from ...errors import InputError, ProcessLost, error_line
+from ...base.errors import InputError, ProcessLost, error_line
 from ..progress import NoProgress, Progress
 from ..simulate import simulate
 from ..task import Resources, Task, TaskResult
@@ -142,7 +142,7 @@ def _take_part(order: SerializedTask, group: ProcessGroup) -> None:
 
 
 class ProcessGroup:
-    """The connection between torchrun's processes; see `gossim.execute.distributed.RowExchange`.
+    """The connection between torchrun's processes; see `gossim.numeric.distributed.RowExchange`.
 
     It uses gloo, so rows on a GPU are copied to the CPU first. A process that waits for longer than torch's time limit,
     half an hour, fails.

@@ -7,16 +7,16 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
+from ...base.process.call_cache import cached_for_object
 from ...cluster.network.section import NetworkSettings
-from ...execute.planes import NUMPY
+from ...numeric.planes import NUMPY
 from ...optimizers.from_torch import TorchSettings
 from ...problems.models._base import LARGE_ROW_BYTES
-from ...process.call_cache import cached_for_object
 from ...scenario.arm import Arm
 from ...scenario.defaults import NO_CLUSTER
 from ...scenario.derived import message_bytes, parameter_bytes, window_size
-from ...sim.inspection.effects import effects_of, is_self_contained
-from ...sim.world import World
+from ...timing.inspection.effects import effects_of, is_self_contained
+from ...timing.world import World
 from ..task import Task
 from .executor import NumpyMatrices, TorchMatrices
 from .world import LockstepWorld

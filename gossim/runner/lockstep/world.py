@@ -9,15 +9,15 @@ from typing import Any, NamedTuple, NoReturn
 
 import numpy as np
 
-from ...errors import error_line
+from ...base.errors import error_line
 from ...program import Op
-from ...sim.core.summary import Summary
-from ...sim.network.traffic import Exchange, exchange_of
-from ...sim.state.context import Context
-from ...sim.state.probe_stats import ByWorker
-from ...sim.state.protocols import Peers
-from ...sim.vectors.readings import Evaluate
-from ...sim.world import World
+from ...timing.core.summary import Summary
+from ...timing.network.traffic import Exchange, exchange_of
+from ...timing.state.context import Context
+from ...timing.state.probe_stats import ByWorker
+from ...timing.state.protocols import Peers
+from ...timing.vectors.readings import Evaluate
+from ...timing.world import World
 from .operations import Mixing, OutOfStep
 from .worker import CheckedRepresentative, CommonAllReduces
 

@@ -7,7 +7,7 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from ...process.copies import COPIES, SUFFIX
+from ...base.process.copies import COPIES, SUFFIX
 from ...scenario.inputs.input_hashes import inputs
 from ...scenario.inputs.value_hashes import ATTRIBUTE, compared_names, is_value, source_of, without_values
 from ...scenario.scenario import Scenario

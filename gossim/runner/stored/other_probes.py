@@ -8,16 +8,16 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from ...errors import InputError
-from ...process.call_cache import warn_once
+from ...base.errors import InputError
+from ...base.process.call_cache import warn_once
+from ...base.validation.violations import one_line
 from ...scenario.default_probes import EVERY, FINAL_TRAIN_SAMPLES, PROBE_KEYS
 from ...scenario.defaults import derived_values
 from ...scenario.overrides import get_path
 from ...scenario.scenario import Scenario
-from ...schema.violations import one_line
-from ...settings import Settings
 from ...tables.own_files import SCENARIO, TRIALS
 from ...tables.run_directory import RunDirectory
+from ...timing.settings import Settings
 
 
 def folders_with_scenario(path: Path) -> list[Path]:

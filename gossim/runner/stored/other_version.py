@@ -6,10 +6,10 @@ import shlex
 from collections.abc import Callable
 from pathlib import Path
 
-from ...errors import printable
-from ...files.lock import locked
-from ...formatting import joined
-from ...process.call_cache import warn_once
+from ...base.errors import printable
+from ...base.files.lock import locked
+from ...base.formatting import joined
+from ...base.process.call_cache import warn_once
 from ...tables.earlier_runs import is_moving, move_to_earlier
 from ...tables.layouts import SWEEP, TUNED_SWEEP, Layout
 from ..identity import versions

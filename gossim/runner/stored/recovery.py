@@ -10,9 +10,9 @@ from typing import Any
 
 import pandas as pd
 
-from ...columns import TABLES
-from ...errors import InputError
+from ...base.errors import InputError
 from ...scenario.scenario import Scenario
+from ...tables.columns import TABLES
 from ...tables.frames import table
 from ...tables.manifest import TaskEntry
 from ...tables.model_files import relative_path

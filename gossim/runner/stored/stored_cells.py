@@ -12,12 +12,12 @@ import pandas as pd
 from ...analysis.measures.cells import Cell
 from ...analysis.measures.records import SweepData
 from ...analysis.measures.run import diagnostics_at_point, measure_run
-from ...errors import InputError
-from ...files import yaml12
-from ...files.guards import path_errors
-from ...files.json_files import damaged
-from ...files.trust import Trust, trusting
-from ...files.written import is_as_written
+from ...base.errors import InputError
+from ...base.files import yaml12
+from ...base.files.guards import path_errors
+from ...base.files.json_files import damaged
+from ...base.files.trust import Trust, trusting
+from ...base.files.written import is_as_written
 from ...scenario.edits import Edits
 from ...scenario.sweep import Sweep
 from ...scenario.variant_names import folder_name

@@ -5,13 +5,13 @@ from __future__ import annotations
 import math
 from typing import Any, NamedTuple
 
-from ...errors import InputError, ScenarioError
+from ...base.errors import InputError, ScenarioError
 from ...optimizers.schedules import Custom, Scheduler
 from ...problems.data._splits import FOR_TRIALS
 from ...problems.scoring.metrics import SUBOPTIMALITY, on_part, part_of
 from ...scenario.overrides import ScenarioDict, difference
 from ...scenario.scenario import Scenario
-from ...settings import Settings
+from ...timing.settings import Settings
 
 LONGER = 1.5
 """The factor on the limits of trials that hold out data. With fewer samples, they reach a target later."""

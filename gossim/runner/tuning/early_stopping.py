@@ -19,18 +19,18 @@ from typing import NamedTuple
 import pandas as pd
 
 from ...analysis.measures.target import is_higher_better
-from ...errors import RunError
-from ...estimates.grouping import batching_key, groups_of
-from ...execute.planes import TrainingFactory, TrainingPlane
-from ...process.gc_control import gc_paused
-from ...process.memory import is_out_of_memory, release_memory
+from ...base.errors import RunError
+from ...base.process.gc_control import gc_paused
+from ...base.process.memory import is_out_of_memory, release_memory
+from ...numeric.planes import TrainingFactory, TrainingPlane
 from ...program import Op
 from ...scenario.derived import parameter_bytes, window_size
+from ...scenario.estimates.grouping import batching_key, groups_of
 from ...scenario.inputs.loaded_files import Loaded
 from ...scenario.scenario import Scenario
-from ...sim.inspection.watch import SharedStateError
-from ...sim.vectors.readings import Evaluate
-from ...sim.world import World
+from ...timing.inspection.watch import SharedStateError
+from ...timing.vectors.readings import Evaluate
+from ...timing.world import World
 from .. import lockstep
 from ..checkpoint import ReplayMismatchError, rows_in_use
 from ..group import needs_own_buffer, world_in_group
@@ -241,7 +241,7 @@ class _Race:
 
         They store only their outcomes. From a checkpoint, each would resume alone, which is slower than starting over.
         """
-        from ...execute.shared_buffer import SharedBuffer  # imports torch
+        from ...numeric.shared_buffer import SharedBuffer  # imports torch
 
         tasks = [lanes[0].task for lanes in clocks]
         buffer = SharedBuffer(

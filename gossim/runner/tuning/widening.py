@@ -6,7 +6,7 @@ import math
 from collections.abc import Sequence
 from typing import Any
 
-from ...formatting import round_significant
+from ...base.formatting import round_significant
 from ..grid_edges import edge
 
 MAX_ROUNDS = 8

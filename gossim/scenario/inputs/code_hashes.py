@@ -6,7 +6,7 @@ import importlib.util
 import sys
 from pathlib import Path
 
-from ...process.file_audit import file_digest, imported_digest
+from ...base.process.file_audit import file_digest, imported_digest
 
 NO_SOURCE_FILE = "in no file: "
 """The digest of notebook cells, which `value_hashes` covers."""

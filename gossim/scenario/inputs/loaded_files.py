@@ -9,7 +9,7 @@ from typing import Final
 
 from pydantic import TypeAdapter
 
-from ...process.file_audit import file_digest, imported_files, observed_files
+from ...base.process.file_audit import file_digest, imported_files, observed_files
 from ..scenario import Scenario
 from .code_hashes import locate
 

@@ -20,7 +20,7 @@ from typing import ClassVar
 
 from gossim import Algorithm
 from gossim.algorithms.gosgd_push import GoSGDPush
-from gossim.schema.fields import Probability
+from gossim.base.validation.fields import Probability
 
 
 class Shift(Algorithm):

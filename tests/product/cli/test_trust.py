@@ -23,7 +23,7 @@ OWN = '''
 from pathlib import Path
 
 from gossim import Algorithm
-from gossim.schema.fields import Probability
+from gossim.base.validation.fields import Probability
 
 Path(__file__).with_suffix(".imported").touch()
 

@@ -99,7 +99,7 @@ def test_groups_and_pool_processes_resume(jobs, grouped, tmp_path, monkeypatch, 
 def test_a_group_that_does_not_fit_is_freed_and_its_tasks_run_alone(tmp_path, monkeypatch, pretend):
     gossim.run(described(repeats=4), tmp_path / "whole")
     pretend.short_runs_share_banks()
-    shared, buffers, alive = resolve_name("gossim.execute.shared_buffer.SharedBuffer"), weakref.WeakSet(), []
+    shared, buffers, alive = resolve_name("gossim.numeric.shared_buffer.SharedBuffer"), weakref.WeakSet(), []
     create, simulate = shared.__init__, resolve_name("gossim.runner.simulate.simulate")
     monkeypatch.setattr(shared, "__init__", lambda self, *args: (buffers.add(self), create(self, *args))[1])
     monkeypatch.setattr("gossim.runner.group.simulate", lambda *job: (alive.append(len(buffers)), simulate(*job))[1])
@@ -130,7 +130,7 @@ def test_a_sweep_keeps_its_checkpoints_even_if_memory_is_still_short_at_the_next
         (error,) = gossim.sweep(described(), RATES, tmp_path / "cut", jobs=1).errors.values()
         assert "out of memory" in error
         (checkpoint,) = (tmp_path / "cut").glob("points/*/unfinished/*-under-way.part")
-        patch.setattr("gossim.execute.planes.TrainingFactory.check", lambda *_: torch.empty(2**60, dtype=torch.uint8))
+        patch.setattr("gossim.numeric.planes.TrainingFactory.check", lambda *_: torch.empty(2**60, dtype=torch.uint8))
         (error,) = gossim.sweep(described(), RATES, tmp_path / "cut", jobs=1).errors.values()
         assert "cannot be set up: out of memory" in error
         assert checkpoint.exists()
@@ -148,7 +148,7 @@ def test_tuning_does_not_count_it_against_a_learning_rate(tmp_path, monkeypatch)
 
 
 def test_at_start_up_nothing_is_written(tmp_path, monkeypatch):
-    monkeypatch.setattr("gossim.execute.planes.TrainingFactory.check", lambda *_: torch.empty(2**60, dtype=torch.uint8))
+    monkeypatch.setattr("gossim.numeric.planes.TrainingFactory.check", lambda *_: torch.empty(2**60, dtype=torch.uint8))
     with pytest.raises(InputError, match="cannot be set up: out of memory"):
         gossim.run(described(), tmp_path / "run")
     assert not (tmp_path / "run").exists()

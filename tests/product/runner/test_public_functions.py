@@ -28,8 +28,14 @@ def test_every_argument_is_named_typed_and_documented(name):
 
 def test_importing_the_package_does_not_import_the_runner(tmp_path):
     code = "import sys, gossim; print(*sorted(name for name in sys.modules if name.startswith('gossim')))"
-    expected = ["gossim", "gossim._version", "gossim.errors", "gossim.process", "gossim.process.file_audit"]
-    expected.append("gossim.process.user_code")
+    expected = [
+        "gossim",
+        "gossim._version",
+        "gossim.base.errors",
+        "gossim.base.process",
+        "gossim.base.process.file_audit",
+    ]
+    expected.append("gossim.base.process.user_code")
     assert ran([sys.executable, "-c", code], tmp_path).stdout.split() == expected
 
 

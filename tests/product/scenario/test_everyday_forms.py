@@ -19,8 +19,8 @@ from torch.utils.data import Subset, TensorDataset
 
 import gossim
 from gossim.algorithms import ALGORITHMS
+from gossim.base.validation.describe import described_field
 from gossim.schema import broken_at
-from gossim.schema.describe import described_field
 from support.commands import ROOT, gossim_command
 
 pytestmark = pytest.mark.system

@@ -14,7 +14,7 @@ from pydantic import ValidationError, create_model
 from gossim.algorithms import ALGORITHMS as REGISTRY
 from gossim.algorithms import Algorithm, Capability, capabilities_of, declare
 from gossim.algorithms._base import standard_parameter
-from gossim.real.controller import Controller
+from gossim.runner.real.controller import Controller
 from support.algorithms import ALGORITHMS
 from support.engine import events_of
 from support.scenarios import only_arm, world_of

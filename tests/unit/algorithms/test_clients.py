@@ -8,8 +8,8 @@ import torch
 
 import gossim
 from gossim.algorithms.local_sgd import LocalSGD
-from gossim.estimates.cost import run_length
 from gossim.plots.predicted import why_inapplicable
+from gossim.scenario.estimates.cost import run_length
 from gossim.testing import check_algorithm, trajectory
 from support.averaging import EXACT, IN_STEP, iterates
 from support.engine import gradients_of, probes_of, random_stream

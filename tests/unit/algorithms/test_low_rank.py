@@ -10,9 +10,9 @@ import torch
 
 import gossim
 from gossim.algorithms._low_rank import PowerStepFunction, ProjectionFunction
-from gossim.execute.functions import apply
-from gossim.execute.large_rows import LargeRows
-from gossim.execute.low_rank import _fill_zero_columns
+from gossim.numeric.functions import apply
+from gossim.numeric.large_rows import LargeRows
+from gossim.numeric.low_rank import _fill_zero_columns
 from gossim.testing import check_executors, trajectory
 from support import power_sgd
 from support.algorithms import ALGORITHMS, can_feed_errors_back

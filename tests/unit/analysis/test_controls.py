@@ -6,8 +6,8 @@ import pytest
 import yaml
 
 import gossim
-from gossim.controls.arms import describe_control, with_controls
 from gossim.runner.tuning.request import TuneOptions
+from gossim.scenario.controls.arms import describe_control, with_controls
 from support.commands import gossim_command
 from support.scenarios import BASE
 

@@ -90,7 +90,7 @@ def test_a_second_ctrl_c_ends_a_command_whatever_hangs(how, tmp_path):
 def test_nohup_survives_the_handlers_of_gossim():
     code = (
         "import signal, sys; signal.signal(signal.SIGHUP, signal.SIG_IGN); sys.argv = ['gossim', '--help']\n"
-        "from gossim.cli.main import main; from gossim.process.signals import signals_deferred\n"
+        "from gossim.cli.main import main; from gossim.base.process.signals import signals_deferred\n"
         "try: main()\n"
         "except SystemExit: pass\n"
         "with signals_deferred(): assert signal.getsignal(signal.SIGHUP) is signal.SIG_IGN\n"

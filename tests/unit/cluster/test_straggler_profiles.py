@@ -9,13 +9,13 @@ import numpy as np
 import pytest
 
 from gossim.analysis.measures.disturbances import disturbances_of
-from gossim.controls.arms import describe_control, with_controls
-from gossim.controls.timeouts import Timeouts
 from gossim.decide.advice.selection import CandidateSelector
 from gossim.decide.advice.short_runs import is_repeatable, is_steady
-from gossim.estimates.cost import cost
 from gossim.interactive.controls import controls_of
 from gossim.interactive.scene import _slowdowns
+from gossim.scenario.controls.arms import describe_control, with_controls
+from gossim.scenario.controls.timeouts import Timeouts
+from gossim.scenario.estimates.cost import cost
 from support.commands import ROOT
 from support.registry import STRAGGLERS
 from support.scenarios import scenario

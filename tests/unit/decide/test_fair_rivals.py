@@ -5,11 +5,11 @@ import pytest
 import gossim
 from gossim.analysis.measures.disturbances import disturbances_of
 from gossim.analysis.text.disturbances import disturbance_label
-from gossim.controls.arms import with_controls
-from gossim.controls.names import BASELINES
 from gossim.decide.map.entrants import GOSSIP, entrants_of
 from gossim.decide.map.grid import cluster_of
 from gossim.decide.ranking.rules import Rules
+from gossim.scenario.controls.arms import with_controls
+from gossim.scenario.controls.names import BASELINES
 from support.rankings import keep_benchmarks
 
 pytestmark = [pytest.mark.system, pytest.mark.usefixtures("short_samples")]

@@ -7,11 +7,11 @@ import pytest
 
 from gossim import Scenario
 from gossim.analysis.measures.censored import Times
-from gossim.controls.arms import with_controls
 from gossim.decide.map.decision import decided_row
 from gossim.decide.map.entrants import GOSSIP, LOCAL, SYNC, entrants_of
 from gossim.decide.map.grid import cell_scenario, default_grid, grid_over
 from gossim.decide.map.words import place_words
+from gossim.scenario.controls.arms import with_controls
 from support.scenarios import BASE
 
 pytestmark = [pytest.mark.system, pytest.mark.usefixtures("short_samples")]

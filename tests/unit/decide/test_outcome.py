@@ -12,7 +12,7 @@ from gossim.decide.advice import sentences
 from gossim.decide.advice.answer import Answer
 from gossim.decide.advice.candidates import Candidate, Change
 from gossim.decide.advice.outcome import AdviceResults
-from gossim.settings import ProbeSettings
+from gossim.timing.settings import ProbeSettings
 
 CHANGES = {
     "accumulate": Change.LARGER_BATCH,

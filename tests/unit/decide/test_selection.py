@@ -97,7 +97,7 @@ def test_under_erratic_delays_the_collective_is_chosen_from_many_draws(monkeypat
     network = {"latency_s": 0.001, "bandwidth_bytes_per_s": 1e7, "sharing": "fair", "message_bytes": 100_000}
     sections = {"workers": 8, "problem": "none", "compute": {"time_s": 0.1}, "network": network | {"jitter_s": jitter}}
     arms = {"many": CandidateSelector(sections).algorithms["ddp"].arm}
-    monkeypatch.setattr("gossim.controls.synchronous.draws_for", lambda cluster: 1)
+    monkeypatch.setattr("gossim.scenario.controls.synchronous.draws_for", lambda cluster: 1)
     arms["one"] = CandidateSelector(sections).algorithms["ddp"].arm
     speeds = steps_per_s(sections | {"seed": 100}, arms, 300)
     assert speeds["many"] > 1.1 * speeds["one"]

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 import gossim
-from gossim.files import yaml12
+from gossim.base.files import yaml12
 from gossim.interactive import trace as tracing
 from gossim.interactive.engine import answer, to_json
 from gossim.interactive.experiment import experiment_of

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 import torch
 
-from gossim.execute.kernels import NORM_BLOCK, norms, orthogonal_update
+from gossim.numeric.kernels import NORM_BLOCK, norms, orthogonal_update
 from gossim.optimizers.muon import MuonStep
 from support.recipes import CLUSTER, Recipe, drawn_recipe, final_parameters, torch_loop
 from support.scenarios import only_arm

@@ -5,10 +5,10 @@ import pytest
 from torch.utils.data import DistributedSampler
 
 from gossim import InputError
+from gossim.base.rng import Purpose, stream
 from gossim.problems.indices import shuffled
 from gossim.problems.partition import Disjoint
 from gossim.problems.sampling.minibatches import Shuffled
-from gossim.rng import Purpose, stream
 
 
 @pytest.mark.parametrize("count", [1, 2, 5, 64, 65, 1000])

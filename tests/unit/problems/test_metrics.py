@@ -14,9 +14,9 @@ from torch.nn.functional import cross_entropy, huber_loss
 
 import gossim
 from gossim import InputError, ScenarioError
+from gossim.base.process.call_cache import one_call
 from gossim.problems import ProblemSettings
 from gossim.problems.scoring.meters import R2
-from gossim.process.call_cache import one_call
 from support.drawing import figure_of
 from support.engine import gradients_of
 from support.present import present

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from gossim import ScenarioError
+from gossim.base.validation.unit_names import UNITS, unit_key
 from gossim.readers.text.column_units import unit_mismatch
-from gossim.schema.unit_names import UNITS, unit_key
 from support.present import present
 from support.scenarios import only_arm, scenario, world_of
 

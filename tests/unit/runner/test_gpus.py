@@ -28,8 +28,8 @@ def open_backend(cluster, jobs, on_gpu):
 def three_gpus(monkeypatch, pretend, tmp_path):
     pretend.cores(8, tmp_path)
     pretend.memory(1e12)
-    monkeypatch.setattr("gossim.estimates.device_choice.visible_gpus", lambda: 3)
-    monkeypatch.setattr("gossim.estimates.device_choice.FEW_NUMBERS", 0)
+    monkeypatch.setattr("gossim.scenario.estimates.device_choice.visible_gpus", lambda: 3)
+    monkeypatch.setattr("gossim.scenario.estimates.device_choice.FEW_NUMBERS", 0)
     monkeypatch.setattr("gossim.problems.device.device_named", lambda name: torch.device("cuda"))
     monkeypatch.setattr("gossim.runner.plan.check_arms", lambda *_: ("cuda", "mock"))
     for module in ("plan", "sweep"):

@@ -16,12 +16,12 @@ from hypothesis import strategies as st
 import gossim
 from gossim.algorithms import ALGORITHMS
 from gossim.algorithms._examples import example_arm
-from gossim.columns import TABLES
 from gossim.profiling import Stopwatch
 from gossim.runner.checkpoint import Checkpoints
 from gossim.runner.lockstep import LOCKSTEP
 from gossim.runner.lockstep.executor import Matrices
 from gossim.runner.plan import RunOptions, plan_run
+from gossim.tables.columns import TABLES
 from support.interrupted import table_bytes
 from support.runs import tune
 

@@ -14,8 +14,8 @@ from hypothesis import strategies as st
 
 import gossim
 from gossim import InputError
-from gossim.errors import Diverged
-from gossim.execute.recorder import Recorder
+from gossim.base.errors import Diverged
+from gossim.numeric.recorder import Recorder
 from gossim.runner.tuning import early_stopping
 from gossim.runner.tuning.search import NoValueWorks
 from gossim.runner.tuning.trial import _OnePart
@@ -91,7 +91,7 @@ def test_values_are_screened_again_if_the_leader_fails(monkeypatch: pytest.Monke
             raise Diverged(stats.time_s, stats.gradient_steps)
         measure(recorder, rows, stats)
 
-    monkeypatch.setattr("gossim.execute.recorder.Recorder.measure", diverge_late)
+    monkeypatch.setattr("gossim.numeric.recorder.Recorder.measure", diverge_late)
     assert statuses(DATA, seeds=1) == ["pruned", "complete", "diverged"]
 
 

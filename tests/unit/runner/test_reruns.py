@@ -11,8 +11,8 @@ import yaml
 from pandas.testing import assert_frame_equal
 
 import gossim
-from gossim.columns import TABLES
 from gossim.runner.stored.task_store import TaskStore
+from gossim.tables.columns import TABLES
 from support.commands import gossim_command
 from support.scenarios import BASE
 from support.stored import delete_final_run

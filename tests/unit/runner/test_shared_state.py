@@ -18,7 +18,7 @@ from gossim.algorithms import Capability, capabilities_of
 from gossim.algorithms._preview import preview
 from gossim.profiling import Stopwatch
 from gossim.runner.lockstep import LOCKSTEP
-from gossim.sim.inspection.effects import is_self_contained
+from gossim.timing.inspection.effects import is_self_contained
 from support.interrupted import NEVER, Stopped, table_bytes
 
 pytestmark = pytest.mark.system
@@ -270,7 +270,7 @@ CLUSTERS["shared buffer"] = CLUSTERS["planned steps"] | {"repeats": 3}
 
 
 def without_faster_paths():
-    return patch("gossim.sim.inspection.effects._is_pure", return_value=False)
+    return patch("gossim.timing.inspection.effects._is_pure", return_value=False)
 
 
 @pytest.mark.sample("lockstep-class-200", "lockstep-class-1", "planned steps-function-1", "shared buffer-enum-1")

@@ -9,9 +9,9 @@ import torch
 from torch import nn
 
 import gossim
-from gossim.estimates.limits import work_s
-from gossim.execute.batched import ParameterBuffer
+from gossim.numeric.batched import ParameterBuffer
 from gossim.runner import checkpoint, workload
+from gossim.scenario.estimates.limits import work_s
 from support.commands import gossim_command
 from support.interrupted import NEVER, Stopped
 
@@ -42,7 +42,7 @@ def test_long_work_is_announced_before_it_starts(name, monkeypatch, capsys):
         raise KeyboardInterrupt
 
     monkeypatch.setattr(workload, "LONG_S", 0)
-    monkeypatch.setattr("gossim.execute.recorder.Recorder.__init__", interrupt)
+    monkeypatch.setattr("gossim.numeric.recorder.Recorder.__init__", interrupt)
     command, size = COMMANDS[name]
     with pytest.raises(KeyboardInterrupt):
         command(SCENARIO)

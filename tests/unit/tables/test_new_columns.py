@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from gossim.columns import FIRST_COLUMNS, PROBES, TABLES
-from gossim.settings.custom_measures import CustomMeasure
+from gossim.tables.columns import FIRST_COLUMNS, PROBES, TABLES
+from gossim.timing.settings.custom_measures import CustomMeasure
+from gossim.timing.settings.measure_names import MEAN_DISTANCE, RESERVED
 
 
 def test_every_later_column_of_the_first_tables_can_be_empty():

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from gossim.files.atomic import RECORD
-from gossim.files.written import is_as_written
-from gossim.process.call_cache import one_call
+from gossim.base.files.atomic import RECORD
+from gossim.base.files.written import is_as_written
+from gossim.base.process.call_cache import one_call
 from gossim.runner import merge
 from gossim.tables.kept_files import KeptFiles, kept_in
 from gossim.tables.own_files import figure_files, foreign_files, is_own

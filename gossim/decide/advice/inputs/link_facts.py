@@ -5,10 +5,10 @@ from __future__ import annotations
 import math
 from typing import NamedTuple
 
+from ....base.formatting import readable_rate, readable_time, with_prefix
 from ....cluster.network.bandwidth import UpDown
 from ....cluster.network.latency import latency_groups, latency_s
 from ....cluster.network.link_rates import LinkRates
-from ....formatting import readable_rate, readable_time, with_prefix
 from ....scenario.arm import Arm
 from .options import Options
 

@@ -9,8 +9,8 @@ from typing import Any
 
 import yaml
 
-from ....errors import InputError
-from ....files import yaml12
+from ....base.errors import InputError
+from ....base.files import yaml12
 from ....readers.hints import KEYWORDS, HintStyle
 from ....readers.step_logs.options import LogChoices
 from ....scenario.sources import Source

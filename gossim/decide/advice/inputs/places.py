@@ -7,13 +7,13 @@ from collections.abc import Mapping
 from itertools import combinations
 from typing import Any
 
+from ....base.errors import InputError, did_you_mean
+from ....base.formatting import readable_time, with_prefix
+from ....base.validation.violations import violations
 from ....cluster.network.pair_rates import PlaceBandwidth
 from ....cluster.network.places import PlaceLatency, Places
-from ....errors import InputError, did_you_mean
-from ....formatting import readable_time, with_prefix
 from ....readers.hints import HintStyle
 from ....scenario.overrides import ScenarioDict, get_path
-from ....schema.violations import violations
 from .options import parsed
 from .request import AdviceRequest
 

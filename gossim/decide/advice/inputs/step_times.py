@@ -6,9 +6,11 @@ from collections.abc import Mapping
 
 import numpy as np
 
+from ....base.errors import InputError
+from ....base.formatting import counted, join_truncated, readable_time
+from ....base.validation.quantities import step_seconds
+from ....base.validation.violations import violations
 from ....cluster.network.places import Places
-from ....errors import InputError
-from ....formatting import counted, join_truncated, readable_time
 from ....readers.formats import Content
 from ....readers.profilers.kineto import WITH_COMMUNICATION, read_kineto
 from ....readers.profilers.steps import by_rank
@@ -18,8 +20,6 @@ from ....readers.step_logs.options import LogChoices
 from ....readers.step_logs.outliers import cleaned
 from ....readers.step_logs.read import read_machine_times
 from ....scenario.overrides import ScenarioDict, get_path
-from ....schema.quantities import step_seconds
-from ....schema.violations import violations
 from .links import NetworkInput
 from .options import Options
 from .request import MAX_LISTED, AdviceRequest

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from html import escape
 
-from ....errors import printable
-from ....formatting import join_truncated
+from ....base.errors import printable
+from ....base.formatting import join_truncated
 from ....readers.read_report import ReadReport
 
 TITLE = "What was understood"

@@ -6,10 +6,10 @@ import re
 from pathlib import Path
 from typing import Any
 
-from ....errors import InputError
-from ....formatting import readable_rate, with_prefix
-from ....schema.quantities import WITH_UNIT, price_per_hour
-from ....schema.unit_names import size_unit_key
+from ....base.errors import InputError
+from ....base.formatting import readable_rate, with_prefix
+from ....base.validation.quantities import WITH_UNIT, price_per_hour
+from ....base.validation.unit_names import size_unit_key
 from .options import Options, parsed
 from .request import AdviceRequest
 

@@ -6,10 +6,10 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from ....errors import InputError
+from ....base.errors import InputError
+from ....base.validation.violations import truncated_yaml
 from ....scenario.overrides import ScenarioDict, get_path, plain_copy, set_path
 from ....scenario.scenario import Scenario
-from ....schema.violations import truncated_yaml
 from .places import follow_places
 from .request import AdviceRequest, matrix_machines
 

@@ -18,9 +18,9 @@ from gossim.analysis.measures.run import measure_run
 from gossim.analysis.measures.summary import per_seed, spent_to_target
 from gossim.analysis.measures.typical_arms import typical_arms
 from gossim.analysis.measures.worker_values import first_coordinates, worker_values
-from gossim.columns import TABLES
 from gossim.scenario.vary import vary_arms
-from gossim.sim.core.summary import Observed
+from gossim.tables.columns import TABLES
+from gossim.timing.core.summary import Observed
 from support.synthetic import TIME, compared_run
 from support.written import AVERAGING, NAN, TRAINING, near, scenario_with, task, written_run
 

@@ -24,7 +24,7 @@ from gossim.analysis.measures.throughput import useful_steps, with_work_rate
 from gossim.analysis.measures.time_use import computing_times, time_shares
 from gossim.analysis.measures.trivial_predictor import trivial_scores
 from gossim.problems.data import Dataset
-from gossim.settings.probe_grid import ProbeGrid
+from gossim.timing.settings.probe_grid import ProbeGrid
 from support.written import NAN, TRAINING, near, scenario_with, task, written_run
 
 WITH_TARGET = TRAINING | {"target": {"test_loss": 0.5, "hold_probes": 2}}

@@ -1,0 +1,110 @@
+"""Decide which runs are computed together. This changes their speed, but on a CPU none of their numbers.
+
+Runs of one problem share a parameter buffer. Those that differ only in their learning rate also share a clock.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Hashable, Iterator, Sequence
+from typing import NamedTuple, TypeVar
+
+from ...algorithms import Capability, capabilities_of
+from ...base.process.call_cache import cached_for_object
+from ...optimizers.from_torch import TorchSettings
+from ...problems.models._base import LARGE_ROW_BYTES
+from ...timing.inspection.code import methods_used
+from ..arm import Arm
+from ..derived import parameter_bytes
+from .cost import arm_footprint, cost
+
+Run = TypeVar("Run")
+
+MIN_GROUPED_STEPS = 64
+MAX_GROUPED_STEP_S = 5e-4
+MAX_GROUPED_ACTIVATIONS = 2**18
+"""Grouping does not speed up a run with fewer steps, or on a CPU one with longer steps, where arithmetic dominates."""
+
+MAX_RUNS = 24
+
+NEED_OWN_BUFFER = {"log", "print", "loss", "learning_rate"}
+"""The methods of a worker, besides `read`, that depend on the numbers of one run."""
+
+ROOM = {"cpu": (512, 2**22), "cuda": (8192, 2**27)}
+"""The maximum number of workers in a buffer, and of bytes of their parameters: on a CPU, about its cache size."""
+
+
+class BatchingKey(NamedTuple):
+    """Up to `most` runs with the same `problem` can share a buffer. With the same `clock`, they also share a clock."""
+
+    problem: Hashable
+    clock: Hashable
+    most: int
+
+
+def batching_key(arm: Arm, seed: int, has_timeline: bool, device: str) -> BatchingKey | None:
+    """Return what a run with gradients can share with others, or None if it runs alone."""
+    key = cached_for_object(arm, BatchingKey, lambda: _of_arm(arm, device))
+    if key is None:
+        return None
+    # A custom model may have frozen parameters or constants that depend on the seed.
+    is_custom = arm.problem is not None and ":" in arm.problem.model.name
+    return BatchingKey((key.problem, seed if is_custom else None), (key.clock, seed, has_timeline), key.most)
+
+
+def _rounds_alone_as_in_a_batch(arm: Arm, device: str) -> bool:
+    """Return whether a single worker's gradient consists of matrix products, without `vmap` or a product of vectors."""
+    widths = arm.problem.dense_widths() if arm.problem and device == "cpu" else []
+    return bool(widths) and 1 not in (*widths, *arm.batch_sizes)
+
+
+def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
+    # A custom algorithm may keep state outside its run.
+    if (
+        not (arm.problem and arm.optimizer)
+        or (arm.workers == 1 and not _rounds_alone_as_in_a_batch(arm, device))
+        or arm.has_full_batches
+        or (arm.problem.data and arm.problem.data.in_files)  # slow reads would delay a group's checkpoints
+        or isinstance(arm.optimizer, TorchSettings)
+        or len(set(arm.batch_sizes)) > 1
+        or Capability.STATELESS not in capabilities_of(arm.algorithm)
+        or arm.algorithm.reads_values()
+        or methods_used(type(arm.algorithm)) & NEED_OWN_BUFFER
+    ):
+        return None
+
+    row_bytes = parameter_bytes(arm)
+    workers, size_bytes = ROOM[device]
+    most = min(MAX_RUNS, min(workers, size_bytes // row_bytes) // arm.workers)
+    estimate = cost(arm, dim=row_bytes * 8 // arm.number_bits)
+    is_slow = device == "cpu" and estimate.work_s - estimate.clock_s > MAX_GROUPED_STEP_S * estimate.steps
+    is_slow |= device == "cpu" and arm_footprint(arm).activations * arm.batch_sizes[0] > MAX_GROUPED_ACTIVATIONS
+    if most < 2 or row_bytes >= LARGE_ROW_BYTES[device] or estimate.steps < MIN_GROUPED_STEPS or is_slow:
+        return None
+
+    # Runs that stop at their targets end at different times, so they cannot share a clock.
+    has_own_clock = isinstance(arm.optimizer.learning_rate, tuple) or arm.until.target
+    rate = None if has_own_clock else {"optimizer": {"learning_rate"}}
+    return BatchingKey(
+        arm.model_dump_json(include={"problem", "dtype", "device"}), arm.model_dump_json(exclude=rate), most
+    )
+
+
+def groups_of(runs: Sequence[tuple[Run, BatchingKey]], processes: int) -> Iterator[list[list[Run]]]:
+    """Yield groups of clocks, each with the same number of lanes. There are enough groups for all `processes`."""
+    by_clock: dict[BatchingKey, list[Run]] = defaultdict(list)
+    for run, key in runs:
+        by_clock[key].append(run)
+    buffers: dict[tuple[Hashable, int, int], list[list[Run]]] = defaultdict(list)
+    for key, members in by_clock.items():
+        most = min(key.most, math.ceil(len(runs) / processes))
+        for lanes in _even_parts(members, math.ceil(len(members) / most)):
+            buffers[key.problem, len(lanes), most].append(lanes)
+    for (_, count, most), clocks in buffers.items():
+        rounds = math.ceil(len(clocks) / (most // count) / processes)
+        yield from _even_parts(clocks, min(len(clocks), rounds * processes))
+
+
+def _even_parts(items: list[Run], count: int) -> list[list[Run]]:
+    return [items[len(items) * part // count : len(items) * (part + 1) // count] for part in range(count)]

@@ -1,0 +1,113 @@
+"""One collective whose duration comes from a formula."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable, Sequence
+from typing import Any
+
+from ...base.units import PER_SECOND, ticks
+from ..network.link_sharing import NEVER
+from ..network.network import Network
+
+
+class FormulaRun:
+    """Takes the time of a formula. If other traffic needs one of its links, it also has to send its remaining bytes.
+
+    These bytes cross the links as one flow for each pair of nodes, and so get their share of the bandwidth.
+
+    Args:
+        network: The network.
+        owner: What runs the collective.
+        nodes: The nodes that take part.
+        links: Their shared links, if any.
+        total_s: Returns the duration of the whole collective under the present conditions.
+        traffic: Returns the sender, the receiver and the bytes of each pair.
+        finish: Called at the end, with the share of the bytes that no flow has carried.
+    """
+
+    def __init__(
+        self,
+        network: Network,
+        owner: object,
+        nodes: Sequence[int],
+        links: Sequence[Hashable],
+        total_s: Callable[[], float],
+        traffic: Callable[[], Iterable[tuple[int, int, float]]],
+        finish: Callable[[float], Any],
+    ):
+        self.owner = owner
+        self.links = links
+        self._network = network
+        self._nodes = nodes
+        self._total_s = total_s
+        self._traffic = traffic
+        self._finish = finish
+
+        self._left = 1.0  # the share of the work that remained at the tick `_since`
+        self._since = network.clock.now
+        self._duration_s = total_s()
+        self._by_flows = 0.0
+        self._is_listed = False
+        self._awaited = 1  # the formula, and each flow
+
+    def begin(self, extra_s: Callable[[], float], is_alone: bool) -> None:
+        """Start the collective. `extra_s` returns the delay that follows the formula's time."""
+        clock = self._network.clock
+        if self._network.changes:
+            self._advance(lambda: clock.after(extra_s(), self._end_of_formula))
+        else:
+            clock.after(self._duration_s + extra_s(), self._end_of_formula)
+
+        users = self._network.link_users()
+        if users and is_alone:
+            self._is_listed = True
+            users.add_formula(self)
+        elif users:
+            self.compete()
+
+    def compete(self) -> None:
+        """Send the bytes that remain as flows."""
+        self._is_listed = False
+        elapsed_s = (self._network.clock.now - self._since) / PER_SECOND
+        if elapsed_s >= self._left * self._duration_s and elapsed_s:
+            return
+
+        self._by_flows = self._left - (elapsed_s / self._duration_s if elapsed_s else 0.0)
+        for sender, receiver, size_bytes in self._traffic():
+            self._send(sender, receiver, self._by_flows * size_bytes)
+
+    def _send(self, sender: int, receiver: int, size_bytes: float) -> None:
+        """Start a flow, and wait until it has left. The formula already includes its latency."""
+        transfer = self._network.transfer(sender, receiver, size_bytes, lambda: None, reliable=True, outlives=True)
+        self._awaited += 1
+        if transfer.leaves == NEVER:
+            transfer.left = self._end_of_part
+        else:
+            self._network.clock.at(transfer.leaves, self._end_of_part)
+
+    def _advance(self, then: Callable[[], Any]) -> None:
+        """Work until the network changes, and then continue with the rest under the new conditions."""
+        clock = self._network.clock
+        self._since = clock.now
+        self._duration_s = self._total_s()
+        change = self._network.next_change(self._nodes)
+        if change is None or clock.now + ticks(self._left * self._duration_s) <= change:
+            clock.after(self._left * self._duration_s, then)
+            return
+
+        def resume() -> None:
+            self._left -= (clock.now - self._since) / PER_SECOND / self._duration_s
+            self._advance(then)
+
+        clock.at(change, resume)
+
+    def _end_of_formula(self) -> None:
+        users = self._network.link_users()
+        if users and self._is_listed:
+            users.remove_formula(self)
+        self._end_of_part()
+
+    def _end_of_part(self) -> None:
+        self._awaited -= 1
+        if not self._awaited:
+            self._finish(1 - self._by_flows)

@@ -1,0 +1,365 @@
+"""The network: message delays, losses, retransmissions and traffic counters."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+from typing import Any
+
+from ...base.rng import Purpose
+from ...base.units import PER_SECOND
+from ...cluster.collectives.base import Collective
+from ...cluster.device_trace import Device
+from ...cluster.network.bandwidth import Rates
+from ...cluster.network.latency import latency_s
+from ...cluster.network.link_rates import LinkRates
+from ...cluster.network.message_loss import Independent
+from ...cluster.network.over_time import LatencyOverTime, ReplayedLatency
+from ...cluster.network.section import NetworkSettings
+from ...cluster.step_function import StepFunction, next_step
+from ..core.clock import Clock
+from ..core.timeline import Timeline
+from .fair_links import Fair
+from .fifo_links import Fifo
+from .link_sharing import NEVER, Transfer, Unshared
+from .link_users import LinkUsers
+from .message import Message
+from .queues import Queues
+from .slow_start import IdleConnections
+from .staleness import StalenessTracker
+from .traffic import Direction, Exchange, exchange_of
+from .weight_ledger import WeightLedger
+
+SHARING: dict[str, type[Unshared]] = {"none": Unshared, "fifo": Fifo, "fair": Fair}
+"""The link-sharing models, by their name in `network.sharing`."""
+
+
+class Network:
+    """The links between nodes, with counters for all traffic on them.
+
+    The weight α of a message counts as in flight until the message is merged or lost. The byte and message counters
+    include only parameter vectors: a request without any has a latency, but no size. `release` is called with each row
+    of a lost message. The nodes from the index `workers` on are servers.
+    """
+
+    def __init__(
+        self,
+        clock: Clock,
+        settings: NetworkSettings,
+        seed: int,
+        timeline: Timeline,
+        release: Callable[[int], None] = lambda row: None,
+        devices: tuple[Device, ...] = (),
+        workers: float = math.inf,
+    ):
+        self.clock = clock
+        self.timeline = timeline
+        self.settings = settings
+        self.seed = seed
+        self.release = release
+
+        rates = settings.bandwidth_bytes_per_s
+        self.links = LinkRates(rates, seed, devices, settings.efficiency, lambda: clock.now, settings.window(seed))
+        self.rates: Callable[[int], Rates] = self.links.worker
+        latency_varies = settings.jitter_s is not None or settings.latency_changes
+        self.sharing = SHARING[settings.sharing_mode](clock, self.links, latency_varies, seed)
+        self._same_latency_s = float(settings.latency_s) if isinstance(settings.latency_s, int | float) else None
+        self._may_lose = settings.loss is not None or bool(settings.partitions)
+        self.idle = IdleConnections(clock, settings) if settings.after_idle_s else None
+
+        self.bytes_sent = 0
+        self.bytes_between_regions: float = 0
+        self.regions: dict[int, int] = {}  # the region of each node, if traffic between regions is priced separately
+
+        self.add_noise: Callable[[Message], None] | None = None
+        self.on_sent: Callable[[], None] | None = None
+        self.on_lost: Callable[[Message], None] | None = None
+        self.on_idle: Callable[[], None] | None = None  # called when the last transfer has ended
+
+        self.bytes_carried: float = 0  # bytes that have crossed their links
+        self.messages_sent = self.messages_lost = 0
+        self.alpha_lost: Any = 0
+        self.unit: Any = 1  # the scale factor of all weights, which keeps them from underflowing
+        self.weights: WeightLedger | None = None
+        self.ages = StalenessTracker()
+
+        self.in_flight: dict[Message, None] = {}  # in order of sending, from sending until merged or lost
+        self.exchanges: dict[Direction, Exchange] = {}  # for links on which anything was sent
+        self.bytes_to = defaultdict[int, float](float)  # by receiver, which `exchanges` omit among many pairs
+        self.by_formula = defaultdict[tuple[Collective, tuple[int, ...], int], float](float)
+        """The finished collectives without their transfers, by collective, members and size. One may count in part."""
+        self._transfers: dict[Transfer, None] = {}
+        self._link_users: LinkUsers | None = None
+        self.queues = None if settings.sharing_mode == "none" else Queues()  # unshared links have no queues
+
+        self._latency_s: dict[tuple[int, int], float] = {}
+        latency = settings.latency_s
+        self._replayed = ReplayedLatency(latency, seed, workers) if isinstance(latency, LatencyOverTime) else None
+        self._jitter_s: dict[tuple[int, int], Iterator[float]] = {}
+        self._losses: dict[tuple[int, int], Iterator[bool]] = {}
+
+    def link_users(self) -> LinkUsers | None:
+        """Return what is using each link, or None if links are not shared. Only the first call starts the record."""
+        if self._link_users is None and self.settings.sharing_mode != "none" and self.settings.is_bandwidth_limited:
+            self._link_users = LinkUsers(self.clock, self.links, self._transfers)
+        return self._link_users
+
+    def latency_s(self, sender: int, receiver: int, tick: int | None = None) -> float:
+        """Return the latency from `sender` to `receiver` in seconds, at `tick` or now. Load does not affect it."""
+        if self._same_latency_s is not None:
+            return self._same_latency_s
+        if self._replayed is not None:
+            return self._replayed.between(sender, receiver, self.clock.now if tick is None else tick)
+
+        link = (sender, receiver)
+        seconds = self._latency_s.get(link)
+        if seconds is None:
+            assert not isinstance(self.settings.latency_s, LatencyOverTime)
+            seconds = self._latency_s[link] = latency_s(self.settings.latency_s, sender, receiver, self.seed)
+        return seconds
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether no message or request is on its way."""
+        return not self._transfers
+
+    def backlog(self) -> dict[str, Any]:
+        """Describe the longest queue that keeps growing. The result is empty if none does."""
+        return self.queues.longest_growing(self._transfers, self.clock.now) if self.queues else {}
+
+    def can_deliver(self) -> bool:
+        """Return whether a message or request is on its way to a node that it can reach now."""
+        now = self.clock.now
+        reachable = (not self.is_partitioned(transfer.sender, transfer.receiver, now) for transfer in self._transfers)
+        return self.settings.loss_rate < 1 and any(reachable)
+
+    @property
+    def changes(self) -> bool:
+        """Whether latency or bandwidth changes with time."""
+        return self.links.measured is not None or self.settings.latency_changes
+
+    def next_change(self, workers: Iterable[int]) -> int | None:
+        """Return the next tick at which the latency or the bandwidth of any of these workers changes, or None."""
+        measured = self.links.measured
+        functions: list[StepFunction] = []
+        for worker in workers:
+            if measured:
+                functions += measured(worker)
+            if self._replayed:
+                functions.append(self._replayed.of_node(worker))
+        return next_step(functions, self.clock.now)
+
+    def count(self, messages: int, size_bytes: int, links: Iterable[tuple[int, int, float]] = ()) -> None:
+        """Add `messages` with a total of `size_bytes` to the counters. `links` yields (sender, receiver, bytes)."""
+        self.messages_sent += messages
+        self.bytes_sent += size_bytes
+        if regions := self.regions:
+            self.bytes_between_regions += sum(size for one, other, size in links if regions[one] != regions[other])
+        if self.on_sent:
+            self.on_sent()
+
+    def send(
+        self,
+        message: Message,
+        size_bytes: int,
+        deliver: Callable[[Message], Any],
+        reliable: bool = False,
+        lost: Callable[[], Any] = lambda: None,
+    ) -> None:
+        """Send `message`. Call `deliver` with it when it arrives, or `lost` if it is permanently lost."""
+        self.count(1, size_bytes, ((message.sender, message.receiver, size_bytes),) if self.regions else ())
+        self.in_flight[message] = None
+        if self.add_noise:
+            self.add_noise(message)
+        message.after = self.ages.now(self.clock)
+
+        if self.timeline.full:
+            arrive = partial(deliver, message)
+        else:
+            arrive = partial(self._deliver_and_record, message, size_bytes, deliver)
+        lose = partial(self.lose, message, lost)
+        transfer = self.transfer(
+            message.sender, message.receiver, size_bytes, arrive, lose, reliable, rows=message.rows
+        )
+        message.exchange = transfer.exchange
+
+    def _deliver_and_record(self, message: Message, size_bytes: int, deliver: Callable[[Message], Any]) -> None:
+        """Deliver a message, and add its flight to the timeline."""
+        message.arrived = self.clock.now
+        alpha = None if message.alpha is None else float(message.alpha * self.unit)
+        self.timeline.add(message.sender, "message", message.sent, self.clock.now, message.receiver, size_bytes, alpha)
+        deliver(message)
+
+    def transfer(
+        self,
+        sender: int,
+        receiver: int,
+        size_bytes: float,
+        deliver: Callable[[], Any],
+        lose: Callable[[], Any] = lambda: None,
+        reliable: bool = False,
+        outlives: bool = False,
+        rows: tuple[int, ...] = (),
+    ) -> Transfer:
+        """Transfer `size_bytes` bytes, or a request if 0. The caller must add them to the totals with `count`.
+
+        A `reliable` transfer is retransmitted until it arrives. With `outlives`, it continues after its sender has
+        crashed.
+        """
+        reliable = reliable or self.settings.resend
+        transfer = Transfer(sender, receiver, size_bytes, deliver, lose, reliable, outlives, rows)
+        if size_bytes:
+            if self._link_users:
+                self._link_users.add_transfer(transfer)
+            transfer.exchange = exchange_of(self.exchanges, sender, receiver)
+            if self.queues:
+                self.queues.add(transfer, self.clock.now)
+        self._transfers[transfer] = None
+        self._carry(transfer)
+        return transfer
+
+    def crashed(self, sender: int) -> None:
+        """Abort the transfers that `sender` has not finished sending, and stop its retransmissions."""
+        for transfer in list(self._transfers):
+            if transfer.sender != sender or transfer.outlives:
+                continue
+            if transfer.leaves > self.clock.now:
+                if self.idle is not None:
+                    self.idle.ends(transfer)
+                self._finish_transfer(transfer, transfer.lose)
+            else:
+                transfer.reliable = False  # it may still arrive, but cannot be retransmitted
+        self.sharing.drop(sender)
+
+    def merged(self, message: Message) -> None:
+        """Record that `message` has been merged, so that its weight now belongs to its receiver."""
+        del self.in_flight[message]
+        message.merged_at = self.clock.now
+        if message.exchange is not None:
+            message.exchange.merged += 1
+            self.ages.merged(message, self.ages.now(self.clock))
+            message.exchange.age_ticks += self.clock.now - message.sent
+
+    def put_back(self, message: Message) -> None:
+        """Undo `merged` if it was called at this instant. A message of vectors counts as merged when it is received."""
+        if message.merged_at != self.clock.now:
+            return
+        self.in_flight[message] = None
+        message.merged_at = None
+        if message.exchange is not None:
+            message.exchange.merged -= 1
+            self.ages.unmerged(message)
+            message.exchange.age_ticks -= self.clock.now - message.sent
+
+    def weight_in_flight(self) -> Any:
+        """Return the total weight of the unmerged messages, as a multiple of `unit`."""
+        return sum(message.alpha or 0 for message in self.in_flight)
+
+    def lose_weight(self, alpha: Any) -> None:
+        """Count the weight of a message or of a worker as lost."""
+        self.alpha_lost += alpha * self.unit
+        if self.weights:
+            self.weights.lose(float(alpha))
+
+    def lose(self, message: Message, then: Callable[[], Any] = lambda: None) -> None:
+        """Discard a `message` that will never be merged: count its weight as lost, and free its rows."""
+        self.messages_lost += 1
+        if self.on_lost:
+            self.on_lost(message)
+        if message.alpha is not None:
+            self.lose_weight(message.alpha)
+
+        if message.values is None:
+            del self.in_flight[message]
+            for row in message.rows:
+                self.release(row)
+        else:
+            self.in_flight.pop(message, None)
+        then()
+
+    def is_partitioned(self, sender: int, receiver: int, tick: int) -> bool:
+        """Return whether a network partition separates the two workers at `tick`."""
+        partitions = self.settings.partitions
+        return bool(partitions) and any(part.separates(sender, receiver, tick / PER_SECOND) for part in partitions)
+
+    def _carry(self, transfer: Transfer) -> None:
+        if transfer.exchange is not None:
+            transfer.exchange.messages += 1
+            transfer.exchange.size_bytes += transfer.size_bytes
+            self.bytes_to[transfer.receiver] += transfer.size_bytes
+        self.sharing.start(transfer, partial(self._begin, transfer))
+
+    def _begin(self, transfer: Transfer) -> None:
+        if transfer.over:
+            return  # its sender has crashed at this instant
+
+        link = (transfer.sender, transfer.receiver)
+        if self._may_lose:
+            transfer.gone = self._is_lost(*link) or self.is_partitioned(*link, self.sharing.begins(transfer))
+
+        latency_s = self._same_latency_s
+        if latency_s is None:
+            latency_s = self.latency_s(*link, self.sharing.begins(transfer))
+        if self.settings.jitter_s is not None:
+            if link not in self._jitter_s:
+                self._jitter_s[link] = self.settings.jitter_s.draws(self.seed, Purpose.JITTER, *link)
+            latency_s += next(self._jitter_s[link])
+        if transfer.size_bytes:
+            latency_s += self.settings.message_overhead_s
+            if self.idle is not None:
+                latency_s += self.idle.startup_delay_s(transfer)
+
+        self.sharing.carry(transfer, latency_s, partial(self._arrive, transfer))
+        if transfer.left is not None and transfer.leaves < NEVER:
+            self.clock.at(transfer.leaves, transfer.left)
+            transfer.left = None
+
+    def _is_lost(self, sender: int, receiver: int) -> bool:
+        loss = self.settings.loss
+        if loss is None:
+            return False
+        link = (sender, receiver)
+        if link not in self._losses:
+            distribution = Independent(probability=loss) if isinstance(loss, float) else loss
+            self._losses[link] = distribution.losses(self.seed, sender, receiver)
+        return next(self._losses[link])
+
+    def _arrive(self, transfer: Transfer) -> None:
+        if self.idle is not None:
+            self.idle.ends(transfer)
+        if transfer.over:
+            return
+
+        is_lost = False
+        if self._may_lose:
+            is_lost = transfer.gone or self.is_partitioned(transfer.sender, transfer.receiver, self.clock.now)
+
+        if not is_lost:
+            if transfer.exchange is not None:
+                transfer.exchange.carried += transfer.size_bytes
+                self.bytes_carried += transfer.size_bytes
+            self._finish_transfer(transfer, transfer.deliver)
+        elif transfer.reliable:
+            transfer.leaves = NEVER
+            waits_s = self.sharing.expected_in_s(transfer) + self.settings.resend_timeout_s
+            self.clock.after(waits_s, lambda: self._retransmit(transfer))
+        else:
+            self._finish_transfer(transfer, transfer.lose)
+
+    def _retransmit(self, transfer: Transfer) -> None:
+        if transfer.over:
+            return
+        if transfer.size_bytes:
+            self.count(1, math.ceil(transfer.size_bytes), [(transfer.sender, transfer.receiver, transfer.size_bytes)])
+        self._carry(transfer)
+
+    def _finish_transfer(self, transfer: Transfer, callback: Callable[[], Any]) -> None:
+        transfer.over = True
+        del self._transfers[transfer]
+        if self.queues and transfer.size_bytes:
+            self.queues.remove(transfer)
+        callback()
+        if self.on_idle and self.is_idle:
+            self.on_idle()

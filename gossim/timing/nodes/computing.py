@@ -1,0 +1,425 @@
+"""Gradient computation and optimizer steps."""
+
+from __future__ import annotations
+
+from collections.abc import Generator
+from statistics import median_low
+from typing import Any, cast
+from weakref import ref
+
+import simpy
+
+from ...base.errors import RunError
+from ...base.units import ticks
+from ...cluster.compute.compute_time import RecordingExhausted
+from ...optimizers import optimizer_for
+from ...optimizers.base import ClipNorm
+from ...optimizers.schedules import Constant
+from ..core.clock import Completion
+from ..core.timeline import Activity
+from ..network.link_sharing import NEVER
+from ..state.context import Context
+from ..state.protocols import Peers
+from ..vectors.values import Vector, as_factor, as_vector
+from .pending import Computation, PendingGradient
+from .planned_steps import PlannedSteps
+from .recovery import Recovering
+from .traits import Trait, traits
+
+REPEATED_SCHEDULE = (
+    "from the first `w.step` on, the schedule follows the optimizer, which has not counted the earlier updates of "
+    "`w.x`, so their rates repeat; to continue the schedule, call `w.skip_schedule_to(w.steps - 1)` before that step"
+)
+
+
+class Computing(Recovering):
+    """The part of a worker that computes gradients, waits for their compute time, and applies them."""
+
+    step_plan: PlannedSteps | None = None
+    compute_span = (0, 0)
+    """The ticks at which the last minibatch of the last `_compute` begins and ends."""
+    # Each worker reuses one gradient row. Rows from the shared pool would create dependencies between workers.
+    _spare_row: int | None = None
+    computed_s = 0.0  # total compute time of the gradients started so far
+    _computed_at = 0  # the tick at which the work that was started last ends
+    _step_ends = 0  # the same for the last gradient on a new batch
+    _steps_before_gradient = -1  # the counted steps when that gradient began
+    _computation: Computation | None = None  # of a gradient with `wait=False`, until other work starts
+    _is_stepped = False  # whether `step` has been called other than for local steps
+    skipped_steps = 0  # the steps of the schedule for which the worker has sat out
+    _unscheduled_steps = 0  # the counted steps that the optimizer had not taken when the last gradient began
+    _has_read_rate = False
+    round_calls = 0  # the number of its steps after which it has called one of the `ROUND_METHODS`
+    repeated_round_calls = 0  # the further calls of these methods without a step in between
+    _pace_in_run = (1, 1)  # the steps of the run per worker, and its own, up to its latest step
+    shared_mean: ref[Vector] | None = None  # the last mean over all workers, until `step` has applied it
+    has_altered_mean = False  # whether it has stepped with something else in place of such a mean
+    _last_gradient_row = -1
+    _accumulate = 1
+    _l2 = 0.0
+    _clip: ClipNorm | None = None
+    _proximal: tuple[float, int] | None = None
+
+    def __init__(self, context: Context, index: int, alpha: Any, peers: Peers):
+        super().__init__(context, index, alpha, peers)
+        settings = context.settings
+        if context.with_gradients and (optimizer_settings := context.recipe.optimizer):
+            worker_settings = optimizer_settings.of_worker(index)
+            self.optimizer = optimizer_for(
+                worker_settings, context.program, self.row, context.clock, context.recipe.shapes
+            )
+            if optimizer_settings.clip_norm is not None and not context.clips_mean:
+                self._clip = ClipNorm(optimizer_settings.clip_norm)
+                self.optimizer.clips = False
+            if optimizer_settings.accumulate > 1:
+                self._accumulate = optimizer_settings.accumulate
+            if settings.problem and settings.problem.l2:
+                self._l2 = settings.problem.l2
+                self.optimizer.plain = None
+
+        self.taken = 0  # steps counted so far; `steps` also includes finished planned steps
+        self.gradients = 0
+        self.activity = Activity(context.timeline, index)
+        self.pace = settings.gradient_s(context.seed, index)
+
+    @property
+    def alone(self) -> bool:
+        """Whether there is only one worker."""
+        return self.workers == 1
+
+    @property
+    def steps(self) -> int:
+        """The number of steps that this worker has taken."""
+        if self.step_plan is not None:
+            self.step_plan.settle()
+        return self.taken
+
+    @property
+    def is_in_step(self) -> bool:
+        """Whether it is computing a gradient on a new batch."""
+        return self.step_plan is not None or self._step_ends > self.context.clock.now
+
+    @property
+    def pending_gradient(self) -> simpy.Event | None:
+        """The end of the gradient with `wait=False` that it is computing, or None."""
+        computation = self._computation
+        return computation.ended if computation and computation.ends > self.context.clock.now else None
+
+    @property
+    def has_other_work(self) -> bool:
+        """Whether it is computing a loss, or another gradient on its last batch."""
+        return self.up and not self.is_in_step and self._computed_at > self.context.clock.now
+
+    @property
+    def holds_gradient(self) -> bool:
+        """Whether it has finished a gradient on a new batch that has not counted as a step yet."""
+        return self.up and self.taken == self._steps_before_gradient and not self.is_in_step
+
+    @property
+    def mean_gradient_s(self) -> float:
+        """The mean compute time of this worker's gradients so far, in seconds; 0 before the first."""
+        return self.computed_s / self.gradients if self.gradients else 0.0
+
+    @property
+    def minibatches(self) -> int:
+        """The number of minibatches that it has started, which is the index of the next one."""
+        return self.gradients * self._accumulate
+
+    @property
+    def modifies_gradients(self) -> bool:
+        """Whether its gradients are something other than the gradient of the loss on one minibatch."""
+        return self._accumulate > 1 or self._l2 > 0 or self._clip is not None or self._proximal is not None
+
+    def _schedule_position(self) -> float:
+        """The schedule follows the counted steps until the first `step`, and the optimizer from then on."""
+        self._has_read_rate = True
+        return self._position_in_schedule(self.optimizer.steps + self._unscheduled_steps) if self.optimizer else 0
+
+    def _position_in_schedule(self, step: int) -> int:
+        """Return the position in the schedule of one of its own steps. They are equal if all workers keep pace."""
+        in_run, own = self._pace_in_run
+        if self.context.has_rounds:
+            return step
+        return max(0, (step + 1) * in_run // own - 1)
+
+    def _follow_run(self) -> None:
+        """Under `optimizer.progress: run`, give the step that counts next the position of `MeanSteps`."""
+        context = self.context
+        if self.optimizer and context.follows_run:
+            self._pace_in_run = context.mean_steps.whole(context.steps.taken) + 1, self.taken + 1
+            context.has_shifted_rates |= self._position_in_schedule(self.taken) != self.taken
+            if context.positions is not None and not context.has_rounds:
+                context.positions[self.index, self.gradients - 1] = self._position_in_schedule(self.taken)
+
+    def _follow_schedule(self) -> None:
+        """Continue the schedule where the others are, because workers with rounds share one learning rate."""
+        context = self.context
+        has_schedule = self.optimizer is not None and "steps" in self.optimizer.settings.schedule.units
+        if not (has_schedule and context.has_rounds and context.rounds_follow_steps) or self.peers.servers:
+            return
+
+        workers = cast("list[Computing]", self.peers.workers)
+        others = [other for other in workers if other.takes_part and other is not self]
+        in_step = [other for other in others if not other._awaits_first_round]
+        positions = [other.optimizer.steps + other._unscheduled_steps for other in in_step if other.optimizer]
+        if positions:
+            position = median_low(positions)
+            Computing.skip_schedule_to(self, position)
+            self.skipped_steps = position - self.taken
+
+    def _follow_optimizer(self) -> None:
+        """Let the schedule follow the optimizer from now on, and warn if that repeats rates that were read before."""
+        settings = self.context.settings.optimizer
+        is_scheduled = settings is not None and not isinstance(settings.schedule, Constant)
+        if is_scheduled and self._has_read_rate and self.has_set_x and self._unscheduled_steps > 0:
+            self.context.mistakes[REPEATED_SCHEDULE] = None
+        self._is_stepped = True
+        self._unscheduled_steps = 0
+
+    def skip_schedule_to(self, steps: int) -> None:
+        """Move the learning-rate schedule to the position `steps`, and continue from there."""
+        self._unscheduled_steps = 0
+        if self.optimizer:
+            self.optimizer.skip_to(steps)
+
+    def clip_in_step(self) -> None:
+        self._clip = None
+        super().clip_in_step()
+
+    def record_shared_mean(self, mean: Vector) -> None:
+        """Record that the worker has received the same mean as all others."""
+        if self.shared_mean is not None:
+            self.context.record_own_update()
+        self.shared_mean = ref(mean)
+
+    def _add_proximal_term(self, mu: float, row: int) -> None:
+        """Add (μ/2) ‖x − `row`‖² to this worker's loss from now on. Each gradient uses the current value of `row`."""
+        self._proximal = mu, row
+        if self.optimizer:
+            self.optimizer.plain = None
+
+    def reset_optimizer(self) -> None:
+        """Reset the optimizer's state, such as its momentum. The learning-rate schedule continues."""
+        if self.optimizer:
+            self.optimizer.restart()
+
+    def _next_gradient(self) -> int:
+        """Return a scratch row with the gradient at x on the next minibatch. This takes no simulated time."""
+        self._prepare_for_work()
+        row = self._gradient_row()
+        self._write_gradient(row, self.row, self.minibatches)
+        self.gradients += 1
+        self.drafts[row] = None
+        return row
+
+    def _gradient_row(self) -> int:
+        spare = self._spare_row
+        self._spare_row = None
+        if spare is None:
+            return self.context.program.rows.allocate()
+        return spare
+
+    def _write_gradient(self, row: int, at: int, first: int) -> None:
+        """Set `row` to the gradient of the step whose minibatches begin with number `first`."""
+        self.context.program.grad(row, at, self.index, first)
+        if self._accumulate > 1:
+            self._average_with_further_minibatches(row, at, first)
+        if self._l2 or self._proximal or self._clip:
+            self._modify_gradient(row, at)
+
+    def _modify_gradient(self, row: int, at: int) -> None:
+        """Add the L2 term and the proximal term to a gradient, and clip it, as far as the worker does so."""
+        program = self.context.program
+        if self._l2:
+            program.combine(row, [(1.0, row), (self._l2, at)])
+        if self._proximal:
+            mu, centre = self._proximal
+            program.combine(row, [(1.0, row), (mu, at), (-mu, centre)])
+        if self._clip:
+            program.apply(row, self._clip, (row,))
+            self.context.observed.clipped = True
+
+    def _average_with_further_minibatches(self, row: int, at: int, first: int) -> None:
+        program = self.context.program
+        count = self._accumulate
+        further = program.rows.allocate()
+        for number in range(1, count):
+            program.grad(further, at, self.index, first + number)
+            program.combine(row, [(1 / count if number == 1 else 1.0, row), (1 / count, further)])
+        program.rows.release(further)
+
+    def _compute(self) -> simpy.Event:
+        """Return the event that the compute time of one gradient has passed."""
+        ends = self._end_of_gradient()
+        self.compute_span = min(self.context.clock.now + self.pace.accumulating, ends), ends
+        return Completion(self.context.clock, ends, self.index)
+
+    def compute_unless_newer(self, computing: PendingGradient) -> Generator[simpy.Event, Any, bool]:
+        """Wait for a pending gradient, but stop early if the server sends newer parameters. Use `yield from`.
+
+        If newer parameters arrive, the worker loads them with `adopt`, and abandons the gradient. This also happens if
+        they arrive at the very instant at which the gradient would finish. Older parameters are discarded, and do not
+        interrupt the gradient.
+
+        Args:
+            computing: The result of `compute_gradient(wait=False)`.
+
+        Returns:
+            Whether the gradient was finished.
+        """
+        computed = computing.event
+        while True:
+            yield computed | self.news()
+            if computed.processed:
+                return True
+            if self.adopt():
+                return False
+
+    def news(self) -> simpy.Event:
+        """Return an event that fires as soon as the mailbox holds a message. Use `yield`.
+
+        The time until then counts as waiting in the results, unless the worker is computing.
+        """
+        if not self.awaits_news:
+            self.activity.progress()
+        if self._is_idle() and self.up:
+            self._begin_pause()
+        return super().news()
+
+    @traits(Trait.LOCAL_WORK)
+    def wait(self, seconds: float) -> simpy.Event:
+        """Return an event that fires after `seconds`. Use `yield`, as in `yield w.news() | w.wait(0.1)`.
+
+        This time counts as waiting in the results, except for any part during which the worker computes.
+        """
+        clock = self.context.clock
+        pause = super().wait(seconds)
+        self._record_work(begins_iteration=not self.gradients)
+        if clock.active_node() == self.index:  # a request handler does not hold up the worker
+            if self._is_idle():
+                self._begin_pause()
+            elif self.step_plan is None and self._computing_until() < clock.now + ticks(seconds):
+                clock.at_last(self._computing_until(), self._pause_if_computed)
+        return pause
+
+    def _computing_until(self) -> int:
+        return max(self.compute_span[1], self.busy_until)
+
+    def _is_idle(self) -> bool:
+        return self.step_plan is None and self._computing_until() <= self.context.clock.now
+
+    def _begin_pause(self) -> None:
+        if self.activity.kind != "waiting":  # consecutive pauses are one interval
+            self.activity.enter("waiting")
+
+    def _pause_if_computed(self) -> None:
+        if self.activity.kind == "computing" and self._is_idle():
+            self.activity.enter("waiting")
+
+    def _end_of_gradient(self, share: float | None = None, is_step: bool = True) -> int:
+        """Return the tick at which the next gradient finishes, or other work that takes this `share` of its time.
+
+        If the worker has no recorded compute times left, return NEVER and stop the run at the end of this instant.
+        """
+        self.activity.enter("computing")
+        clock = self.context.clock
+        if is_step and self.context.steps.is_closed:
+            self._step_ends = NEVER
+            return NEVER
+
+        try:
+            seconds = self.pace(clock.now_s)
+        except RecordingExhausted:
+            self.context.steps.end()
+            return NEVER
+        duration = ticks(seconds)
+        if not duration:
+            raise RunError(f"a gradient of {seconds} s is shorter than a picosecond, the resolution of the clock")
+
+        begins = max(clock.now, self.busy_until)
+        if share is not None:
+            duration = max(1, round(duration * share))
+        else:
+            self.computed_s += seconds
+        self._computed_at = begins + duration
+        if is_step:
+            self._step_ends = self._computed_at
+            self._steps_before_gradient = self.taken
+        return self._computed_at
+
+    def _record_work(self, begins_iteration: bool = True) -> None:
+        """Record that the worker starts to compute or to sleep. Sleep delimits iterations only without gradients."""
+        context = self.context
+        context.observed.worked = True
+        if context.call_sites is not None:
+            if begins_iteration:
+                context.call_sites.begin_iteration(self.index, self.crashed_at)
+            self.computed_unrestored |= not self.takes_part
+
+    def _prepare_for_work(self) -> None:
+        """Prepare for other work: abandon an unfinished pending gradient. Raises RunError during local steps."""
+        self._record_work()
+        if self._computation is not None:
+            self._computation.is_abandoned = self.context.clock.now < self._computation.ends
+            if self._computation.is_abandoned:
+                self.context.updates.abandon(self.index)
+            self._computation = None
+        if self.step_plan is not None:
+            raise RunError(
+                f"worker {self.index} computes a gradient during its local steps: only one process may compute on it"
+            )
+
+    @traits(Trait.INSTANT)
+    def step(self, gradient: Vector, *, scale: float = 1.0) -> None:
+        """Take one step of the scenario's optimizer.
+
+        Args:
+            gradient: The gradient.
+            scale: A factor on the learning rate of this step.
+        """
+        lease = as_vector(gradient, "`w.step`", self.context.leases).lease()
+        self.context.record_step()
+        if not self._is_stepped:
+            self._follow_optimizer()
+        if self.optimizer:
+            self.optimizer.step(lease.row, as_factor(scale), self._position_in_schedule(self.optimizer.steps))
+
+        if self.shared_mean is not None and self.shared_mean() is gradient and scale == 1:
+            self.context.observed.stepped_with_mean = True
+        else:
+            self.context.record_own_update()
+            self.context.observed.stepped_with_other |= lease.row != self._last_gradient_row
+            self.has_altered_mean |= self.shared_mean is not None
+        self.shared_mean = None
+
+    def _step_with_row(self, gradient: int, own: bool = True) -> None:
+        """Apply the gradient in a row, and release the row. Only the worker's `own` gradient counts as a step."""
+        self.context.record_step()
+        if self.takes_part:  # otherwise its group is restoring it
+            self.context.record_own_update()
+        if own:
+            self._follow_run()
+        if self.optimizer:
+            self.optimizer.step(gradient, 1.0, self._position_in_schedule(self.optimizer.steps))
+        self._give_back(gradient)
+
+        if own:
+            self.count_step()
+        else:
+            self._is_stepped = True
+            self._unscheduled_steps = 0
+
+    def count_step(self) -> None:
+        """Add one to this worker's step count. Call this when you apply a gradient that has not been counted yet."""
+        self._follow_run()
+        self.taken += 1
+        self.context.steps.stepped(self.index)
+
+    def _give_back(self, row: int) -> None:
+        """Release the row of a gradient, and let the worker reuse it for its next gradient."""
+        rows = self.context.program.rows
+        self.drafts.pop(row, None)
+        if self._spare_row is None and rows.give_back(row):
+            self._spare_row = row
+        else:
+            rows.release(row)

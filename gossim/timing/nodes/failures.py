@@ -1,0 +1,170 @@
+"""Runs a worker's process until it returns, and stops and restarts it when the worker fails and recovers."""
+
+from __future__ import annotations
+
+import heapq
+import math
+from collections.abc import Generator, Iterator
+from contextlib import suppress
+from functools import partial
+from typing import Any, cast
+
+import simpy
+
+from ...base.errors import RunError
+from ...base.units import ticks
+from ...cluster.faults import Outage
+from ..state.restarts import Restarts
+from .worker import Worker
+
+
+def start_job(workers: list[Worker]) -> None:
+    """Start all workers, and their failures."""
+    context = workers[0].context
+    if context.restarts:
+        context.clock.process(_restart_together(workers, context.restarts))
+    else:
+        for worker in workers:
+            _start_worker(worker)
+
+
+def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[simpy.Event, Any, None]:
+    """Stop and restart all workers at each outage. An outage during loading restarts the loading."""
+    clock = restarts.clock
+    outages = heapq.merge(*(worker._outages() for worker in workers))
+    for worker in workers:
+        _start_process(worker, _run_worker(worker))
+
+    outage = next(outages, None)
+    while outage:
+        yield clock.until(max(clock.now, ticks(outage.down_s)))
+        workers[0].context.finished_workers = 0
+        for worker in workers:
+            if worker.running.is_alive:
+                worker.running.interrupt()
+            worker.finished = False
+            worker.crash(permanently=False)
+            worker.allreduces.crashed(worker)
+        workers[0].allreduces.by_members.clear()
+        workers[0].context.steps.limit += restarts.go_back(workers)
+
+        ready = clock.now
+        while outage and ticks(outage.down_s) <= ready:
+            yield clock.until(max(clock.now, ticks(outage.down_s)))
+            if outage.up_s == math.inf:
+                raise RunError(f"at {clock.now_s:g} s a worker has failed permanently, but a restart needs all workers")
+            ready = max(ready, ticks(outage.up_s + restarts.settings.load_s))
+            outage = next(outages, None)
+
+        yield clock.until(ready)
+        for worker in workers:
+            worker.come_up()
+            worker.takes_part = True
+            _start_process(worker, _run_worker(worker))
+        restarts.since = clock.now
+
+
+def _start_worker(worker: Worker) -> None:
+    context = worker.context
+    outages = worker._outages()
+    first = next(outages, None)
+    if first and first.is_absence:
+        context.detector.absent(worker.index)
+    if first and first.down_s == 0:  # it must not answer a request that arrives at this very instant
+        worker.takes_part = False
+
+    if first is None:
+        _start_process(worker, context.recipe.algorithm_of(worker.index).worker(worker._for_algorithm()))
+    else:
+        context.clock.process(_run_with_outages(worker, first, outages))
+
+
+def _start_process(worker: Worker, code: Generator[simpy.Event, Any, None]) -> None:
+    worker.running = worker.context.clock.process_of(worker.index, code)
+    worker.running.callbacks.append(partial(_process_ended, worker, worker.crashed_at))
+
+
+def _process_ended(worker: Worker, crashed_at: int | None, process: simpy.Event) -> None:
+    """Let the others continue without a worker whose code has returned. `crashed_at` is its last crash before that."""
+    if not process.ok or not worker.up or worker.crashed_at != crashed_at or process is not worker.running:
+        return
+
+    context = worker.context
+    worker.finished = True
+    context.finished_workers += 1
+    worker.activity.enter("waiting")
+    worker.allreduces.finished(worker)
+
+    if context.awaited_round > worker.told_round:
+        for other in cast(list[Worker], worker.peers.workers):
+            other.skip_finished_senders()
+    context.on_worker_ended()
+
+
+def lose_worker(worker: Worker, permanently: bool = True) -> None:
+    """Crash a worker at the current instant."""
+    if worker.gone:
+        return
+
+    if worker.finished:  # it starts again if it recovers
+        worker.finished = False
+        worker.context.finished_workers -= 1
+    if worker.running.is_alive:
+        worker.running.defused = True  # the interrupt need not be caught
+        worker.running.interrupt()
+
+    if worker.context.stalls:
+        worker.context.stalls.mark(worker.index, is_down=True)
+    worker.context.detector.failed(worker.index, partial(worker.allreduces.failure_noticed, worker))
+    worker.crash(permanently)
+    worker.allreduces.crashed(worker)
+    worker.context.on_worker_ended()
+
+
+def _run_with_outages(
+    worker: Worker, outage: Outage | None, later_outages: Iterator[Outage]
+) -> Generator[simpy.Event, Any, None]:
+    """Start the worker's process, and stop and restart it at its outages."""
+    clock = worker.context.clock
+    if worker.takes_part:
+        _start_process(worker, _run_worker(worker))
+    else:
+        _start_process(worker, _stay_idle(worker))
+
+    while outage:
+        yield clock.until(max(clock.now, ticks(outage.down_s)))
+        lose_worker(worker, permanently=outage.up_s == math.inf)
+        if worker.gone:
+            if all(other.gone for other in worker.peers.workers):
+                raise RunError(f"at {clock.now_s:g} s every worker is down, and none will recover")
+            return
+
+        yield clock.until(max(clock.now, ticks(outage.up_s)))
+        if worker.gone:
+            return
+        if worker.context.stalls:
+            worker.context.stalls.mark(worker.index, is_down=False)
+        worker.come_up()
+        worker.context.detector.recovered(worker.index, partial(worker.allreduces.failure_noticed, worker))
+        worker.returns = outage.parameters
+        worker.activity.enter("waiting")
+        _start_process(worker, _run_worker(worker))
+        outage = next(later_outages, None)
+
+
+def _stay_idle(worker: Worker) -> Generator[simpy.Event, Any, None]:
+    """Stand in for the code of a worker that is down from the start, which would send its first message."""
+    with suppress(simpy.Interrupt):
+        yield worker.context.clock.event()
+
+
+def _run_worker(worker: Worker) -> Generator[simpy.Event, Any, None]:
+    algorithm = worker.context.recipe.algorithm_of(worker.index)
+    try:
+        if not worker.context.brings_back:
+            yield from worker.come_back()
+        for server in worker.peers.servers:
+            server.catch_up(worker.index)
+        yield from algorithm.worker(worker)
+    except simpy.Interrupt:
+        """The worker crashed, so the local state of its process is lost."""

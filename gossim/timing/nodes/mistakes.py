@@ -1,0 +1,223 @@
+"""Warnings about settings and declarations that a run, as it was observed, did not use or contradicted."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+from fractions import Fraction
+
+from ...base.errors import RunError
+from ...optimizers.schedules import Scheduler
+from ..inspection.code import accesses
+from ..state.context import Context
+from .worker import Worker
+
+NAMES_MISTAKEN_FOR_X = ("X", "model", "parameters", "params", "theta", "w", "weights")
+
+FAR_APART = 1.25
+"""The ratio above which the steps and the learning rates of two workers differ enough for a warning."""
+
+NOTICEABLE_SHARE = 0.05
+"""The share of a run that is worth a warning if it is lost, or is beyond the end of a scheduler."""
+
+ENOUGH_ROUNDS = 4
+"""The number of rounds after which the calls at the start and at the end of a run no longer outweigh the others."""
+
+
+def observed_mistakes(context: Context, workers: Sequence[Worker]) -> list[str]:
+    """Return the warnings at the end of a run."""
+    uncollected = dict.fromkeys(text for worker in workers for text in worker._uncollected_gossip())
+    return [
+        *_misnamed_parameters(context, workers[0]),
+        *_replaced_step(context, workers[0]),
+        *uncollected,
+        *_unused_settings(context),
+        *_missing_averages(context, workers),
+        *_recoveries(context, workers),
+        *_unforeseen_rounds(context),
+        *_uneven_schedule(context, workers),
+        *_overrun_schedule(context, workers),
+        *_lost_periods(context),
+        *_uncounted_minibatches(context, workers),
+    ]
+
+
+def _misnamed_parameters(context: Context, worker: Worker) -> Iterator[str]:
+    """Name each attribute that was set on a worker in place of `w.x`."""
+    for name in NAMES_MISTAKEN_FOR_X:
+        if name in vars(worker) and (name == "X" or not worker.has_set_x):
+            stores = (access for access in accesses(type(context.algorithm)) if access.is_store and access.name == name)
+            locations = (f"{store.location}: " for store in stores)
+            yield f"{next(locations, '')}`w.{name} = …` has no effect on the run; the parameters are `w.x`"
+
+
+def _replaced_step(context: Context, worker: Worker) -> Iterator[str]:
+    takes_local_steps = any(call.method in ("local_steps", "local_steps_until") for call in context.calls)
+    if "step" in vars(worker) and takes_local_steps:
+        yield "`w.step = …` has no effect on `w.local_steps`; write a loop with `w.compute_gradient` instead"
+
+
+def _unused_settings(context: Context) -> Iterator[str]:
+    observed = context.observed
+    optimizer = context.settings.optimizer
+    if observed.used_graph and not context.algorithm.uses_topology:
+        yield "the algorithm used the topology, but its class says `uses_topology = False`; delete that line"
+
+    if optimizer is None or not context.with_gradients or context.steps.taken < 2 * context.settings.workers:
+        return
+    if not observed.stepped and (optimizer.groups or not optimizer.rests_at_zero_gradient):
+        yield (
+            f"the optimizer '{optimizer.name}' has no effect apart from its learning rate, because the algorithm never "
+            "calls `w.step`; an arm that does gets its momentum, weight decay and other settings"
+        )
+    if optimizer.clip_norm is not None and context.clips_mean and not observed.clipped:
+        yield "optimizer.clip_norm has no effect, because `clips_mean` moves it into `w.step`, which is never called"
+
+
+def _missing_averages(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
+    """Say if the workers did not average several times in a row, although the algorithm declares that."""
+    declared = context.algorithm.averages_in_a_row()
+    rounds = sum(worker.round_calls for worker in workers)
+    if declared == 1 or rounds < ENOUGH_ROUNDS * len(workers):
+        return
+    if sum(worker.repeated_round_calls for worker in workers) < rounds / 2:
+        yield (
+            f"the workers averaged once between their steps, not {declared} times; `gossip_rounds` and "
+            "`averages_in_a_row` have no effect unless the class's `worker` repeats the average"
+        )
+
+
+def _has_schedule_in_steps(context: Context) -> bool:
+    optimizer = context.recipe.optimizer if context.with_gradients else None
+    return optimizer is not None and "steps" in optimizer.schedule.units
+
+
+def _unforeseen_rounds(context: Context) -> Iterator[str]:
+    if context.has_rounds and context.has_shifted_rates and _has_schedule_in_steps(context):
+        yield (
+            "the schedule followed the run until the first round, so fast and slow workers had different learning "
+            "rates in that round; set `optimizer.progress: own`"
+        )
+
+
+def _uneven_schedule(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
+    """Say if workers have ended far apart in their schedule, or beyond a scheduler's end, where a cosine rises."""
+    optimizer = context.recipe.optimizer if context.with_gradients else None
+    if not optimizer or (optimizer.progress == "run" and not context.has_rounds):
+        return
+    steps = [w.optimizer.steps for w in workers if w.up and w.optimizer and w.optimizer.steps]
+    if not steps or any(worker.skipped_steps or worker.sits_out for worker in workers):
+        return
+
+    compared_steps = []
+    if max(steps) - 2 > FAR_APART * min(steps):
+        compared_steps = [min(steps), sum(steps) // len(steps), max(steps)]
+    try:
+        factors = [optimizer.schedule.at(step - 1, context.clock.now_s) for step in compared_steps]
+    except RunError:  # a user's schedule has failed, which the run reports
+        return
+
+    mean = context.steps.limit / context.settings.workers
+    if context.has_rounds and factors and max(factors) > FAR_APART * min(factors):
+        yield "fast and slow workers ended far apart in the learning-rate schedule; give a schedule in seconds"
+    elif isinstance(optimizer.schedule, Scheduler) and max(steps) - 2 > (1 + NOTICEABLE_SHARE) * mean:
+        yield f"some workers took more than {math.ceil(mean):,} steps, and their schedulers continued beyond that step"
+
+
+def _overrun_schedule(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
+    """Say if the schedule has gone beyond the limit for each worker, because some workers took no steps."""
+    until = context.settings.until
+    if not _has_schedule_in_steps(context):
+        return
+    expected = context.steps.limit / len(workers)
+
+    if context.has_had_crash and context.algorithm.training_at_once(len(workers)) == len(workers):
+        position = _position_of_survivors(context, workers)
+        if position > max((1 + NOTICEABLE_SHARE) * expected, expected + 1):
+            yield (
+                f"workers that are down take no steps, so the others ran the learning-rate schedule to step "
+                f"{position:,} instead of {math.ceil(expected):,}; to give all arms the same schedule, "
+                "state it in seconds, as with `over_s`, and end the run with `until.time_s`"
+            )
+        return
+
+    if not (until.steps or until.epochs):
+        return
+    reached = max((worker.taken + worker.skipped_steps for worker in workers if worker.skipped_steps), default=0)
+    if reached > (1 + NOTICEABLE_SHARE) * expected:
+        total = round(context.steps.taken * expected / reached)
+        yield (
+            f"only some clients train in each round, so the learning-rate schedule ran to step {reached:,} instead of "
+            f"{math.ceil(expected):,}; to end there, write `until: {{gradient_steps: {total}}}`"
+        )
+
+
+def _position_of_survivors(context: Context, workers: Sequence[Worker]) -> int:
+    """Return the step of the schedule that all workers that are up have reached, or 0 if it follows the run."""
+    optimizer = context.recipe.optimizer
+    if optimizer is None or (optimizer.progress == "run" and not context.has_rounds):
+        return 0
+    positions = [worker.optimizer.steps for worker in workers if worker.up and worker.optimizer]
+    if context.has_rounds:  # a worker that has just returned catches up in its next round
+        return max(positions, default=0)
+    return min(positions, default=0)
+
+
+def _lost_periods(context: Context) -> Iterator[str]:
+    """Say if `until.epochs` has allowed clearly fewer of the periods, which are rounded up, than it seems to."""
+    settings = context.settings
+    has_ended = context.steps.taken >= (settings.gradients_in_epochs() or math.inf)
+    if not (has_ended and (period := context.recipe.period_in_epochs())):
+        return
+
+    epochs, steps = period
+    expected = Fraction(repr(settings.until.epochs)) // epochs
+    completed = context.steps.taken // steps
+    if completed < (1 - NOTICEABLE_SHARE) * expected:
+        yield (
+            f"until.epochs allowed {completed} of {expected} periods, because each worker rounds its epoch up; "
+            f"for all of them, write `until: {{steps: {math.ceil(expected * steps / settings.workers)}}}`"
+        )
+
+
+def _uncounted_minibatches(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
+    """Say if a strict class has computed clearly more minibatches than `until.epochs` has counted.
+
+    The run does not record every dropped gradient, so the warning names its cause as a condition.
+    """
+    counted = context.settings.gradients_in_epochs()
+    has_ended = context.steps_in_epochs is not None and context.steps.taken >= context.steps_in_epochs
+    if not (counted and has_ended and context.is_strict) or context.algorithm.discards_by_design():
+        return
+
+    computed = sum(worker.gradients + worker.selected_minibatches for worker in workers)
+    unfinished = sum(1 + worker.crashes for worker in workers)  # one at the end, and one in each crash
+    counted = max(counted, context.steps.taken)  # the last round is completed
+    if computed - unfinished - context.updates.discarded > (1 + NOTICEABLE_SHARE) * counted:
+        yield (
+            "the workers computed more gradients than they took steps, and until.epochs counted only one per step; "
+            "if a step uses several gradients, delete the class's field `name`, so that all of them count"
+        )
+
+
+def _recoveries(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
+    """Say if a recovered worker may not have the same parameters as the others."""
+    observed = context.observed
+    if any(worker.computed_unrestored for worker in workers):
+        yield (
+            "`brings_back` is set, but a recovered worker went on without joining a group, so it did not get the "
+            "others' parameters, and probes left it out; delete `brings_back`, or call `w.group` first"
+        )
+
+    uses_otherwise = not observed.stepped_with_mean or any(worker.has_altered_mean for worker in workers)
+    if context.has_restored and uses_otherwise:
+        yield (
+            "`brings_back` gives a recovering worker the others' parameters and calls `w.step` with the round's mean, "
+            "but the algorithm uses that mean otherwise, so the workers may differ from then on"
+        )
+
+    if observed.steps_only_with_means and len(workers) > 1 and any(worker.is_outdated for worker in workers):
+        yield (
+            "averages only gradients, so a worker that has recovered stays apart from the others; average in a "
+            "`w.group(brings_back=True)`, which gives it their parameters"
+        )

@@ -1,0 +1,173 @@
+"""Crash and recovery of a worker."""
+
+from __future__ import annotations
+
+from collections.abc import Generator
+from functools import cached_property
+from typing import Any
+
+import numpy as np
+import simpy
+
+from ...base.rng import Purpose, stream
+from ...program import INITIAL_ROW
+from ..network.message import Message
+from .rpc import Asking
+
+
+class Recovering(Asking):
+    """The part of a worker that handles crashes and recovery.
+
+    `returns` selects the parameters after a recovery: `kept`, `reset`, or `fetched` from another worker.
+    """
+
+    running: simpy.Process
+    returns: str = "kept"
+    crashes = 0
+    is_outdated = False  # whether it has recovered by itself, and has not received a group's parameters since
+    computed_unrestored = False  # whether it has worked while it waited to be brought back
+
+    @cached_property
+    def _random(self) -> np.random.Generator:
+        return stream(self.context.seed, Purpose.FETCHES, self.index)
+
+    def crash(self, permanently: bool) -> None:
+        """Fail, losing all scratch rows and all received or unsent messages.
+
+        If the failure is permanent, the mixing weight is lost too.
+        """
+        context = self.context
+        self.stop_stepping()
+        self.crashes += 1
+        if self.up:
+            context.mean_steps.add_workers(-1, context.steps.taken)
+        self.up = False
+        self.gone = permanently
+        self.takes_part = False
+        self.crashed_at = context.clock.now
+        context.has_had_crash = True
+        context.watches.changed(self.index)
+        self.activity.enter("down")
+        if context.network.weights:
+            context.network.weights.went_down(self.index)
+
+        for row in sorted(self.drafts):
+            context.program.rows.release(row)
+        self.drafts.clear()
+        for process in self.handlers:
+            process.interrupt()
+        self.busy_until = 0
+
+        unread = self.mailbox
+        self.mailbox = ()
+        for message in (*self.in_hand, *unread):
+            context.network.lose(message)
+        self.in_hand.clear()
+
+        self.rounds.forget()
+        self._states.clear()
+        self._mixed_round = -1
+        if self.request is not None:
+            self.request.expire()
+        context.network.crashed(self.index)
+        if permanently:
+            self._lose_weight()
+
+    def come_up(self) -> None:
+        """End an outage. The worker takes part again only when it has its parameters."""
+        if not self.up:
+            self.context.mean_steps.add_workers(1, self.context.steps.taken)
+        self.up = True
+        if self.context.network.weights:
+            self.context.network.weights.came_up(self.index)
+
+    def come_back(self) -> Generator[simpy.Event, Any, None]:
+        """Recover, with parameters that are kept, reset, or fetched from a random active worker."""
+        answer = None
+        if self.returns == "fetched":
+            answer = yield from self._fetch()
+
+        if answer is not None:
+            self._lose_weight()
+            self._combine(self.row, (1.0, answer.row))
+            self.alpha = answer.alpha
+            self.version = answer.version or 0
+            self._use_up(answer)
+            if self.optimizer:
+                self.optimizer.restart()
+        else:
+            self.begin_alone()
+
+        self._choose_round()
+        if not self.takes_part:  # this method also runs at the start
+            self.is_outdated = True
+            self._awaits_first_round = True
+            self._follow_schedule()
+            if self.context.observed.recovered_alone_s is None:
+                self.context.observed.recovered_alone_s = self.now_s
+        self.takes_part = True
+
+    def _choose_round(self) -> None:
+        """Continue in the round of the others. With the detector, gossip does not wait, and so takes the next one."""
+        context = self.context
+        others = [other for other in self.peers.workers if other.takes_part]
+        is_announced = context.detector.is_on and not self.takes_part
+        if not (others and is_announced and context.has_only_gossip_rounds()):
+            self.round = max([self.round, *(other.round for other in others)])
+            return
+
+        # Another worker that has just returned is already in that next round.
+        next_rounds = [other.round if other.round == other.rejoins_in_round else other.round + 1 for other in others]
+        self.rejoins_in_round = max(self.round, *next_rounds)
+        self.round = self.rejoins_in_round
+        context.detector.notify()
+
+    def begin_alone(self) -> None:
+        """Recover without another worker: keep the local parameters, or reset them if the fault says so."""
+        if self.returns == "reset":
+            self._combine(self.row, (1.0, INITIAL_ROW))
+            self._go_to_own_start()
+            self.version = 0
+            if self.optimizer:
+                self.optimizer.restart()
+
+    def take_over(self, other: Recovering) -> None:
+        """Set x and the optimizer's state to those of `other`."""
+        self._combine(self.row, (1.0, other.row))
+        if self.optimizer and other.optimizer:
+            self.optimizer.take_over(other.optimizer)
+
+    def _fetch(self) -> Generator[simpy.Event, Any, Message | None]:
+        """Request parameters from random active workers until one replies.
+
+        During a network partition, only reachable workers are asked, unless there are none.
+
+        Returns:
+            The reply, or None if no other worker is active and this one was chosen at random to start first.
+        """
+        lottery_winner: object = None
+        while True:
+            peers = [worker for worker in self.peers.workers if worker.takes_part]
+            if not peers and lottery_winner is self:
+                return None
+            if not peers:
+                lottery_winner = yield self.context.lottery.enter(self)
+                continue
+
+            lottery_winner = None
+            peers = [worker for worker in peers if not self._is_cut_off_from(worker.index)] or peers
+            peer = peers[int(self._random.random() * len(peers))]
+            answer = yield self.ask(peer.index, "give_half", reliable=True)
+            if answer is not None:
+                return answer
+
+    def _is_cut_off_from(self, other: int) -> bool:
+        return self.context.network.is_partitioned(self.index, other, self.context.clock.now)
+
+    def stop_stepping(self) -> None:
+        """Abandon the gradient that is being computed."""
+
+    def _lose_weight(self) -> None:
+        if self.alpha is not None:
+            self.context.network.lose_weight(self.alpha)
+            self.alpha = 0 * self.alpha

@@ -1,0 +1,329 @@
+"""Rounds: sending to the neighbours, and waiting for their messages."""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Iterable
+from operator import attrgetter
+from typing import Any, cast
+
+import simpy
+
+from ...base.errors import AlgorithmError
+from ..core.detector import Patience
+from ..network.message import Message
+from .messaging import Messaging
+from .traits import Trait, traits
+
+REPEATED_ROUND = (
+    "`w.mix` was called twice in the same round, so it may return messages of the wrong call, or wait forever; "
+    "write `w.round += 1` after it"
+)
+
+
+class Rounds(Messaging):
+    """The part of a worker that exchanges messages with its neighbours in rounds. The algorithm increments `round`."""
+
+    _mixed_round = -1  # the round of its last call of `mix`
+    rejoins_in_round = -1  # after a failure that was detected, nobody waits for its messages of earlier rounds
+    _awaits_first_round = False  # whether it has recovered, and has not finished a round since
+
+    def _after_average(self) -> None:
+        """Record the end of an average. Only now does a recovered worker know where the others begin a round."""
+        if self._awaits_first_round:
+            self._awaits_first_round = False
+            self._follow_schedule()
+
+    def _follow_schedule(self) -> None:
+        """Continue the learning-rate schedule where the other workers are."""
+
+    @traits(Trait.CHECKED)
+    def tell(self, *vectors: Any, size_bytes: int | None = None) -> None:
+        """Send vectors to all neighbours. The messages are tagged with the current round.
+
+        Args:
+            *vectors: The vectors, scalars or numbers to send.
+            size_bytes: The transmitted size of each of them. Defaults to its own size.
+        """
+        for peer in self.neighbours():
+            self._dispatch(self._pack(peer, *vectors, round=self._round), size_bytes)
+
+    @traits(Trait.WAITS_FOR_ROUND)
+    def gather(
+        self, senders: Iterable[int], timeout_s: float | None = None, overlap: int = 0, missing: int = 0
+    ) -> Generator[simpy.Event, Any, list[Message]]:
+        """Wait for the messages of the current round, and take them from the mailbox. Use `yield from`.
+
+        The result also includes any messages of earlier rounds. Messages of later rounds stay in the mailbox.
+
+        Args:
+            senders: The workers whose messages are awaited.
+            timeout_s: After each interval of this many seconds, the worker checks the missing messages. It gives up on
+                a message if the message was lost, or if its sender is down or in a later round. With None, the worker
+                relies on the scenario's `heartbeat_timeout_s`, and never gives up without that key. With 0, it checks
+                continuously. A neighbour's message may still be on its way when the neighbour fails or moves on. The
+                worker waits for such a message if the timeout is 0, or if the network can lose messages.
+            overlap: Makes the worker wait for an earlier round instead. For example, 1 means the previous round.
+            missing: The number of slowest senders that are not waited for.
+
+        Returns:
+            The messages, in order of arrival.
+        """
+        yield from self._wait_for_round(senders, timeout_s, overlap, missing)
+        return self._hand_over_all(self._take_round_messages())
+
+    def _wait_for_round(
+        self,
+        senders: Iterable[int],
+        timeout_s: float | None,
+        overlap: int = 0,
+        missing: int = 0,
+    ) -> Generator[simpy.Event, Any, None]:
+        self.activity.enter("waiting")
+        self._begin_round(self._round - overlap, senders, missing)
+        if self.rounds.awaited:
+            yield from self._wait_for_awaited(timeout_s)
+        if overlap or missing:
+            # Messages that arrive at the same instant are taken together, regardless of their order.
+            yield self.context.clock.deadline()
+
+    def expect(self, senders: Iterable[int]) -> None:
+        """Register that a message of the current round is expected from each of `senders`, without waiting.
+
+        Collect the messages with `gathered`.
+        """
+        self._begin_round(self.round, senders)
+
+    def _begin_round(self, number: int, senders: Iterable[int], missing: int = 0) -> None:
+        context = self.context
+        self.activity.progress()
+        self.rounds.begin(number, senders, missing)
+        if context.detector.is_on:
+            self._skip_excused_senders()
+            context.detector.listen(self._skip_excused_senders)
+        if number > context.awaited_round:
+            context.awaited_round = number
+        if context.finished_workers:
+            self.skip_finished_senders()
+
+    def skip_finished_senders(self) -> None:
+        """Stop waiting for the senders that have finished without sending a message for the awaited round."""
+        rounds = self.rounds
+        for sender in list(rounds.awaited):
+            other = cast(Rounds, self.peers.node(sender))
+            if other.finished and other.told_round < rounds.number:
+                rounds.skip(sender)
+
+    @traits(Trait.WAITS_FOR_ROUND)
+    def gathered(self, wait: bool, timeout_s: float | None = None) -> Generator[simpy.Event, Any, list[Message] | None]:
+        """Collect the messages that were registered with `expect`. Use `yield from`.
+
+        A message that arrives at exactly the current simulated time is treated as having arrived.
+
+        Args:
+            wait: Whether to wait if some messages have not arrived.
+            timeout_s: As in `gather`.
+
+        Returns:
+            The messages, sorted by round and sender. If some have not arrived and `wait` is false, the result is None,
+            and the messages that have arrived stay in the mailbox.
+        """
+        if self.rounds.awaited and wait:
+            self.activity.enter("waiting")
+            yield from self._wait_for_awaited(timeout_s)
+        elif self.rounds.awaited:
+            self.rounds.arrival = self.context.clock.event()
+            yield self.rounds.arrival | self.context.clock.deadline()
+            if self.rounds.awaited:
+                return None
+
+        messages = self._hand_over_all(self._take_round_messages())
+        return sorted(messages, key=lambda message: (message.round, message.sender))
+
+    @traits(Trait.WAITS_FOR_ROUND)
+    def mix(
+        self, timeout_s: float | None = None, weights: dict[int, float] | None = None, missing: int = 0
+    ) -> Generator[simpy.Event, Any, list[tuple[float, Message]]]:
+        """Wait for this round's message from each in-neighbour, and return each message with its weight. Use `yield
+        from`.
+
+        Messages that arrive too late for their round are discarded. If a sender recovers from a failure and repeats the
+        round, its second message is discarded too.
+
+        Args:
+            timeout_s: As in `gather`.
+            weights: The senders to wait for, and their weights. Defaults to this worker's row of the mixing matrix,
+                without its own weight.
+            missing: As in `gather`.
+
+        Returns:
+            A pair `(W_ij, message)` for each sender j, sorted by sender.
+        """
+        if self._round == self._mixed_round:
+            self.context.mistakes[REPEATED_ROUND] = None
+        self._mixed_round = self._round
+
+        weights = self.weights() if weights is None else weights
+        may_repeat = self.context.may_miss_messages
+        taken: list[Message] = []
+        yield from self._wait_for_round(weights, timeout_s, missing=missing)
+        for message in self._take_round_messages():
+            if message.round == self._round and not (may_repeat and self._is_repeated(message, taken)):
+                self._hand_over(message)
+                taken.append(message)
+            else:
+                self.discard(message)
+
+        # Sort by sender, so that floating-point rounding does not depend on the order of arrival.
+        return [(weights[message.sender], message) for message in sorted(taken, key=attrgetter("sender"))]
+
+    def _is_repeated(self, message: Message, earlier: list[Message]) -> bool:
+        """Return whether the sender of one of the `earlier` messages has crashed, and has then sent `message`."""
+        crashed_at = cast(Rounds, self.peers.node(message.sender)).crashed_at
+        if crashed_at is None or message.sent < crashed_at:
+            return False
+        return any(other.sender == message.sender and other.sent <= crashed_at for other in earlier)
+
+    def follow(self) -> None:
+        """Start recording which round each other worker has reached, according to its messages. Call this before
+        `let_catch_up`.
+        """
+        self.rounds.latest = {}
+
+    def let_catch_up(
+        self, senders: Iterable[int], gap: int, timeout_s: float | None = None
+    ) -> Generator[simpy.Event, Any, None]:
+        """Wait until no sender is more than `gap` rounds behind this worker. Use `yield from`.
+
+        Call `follow` first. The worker learns the senders' rounds from their messages.
+
+        Args:
+            senders: The workers that may be behind.
+            gap: The maximum lag, in rounds.
+            timeout_s: After each interval of this many seconds, the worker checks the senders. It stops waiting for a
+                sender that has failed or, if the network can lose messages, that has in fact caught up. None has the
+                same meaning as in `gather`.
+        """
+        rounds = self.rounds
+        latest = self.rounds.latest
+        if latest is None:
+            raise AlgorithmError("call `w.follow()` before `w.let_catch_up`")
+
+        behind = tuple(sender for sender in senders if latest.get(sender, -1) < self.round - gap)
+        behind = tuple(sender for sender in behind if not self._is_excused(sender, self.round - gap))
+        if not behind or self.round < gap:
+            return
+
+        patience = self.context.detector.patience(timeout_s)
+        self.activity.enter("waiting")
+        awaited = behind
+        watch = None
+        if patience.check_after_s is not None:
+            watch = self.context.watches.begin(awaited, patience.check_after_s)
+
+        try:
+            while behind:
+                rounds.advance = self.context.clock.event()
+                if watch is None:
+                    yield rounds.advance
+                else:
+                    yield rounds.advance | watch.next()
+                behind = tuple(sender for sender in behind if latest.get(sender, -1) < self.round - gap)
+                if watch is not None and watch.event.triggered:
+                    behind = tuple(sender for sender in behind if self._must_wait_for(sender, gap, patience))
+        finally:
+            if watch is not None:
+                self.context.watches.end(watch, awaited)
+
+    def _is_unreachable(self, peer: int) -> bool:
+        return self.context.detector.is_unreachable(self.index, peer)
+
+    def _is_excused(self, sender: int, number: int) -> bool:
+        """Return whether the worker knows from the detector not to expect a sender's message of this round."""
+        if sender < len(self.peers.workers) and self.peers.workers[sender].rejoins_in_round > max(number, -1):
+            return True
+        return self._is_unreachable(sender)
+
+    def _is_left_to_detector(self, peer: int, patience: Patience) -> bool:
+        return patience.awaits_detection and self.context.detector.is_silent(self.index, peer)
+
+    def _must_wait_for(self, sender: int, gap: int, patience: Patience) -> bool:
+        """Return whether a check finds that the worker must still wait for news of a sender's progress."""
+        if self._is_excused(sender, self.round - gap):
+            return False
+        if self._is_left_to_detector(sender, patience):
+            return True
+        other = self.peers.workers[sender]
+        if self.context.network.settings.can_lose_messages and other.round >= self.round - gap:
+            return False
+        return other.up
+
+    def _wait_for_awaited(self, timeout_s: float | None, is_exact: bool = False) -> Generator[simpy.Event, Any, None]:
+        """Wait as `gather` describes. With `is_exact`, a message that is on its way is awaited on any network."""
+        patience = self.context.detector.patience(timeout_s, notices_at_once=is_exact)
+        timeout_s = patience.check_after_s
+        if timeout_s == 0 and not self.context.may_miss_messages:
+            timeout_s = None
+
+        rounds = self.rounds
+        watches = self.context.watches
+        awaited = tuple(rounds.awaited)
+        watch = None
+        if timeout_s is not None and len(awaited) > rounds.missing:
+            watch = watches.begin(awaited, timeout_s)
+        detects_loss = watch is not None and (
+            is_exact or timeout_s == 0 or self.context.network.settings.can_lose_messages
+        )
+        rounds.loss_watch = watch if detects_loss else None
+
+        try:
+            while len(rounds.awaited) > rounds.missing:
+                rounds.arrival = self.context.clock.event()
+                if watch is None:
+                    yield rounds.arrival
+                else:
+                    yield rounds.arrival | watch.next()
+                if watch is not None:
+                    self._skip_unavailable_senders(detects_loss, patience)
+        finally:
+            if watch is not None:
+                rounds.loss_watch = None
+                watches.end(watch, awaited)
+
+    def _skip_excused_senders(self) -> None:
+        for sender in list(self.rounds.awaited):
+            if self._is_excused(sender, self.rounds.number):
+                self.rounds.skip(sender)
+
+    def _skip_unavailable_senders(self, detects_loss: bool, patience: Patience) -> None:
+        """Stop waiting for senders that are down, already in a later round, or in `all_mean`.
+
+        With `detects_loss`, this applies only to those that have sent nothing. A message that was sent is awaited until
+        it arrives or is lost.
+        """
+        rounds = self.rounds
+        for sender in list(rounds.awaited):
+            if self._is_left_to_detector(sender, patience):
+                continue
+            on_their_way = rounds.on_their_way(sender) if detects_loss else None
+            if on_their_way is None:
+                other = self.peers.workers[sender]
+                unavailable = not other.up or other.round > rounds.number or other.is_at_barrier
+            else:
+                unavailable = on_their_way == 0
+            if unavailable:
+                del rounds.awaited[sender]
+
+    def _take_round_messages(self) -> list[Message]:
+        """End the round and take what is in the mailbox. Messages of later rounds stay there."""
+        self.rounds.end()
+        self._after_average()
+
+        later = []
+        arrived = []
+        for message in self.mailbox:
+            if message.round is not None and message.round > self._round:
+                later.append(message)
+            else:
+                arrived.append(message)
+        self.mailbox = later
+        return arrived

@@ -1,0 +1,265 @@
+"""The state that all parts of a simulated cluster share: settings, clock, network and counters."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from functools import cached_property
+from typing import Any, NamedTuple
+
+from ...cluster.network.section import NetworkSettings
+from ...cluster.topology import Topology
+from ...problems.starts import start_functions
+from ...program import NoProgram, Program
+from ..core.clock import Clock
+from ..core.detector import Detector, Heartbeats
+from ..core.summary import Observed
+from ..core.tie_breaking import Lottery, Ties, Turns
+from ..core.timeline import Timeline
+from ..core.timeouts import Watches
+from ..inspection.call_sites import CallSites
+from ..inspection.capabilities import Capability, capabilities_of, is_strict
+from ..inspection.code import methods_used
+from ..network.network import Network
+from ..network.noise import LinkNoise
+from ..network.transport import MachineLinks, Machines, MeasuredMachines
+from ..settings import Settings
+from ..vectors.leases import Lease, Leases
+from ..vectors.readings import Logs, Readings
+from .accounting import Stalls
+from .mean_steps import MeanSteps
+from .own_copy import own_copy
+from .protocols import DistributedAlgorithm
+from .recipe import Recipe
+from .restarts import Restarts
+from .step_count import Steps
+from .updates import Updates
+
+GOSSIP_METHODS = {"gather", "gathered", "gossip", "mix"}
+ROUND_METHODS = {*GOSSIP_METHODS, "all_mean", "group", "invitation"}
+"""Workers that call these methods share rounds, and need the same learning rate in the same round."""
+
+
+class Call(NamedTuple):
+    """A call of a method of a worker or a server, with the arguments that its rules depend on.
+
+    `steps` counts the steps of all workers before it.
+    """
+
+    method: str
+    options: Mapping[str, Any]
+    steps: int = 0
+
+
+class Context:
+    """The state shared by all nodes. It does not refer to the nodes, which the world builds and runs.
+
+    `program` receives the operations on rows, and `steps` counts gradient steps. `ties`, `turns` and `lottery` order
+    simultaneous events. `watches` detects failed nodes for workers that wait with a timeout, and `detector` for
+    all workers. `leases`, `readings` and `logs` serve the algorithm's vectors, and `output` is the model that it has
+    chosen for the probes.
+
+    Args:
+        settings: The sections of the scenario.
+        algorithm: The algorithm that the workers run.
+        seed: The seed of all random numbers.
+        message_bytes: The size of one parameter vector on the network.
+        with_gradients: Whether gradients are computed. In a timing-only run, the program contains only probes.
+        stepwise: Whether every local step is a separate event. Always true without `Capability.PLANNED_STEPS`.
+        gradient_steps: The total number of steps over all workers after which the run stops, or None.
+        timeline_limit: The maximum number of timeline intervals to record.
+        finish: Called with the time, in seconds, of the last of the `gradient_steps`.
+        machines: Real processes that replace the simulated clock and links.
+        is_preview: Whether calls are only recorded, without applying their rules, and nothing is printed.
+    """
+
+    def __init__(
+        self,
+        settings: Settings,
+        algorithm: DistributedAlgorithm,
+        seed: int,
+        message_bytes: int,
+        *,
+        with_gradients: bool,
+        stepwise: bool,
+        gradient_steps: int | None,
+        timeline_limit: int,
+        finish: Callable[[float], None],
+        machines: Machines | None = None,
+        is_preview: bool = False,
+    ):
+        self.settings = settings
+        self.is_preview = is_preview
+        self._original_algorithm = algorithm
+        self.copies: dict[int, Any] = {}  # of the algorithm and what it holds, by the id of each original
+        self.recipe = Recipe(settings, own_copy(algorithm, self.copies), seed)
+        self.algorithm: DistributedAlgorithm = self.recipe.algorithm
+        self.seed = seed
+        self.message_bytes = message_bytes
+        self.with_gradients = with_gradients
+
+        self.machines = machines
+        if machines is None and settings.times_of:
+            self.machines = MeasuredMachines(settings.times_of, seed)
+        self.clock = self.machines.clock if self.machines else Clock()
+        self.program = Program() if with_gradients else NoProgram()
+        shapes = self.recipe.shapes if with_gradients else dict
+        self.leases = Leases(self.program, self.clock, seed, shapes, machines is not None)
+        self.readings = Readings(self.clock, settings.workers)
+
+        self.logs = Logs()
+        self.output: Lease | None = None
+        self.mistakes: dict[str, None] = {}  # warnings about the algorithm's code, as an ordered set
+        self.call_sites = CallSites(self.mistakes) if settings.faults else None
+
+        # For each worker, the function that computes its start; empty if all start at the initial row.
+        self.starts = start_functions(settings.problem, settings.workers, seed) if with_gradients else []
+        self.topology = settings.topology.build(settings.workers, seed)
+        self.timeline = Timeline(self.clock, timeline_limit)
+
+        # A scenario with one worker may have no network settings. It sends nothing through this placeholder.
+        links = settings.network or NetworkSettings(latency_s=0.0, bandwidth_bytes_per_s=None)
+        if links.partitions:
+            partitions = tuple(partition.with_servers(settings.workers) for partition in links.partitions)
+            links = links.model_copy(update={"partitions": partitions})
+        self.network = self._build_network(links)
+        # Whether a message that a worker waits for may never arrive. If not, rounds need no bookkeeping for it.
+        self.may_miss_messages = bool(settings.faults or links.can_lose_messages or machines)
+
+        self.capabilities = capabilities_of(algorithm)
+        # A step may use several gradients. `until.epochs` then allows fewer steps, which is found out during the run.
+        by_steps = Capability.EPOCHS_BY_STEPS in self.capabilities
+        self.steps_in_epochs = None if by_steps else settings.gradients_in_epochs()
+        self.is_strict = is_strict(algorithm)
+
+        # Planned steps bypass the worker's methods and defer updates of its state, which user code could observe.
+        can_plan = Capability.PLANNED_STEPS in self.capabilities and (self.is_strict or self.steps_in_epochs is None)
+        # If a request can arrive at the instant of a step, their order decides the staleness of its message.
+        asks_workers = "ask" in methods_used(type(algorithm)) and not algorithm.servers
+        can_plan = can_plan and (links.is_bandwidth_limited or not asks_workers)
+        stepwise = stepwise or machines is not None or not can_plan
+        self.steps = Steps(self.clock, self.network, gradient_steps, stepwise, finish)
+        self.mean_steps = MeanSteps(settings)
+
+        self.restarts: Restarts | None = None
+        if settings.restart and algorithm.uses_restart():
+            self.restarts = Restarts(settings.restart, self.clock, self.program)
+
+        self.has_rounds = self.restarts is not None  # also from the first call of one of the `ROUND_METHODS` on
+        self._round_methods = ROUND_METHODS
+        self.follows_run = settings.optimizer is not None and settings.optimizer.follows_run
+        if self.follows_run and not is_preview:
+            if not self.rounds_follow_steps:
+                self._round_methods = set()
+            self.has_rounds |= not self._round_methods.isdisjoint(self._pristine_algorithm._expected_methods(settings))
+        self.has_shifted_rates = False  # whether a worker has followed the run to another position than its own
+        self.positions: dict[tuple[int, int], int] | None = None  # in the schedule, by worker and gradient, if wanted
+
+        self.stalls: Stalls | None = None
+        self.updates = Updates()
+        self.checked_sites: set[tuple[object, ...]] = set()  # see `gossim.timing.nodes.checked_worker`
+        self.calls: list[Call] = []  # the first at each of these sites
+        self.cautions: list[str] = []  # the warnings of their rules that did not precede the run
+        self.observed = Observed()
+        if settings.optimizer and not settings.optimizer.one_rate:
+            self.record_own_update()
+
+        # `Worker.group` can set these two later.
+        self.brings_back = algorithm.brings_back
+        self.clips_mean = algorithm.clips_mean
+        self.has_restored = False  # whether `Worker.group` has brought a worker back
+        self.averages_ahead = False  # whether real processes all-reduce each gradient without waiting for a command
+
+        self.finished_workers = 0
+        self.asleep_until = 0  # the tick at which the latest `wait` of any node ends
+        self.on_worker_ended: Callable[[], None] = lambda: None  # called when one finishes or fails
+        self.on_draw: Callable[[Any], None] = lambda draw: None  # called when a server has drawn clients
+        self.entered_round = 0  # the latest `round` in which a worker has entered a group that drops late members
+        self.awaited_round = -1  # the latest round for whose messages a worker has waited
+
+        self.watches = Watches(self.clock)
+        self.has_outages = settings.has_outages
+        self.has_had_crash = False
+        self.detector = Detector()
+        if settings.heartbeat_timeout_s is not None and self.has_outages:
+            self.detector = Heartbeats(self.clock, settings.heartbeat_timeout_s, links.partitions)
+        self.detector.listen(self.watches.all_changed)
+
+        self.ties = Ties(seed)
+        self.turns = Turns(self.clock, self.ties)
+        self.lottery = Lottery(self.clock, self.ties)
+
+        problem = settings.problem if with_gradients else None
+        self.counts_for = problem.worker_weights(settings.workers, seed) if problem else None
+        self.weights_due = 0  # the number of steps at which `enlarge_weights` checks again
+
+    def _build_network(self, links: NetworkSettings) -> Network:
+        settings = self.settings
+        devices = settings.trace.devices() if settings.trace else ()
+        unlimited = {"bandwidth_bytes_per_s": None, "tcp_window_bytes": None}
+        local_links = links.model_copy(update=unlimited) if self.machines else links
+        network = Network(
+            self.clock, local_links, self.seed, self.timeline, self.program.rows.release, devices, settings.workers
+        )
+
+        if self.with_gradients and settings.link_noise:
+            network.add_noise = LinkNoise(self.program, settings.link_noise, self.seed)
+        if self.machines:
+            network.sharing = MachineLinks(self.machines, network.links)
+        if settings.prices and settings.prices.between_regions_per_gb is not None:
+            network.regions = links.regions()
+        return network
+
+    def check_call(self, method: str, options: Mapping[str, Any]) -> None:
+        """Record a call, and apply the rules of its method. Raises RunError."""
+        self.calls.append(Call(method, options, self.steps.taken))
+        self.has_rounds |= method in self._round_methods
+        if not self.is_preview:
+            self.cautions += self._pristine_algorithm._check_calls(self.calls, self.settings)
+
+    @cached_property
+    def _pristine_algorithm(self) -> DistributedAlgorithm:
+        """The algorithm with its periods in steps, without what the run has stored on it."""
+        algorithm: DistributedAlgorithm = Recipe(self.settings, self._original_algorithm, self.seed).algorithm
+        return algorithm
+
+    @cached_property
+    def rounds_follow_steps(self) -> bool:
+        """Whether the workers take equally many steps in a round, instead of averaging by the clock."""
+        return self.is_preview or not self._pristine_algorithm._averages_by_clock(self.settings)
+
+    def has_only_gossip_rounds(self) -> bool:
+        """Return whether the workers wait for their neighbours in rounds, and never for an all-reduce or a server."""
+        methods = {call.method for call in self.calls}
+        if not self.is_preview:
+            methods |= self._pristine_algorithm._expected_methods(self.settings)
+        return bool(methods & GOSSIP_METHODS) and methods & ROUND_METHODS <= GOSSIP_METHODS
+
+    def graph(self, with_weights: bool = False) -> Topology:
+        """Return the topology, and record that the algorithm uses it."""
+        self.observed.used_graph = True
+        self.observed.used_weights |= with_weights
+        return self.topology
+
+    def record_step(self) -> None:
+        """Record a step of the scenario's optimizer."""
+        self.observed.stepped = True
+        if self.clips_mean and self.settings.optimizer and self.settings.optimizer.clip_norm is not None:
+            self.observed.clipped = True
+
+    def record_own_update(self) -> None:
+        """Record that a worker changes its parameters in a way that the others need not share."""
+        if self.observed.own_update_s is None:
+            self.observed.own_update_s = self.clock.now_s
+
+    @cached_property
+    def samples_per_step(self) -> list[int]:
+        """The number of samples in one step of each worker."""
+        return [size * self.settings.accumulate for size in self.settings.batch_sizes_of(self.seed)]
+
+    @cached_property
+    def sample_counts(self) -> list[int] | None:
+        """The number of local samples of each worker, or None if the problem has no data."""
+        problem = self.settings.problem
+        if problem is None or problem.data is None:
+            return None
+        return problem.sample_counts(self.settings.workers, self.seed)

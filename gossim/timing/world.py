@@ -1,0 +1,574 @@
+"""The world: the simulated cluster of one task, with its clock, nodes and network."""
+
+from __future__ import annotations
+
+import gc
+import math
+from collections import deque
+from collections.abc import Callable, Iterator
+from dataclasses import asdict
+from functools import partial
+from typing import Any
+
+from ..base.errors import RunError, original_error
+from ..base.process.call_cache import warn_once
+from ..base.units import PER_SECOND, ticks
+from ..program import INITIAL_ROW, Op
+from ..program.program import PROBED_ROWS
+from .collectives.registry import AllReduces
+from .core.summary import Summary, Wait
+from .core.timeline import ActivityKind
+from .inspection.capabilities import Capability
+from .inspection.effects import effects_of, is_self_contained
+from .inspection.global_draws import GlobalDraws
+from .inspection.watch import SharedStateWatch
+from .network.link_load import node_links, other_links, pair_traffic
+from .network.split_graph import parts_without
+from .network.traffic import total
+from .network.transport import Machines
+from .network.weight_ledger import WeightLedger
+from .nodes.checked_worker import CheckedWorker, check_yields
+from .nodes.failures import start_job
+from .nodes.last_round import LastRound
+from .nodes.mistakes import observed_mistakes
+from .nodes.server import Server
+from .nodes.waits import long_waits, waiting_location
+from .nodes.weights import explain_missing_weight
+from .nodes.worker import Worker
+from .settings import Settings
+from .state.accounting import Stalls, accounting_totals, traffic_cost
+from .state.context import Context
+from .state.distance_samples import SampleTimes
+from .state.probe_stats import ByWorker, Population, ProbeStats, by_worker, taking_part
+from .state.protocols import DistributedAlgorithm, Peers
+from .vectors.leases import MAX_UNCOLLECTED
+from .vectors.readings import Evaluate
+
+FEW_ROWS_PER_WORKER = 2
+"""If a window may free only this many rows per worker, rows are so large that memory matters more than operations."""
+
+PROBES_WITHOUT_GRADIENT = 1000
+"""The probe at which a run that is limited only by steps fails if no worker has computed anything."""
+
+ROUNDS_WITHOUT_STEP = 2000
+WORK_WITHOUT_STEP = 20_000
+"""Such a run warns after this many rounds without a step, of one worker and of all together."""
+
+UNCOUNTED_GRADIENTS = 8
+"""If every worker has computed this many gradients, and none has counted as a step, the algorithm has a mistake."""
+
+
+class World:
+    """A simulated cluster whose workers run one algorithm.
+
+    Args:
+        settings: The settings of the arm.
+        algorithm: The algorithm that the workers run.
+        seed: The seed of all random streams.
+        message_bytes: The size of one parameter vector on the network.
+        gradient_steps: If given, the run stops at the first instant at which the workers have taken this many steps in
+            total. Under `until.steps`, the last round is completed.
+        timeline_limit: The maximum number of timeline intervals to record.
+        one: The total weight Σα. Tests may pass `Fraction(1)` for exact arithmetic.
+        with_gradients: Whether gradients are computed. If not, the program contains only probes.
+        stepwise: Whether every step is a separate event that is emitted when it happens. Otherwise, the steps between
+            two exchanges may be planned together (`gossim.timing.nodes.planned_steps`).
+        machines: Real processes that replace the simulated clock and links.
+        is_preview: Whether calls are only recorded, without applying their rules, and nothing is printed.
+    """
+
+    def __init__(
+        self,
+        settings: Settings,
+        algorithm: DistributedAlgorithm,
+        seed: int,
+        message_bytes: int,
+        gradient_steps: int | None = None,
+        timeline_limit: int = 0,
+        one: Any = 1.0,
+        with_gradients: bool = True,
+        stepwise: bool = False,
+        machines: Machines | None = None,
+        is_preview: bool = False,
+    ):
+        self.context = Context(
+            settings,
+            algorithm,
+            seed,
+            message_bytes,
+            with_gradients=with_gradients,
+            stepwise=stepwise,
+            gradient_steps=gradient_steps,
+            timeline_limit=timeline_limit,
+            finish=self._finish,
+            machines=machines,
+            is_preview=is_preview,
+        )
+        self._shared_state_watch = None
+        if is_self_contained(algorithm):
+            self._shared_state_watch = SharedStateWatch(effects_of(algorithm), self.context.copies)
+
+        self.clock = self.context.clock
+        self.program = self.context.program
+        self.readings = self.context.readings
+        self.network = self.context.network
+        self.steps = self.context.steps
+        self.timeline = self.context.timeline
+
+        self.finished = False
+        self.pauses_at_probes = False  # whether every probe ends a window, so that the caller can `stop` there
+        self.sample_times: SampleTimes | None = None  # if set, the consensus distance is sampled between the probes
+        self.count_steps_at_s: deque[float] = deque()  # ascending times at which to count the steps, if no probe does
+        self._steps_between_probes: list[tuple[float, int]] = []
+        self.workers: list[Worker] = []
+        self.servers: list[Server] = []
+        self.allreduces = AllReduces(self.context, self.workers)
+        check_yields(algorithm)
+        self._create_nodes(one)
+
+        self._last_round = None
+        if settings.until.steps and gradient_steps == settings.until.steps * settings.workers and machines is None:
+            self._last_round = LastRound(self.context, self.workers, self._finish)
+            self.steps.at_limit = self._last_round.begin
+        elif machines is None:
+            self.steps.at_limit = LastRound(self.context, self.workers, self._finish).cut
+
+        self._has_drained = False  # whether all workers have ended, and their last messages have arrived
+        self._waits: list[Wait] | None = None  # at the end of the run
+
+        # The first probe shows the workers' own starts, even if they exchange parameters at time 0.
+        self._start_rows: list[int] = []
+        if self.context.starts:
+            self._start_rows = [self.program.copy(node.row) for node in (*self.workers, *self.servers)]
+
+        self.context.on_worker_ended = self._finish_if_all_ended
+        if not settings.faults:  # otherwise a recovering worker may need the initial parameters
+            self.program.rows.release(INITIAL_ROW)
+
+        if "goodput" in settings.accounts:
+            self.context.stalls = Stalls(lambda: sum(worker.activity.spent_s("waiting") for worker in self.workers))
+        start_job(self.workers)
+        for server in self.servers:
+            server.start()
+
+        if settings.until.cost:
+            self.network.on_sent = self._schedule_budget_end
+        self._grid = settings.probe.grid
+        self._probe_number = 0
+        self._last_probe_tick = -1
+        self._schedule_probe()
+
+    def _create_nodes(self, one: Any) -> None:
+        context = self.context
+        settings = self.context.settings
+        algorithm = self.context.algorithm
+        peers = Peers(self.workers, self.servers)
+
+        alpha = None
+        if algorithm.weighted:
+            alpha = one / settings.workers
+            self.network.weights = WeightLedger(self.clock, settings.workers, self.network.weight_in_flight)
+        self.workers += [
+            CheckedWorker(context, index, alpha, peers, self.allreduces) for index in range(settings.workers)
+        ]
+        self.steps.workers = self.workers
+
+        servers = algorithm.servers_among(settings.workers)
+        self.servers += [Server(context, settings.workers + number, peers) for number in range(servers)]
+
+    def event_loop(self, gradients: int, freed_rows: int, evaluate: Evaluate | None = None) -> Iterator[list[Op]]:
+        """Run the simulation, and yield the operations emitted so far whenever they fill a window, or a node reads.
+
+        `gradients` and `freed_rows` are the limits of `Program.is_full`. Rows freed in a window are not reused before
+        it has been yielded. If the simulation raises RunError, the operations before the error are yielded first.
+
+        `evaluate` computes the values that the nodes read or log. The caller must then execute each window before it
+        requests the next.
+        """
+        program = self.program
+        step = self.clock.step
+        readings = self.readings
+        readings.evaluate = evaluate
+
+        # Pending reads, uncollected vectors and unevaluated sums all keep rows alive. They are bounded like the rows
+        # that a window frees, because each row of a large model takes much memory.
+        readings.capacity = min(readings.capacity, freed_rows)
+        self.context.leases.allowance = min(MAX_UNCOLLECTED, freed_rows)
+        if freed_rows <= FEW_ROWS_PER_WORKER * len(self.workers):
+            self.context.leases.sums = []
+
+        probed_rows = 1 if self.pauses_at_probes else PROBED_ROWS
+        draws = GlobalDraws(Capability.STATELESS not in self.context.capabilities, self.context.mistakes)
+        while not self.finished:
+            try:
+                step()
+            except RunError:
+                yield program.take()  # so that all earlier probes and logs are recorded, regardless of window size
+                readings.resolve()
+                raise
+            except Exception as error:  # a user's code may raise anything
+                original = original_error(error)
+                if not self.context.algorithm.weighted:
+                    explain_missing_weight(original)
+                raise original from original.__cause__
+
+            # This runs after every event, so a cheap test precedes the exact one.
+            may_be_full = (
+                program.gradients >= gradients or len(program.rows.freed) >= freed_rows or program.probed >= probed_rows
+            )
+            if may_be_full and (program.is_full(gradients, freed_rows) or self._pauses_now()):
+                self.steps.settle()
+            elif not readings.due:
+                continue
+
+            draws.check()
+            yield program.take()
+            draws.begin()  # the numeric plane may use the global generators
+            readings.resolve()
+
+        draws.check()
+        yield program.take()
+        readings.resolve()
+
+    def _pauses_now(self) -> bool:
+        """Return whether a probe ends the window. A sample does not, because it cannot confirm a target."""
+        return self.pauses_at_probes and self.program.probed > 0 and self._last_probe_tick == self.clock.now
+
+    def checked_windows(self, gradients: int, freed_rows: int, evaluate: Evaluate | None = None) -> Iterator[list[Op]]:
+        """Run the `event_loop` for a caller that restarts the task after a SharedStateError."""
+        windows = self.event_loop(gradients, freed_rows, evaluate)
+        if self._shared_state_watch:
+            windows = self._shared_state_watch.checked(windows)
+        problem = self.context.settings.problem
+        calls_user_code = self.context.with_gradients and problem is not None and bool(problem.own_code())
+
+        try:
+            for window in windows:
+                # The numeric plane collects the young reference cycles of that code, but a replay skips this plane.
+                # So no vector may be young by then, or a replay would free its row at another point.
+                if calls_user_code:
+                    gc.collect(0)
+                yield window
+        finally:
+            self.readings.evaluate = None  # the world's reference cycles would keep all tensors of the task alive
+
+    def events(self, execute: Callable[[list[Op]], None], evaluate: Evaluate | None = None) -> Iterator[None]:
+        """Run the simulation, and yield before its first event and after every event.
+
+        `execute` receives the operations of each event before the yield. `evaluate` is the same as in `event_loop`.
+        """
+        self.readings.evaluate = evaluate
+        while True:
+            execute(self.program.take())
+            self.readings.resolve()
+            yield
+            if self.finished:
+                return
+            self.clock.step()
+
+    def stop(self) -> None:
+        """End the run now, as a time limit does. The last window must have ended with a probe."""
+        assert self._last_probe_tick == self.clock.now
+        self._finish(self.clock.now_s)
+
+    @property
+    def gradient_steps(self) -> int:
+        """The total number of gradient steps so far, excluding planned steps that have not been counted yet."""
+        return self.steps.taken
+
+    def staleness(self) -> tuple[float | None, float | None]:
+        """Return the mean age of merged messages, in gradient steps of all workers and in seconds.
+
+        Both values are None if no message has been merged.
+        """
+        return total(self.network.exchanges.values()).staleness()
+
+    def summary(self) -> Summary:
+        """Return a plain record of the traffic, the activities and the timeline up to the current time."""
+        network = self.network
+        workers = self.context.settings.workers
+        kinds: tuple[ActivityKind, ...] = ("computing", "waiting", "sending", "down")
+        staleness_steps, staleness_s = self.staleness()
+        unread = (message for worker in self.workers if worker.finished for message in worker.mailbox)
+        has_versions = any(server.version for server in self.servers)
+        uplinks, downlinks = node_links(network, workers + len(self.servers))
+
+        return Summary(
+            duration_s=self.clock.now_s,
+            workers=workers,
+            gradient_steps=self.gradient_steps,
+            messages_sent=network.messages_sent,
+            messages_lost=network.messages_lost,
+            staleness_steps=staleness_steps,
+            staleness_s=staleness_s,
+            activity_s={kind: [worker.activity.spent_s(kind) for worker in self.workers] for kind in kinds},
+            pairs=list(pair_traffic(network)),
+            uplinks=uplinks,
+            downlinks=downlinks,
+            other_links=list(other_links(network, workers)),
+            timeline=self.timeline.columns(),
+            logs=self.context.logs.columns(),
+            discarded=self.context.updates.summary(network.exchanges, workers),
+            discarded_gradients=self._discarded_gradients(),
+            waits=long_waits(self.workers) if self._waits is None else self._waits,
+            stranded_weight=float(sum(message.alpha or 0 for message in unread) * network.unit),
+            mistakes=[
+                *self.context.mistakes,
+                *observed_mistakes(self.context, self.workers),
+                *self._uncounted_gradient_warnings(),
+            ],
+            cautions=list(self.context.cautions),
+            observed=asdict(self.context.observed),
+            has_chosen_samples=any(worker.selections for worker in self.workers),
+            mean_weights=network.weights.means() if network.weights else None,
+            dense_samples_s=self.sample_times.dense_spans_s if self.sample_times else None,
+            steps_between_probes=self._steps_between_probes,
+            backlog=network.backlog(),
+            graph_parts=self._graph_parts(),
+            undone_steps=list(self.context.restarts.undone) if self.context.restarts else None,
+            gradient_staleness=self.context.updates.mean_staleness if has_versions else None,
+        )
+
+    def _graph_parts(self) -> int:
+        """Return the number of parts into which the workers that are down now have split the others."""
+        has_other_route = self.servers or self.allreduces.by_members
+        if has_other_route or not (self.context.settings.faults and self.context.observed.used_graph):
+            return 1
+        return parts_without(self.context.topology, [worker.index for worker in self.workers if not worker.up])
+
+    def _discarded_gradients(self) -> int:
+        """Count the gradients that were begun in vain. A late one misses several rounds, but counts only once."""
+        discarded = 0
+        for index, unused in self.context.updates.unused().items():
+            if index < len(self.workers):
+                worker = self.workers[index]
+                unfinished = 1 + worker.crashes  # one at the end, and one in each crash
+                begun = worker.gradients - self.context.updates.never_run[index]
+                discarded += min(unused, max(0, begun - worker.steps - unfinished))
+        return discarded
+
+    def _uncounted_gradient_warnings(self) -> list[str]:
+        """Return a warning if the workers keep computing gradients, but none has counted as a step."""
+        enough = max(UNCOUNTED_GRADIENTS, 2 * self.context.algorithm.steps_counted_together())
+        if self.steps.taken or self.servers or min(worker.gradients for worker in self.workers) < enough:
+            return []
+        return [
+            "no gradient has counted as a step: one with `wait=False` counts when `yield from` takes it, one with a "
+            "`group` when `w.all_mean` gets the same group, and one with `counts=False` in `w.count_step()`"
+        ]
+
+    def alpha_in_flight(self) -> Any:
+        """Return the total weight α of unmerged messages, or None if the algorithm has no weights."""
+        if not self.context.algorithm.weighted:
+            return None
+        return self.network.weight_in_flight() * self.network.unit
+
+    def _schedule_probe(self) -> None:
+        time_s = self._grid.time_s(self._probe_number)
+        self._probe_number += 1
+
+        limit_s = self.context.settings.until.time_s
+        end_s = math.inf if limit_s is None else limit_s
+        end_tick = math.inf if end_s == math.inf else ticks(end_s)
+        if ticks(time_s) < end_tick:
+            self.clock.after_all(time_s, lambda: self._probe_and_reschedule(time_s))
+        else:
+            self.clock.after_all(end_s, lambda: self._finish_at_time_limit(end_s))
+        self._schedule_budget_end()
+
+    def _schedule_budget_end(self) -> None:
+        """Schedule the end of the run if its cost or energy budget runs out before the next probe."""
+        end_s = self._budget_end_s()
+        if end_s <= self._grid.time_s(self._probe_number - 1):
+            self.clock.after_all(end_s, lambda: self._finish(end_s))
+
+    def _accounting_totals(self, time_s: float) -> dict[str, float] | None:
+        if not self.context.settings.accounts:
+            return None
+        down_s = sum(worker.activity.spent_s("down") for worker in self.workers) / len(self.workers)
+        stalled_s = self.context.stalls.seconds / len(self.workers) if self.context.stalls else 0
+        repeated_s = self.context.restarts.lost / PER_SECOND if self.context.restarts else 0
+        return accounting_totals(self.context.settings, self.network, time_s, down_s + stalled_s + repeated_s)
+
+    def _probe_and_reschedule(self, time_s: float) -> None:
+        # A server may go on with timers of its own. Only a time limit could end such a run.
+        only_servers_remain = self._has_drained and self.context.settings.until.time_s is None
+        if (only_servers_remain or self.clock.peek() == math.inf) and self._have_all_ended():
+            self._finish(time_s)
+            return
+
+        self._probe(time_s)
+        if self.clock.peek() == math.inf:
+            raise RunError(self._deadlock_message(time_s))
+
+        # A growing grid takes too long to reach that many probes, so also check after that many times its even part.
+        grid = self._grid
+        is_late = time_s >= PROBES_WITHOUT_GRADIENT * grid.every_s * (grid.thin_after or math.inf)
+        is_due = is_late or self._probe_number % PROBES_WITHOUT_GRADIENT == 0
+        if grid.max_every_s:  # the dense probes at the start must not shorten the patience
+            is_due = time_s >= (PROBES_WITHOUT_GRADIENT - 1) * max(grid.every_s, grid.max_every_s)
+        if is_due:
+            self._require_gradients(time_s)
+        self._warn_without_steps()
+
+        self._schedule_samples()
+        self._schedule_probe()
+
+    def _schedule_samples(self) -> None:
+        """Schedule the samples up to the next probe. None is pending at a probe, where it would hide a deadlock."""
+        next_s = min(self._grid.time_s(self._probe_number), self.context.settings.until.time_s or math.inf)
+        while self.count_steps_at_s and self.count_steps_at_s[0] < next_s:
+            time_s = self.count_steps_at_s.popleft()
+            if self.clock.now < ticks(time_s) < ticks(next_s):
+                self.clock.after_all(time_s, partial(self._count_steps, time_s))
+
+        if self.sample_times is not None:
+            for tick in self.sample_times.between(self.clock.now, ticks(next_s), self.gradient_steps):
+                self.clock.after_instant(tick, self._sample)
+
+    def _count_steps(self, time_s: float) -> None:
+        self.steps.update_staleness()
+        self._steps_between_probes.append((time_s, self.gradient_steps))
+
+    def _sample(self) -> None:
+        assert self.sample_times is not None
+        self.sample_times.count_sample()
+
+        population = Population(self._taking_part(), self.context.counts_for)
+        workers = self.workers
+        if self.servers:  # they do not count, and may be nearly all workers
+            workers = [workers[index] for index in population.participants]
+            population = population.of_participants()
+        self.program.probe_copies([worker.row for worker in workers], population)
+
+    def _taking_part(self) -> list[bool]:
+        return taking_part(self.workers)
+
+    def _have_all_ended(self) -> bool:
+        """Return whether some workers have finished, and all others have failed permanently."""
+        finished = self.context.finished_workers
+        if not finished or (finished < len(self.workers) and not self.context.settings.faults):
+            return False
+        return all(worker.finished or worker.gone for worker in self.workers)
+
+    def _finish_if_all_ended(self) -> None:
+        """End the run once no worker's code is running, and their last messages have been handled."""
+        if self._have_all_ended():
+            self.network.on_idle = self._finish_if_all_ended
+            self.clock.after_all(self.clock.now_s, self._finish_if_idle)
+
+    def _finish_if_idle(self) -> None:
+        self._has_drained |= self.network.is_idle
+        if self._is_over():
+            self._finish(self.clock.now_s)
+
+    def _is_over(self) -> bool:
+        return self._have_all_ended() and self.network.is_idle and all(server.is_idle for server in self.servers)
+
+    def _deadlock_message(self, time_s: float) -> str:
+        """Describe a state in which no event is pending, with the line at which the first waiting worker stands."""
+        message = (
+            f"at {time_s:g} s every worker is waiting and no event is pending: the algorithm "
+            f"'{self.context.algorithm.name}' is deadlocked"
+        )
+        for worker in self.workers:
+            if location := waiting_location(worker):
+                return f"{message}; worker {worker.index} waits at {location}"
+        return message
+
+    def _finish_at_time_limit(self, time_s: float) -> None:
+        is_stuck = self.clock.peek() == math.inf and not self.finished
+        self._finish(time_s)
+        if is_stuck and any(waiting_location(worker) for worker in self.workers):
+            warn_once(self._deadlock_message(time_s))
+
+    def _ends_only_by_steps(self) -> bool:
+        until = self.context.settings.until
+        return not (until.time_s or until.cost or until.energy_kwh)
+
+    def _warn_without_steps(self) -> None:
+        """Warn if only steps can end the run, and the workers keep working without taking one. It may be a warm-up."""
+        if self.steps.taken or not self._ends_only_by_steps() or self.context.settings.until.target:
+            return
+        if self.context.is_preview or any(worker.gradients for worker in self.workers):
+            return
+
+        rounds = max(worker.round for worker in self.workers)
+        if rounds >= max(ROUNDS_WITHOUT_STEP, WORK_WITHOUT_STEP / len(self.workers)):
+            warn_once(
+                f"the algorithm '{self.context.algorithm.name}' has not computed a gradient in over "
+                f"{ROUNDS_WITHOUT_STEP:,} rounds, and only steps can end this run; gossip is no step, "
+                "so unless this is a warm-up, interrupt the run and set until.time_s"
+            )
+
+    def _require_gradients(self, time_s: float) -> None:
+        """Raise RunError if the run would never end: it has only a step limit, and no worker takes steps."""
+        if not self._ends_only_by_steps():
+            return
+
+        has_begun = self.steps.taken or any(w.gradients or w.activity.busy_s for w in self.workers)
+        if not has_begun:
+            raise RunError(
+                f"at {time_s:g} s the algorithm '{self.context.algorithm.name}' has not computed a gradient, so "
+                "the run would never reach its number of steps; set until.time_s"
+            )
+        if min(worker.gradients for worker in self.workers) >= PROBES_WITHOUT_GRADIENT:
+            for mistake in self._uncounted_gradient_warnings():
+                raise RunError(f"at {time_s:g} s, {mistake}")
+
+    def _finish(self, time_s: float) -> None:
+        if self.finished:
+            return
+        self.finished = True
+        if self.clock.now > self._last_probe_tick:
+            self._probe(time_s)
+        self._waits = long_waits(self.workers)
+        for worker in self.workers:
+            worker.activity.enter(worker.activity.kind)
+
+    def _ends_now(self) -> bool:
+        """Return whether the run has finished, or has reached a limit that finishes it before any time passes."""
+        budget_s = self._budget_end_s()
+        is_spent = budget_s < math.inf and ticks(budget_s) <= self.clock.now
+        has_all_steps = self.steps.are_over and (self._last_round is None or self._last_round.is_over())
+        return self.finished or is_spent or has_all_steps or self._is_over()
+
+    def _budget_end_s(self) -> float:
+        settings = self.context.settings
+        return max(settings.budget_s(traffic_cost(settings, self.network)), self.clock.now_s)
+
+    def _by_worker(self) -> ByWorker:
+        return by_worker(self.workers, self.network.unit, self.context.algorithm.weighted)
+
+    def _probe(self, time_s: float) -> None:
+        self._last_probe_tick = self.clock.now
+        self.steps.update_staleness()
+
+        if self._start_rows:
+            rows = list(self._start_rows)
+        else:
+            rows = [node.row for node in (*self.workers, *self.servers)]
+        if self.context.output is not None:
+            rows.append(self.context.output.row)
+        if self.context.observed.has_output_at(time_s) != (self.context.output is not None):
+            self.context.observed.output_changes_s.append(time_s)
+
+        stats = ProbeStats(
+            time_s=time_s,
+            gradient_steps=self.gradient_steps,
+            bytes_sent=self.network.bytes_sent,
+            bytes_carried=self.network.bytes_carried,
+            messages_sent=self.network.messages_sent,
+            alpha_in_flight=self.alpha_in_flight(),
+            alpha_lost=self.network.alpha_lost if self.context.algorithm.weighted else None,
+            by_worker=self._by_worker(),
+            served=len(rows) > len(self.workers),
+            counts_for=self.context.counts_for,
+            accounts=self._accounting_totals(time_s),
+            is_last=self._ends_now(),
+            sample_shares=self.sample_times.shares(self.clock.now) if self.sample_times else (),
+        )
+
+        self.program.probe_copies(rows, stats)
+        while self._start_rows:
+            self.program.rows.release(self._start_rows.pop())
