@@ -196,7 +196,7 @@ def short_samples(pretend):
 @pytest.fixture
 def short_searches(monkeypatch):
     """Tune the learning rates of controls on two values with one seed, for tests that do not need the best rate."""
-    monkeypatch.setattr("gossim.scenario.controls.arms.RATE_FACTORS", (0.5, 1.0))
+    monkeypatch.setattr("gossim.runner.tuning.rate_grids.RATE_FACTORS", (0.5, 1.0))
     monkeypatch.setattr("gossim.runner.tuning.stages.RATE_SEEDS", 1)
     monkeypatch.setattr("gossim.runner.tuning.rounds.MAX_ROUNDS", 0)
 

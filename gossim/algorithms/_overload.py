@@ -5,7 +5,9 @@ from __future__ import annotations
 from ..cluster.durations import Distribution
 from ..timing.settings import Settings
 from ._base import Algorithm
-from ._rules import TOLERATE_FAILURES, compressions, may_fail
+from ._objection import may_fail
+from ._round_rules import TOLERATE_FAILURES
+from ._rules import compressions
 
 OVERLOAD = 2.0
 """The load, as a multiple of the bandwidth, from which a warning precedes the run. Less is reported after it."""

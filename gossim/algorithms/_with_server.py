@@ -7,7 +7,8 @@ from typing import ClassVar
 from ..base.validation.fields import Timeout
 from ..timing.settings import Settings
 from ._base import Algorithm
-from ._rules import NEEDS_REPLY_TIMEOUT, may_fail
+from ._objection import may_fail
+from ._rules import NEEDS_REPLY_TIMEOUT
 
 
 class WithServer(Algorithm):

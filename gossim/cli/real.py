@@ -60,8 +60,8 @@ def real_processes(context: typer.Context, verify: bool, patience_s: float) -> R
 
 def preface(scenario: Scenario, times_of: Path | None) -> str:
     """Describe how long a real run takes, and which scenario settings it or a `--times-of` simulation ignores."""
+    from ..runner.real.ignored import real_run_warnings
     from ..scenario.estimates.cost import run_length
-    from ..scenario.warnings import real_run_warnings
 
     if times_of:
         return (

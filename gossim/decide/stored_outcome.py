@@ -13,8 +13,8 @@ from ..analysis.measures.censored import median
 from ..base.errors import InputError, printable
 from ..base.files.json_files import damaged, read_mapping
 from ..base.formatting import format_3_digits
+from ..base.process.call_cache import log_warnings
 from ..runner.stored.other_version import other_version
-from ..scenario.warnings import log_warnings
 from ..tables.layouts import ADVICE, MAP, RANKING, benchmark_folders
 from ..tables.run_directory import RunDirectory
 from .advice.inputs.request import ADVICE_FILE, REPORT_FILE

@@ -12,6 +12,7 @@ from ..algorithms import ALGORITHMS, Algorithm
 from ..algorithms._preview import preview
 from ..analysis.answer import log_diagnosis
 from ..base.errors import InputError, NeedsTorch, RunError, ScenarioError
+from ..base.process.call_cache import log_warnings
 from ..base.validation.violations import truncated_yaml
 from ..numeric.planes import NUMPY
 from ..readers.matrices.entries import SparseMatrix
@@ -19,7 +20,6 @@ from ..readers.matrices.frames import is_frame, is_series, lists_links
 from ..results import Results
 from ..scenario.scenario import Scenario
 from ..scenario.user_objects import with_names
-from ..scenario.warnings import log_warnings
 from ..timing.core.summary import Observed
 from ..timing.inspection.code import methods_used
 from ..timing.nodes.traits import Trait

@@ -7,10 +7,10 @@ from collections import Counter
 from typing import Protocol
 
 from ..base.process.activity import report_activity, tell_once
+from ..base.process.call_cache import log_warnings
 from ..scenario.arm import Arm
 from ..scenario.derived import steps_limit
 from ..scenario.sweep import Point
-from ..scenario.warnings import log_warnings
 
 
 class Progress(Protocol):

@@ -41,7 +41,8 @@ from .sources import Source, content_of, scenario_of
 from .unused import unused_settings
 from .user_objects import with_names
 from .vary import FIXED, Values, with_common_probes
-from .warnings import partition_inputs, scenario_warnings
+from .warnings import scenario_warnings
+from .warnings.comparability import partition_inputs
 
 
 @dataclass(frozen=True)

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
 from ..base.files.atomic import atomic_path, delete, link, make_folder, rename
+from ..base.files.guards import path_errors
 from ..base.files.written import is_as_written, is_regular, record
-from ..base.process.call_cache import call_cache, is_in_call
-from ..scenario.warnings import log_warnings
+from ..base.process.call_cache import call_cache, is_in_call, log_warnings
 from .earlier_runs import is_kept, next_earlier
 
 
@@ -51,6 +51,19 @@ class KeptFiles(Writer):
                 self.keep([path])
             elif path.is_file() and not (is_as_written(path) or is_kept(self.home, path)):
                 link(path, self._place_for(path))  # it must not be missing after a kill, as it may mark the directory
+
+    def describe(self, file: Path, text: str, is_same: Callable[[], bool]) -> None:
+        """Store the description of some work, such as its scenario, unless the file already describes that work.
+
+        Args:
+            file: The file.
+            text: The description.
+            is_same: Returns whether a file that the user has written or edited describes the work, in whatever form.
+        """
+        with path_errors(file):
+            if is_regular(file) and (file.read_bytes() == text.encode() or (not is_as_written(file) and is_same())):
+                return
+        self.write(file, text)
 
     def discard(self, *paths: Path) -> None:
         """Delete those of these files that are as gossim wrote them, and keep the others."""

@@ -6,7 +6,6 @@ import gc
 import math
 from collections import deque
 from collections.abc import Callable, Iterator
-from dataclasses import asdict
 from functools import partial
 from typing import Any
 
@@ -17,21 +16,24 @@ from ..program import INITIAL_ROW, Op
 from ..program.program import PROBED_ROWS
 from .collectives.registry import AllReduces
 from .core.summary import Summary, Wait
-from .core.timeline import ActivityKind
 from .inspection.capabilities import Capability
 from .inspection.effects import effects_of, is_self_contained
 from .inspection.global_draws import GlobalDraws
 from .inspection.watch import SharedStateWatch
-from .network.link_load import node_links, other_links, pair_traffic
-from .network.split_graph import parts_without
 from .network.traffic import total
 from .network.transport import Machines
 from .network.weight_ledger import WeightLedger
 from .nodes.checked_worker import CheckedWorker, check_yields
 from .nodes.failures import start_job
 from .nodes.last_round import LastRound
-from .nodes.mistakes import observed_mistakes
 from .nodes.server import Server
+from .nodes.stagnation import (
+    PROBES_WITHOUT_GRADIENT,
+    deadlock_message,
+    require_gradients,
+    warn_without_steps,
+)
+from .nodes.totals import summarize
 from .nodes.waits import long_waits, waiting_location
 from .nodes.weights import explain_missing_weight
 from .nodes.worker import Worker
@@ -46,16 +48,6 @@ from .vectors.readings import Evaluate
 
 FEW_ROWS_PER_WORKER = 2
 """If a window may free only this many rows per worker, rows are so large that memory matters more than operations."""
-
-PROBES_WITHOUT_GRADIENT = 1000
-"""The probe at which a run that is limited only by steps fails if no worker has computed anything."""
-
-ROUNDS_WITHOUT_STEP = 2000
-WORK_WITHOUT_STEP = 20_000
-"""Such a run warns after this many rounds without a step, of one worker and of all together."""
-
-UNCOUNTED_GRADIENTS = 8
-"""If every worker has computed this many gradients, and none has counted as a step, the algorithm has a mistake."""
 
 
 class World:
@@ -285,77 +277,15 @@ class World:
 
     def summary(self) -> Summary:
         """Return a plain record of the traffic, the activities and the timeline up to the current time."""
-        network = self.network
-        workers = self.context.settings.workers
-        kinds: tuple[ActivityKind, ...] = ("computing", "waiting", "sending", "down")
-        staleness_steps, staleness_s = self.staleness()
-        unread = (message for worker in self.workers if worker.finished for message in worker.mailbox)
-        has_versions = any(server.version for server in self.servers)
-        uplinks, downlinks = node_links(network, workers + len(self.servers))
-
-        return Summary(
-            duration_s=self.clock.now_s,
-            workers=workers,
-            gradient_steps=self.gradient_steps,
-            messages_sent=network.messages_sent,
-            messages_lost=network.messages_lost,
-            staleness_steps=staleness_steps,
-            staleness_s=staleness_s,
-            activity_s={kind: [worker.activity.spent_s(kind) for worker in self.workers] for kind in kinds},
-            pairs=list(pair_traffic(network)),
-            uplinks=uplinks,
-            downlinks=downlinks,
-            other_links=list(other_links(network, workers)),
-            timeline=self.timeline.columns(),
-            logs=self.context.logs.columns(),
-            discarded=self.context.updates.summary(network.exchanges, workers),
-            discarded_gradients=self._discarded_gradients(),
+        return summarize(
+            self.context,
+            self.workers,
+            self.servers,
+            has_allreduces=bool(self.allreduces.by_members),
             waits=long_waits(self.workers) if self._waits is None else self._waits,
-            stranded_weight=float(sum(message.alpha or 0 for message in unread) * network.unit),
-            mistakes=[
-                *self.context.mistakes,
-                *observed_mistakes(self.context, self.workers),
-                *self._uncounted_gradient_warnings(),
-            ],
-            cautions=list(self.context.cautions),
-            observed=asdict(self.context.observed),
-            has_chosen_samples=any(worker.selections for worker in self.workers),
-            mean_weights=network.weights.means() if network.weights else None,
             dense_samples_s=self.sample_times.dense_spans_s if self.sample_times else None,
             steps_between_probes=self._steps_between_probes,
-            backlog=network.backlog(),
-            graph_parts=self._graph_parts(),
-            undone_steps=list(self.context.restarts.undone) if self.context.restarts else None,
-            gradient_staleness=self.context.updates.mean_staleness if has_versions else None,
         )
-
-    def _graph_parts(self) -> int:
-        """Return the number of parts into which the workers that are down now have split the others."""
-        has_other_route = self.servers or self.allreduces.by_members
-        if has_other_route or not (self.context.settings.faults and self.context.observed.used_graph):
-            return 1
-        return parts_without(self.context.topology, [worker.index for worker in self.workers if not worker.up])
-
-    def _discarded_gradients(self) -> int:
-        """Count the gradients that were begun in vain. A late one misses several rounds, but counts only once."""
-        discarded = 0
-        for index, unused in self.context.updates.unused().items():
-            if index < len(self.workers):
-                worker = self.workers[index]
-                unfinished = 1 + worker.crashes  # one at the end, and one in each crash
-                begun = worker.gradients - self.context.updates.never_run[index]
-                discarded += min(unused, max(0, begun - worker.steps - unfinished))
-        return discarded
-
-    def _uncounted_gradient_warnings(self) -> list[str]:
-        """Return a warning if the workers keep computing gradients, but none has counted as a step."""
-        enough = max(UNCOUNTED_GRADIENTS, 2 * self.context.algorithm.steps_counted_together())
-        if self.steps.taken or self.servers or min(worker.gradients for worker in self.workers) < enough:
-            return []
-        return [
-            "no gradient has counted as a step: one with `wait=False` counts when `yield from` takes it, one with a "
-            "`group` when `w.all_mean` gets the same group, and one with `counts=False` in `w.count_step()`"
-        ]
 
     def alpha_in_flight(self) -> Any:
         """Return the total weight α of unmerged messages, or None if the algorithm has no weights."""
@@ -399,7 +329,7 @@ class World:
 
         self._probe(time_s)
         if self.clock.peek() == math.inf:
-            raise RunError(self._deadlock_message(time_s))
+            raise RunError(deadlock_message(self.context, self.workers, time_s))
 
         # A growing grid takes too long to reach that many probes, so also check after that many times its even part.
         grid = self._grid
@@ -408,8 +338,8 @@ class World:
         if grid.max_every_s:  # the dense probes at the start must not shorten the patience
             is_due = time_s >= (PROBES_WITHOUT_GRADIENT - 1) * max(grid.every_s, grid.max_every_s)
         if is_due:
-            self._require_gradients(time_s)
-        self._warn_without_steps()
+            require_gradients(self.context, self.workers, time_s)
+        warn_without_steps(self.context, self.workers)
 
         self._schedule_samples()
         self._schedule_probe()
@@ -465,56 +395,11 @@ class World:
     def _is_over(self) -> bool:
         return self._have_all_ended() and self.network.is_idle and all(server.is_idle for server in self.servers)
 
-    def _deadlock_message(self, time_s: float) -> str:
-        """Describe a state in which no event is pending, with the line at which the first waiting worker stands."""
-        message = (
-            f"at {time_s:g} s every worker is waiting and no event is pending: the algorithm "
-            f"'{self.context.algorithm.name}' is deadlocked"
-        )
-        for worker in self.workers:
-            if location := waiting_location(worker):
-                return f"{message}; worker {worker.index} waits at {location}"
-        return message
-
     def _finish_at_time_limit(self, time_s: float) -> None:
         is_stuck = self.clock.peek() == math.inf and not self.finished
         self._finish(time_s)
         if is_stuck and any(waiting_location(worker) for worker in self.workers):
-            warn_once(self._deadlock_message(time_s))
-
-    def _ends_only_by_steps(self) -> bool:
-        until = self.context.settings.until
-        return not (until.time_s or until.cost or until.energy_kwh)
-
-    def _warn_without_steps(self) -> None:
-        """Warn if only steps can end the run, and the workers keep working without taking one. It may be a warm-up."""
-        if self.steps.taken or not self._ends_only_by_steps() or self.context.settings.until.target:
-            return
-        if self.context.is_preview or any(worker.gradients for worker in self.workers):
-            return
-
-        rounds = max(worker.round for worker in self.workers)
-        if rounds >= max(ROUNDS_WITHOUT_STEP, WORK_WITHOUT_STEP / len(self.workers)):
-            warn_once(
-                f"the algorithm '{self.context.algorithm.name}' has not computed a gradient in over "
-                f"{ROUNDS_WITHOUT_STEP:,} rounds, and only steps can end this run; gossip is no step, "
-                "so unless this is a warm-up, interrupt the run and set until.time_s"
-            )
-
-    def _require_gradients(self, time_s: float) -> None:
-        """Raise RunError if the run would never end: it has only a step limit, and no worker takes steps."""
-        if not self._ends_only_by_steps():
-            return
-
-        has_begun = self.steps.taken or any(w.gradients or w.activity.busy_s for w in self.workers)
-        if not has_begun:
-            raise RunError(
-                f"at {time_s:g} s the algorithm '{self.context.algorithm.name}' has not computed a gradient, so "
-                "the run would never reach its number of steps; set until.time_s"
-            )
-        if min(worker.gradients for worker in self.workers) >= PROBES_WITHOUT_GRADIENT:
-            for mistake in self._uncounted_gradient_warnings():
-                raise RunError(f"at {time_s:g} s, {mistake}")
+            warn_once(deadlock_message(self.context, self.workers, time_s))
 
     def _finish(self, time_s: float) -> None:
         if self.finished:

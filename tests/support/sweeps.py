@@ -9,7 +9,7 @@ from gossim.analysis.comparisons.sweeps import median_speedups
 from gossim.analysis.measures.some_arms import combine_runs
 from gossim.results import SweepResults
 from gossim.runner.stored.stored_cells import stored_cells
-from gossim.runner.stored.sweep_directory import sweep_table
+from gossim.runner.stored.sweep_table import sweep_table
 from gossim.scenario.sweep import Point, Sweep, override_sweep
 from support.scenarios import BASE
 

@@ -146,3 +146,9 @@ def _is_first_in_pool(message: str) -> bool:
         if checksum not in checksums and 0 in checksums:
             shared[checksums.index(0)] = checksum
     return checksum not in checksums
+
+
+def log_warnings(warnings: list[str]) -> None:
+    """Log warnings to the `gossim` logger. By default, Python prints them on the standard error stream."""
+    for warning in warnings:
+        logging.getLogger("gossim").warning("%s", warning)

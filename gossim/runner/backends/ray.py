@@ -19,9 +19,9 @@ import ray
 from ray._private import ray_constants, services
 
 from ...base.errors import InputError, ProcessLost, error_line
+from ...base.process.call_cache import log_warnings
 from ...base.process.signals import STOP_SIGNALS
 from ...scenario.estimates.machine import cores
-from ...scenario.warnings import log_warnings
 from .base import Backend
 
 RETRIES = 3

@@ -13,11 +13,12 @@ import pandas as pd
 from ...base.errors import InputError
 from ...scenario.scenario import Scenario
 from ...tables.columns import TABLES
+from ...tables.consistency import digest
 from ...tables.frames import table
 from ...tables.manifest import TaskEntry
 from ...tables.model_files import relative_path
 from ...tables.parts import Parts, RecordedTables, StoredTask
-from ...tables.run_directory import RunDirectory, digest
+from ...tables.run_directory import RunDirectory
 from ..task import Task
 
 

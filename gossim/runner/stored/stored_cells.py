@@ -17,7 +17,6 @@ from ...base.files import yaml12
 from ...base.files.guards import path_errors
 from ...base.files.json_files import damaged
 from ...base.files.trust import Trust, trusting
-from ...base.files.written import is_as_written
 from ...scenario.edits import Edits
 from ...scenario.sweep import Sweep
 from ...scenario.variant_names import folder_name
@@ -27,7 +26,8 @@ from ...tables.manifest import FINAL_STATUSES
 from ...tables.own_files import TRIALS_TABLE
 from ...tables.run_directory import RunDirectory
 from ..grid_edges import choices
-from .sweep_directory import SweepDirectory, point_rows, sweep_table
+from .sweep_directory import SweepDirectory
+from .sweep_table import point_rows, sweep_table
 
 DEFINITION = "tuned_sweep.yaml"
 POINTS = "points"
@@ -39,12 +39,9 @@ HEADER = "# The request of a tuned sweep, which gossim tune has written.\n"
 
 
 def write_definition(path: Path, sweep: Sweep, metric: str | None) -> None:
-    """Store a tuned sweep, and the `--metric` for which it is tuned. An unknown file stays if it describes both."""
-    file = path / DEFINITION
-    if not is_as_written(file) and is_tuned_sweep(path) and _describes(path, sweep, metric):
-        return
-
-    kept_in(path).write(file, HEADER + yaml12.write({"metric": metric, "scenario": dict(sweep.data)}))
+    """Store a tuned sweep, and the `--metric` for which it is tuned."""
+    text = HEADER + yaml12.write({"metric": metric, "scenario": dict(sweep.data)})
+    kept_in(path).describe(path / DEFINITION, text, lambda: is_tuned_sweep(path) and _describes(path, sweep, metric))
 
 
 def _describes(path: Path, sweep: Sweep, metric: str | None) -> bool:

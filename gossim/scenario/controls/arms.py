@@ -6,7 +6,7 @@ They are derived from the shared sections of a scenario, and are ordinary arms w
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from typing import Any, NamedTuple
 
@@ -16,7 +16,6 @@ from ...base.errors import InputError, RunError, error_summary
 from ...base.files.trust import trusting
 from ...base.formatting import round_significant
 from ...base.process.call_cache import one_call
-from ...cluster.faults import Crash, Fault
 from ...optimizers.sgd import SGDSettings
 from ...timing.settings import Settings
 from ..arm import Arm
@@ -41,7 +40,14 @@ from .names import (
     SYNC_WITHOUT_SLOW,
     SYNCHRONOUS,
 )
-from .subcluster import drawn_speeds, drawn_stragglers, fast_subcluster, relative_step_times, renumbered_stragglers
+from .subcluster import (
+    drawn_speeds,
+    drawn_stragglers,
+    fast_subcluster,
+    present_workers,
+    relative_step_times,
+    renumbered_stragglers,
+)
 from .synchronous import (
     FINISH_STEP,
     WORTH_AN_ARM,
@@ -70,8 +76,6 @@ MOMENTUM_NAMES = ("beta", "beta1", "beta_1", "mu")
 NESTEROV: ScenarioDict = {"momentum": 0.9, "nesterov": True}
 """The momentum that synchronous SGD gets if it is compared with an algorithm that brings its own, such as DiLoCo."""
 
-RATE_FACTORS = (0.5, 0.7, 1.0, 1.4, 2.0)
-"""The first grid of learning rates, relative to an arm's own. It is twice as high for the synchronous controls."""
 
 OVERLAP_SHARE = 0.25
 """The share of a synchronous round that the collective must take for delayed averaging to be a control.
@@ -294,7 +298,7 @@ class ControlRules:
         candidates = []
         for sections in self._rivals():
             cluster = self._parsed(sections)
-            present = sorted(_present_workers(cluster), key=relative_step_times(cluster).__getitem__)
+            present = sorted(present_workers(cluster), key=relative_step_times(cluster).__getitem__)
             awaited = present[: len(present) - sections["algorithm"].get("backup", 0)]
             count = accumulation_for(self.averaging_s(cluster, sorted(present)), round_of(cluster, awaited).step_s)
             if count == 1:
@@ -327,8 +331,8 @@ class ControlRules:
 
     def _samples_per_s(self, sections: ScenarioDict) -> float:
         arm = self._parsed(sections)
-        present = _present_workers(arm)
-        if present == _present_workers(self.cluster) or len(present) == arm.workers:
+        present = present_workers(arm)
+        if present == present_workers(self.cluster) or len(present) == arm.workers:
             steps_per_s = sampled_steps_per_s(arm, sections["algorithm"])
         else:  # that simulation has no faults, and so no absent workers
             steps_per_s = len(present) / round_of(arm, present, self.draws).total_s
@@ -360,7 +364,7 @@ class ControlRules:
                 continue
             algorithm = self.allreduce(self._parsed(self.arms[name]), overlap=False)
             cluster = self._parsed(self.arms[name] | {"algorithm": algorithm})
-            members = _present_workers(cluster)
+            members = present_workers(cluster)
             step_s = round_of(cluster, members).step_s
             averaging_s = collective_s(cluster, members, self.draws)
             if averaging_s < OVERLAP_SHARE * (averaging_s + step_s) or not math.isfinite(averaging_s):
@@ -443,65 +447,6 @@ def reject_with_controls(**options: object) -> None:
     for name in filter(options.get, options):
         remedy = remedies.get(name, "the controls are chosen and tuned in a simulation of the scenario's links")
         raise InputError(f"--controls: cannot be combined with --{name.replace('_', '-')}: {remedy}")
-
-
-def rate_grids(scenario: Scenario, names: Iterable[str], over: Mapping[str, Any]) -> dict[str, list[float]]:
-    """Return the first grid of learning rates for each of these arms, by dotted key.
-
-    It is the shared grid of `over` if that has several numbers, and otherwise lies around the arm's rate. An arm that
-    has a grid in `over` keeps it, and an arm without an optimizer gets none.
-
-    Raises:
-        InputError: If a learning rate is not positive, or if no arm has one.
-    """
-    if not any(arm.optimizer for arm in scenario.arms.values()):
-        raise InputError("no arm has a learning rate; name the key to tune, as in `--over topology=ring,torus`")
-
-    shared = plain_copy(over.get(LEARNING_RATE))
-    is_usable = (
-        isinstance(shared, list | tuple) and len(shared) > 1 and all(isinstance(rate, int | float) for rate in shared)
-    )
-    grids = {}
-    for name in names:
-        key = f"arms.{name}.{LEARNING_RATE}"
-        optimizer = scenario.arms[name].optimizer
-        if optimizer is None:
-            continue
-
-        rate = float(np.mean(optimizer.learning_rate)) * (1 + (name in SYNCHRONOUS))
-        if not (rate or is_usable):
-            raise InputError(f"{key}: must be above 0, because the rates to try are multiples of it")
-        grids[key] = over.get(
-            key, shared if is_usable else [round_significant(rate * factor, 2) for factor in RATE_FACTORS]
-        )
-    return grids
-
-
-def describe_control(arm: Arm, with_rate: bool = True) -> str:
-    """Describe the algorithm of a control, its workers and its learning rate, with the names of their keys."""
-    parameters = arm.algorithm.model_dump(mode="json", exclude_defaults=True)
-    if collective := getattr(arm.algorithm, "collective", None):
-        parameters["collective"] = collective.name
-    parameters["workers"] = len(_present_workers(arm))
-    if not arm.has_full_batches and len(set(arm.batch_sizes)) > 1:
-        parameters["batch_size"] = f"{min(arm.batch_sizes)} to {max(arm.batch_sizes)}"
-    if isinstance(arm.optimizer, SGDSettings) and arm.optimizer.nesterov:
-        parameters["momentum"] = f"{arm.optimizer.momentum} (Nesterov)"
-    if with_rate and arm.optimizer:
-        parameters["learning_rate"] = arm.optimizer.learning_rate
-    if arm.accumulate > 1:
-        parameters["accumulate"] = arm.accumulate
-    return ", ".join([arm.algorithm.name, *(f"{key} = {value}" for key, value in parameters.items())])
-
-
-def _present_workers(arm: Arm) -> list[int]:
-    absent = {worker for fault in arm.faults if _is_absence(fault) for worker in fault.workers or ()}
-    return [worker for worker in range(arm.workers) if worker not in absent]
-
-
-def _is_absence(fault: Fault) -> bool:
-    """Return whether the workers of a fault never take part."""
-    return isinstance(fault, Crash) and fault.outage.is_absence
 
 
 def _one_rate(cluster: Settings, control: ScenarioDict) -> ScenarioDict:

@@ -13,11 +13,13 @@ from ...base.errors import InputError
 from ...cluster.compute.replay import Replay
 from ...cluster.compute.stragglers import Straggler
 from ...cluster.durations import Distribution
+from ...cluster.faults import Crash, Fault
 from ...cluster.network.latency import LatencyMatrix, Regions
 from ...cluster.network.over_time import OverTime
 from ...cluster.network.pair_rates import BandwidthMatrix, RegionBandwidth
 from ...cluster.network.places import ByPlace, Places
 from ...timing.settings import Settings
+from ..arm import Arm
 
 Write = Callable[[str, str], Path]
 """Stores a text under a file name, and returns the path of the file."""
@@ -234,3 +236,13 @@ def drawn_speeds(cluster: Settings) -> list[Straggler]:
         if profile.drawn_from or (profile.is_constant and selects_some):
             rules.append(rule)
     return rules
+
+
+def present_workers(arm: Arm) -> list[int]:
+    absent = {worker for fault in arm.faults if _is_absence(fault) for worker in fault.workers or ()}
+    return [worker for worker in range(arm.workers) if worker not in absent]
+
+
+def _is_absence(fault: Fault) -> bool:
+    """Return whether the workers of a fault never take part."""
+    return isinstance(fault, Crash) and fault.outage.is_absence

@@ -7,7 +7,8 @@ import yaml
 
 import gossim
 from gossim.runner.tuning.request import TuneOptions
-from gossim.scenario.controls.arms import describe_control, with_controls
+from gossim.scenario.controls.arms import with_controls
+from gossim.scenario.controls.description import describe_control
 from support.commands import gossim_command
 from support.scenarios import BASE
 

@@ -7,7 +7,6 @@ import networkx as nx
 
 RECURSIVE = [
     ("gossim.optimizers.groups", "gossim.optimizers"),  # an optimizer has groups, and a group can have an optimizer
-    ("gossim.algorithms._rules", "gossim.algorithms._base"),  # for annotations: an algorithm applies rules to itself
 ]
 
 

@@ -13,7 +13,8 @@ from gossim.decide.advice.selection import CandidateSelector
 from gossim.decide.advice.short_runs import is_repeatable, is_steady
 from gossim.interactive.controls import controls_of
 from gossim.interactive.scene import _slowdowns
-from gossim.scenario.controls.arms import describe_control, with_controls
+from gossim.scenario.controls.arms import with_controls
+from gossim.scenario.controls.description import describe_control
 from gossim.scenario.controls.timeouts import Timeouts
 from gossim.scenario.estimates.cost import cost
 from support.commands import ROOT

@@ -1,0 +1,112 @@
+"""Warnings about settings that have no effect."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from contextlib import suppress
+
+from ...algorithms._base import standard_parameter
+from ...base.errors import InputError
+from ...base.files import trust
+from ...base.validation.violations import Violation
+from ...cluster.faults import Availability, Crash
+from ..arm import Arm
+from ..compared import Compared
+from ..unused import rules
+from .by_arm import arms_phrase
+
+
+def absent_workers(scenario: Compared) -> Iterator[Violation]:
+    """Warn about workers that a shared rule lists but no arm has. Each arm applies the rule to the workers it has."""
+    max_workers = max(arm.workers for arm in scenario.arms.values())
+    for path, rule in rules(scenario):
+        for index, worker in enumerate(rule.workers or ()):
+            if worker >= max_workers:
+                yield Violation((*path, "workers", str(index)), worker, "no arm has that worker")
+
+
+def equal_starts(arm: Arm) -> Iterator[Violation]:
+    """Warn if the workers should draw their own initial weights, but the model has the same ones for every seed."""
+    problem = arm.problem
+    if not (problem and problem.start == "independent" and arm.workers > 1 and trust.current_trust().imports):
+        return
+
+    with suppress(InputError):  # the run reports it
+        first = [parameter.detach().clone() for parameter in problem.built(0).parameters()]
+        second = [parameter.detach().clone() for parameter in problem.built(1).parameters()]
+        if all(one.equal(other) for one, other in zip(first, second, strict=False)):
+            rule = (
+                "has no effect, because the model has the same initial weights for every seed, as a module object has; "
+                "give problem.model a function or a class that builds the module"
+            )
+            yield Violation(("problem", "start"), "independent", rule)
+
+
+def without_effect(arm: Arm) -> Iterator[Violation]:
+    """Yield the settings that have no effect in this arm, each with the reason."""
+    yield from _faults_after_end(arm)
+
+    network = arm.network
+    if network is not None and network.efficiency != 1 and not network.is_bandwidth_limited:
+        rule = "has no effect, because no bandwidth is limited"
+        yield Violation(("network", "efficiency"), network.efficiency, rule)
+    if network is not None and network.resend and not (network.loss_rate or network.partitions):
+        yield Violation(("network", "resend"), True, "has no effect, because no message is lost")
+    if network is not None and network.noise and arm.problem is None:
+        rule = "has no effect without a problem, because it changes no times"
+        yield Violation(("network", "noise"), network.noise, rule)
+
+    algorithm = arm.algorithm
+    for key, rule in algorithm.without_effect().items():
+        yield Violation(("algorithm", key), getattr(algorithm, key), f"has no effect, {rule}")
+    size = standard_parameter(algorithm, "group_size", 0)
+    if size > arm.workers > 1:
+        rule = f"is more than the {arm.workers} workers, so they all form one group"
+        yield Violation(("algorithm", "group_size"), size, rule)
+
+
+def _faults_after_end(arm: Arm) -> Iterator[Violation]:
+    """Warn about faults and partitions that begin after the run has stopped."""
+    end_s = math.inf if arm.until.time_s is None else arm.until.time_s
+    for number, fault in enumerate(arm.faults):
+        # An empty `workers` means a shared fault that applies to none of this arm's workers.
+        if isinstance(fault, Availability) and fault.workers != () and fault.first_s(arm.workers) >= end_s:
+            yield Violation(("faults", str(number), "file"), fault.file, "has no outage of these workers in the run")
+
+    start_times_s: dict[tuple[str, ...], float] = {}
+    for number, fault in enumerate(arm.faults):
+        if isinstance(fault, Crash):
+            start_times_s["faults", str(number), "at_s"] = fault.at_s
+    for number, partition in enumerate(arm.network.partitions if arm.network else ()):
+        start_times_s["network", "partitions", str(number), "from_s"] = partition.from_s
+
+    for path, time_s in start_times_s.items():
+        if time_s >= end_s:
+            yield Violation(path, time_s, f"never happens, because the run ends at {end_s:g} s")
+
+
+def surplus_prices(scenario: Compared) -> Iterator[Violation]:
+    """Warn about per-worker prices and power values for workers that no arm has."""
+    max_workers = max(arm.workers for arm in scenario.arms.values())
+    hourly = scenario.prices.worker_per_hour if scenario.prices else None
+    for path, values in ((("prices", "worker_per_hour"), hourly), (("watts",), scenario.watts)):
+        if isinstance(values, tuple) and len(values) > max_workers:
+            yield Violation(
+                path, list(values), f"only the first {max_workers} are used, because no arm has more workers"
+            )
+
+
+def restart_warnings(scenario: Compared) -> Iterator[Violation]:
+    """Warn if `restart` is set for algorithms that do not use it."""
+    others = [name for name, arm in scenario.arms.items() if arm.restart and not arm.algorithm.uses_restart()]
+    if others:
+        rule = f"has no effect in {arms_phrase(others)}; it is for allreduce, local_sgd and diloco without a timeout_s"
+        yield Violation(("restart",), None, rule)
+
+
+def idle_detector(scenario: Compared) -> Iterator[Violation]:
+    arms = [arm for arm in scenario.arms.values() if arm.heartbeat_timeout_s]
+    if arms and not any(arm.has_outages for arm in arms):
+        rule = "has no effect without faults or partitions; it detects neither slow workers nor random losses"
+        yield Violation(("heartbeat_timeout_s",), arms[0].heartbeat_timeout_s, rule)

@@ -1,0 +1,82 @@
+"""Notice a run that can never end, because its workers are deadlocked or take no step."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ...base.errors import RunError
+from ...base.process.call_cache import warn_once
+from ..state.context import Context
+from .waits import waiting_location
+from .worker import Worker
+
+PROBES_WITHOUT_GRADIENT = 1000
+"""The probe at which a run that is limited only by steps fails if no worker has computed anything."""
+
+ROUNDS_WITHOUT_STEP = 2000
+WORK_WITHOUT_STEP = 20_000
+"""Such a run warns after this many rounds without a step, of one worker and of all together."""
+
+UNCOUNTED_GRADIENTS = 8
+"""If every worker has computed this many gradients, and none has counted as a step, the algorithm has a mistake."""
+
+
+def deadlock_message(context: Context, workers: Sequence[Worker], time_s: float) -> str:
+    """Describe a state in which no event is pending, with the line at which the first waiting worker stands."""
+    message = (
+        f"at {time_s:g} s every worker is waiting and no event is pending: the algorithm "
+        f"'{context.algorithm.name}' is deadlocked"
+    )
+    for worker in workers:
+        if location := waiting_location(worker):
+            return f"{message}; worker {worker.index} waits at {location}"
+    return message
+
+
+def uncounted_gradient_warnings(context: Context, workers: Sequence[Worker]) -> list[str]:
+    """Return a warning if the workers keep computing gradients, but none has counted as a step."""
+    enough = max(UNCOUNTED_GRADIENTS, 2 * context.algorithm.steps_counted_together())
+    has_servers = context.algorithm.servers_among(len(workers)) > 0
+    if context.steps.taken or has_servers or min(worker.gradients for worker in workers) < enough:
+        return []
+    return [
+        "no gradient has counted as a step: one with `wait=False` counts when `yield from` takes it, one with a "
+        "`group` when `w.all_mean` gets the same group, and one with `counts=False` in `w.count_step()`"
+    ]
+
+
+def warn_without_steps(context: Context, workers: Sequence[Worker]) -> None:
+    """Warn if only steps can end the run, and the workers keep working without taking one. It may be a warm-up."""
+    if context.steps.taken or not _ends_only_by_steps(context) or context.settings.until.target:
+        return
+    if context.is_preview or any(worker.gradients for worker in workers):
+        return
+
+    rounds = max(worker.round for worker in workers)
+    if rounds >= max(ROUNDS_WITHOUT_STEP, WORK_WITHOUT_STEP / len(workers)):
+        warn_once(
+            f"the algorithm '{context.algorithm.name}' has not computed a gradient in over "
+            f"{ROUNDS_WITHOUT_STEP:,} rounds, and only steps can end this run; gossip is no step, "
+            "so unless this is a warm-up, interrupt the run and set until.time_s"
+        )
+
+
+def require_gradients(context: Context, workers: Sequence[Worker], time_s: float) -> None:
+    """Raise RunError if the run would never end: it has only a step limit, and no worker takes steps."""
+    if not _ends_only_by_steps(context):
+        return
+
+    has_begun = context.steps.taken or any(worker.gradients or worker.activity.busy_s for worker in workers)
+    if not has_begun:
+        raise RunError(
+            f"at {time_s:g} s the algorithm '{context.algorithm.name}' has not computed a gradient, so "
+            "the run would never reach its number of steps; set until.time_s"
+        )
+    if min(worker.gradients for worker in workers) >= PROBES_WITHOUT_GRADIENT:
+        for mistake in uncounted_gradient_warnings(context, workers):
+            raise RunError(f"at {time_s:g} s, {mistake}")
+
+
+def _ends_only_by_steps(context: Context) -> bool:
+    until = context.settings.until
+    return not (until.time_s or until.cost or until.energy_kwh)
