@@ -5,6 +5,7 @@ Fixtures import their packages themselves, because xdist's first process reads t
 
 from __future__ import annotations
 
+import functools
 import gc
 import hashlib
 import os
@@ -205,7 +206,7 @@ def short_searches(monkeypatch):
 def short_previews(monkeypatch):
     """Shorten previews, which run to their limit if an algorithm sends nothing. Other tests do not get these."""
     monkeypatch.setattr("gossim.algorithms._preview.MAX_EVENTS", 500)
-    monkeypatch.setattr("gossim.algorithms._preview._previews", {})
+    monkeypatch.setattr("gossim.algorithms._preview._previews", functools.cache(lambda key: []))
 
 
 @pytest.fixture

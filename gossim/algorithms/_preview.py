@@ -8,7 +8,7 @@ the first steps belong to a round, and whether rounds follow the clock.
 from __future__ import annotations
 
 from contextlib import suppress
-from functools import cache
+from functools import cache, lru_cache
 from typing import Any, NamedTuple
 
 from ..base.errors import RunError
@@ -52,7 +52,6 @@ class Preview(NamedTuple):
         return {call.method for call in self.calls}
 
 
-_previews: dict[object, tuple[Preview, list[object]]] = {}
 """Each preview, with the objects whose ids are in its key."""
 
 
@@ -117,11 +116,16 @@ def _plain_cluster(workers: int, step_s: float = 1.0) -> Settings:
 def _cached(algorithm: Any, cluster: Settings) -> Preview:
     references = effects_of(type(algorithm)).references  # a notebook may have redefined a function that it calls
     key = tuple(map(id, references)), repr(algorithm), cluster.workers, repr(cluster.topology), cluster.compute.time_s
-    if key not in _previews:
-        if len(_previews) >= MAX_CACHED:
-            _previews.clear()
-        _previews[key] = _start(algorithm, cluster, cluster), references
-    return _previews[key][0]
+    kept = _previews(key)
+    if not kept:
+        kept.append((_start(algorithm, cluster, cluster), references))  # so that their ids stay in use
+    return kept[0][0]
+
+
+@lru_cache(MAX_CACHED)
+def _previews(key: object) -> list[tuple[Preview, list[object]]]:
+    """Return the list that holds the preview of a key. An algorithm cannot be the key, because it may be unhashable."""
+    return []
 
 
 def _world(algorithm: Any, cluster: Settings, seed: int = 0) -> World:

@@ -96,8 +96,6 @@ DENSE_BYTES = Limit(4 * 10**9, "bytes", "the dense array that gossim creates fro
 SAMPLES_BYTES = Limit(2**34, "bytes", "a table of samples", "load it in a custom data set")
 SPLIT_SAMPLES = Limit(2**24, "samples", "a `Dataset` without a test split")
 EVALUATED_SAMPLES = Limit(2**24, "samples", "one split of a `Dataset`, unless `problem.evaluate` selects a subset")
-SAFETENSORS_HEADER = Limit(100_000_000, "bytes", "the header of a safetensors file")
-"""The safetensors library has the same limit."""
 
 # Tables, matrices and graphs
 
@@ -136,4 +134,3 @@ PATTERN_TIME = Limit(
     r"avoid a repetition within a repetition, such as (\w+ ?)+, and begin the pattern with the words before the time",
 )
 TRACE_BYTES = Limit(2_000_000_000, "bytes", "an unpacked trace of PyTorch's profiler", "profile fewer steps")
-TRACE_NESTING = Limit(100, "levels of nesting", "a trace of PyTorch's profiler")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Self
 
 from pydantic import BeforeValidator, Discriminator, Tag, model_validator
@@ -248,8 +248,10 @@ class Topology(ABC):
         self.settings = settings
         self.workers = workers
         self.seed = seed
-        self._kept: dict[tuple[int, bool], list[dict[int, float]]] = {}
-        self._diagonals: dict[int, list[float]] = {}
+
+        # Every worker requests one row, and workers are usually within a round or two, so all rows of a phase are kept.
+        self._rows = lru_cache(CACHED_ROUNDS)(self._rows_of)
+        self._diagonal = lru_cache(CACHED_ROUNDS)(lambda phase: self.entries(phase).diagonal().tolist())
 
     @abstractmethod
     def neighbours(self, worker: int, round: int = 0) -> Sequence[int]:
@@ -282,36 +284,25 @@ class Topology(ABC):
 
     def weights(self, worker: int, round: int = 0) -> dict[int, float]:
         """Return row `worker` of W without the diagonal: the weight of each worker that sends to it."""
-        return self._rows(round, transposed=False)[worker]
+        return self._rows(self.phase(round), False)[worker]
 
     def own_weight(self, worker: int, round: int = 0) -> float:
         """Return the diagonal entry of W: the weight that `worker` gives to its own value."""
-        phase = self.phase(round)
-        if phase not in self._diagonals:
-            if len(self._diagonals) >= CACHED_ROUNDS:
-                del self._diagonals[next(iter(self._diagonals))]
-            self._diagonals[phase] = self.entries(round).diagonal().tolist()
-        return self._diagonals[phase][worker]
+        weight: float = self._diagonal(self.phase(round))[worker]
+        return weight
 
     def shares(self, worker: int, round: int = 0) -> dict[int, float]:
         """Return column `worker` of W without the diagonal: the weight that each of its receivers gives it."""
-        return self._rows(round, transposed=True)[worker]
+        return self._rows(self.phase(round), True)[worker]
 
-    def _rows(self, round: int, transposed: bool) -> list[dict[int, float]]:
-        # Every worker requests one row, and workers are usually within a round or two, so cache all rows of a round.
-        key = self.phase(round), transposed
-        if key not in self._kept:
-            matrix = self.entries(round).transposed() if transposed else self.entries(round)
-            ends = matrix.row_starts()
-            columns = matrix.columns.tolist()
-            values = matrix.values.tolist()
-            if len(self._kept) >= CACHED_ROUNDS:
-                del self._kept[next(iter(self._kept))]
-            self._kept[key] = [
-                {j: w for j, w in sorted(zip(columns[a:b], values[a:b], strict=True)) if j != i and w}
-                for i, (a, b) in enumerate(itertools.pairwise(ends))
-            ]
-        return self._kept[key]
+    def _rows_of(self, phase: int, transposed: bool) -> list[dict[int, float]]:
+        matrix = self.entries(phase).transposed() if transposed else self.entries(phase)
+        columns = matrix.columns.tolist()
+        values = matrix.values.tolist()
+        return [
+            {j: w for j, w in sorted(zip(columns[a:b], values[a:b], strict=True)) if j != i and w}
+            for i, (a, b) in enumerate(itertools.pairwise(matrix.row_starts()))
+        ]
 
     def random_peer(self, worker: int, uniform: float, round: int = 0) -> int | None:
         """Return a uniformly random neighbour, or None if the worker has no neighbour in this round.

@@ -11,11 +11,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import numpy as np
-
 from ...base.errors import InputError
 from ...base.files.guards import require_regular_file
-from ...base.limits import TRACE_BYTES, TRACE_NESTING
+from ...base.limits import TRACE_BYTES
 from ...base.validation.violations import truncated_yaml
 from ..from_file import within_memory
 from ..text.numerals import Rule, number_or_nan, require
@@ -108,12 +106,13 @@ def _read_json(file: str) -> Any:
     require_regular_file(file)
     try:
         _require_size(file)
-        _require_nesting(file)
         return json.loads(b"".join(_chunks(file)).decode("utf-8-sig"))
     except InputError:
         raise
     except (OSError, EOFError, UnicodeError, zlib.error) as error:
         raise InputError(f"{file}: cannot be read: {getattr(error, 'strerror', None) or error}") from None
+    except RecursionError:
+        raise InputError(f"{file}: is nested too deeply for a trace") from None
     except ValueError as error:
         raise InputError(f"{file}: is not valid JSON: {error}") from None
 
@@ -134,25 +133,6 @@ def _require_size(file: str) -> None:
         size += len(chunk)
         if size > TRACE_BYTES.maximum:
             raise InputError(f"{file}: is too large: {TRACE_BYTES.exceeded()}")
-
-
-def _require_nesting(file: str) -> None:
-    """Raise InputError if the brackets outside of strings are nested too deeply."""
-    others = bytes(byte for byte in range(256) if byte not in b'"[]{}')
-    depth = 0
-    quotes = 0
-    escape = b""
-    for chunk in _chunks(file):
-        text = (escape + chunk).replace(b"\\\\", b"").replace(b'\\"', b"")
-        escape = b"\\" if text.endswith(b"\\") else b""
-        marks = np.frombuffer(text.translate(None, others), dtype=np.uint8)
-        is_quote = marks == ord('"')
-        brackets = marks[~is_quote & ((quotes + is_quote.cumsum()) % 2 == 0)]
-        changes = np.where((brackets == ord("[")) | (brackets == ord("{")), 1, -1)
-        if depth + changes.cumsum().max(initial=0) > TRACE_NESTING.maximum:
-            raise InputError(f"{file}: is nested too deeply: {TRACE_NESTING.exceeded()}")
-        depth += int(changes.sum())
-        quotes += int(is_quote.sum())
 
 
 def _is_time(value: Any) -> bool:
