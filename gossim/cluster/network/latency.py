@@ -31,11 +31,10 @@ class LatencyMatrix(FromFile):
         matrix: A list of rows, or the path of a file that holds a matrix as CSV or the output of ping for your links.
         unit: The unit of the latencies, such as `ms`. If neither this key nor the file gives a unit, seconds are
             assumed.
-        factor: The factor by which all latencies are multiplied. Use 0.5 if the file holds round-trip times. Null
-            leaves them unchanged.
-        mirror: Controls when gossim completes a triangular matrix by symmetry. By default, gossim fills in a triangle
-            that is blank. With `true`, it also fills in a triangle that is all zeros. With `false`, it fills in
-            nothing.
+        factor: The factor by which all latencies are multiplied. By default, they are halved if the file's header
+            calls them round-trip times, and otherwise unchanged.
+        mirror: Whether a triangle of the matrix that is blank or all zeros is filled in from the other one. By default,
+            it is.
     """
 
     matrix: MatrixSource

@@ -37,6 +37,9 @@ TWO_WAY = {
 }
 """By base unit, the words which suggest that the numbers are twice those of one direction, and what they then are."""
 
+ROUND_TRIPS = re.compile(r"(?<![a-z])(rtt|round.?trip)(?!s? ?/ ?2)")
+"""The words of a heading that leave no doubt that its times are those of round trips."""
+
 UNIT_PHRASE = re.compile(
     r"""(?P<opening>[(\[])?
     (?P<lead>\bin\ |\b[Uu]nits?(?::|\ of)\ )?
@@ -179,10 +182,15 @@ def _matrix_from_table(text: TableText, base_unit: str, choices: MatrixChoices) 
     notes += _notes_on_heading(file, heading, unit, base_unit, choices)
 
     factor = UNITS[unit].factor
+    if _states_round_trips(heading, base_unit) and not choices.has_factor:
+        factor /= 2
+        notes.append(f"{file}: its round-trip times are halved; {choices.format_hint('factor', 1)} keeps them")
+
     rest = iter(numbers)
     values = tuple(tuple(0.0 if i == j else next(rest) * factor for j in range(size)) for i in range(size))
     if _calls_rows_receivers(above, top) and values != tuple(zip(*values, strict=True)):
-        notes.append(f"{file}: its header calls the rows receivers, but they are read as senders; transpose the matrix")
+        values = tuple(zip(*values, strict=True))
+        notes.append(f"{file}: its rows are read as receivers, as its header states")
 
     machines = tuple(map(fold_name, side or top))
     diagonal_cells = [rows[i].cells[order[i]].removesuffix(cell_unit).strip() for i in range(size)]
@@ -198,16 +206,14 @@ def _matrix_from_table(text: TableText, base_unit: str, choices: MatrixChoices) 
 
 
 def mirrors_zeros(file: str, half: str, base_unit: str, choices: MatrixChoices, notes: list[str]) -> bool:
-    """Return whether the zeros in this half of a matrix stand for the other half. A default adds a note."""
+    """Return whether the zeros in this half of a matrix stand for the other half. The default adds a note."""
     if choices.mirror is not None:
         return choices.mirror
+
+    note = f"{file}: has only zeros {half} the diagonal, and is read as symmetric"
     if base_unit == "s":
-        notes.append(
-            f"{file}: has only zeros {half} the diagonal, which are read as links without latency; "
-            f"{choices.format_hint('mirror', True)} copies the other triangle"
-        )
-        return False
-    notes.append(f"{file}: has only zeros {half} the diagonal, and is read as symmetric")
+        note += f"; {choices.format_hint('mirror', False)} reads them as links without latency"
+    notes.append(note)
     return True
 
 
@@ -220,9 +226,15 @@ def _notes_on_heading(file: str, heading: str, unit: str, base_unit: str, choice
             f"{file}: is read as {UNITS[unit].words}, as its text states; {format_hint('unit', unit)} confirms it"
         )
     words, meaning = TWO_WAY[base_unit]
-    if not choices.has_factor and re.search(words, f"{heading} {Path(file).stem}".lower()):
+    if choices.has_factor or _states_round_trips(heading, base_unit):
+        return notes
+    if re.search(words, f"{heading} {Path(file).stem}".lower()):
         notes.append(f"{file}: seems to hold {meaning}; if so, {format_hint('factor', 0.5)} halves its numbers")
     return notes
+
+
+def _states_round_trips(heading: str, base_unit: str) -> bool:
+    return base_unit == "s" and bool(ROUND_TRIPS.search(heading.lower()))
 
 
 def _calls_rows_receivers(above: list[Line], top: list[str]) -> bool:

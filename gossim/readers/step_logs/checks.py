@@ -9,6 +9,7 @@ from itertools import pairwise
 
 import numpy as np
 
+from ...base.errors import InputError
 from ...base.formatting import join_truncated
 from ..hints import HintStyle
 from ..text.header import fold_name
@@ -41,6 +42,9 @@ def step_log_warnings(
         workers: The worker of each row, if it is known.
         seconds: The time in each row, if the column has been converted.
         remedy: What to do if the times are timestamps.
+
+    Raises:
+        InputError: If the rows are parts of steps.
     """
     times = table.numbers(column) if seconds is None else seconds.tolist()
     if workers is None:
@@ -61,8 +65,7 @@ def step_log_warnings(
             continue
         words = {text.lower() for text in {*table.strings(index)}}
         if any(phases <= words for phases in PHASES):
-            yield f"{table.file}: {name} separates forward from backward, but each row is read as a step; add them up"
-            return
+            raise InputError(f"{table.file}: {name} separates forward from backward; add them up to one row per step")
     yield from _repeated_step(table, workers)
 
 

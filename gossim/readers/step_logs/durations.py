@@ -221,10 +221,18 @@ def _report_disagreement(
         advice = "the first is used; check its unit and whether it is the time of one whole step"
 
     may_skip_steps = per == "row" and comparison.clock_s > comparison.stated_s
-    if comparison.factor > GROSS_TOLERANCE and not may_skip_steps:
-        log.report.fail(finding, advice)
-    else:
+    if comparison.factor <= GROSS_TOLERANCE or may_skip_steps:
         log.report.warn(f"{finding}; {advice}")
+        return
+
+    choices = log.choices
+    if clock and not (choices.literal or choices.column or choices.pattern):
+        by_clock = log.format_hint("clock", log.label(clock.column))
+        by_column = log.format_hint("column", log.label(source.column))
+        raise InputError(
+            f"{log.table.file}: {finding}; choose the second with {by_clock}, or the first with {by_column}"
+        )
+    log.report.fail(finding, advice)
 
 
 def _check_steps_per_row(log: StepRows, source: Source, stride: float, median_s: float) -> None:
@@ -331,14 +339,14 @@ def _without_communication(log: StepRows, source: Source, steps: dict[Worker, St
 
 
 def _without_detected_communication(log: StepRows, source: Source, steps: dict[Worker, Steps]) -> dict[Worker, Steps]:
-    """Subtract a column with a name such as `comm_time`. For a clock or a column that the user chose, only warn."""
+    """Subtract a column with a name such as `comm_time`. For a column of step times that the user chose, only warn."""
     column = log.communication()
     if column is None or source.role == Role.COMPUTE:
         return steps
 
     label = log.label(source.column)
     logged = log.label(column)
-    if log.choices.column or source.is_clock:
+    if log.choices.column:
         hint = log.format_hint("subtract", logged)
         log.report.warn(f"if {label} includes {logged}, communication counts twice; {hint} removes it")
         return steps

@@ -22,7 +22,7 @@ from ..arm import Arm
 from ..derived import steps_limit
 from ..overrides import LEARNING_RATE, ScenarioDict, get_path, plain_copy, set_path
 from ..scenario import Scenario
-from .batches import accumulating, accumulation_for, balanced_batches, proportional_times, schedule_caveat
+from .batches import accumulating, accumulation_for, balanced_batches, proportional_times
 from .fairness import fairness_notes, require_same_objective
 from .names import (
     BASELINES,
@@ -40,6 +40,7 @@ from .names import (
     SYNC_WITHOUT_SLOW,
     SYNCHRONOUS,
 )
+from .schedule_length import schedule_caveat
 from .subcluster import (
     drawn_speeds,
     drawn_stragglers,
@@ -454,7 +455,9 @@ def _one_rate(cluster: Settings, control: ScenarioDict) -> ScenarioDict:
     if isinstance(get_path(control, LEARNING_RATE), float):
         return {}
     rates = cluster.optimizer.learning_rate if cluster.optimizer else None
-    return {"optimizer": {"learning_rate": float(np.mean(rates))}} if isinstance(rates, tuple) else {}
+    if not isinstance(rates, tuple):
+        return {}
+    return {"optimizer": control.get("optimizer", {}) | {"learning_rate": float(np.mean(rates))}}
 
 
 def _one_fast_worker(cluster: Settings, notes: list[str]) -> ScenarioDict:

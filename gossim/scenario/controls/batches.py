@@ -8,18 +8,15 @@ from collections.abc import Sequence
 import numpy as np
 
 from ...cluster.compute.work_time import WorkTime
-from ...optimizers.schedules import Custom, Milestones, Schedule, Scheduler, TimedSchedule, Warmup
 from ..arm import Arm
 from ..overrides import ScenarioDict
+from .schedule_length import fewer_steps, shortened_schedule
 from .subcluster import relative_step_times
 
 ACCUMULATE = "optimizer.accumulate"
-SCHEDULE = "optimizer.schedule"
 
 MAX_ACCUMULATION = 256
 
-MAX_ROUNDING = 0.2
-"""The relative change in the length of a schedule up to which rounding it to whole steps causes no warning."""
 
 NOMINAL_BATCH = 100
 """The batch size that is divided among the workers if none is known."""
@@ -43,47 +40,8 @@ def accumulating(cluster: Arm, count: int, timeout_s: float | None) -> ScenarioD
         values["algorithm.timeout_s"] = timeout_s * count
     for limit in ("steps", "gradient_steps"):
         if steps := getattr(cluster.until, limit):
-            values[f"until.{limit}"] = _fewer_steps(steps, count)
+            values[f"until.{limit}"] = fewer_steps(steps, count)
     return values | shortened_schedule(cluster, count)
-
-
-def shortened_schedule(cluster: Arm, count: int) -> ScenarioDict:
-    """Return the schedule's numbers of steps, by dotted key, for steps with `count` times as many samples."""
-    values: ScenarioDict = {}
-    for key, schedule in _schedules(cluster).items():
-        if isinstance(schedule, TimedSchedule) and schedule.over_steps:
-            values[f"{key}.over_steps"] = _fewer_steps(schedule.over_steps, count)
-        elif isinstance(schedule, Milestones) and schedule.at_steps:
-            values[f"{key}.at_steps"] = [_fewer_steps(steps, count) for steps in schedule.at_steps]
-    return values
-
-
-def schedule_caveat(cluster: Arm, count: int) -> str | None:
-    """Return a warning if the `shortened_schedule` does not span about the same samples as the original one."""
-    for schedule in _schedules(cluster).values():
-        is_code = isinstance(schedule, Scheduler | Custom) and "steps" in schedule.units
-        steps = schedule.over_steps if isinstance(schedule, TimedSchedule) else None
-        is_rounded = steps and not math.isclose(count * _fewer_steps(steps, count), steps, rel_tol=MAX_ROUNDING)
-        if is_code or is_rounded:
-            return (
-                "the learning-rate schedule counts steps, and cannot be converted for accumulated gradients, so it "
-                "spans other samples there, which may weaken synchronous SGD; give the schedule in epochs"
-            )
-    return None
-
-
-def _schedules(cluster: Arm) -> dict[str, Schedule]:
-    """Return the learning-rate schedule, and the one that follows a warm-up, by dotted key."""
-    if cluster.optimizer is None:
-        return {}
-    schedule = cluster.optimizer.schedule
-    if isinstance(schedule, Warmup):
-        return {SCHEDULE: schedule, f"{SCHEDULE}.then": schedule.then}
-    return {SCHEDULE: schedule}
-
-
-def _fewer_steps(steps: int, count: int) -> int:
-    return max(1, round(steps / count))
 
 
 def proportional_times(cluster: Arm) -> np.ndarray:

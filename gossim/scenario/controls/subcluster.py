@@ -20,6 +20,8 @@ from ...cluster.network.pair_rates import BandwidthMatrix, RegionBandwidth
 from ...cluster.network.places import ByPlace, Places
 from ...timing.settings import Settings
 from ..arm import Arm
+from ..overrides import set_path
+from .schedule_length import shortened_schedule
 
 Write = Callable[[str, str], Path]
 """Stores a text under a file name, and returns the path of the file."""
@@ -107,6 +109,12 @@ def subcluster(cluster: Settings, members: Sequence[int], write: Write | None) -
             sections[section] = {key: _select(values, members)}
     if isinstance(data["watts"], list):
         sections["watts"] = _select(data["watts"], members)
+
+    # Under a limit on the work of all workers, fewer of them take more steps each, and would outlast their schedule.
+    if cluster.until.gradient_steps or cluster.until.epochs:
+        for key, steps in shortened_schedule(cluster, len(members) / cluster.workers).items():
+            set_path(sections, key, steps, "the subcluster")
+
     if list(members) == list(range(len(members))):  # an arm with fewer workers keeps the first ones
         return sections
     if name := _fixed_numbering(cluster):

@@ -65,7 +65,9 @@ def _empirical_section(request: AdviceRequest, logs: Logs) -> ScenarioDict:
         lines += [f"{seconds!r}\n" for seconds in times.tolist()]
     file = request.add_file("steps", "".join(lines))
 
-    request.assumed.append("Each step time is drawn at random from the log, and contains no communication time.")
+    request.assumed.append(
+        "Each step time is drawn at random from the log, and is assumed to contain no communication."
+    )
     return {"distribution": "empirical", "file": file, "column": "seconds"}
 
 
@@ -82,7 +84,9 @@ def _replay_section(request: AdviceRequest, logs: Logs, is_shared: bool) -> Scen
     else:
         by_worker = [f"{numbered(rank, name)}: {logs[name].mean():.3g} s" for rank, name in enumerate(names)]
         means = f"Their means by worker: {', '.join(by_worker)}."
-    request.assumed.append(f"The step times are replayed cyclically and contain no communication time. {means}")
+    request.assumed.append(
+        f"The step times are replayed cyclically, and are assumed to contain no communication. {means}"
+    )
     return {"replay": file, "worker": "none" if is_shared else "rank", "column": "seconds"}
 
 
