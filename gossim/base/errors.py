@@ -121,10 +121,10 @@ class ProcessLost(RunError):
 
 
 class FiguresFailed(_Picklable, RunError):
-    """The figures of a run cannot be written. Its tables are complete."""
+    """The figures of a run cannot be written."""
 
     def __init__(self, reason: object):
-        super().__init__(f"no figures could be written: {reason}; the tables are complete; `gossim plot` draws them")
+        super().__init__(f"no figures could be written: {reason}; `gossim plot` draws them from the tables")
 
 
 class Diverged(_Picklable, RunError):

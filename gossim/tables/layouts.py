@@ -109,7 +109,7 @@ RUN = Layout(
 
 SWEEP = Layout(
     markers=("sweep.yaml",),
-    moved=("sweep.parquet", "tasks.json", "probes.json", "figures", "points"),
+    moved=("sweep.parquet", "tasks.json", "probes.json", "analysed", "figures", "points"),
     copied=("sweep.yaml",),
     headers=("points/*/manifest.json",),
     is_finished=_has_all_points,

@@ -103,8 +103,8 @@ def test_private_names_are_detected() -> None:
         gossim.Results.open(gossim.runner.run.run(gossim.load("gossim.schema.json")))
     """
     assert private_references(text, public_names(), dotted=True) == [
-        "from gossim.plots import draw",
         "from gossim.base.validation.fields import Probability",
+        "from gossim.plots import draw",
         "gossim.runner.run.run",
         "import gossim.base.rng",
     ]

@@ -209,7 +209,7 @@ def test_the_files_that_answer_common_questions_have_what_is_said_to_be_there() 
 
 
 @pytest.mark.parametrize(
-    ("package", "where"), [("torch", {"problems", "execute", "real", "runner", "measure"}), ("simpy", {"sim"})]
+    ("package", "where"), [("torch", {"problems", "numeric", "runner", "measure"}), ("simpy", {"timing"})]
 )
 def test_every_layer_but_its_own_may_not_import(package: str, where: set[str]) -> None:
     contract = CONTRACTS[package]

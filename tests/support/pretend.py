@@ -17,10 +17,10 @@ from support.commands import FLUSH
 
 LIMITS = {
     "timeline_intervals": ["runner.simulate.TIMELINE_INTERVALS"],
-    "steps_to_share": ["estimates.grouping.MIN_GROUPED_STEPS"],
-    "step_s_to_share": ["estimates.grouping.MAX_GROUPED_STEP_S"],
+    "steps_to_share": ["scenario.estimates.grouping.MIN_GROUPED_STEPS"],
+    "step_s_to_share": ["scenario.estimates.grouping.MAX_GROUPED_STEP_S"],
     "bytes_of_a_large_table": ["readers.text.plain_table.LARGE_BYTES"],
-    "flows_of_a_crowd": ["sim.network.fair_links.CROWD"],
+    "flows_of_a_crowd": ["timing.network.fair_links.CROWD"],
     "drawn_probes": ["plots.drawing.downsampling.MAX_DRAWN_PROBES"],
     "animation_characters": ["report.animation.MAX_ANIMATION_CHARACTERS"],
     "dense_eigenvalues": ["cluster.topology.spectral.DENSE"],
@@ -30,7 +30,7 @@ LIMITS = {
     "uncut_work_s": ["runner.checkpoint.QUICK_S"],
     "window_bytes": ["scenario.derived.WINDOW_BYTES"],
     "objects_searched_in_a_dataset": ["problems.data._generators.MAX_VISITED"],
-    "steps_to_choose_controls": ["controls.synchronous.SAMPLE_STEPS"],
+    "steps_to_choose_controls": ["scenario.controls.synchronous.SAMPLE_STEPS"],
     "workers_of_predicted_paths": ["plots.predicted.gosgd.TOTAL_PATH_WORKERS"],
     "rows_in_memory": ["runner.stored.task_store.IN_MEMORY_ROWS"],
     "rows_of_a_piece": [

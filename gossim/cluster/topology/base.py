@@ -181,7 +181,8 @@ class GraphSettings(TopologySettings):
             advice = "" if self.is_directed else "; use metropolis_hastings or lazy"
             return (
                 f"the mixing matrix is not doubly stochastic: '{self.mixing}' needs all workers to have the same "
-                f"degree, which the topology '{self.name}' does not guarantee{advice}"
+                f"degree, which the topology '{self.name}' does not guarantee{advice}; to run it anyway, give "
+                "the matrix as a `mixing_matrix` with `must_average: false`"
             )
         return None
 

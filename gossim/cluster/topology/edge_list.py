@@ -41,7 +41,8 @@ class EdgeList(MaybeDirected, FromFile):
 
     Attributes:
         directed: If true, the link `i,j` lets i send to j, but not j to i. A directed graph needs `mixing: uniform` or
-            `mixing: push_sum`. A directed GraphML or GML file changes the default to true.
+            `mixing: push_sum`. A directed GraphML or GML file changes the default to true, unless it has every link
+            in both directions.
         file: The path of a file with one link `i,j` per line, or of a GraphML or GML file. Give either this key or
             `edges`.
         edges: The links as an inline list, such as `[[0, 1], [1, 2]]`, in place of `file`.
@@ -62,7 +63,7 @@ class EdgeList(MaybeDirected, FromFile):
         file = data.get("file") if isinstance(data, dict) and "directed" not in data else None
         if isinstance(file, str) and is_graph_file(file) and trust.current_trust().files:
             with suppress(InputError):  # `read` reports it
-                if read_graph(file).is_directed():
+                if _has_directions(read_graph(file), bool(data.get("weighted"))):
                     return {"mixing": "uniform", "directed": True, **data}
         return data
 
@@ -206,3 +207,8 @@ def _direction_notes(file: str, weighted: bool) -> list[str]:
 
 def _fits(link: Edge, workers: int) -> bool:
     return max(link.i, link.j) < workers
+
+
+def _has_directions(graph: nx.Graph, is_weighted: bool) -> bool:
+    """Return whether a graph differs from its reverse. Weights may differ by direction, so they always count."""
+    return graph.is_directed() and (is_weighted or not all(graph.has_edge(j, i) for i, j in graph.edges()))

@@ -11,13 +11,14 @@ import signal
 import sys
 from collections import OrderedDict
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import Future, ProcessPoolExecutor
+from concurrent.futures import Future
 from contextlib import suppress
 from functools import cache
 from typing import Any, NamedTuple
 
 from ...base.process.call_cache import at_end_of_call, call_cache, is_in_call, warn_once
-from ...base.process.children import end_with_parent, forking_beside_threads, kill_pool, this_process
+from ...base.process.children import end_with_parent, forking_beside_threads, this_process
+from ...base.process.pool import KillablePool
 
 Request = tuple[int, int]
 """The index of a sample, and the seed of its random transforms."""
@@ -51,10 +52,10 @@ class Processes:
         self._started: OrderedDict[tuple[str, Request], tuple[Future[Read], int]] = OrderedDict()
         self._sample_bytes = 1
         context = multiprocessing.get_context("fork")
-        self._pool = ProcessPoolExecutor(count, context, _begin, (reader_of, list(_readable_files())))
+        self._pool = KillablePool(count, context, _begin, (reader_of, list(_readable_files())))
 
         # The process of a job has no end of its call, and would wait for these processes when it exits.
-        self.close = multiprocessing.util.Finalize(self, kill_pool, (self._pool,), exitpriority=20)
+        self.close = multiprocessing.util.Finalize(self, self._pool.kill, exitpriority=20)
         at_end_of_call(self.close)
         with forking_beside_threads():
             self._pool.submit(int)

@@ -11,7 +11,7 @@ import tempfile
 import time
 import traceback
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import Future, ProcessPoolExecutor
+from concurrent.futures import Future
 from concurrent.futures.process import BrokenProcessPool
 from contextlib import contextmanager, nullcontext
 from functools import partial
@@ -23,7 +23,8 @@ import numpy as np
 from ...base.errors import InputError, RunError, error_line
 from ...base.process.activity import ProbeTimer, warn_of_slow_probes
 from ...base.process.call_cache import call_cache, use_process_wide_cache
-from ...base.process.children import end_with_parent, forking_beside_threads, kill_pool, this_process
+from ...base.process.children import end_with_parent, forking_beside_threads, this_process
+from ...base.process.pool import KillablePool
 from ...base.process.signals import TERMINATION_SIGNALS, signal_blocked_in_children, signals_deferred
 from ...profiling import SHARES, NullStopwatch, Stopwatch
 from ...scenario.estimates.grouping import MAX_RUNS
@@ -65,8 +66,8 @@ class _Profiling(NamedTuple):
     before_s: float
 
 
-class Pool(ProcessPoolExecutor):
-    """A process pool that can be killed immediately.
+class Pool(KillablePool):
+    """A pool of processes for gossim's work.
 
     Each process finds `shared` in `this_process.shared`, and gets a number from which `select_gpu` derives its GPU.
     """
@@ -88,7 +89,7 @@ class Pool(ProcessPoolExecutor):
             raise BrokenProcessPool from error
 
     def cancel(self) -> None:
-        kill_pool(self)
+        self.kill()
 
 
 class Processes(Pool, Backend):
@@ -142,6 +143,7 @@ class Processes(Pool, Backend):
         return future
 
     def poll(self) -> None:
+        super().poll()
         for slot, (future, task, progress) in self.started.items():
             time_s, steps, before_s, probe_share = self.counters[slot].tolist()
             if time_s >= 0 and not future.done():

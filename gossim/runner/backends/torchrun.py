@@ -68,6 +68,8 @@ class Ranks(Backend):
         return self.futures[rank]
 
     def poll(self) -> None:
+        if self.child:
+            self.child.poll()
         for rank, future in self.futures.items():
             if rank and not future.done() and self._has(f"from/{rank}"):
                 future.set_result(self._receive(f"from/{rank}"))

@@ -92,7 +92,7 @@ class Network:
         """The finished collectives without their transfers, by collective, members and size. One may count in part."""
         self._transfers: dict[Transfer, None] = {}
         self._link_users: LinkUsers | None = None
-        self.queues = None if settings.sharing_mode == "none" else Queues()  # unshared links have no queues
+        self.queues = None if settings.sharing_mode == "none" else Queues(self.links)  # unshared links have none
 
         self._latency_s: dict[tuple[int, int], float] = {}
         latency = settings.latency_s

@@ -27,6 +27,7 @@ from ..state.context import ROUND_METHODS
 from ..state.protocols import DistributedAlgorithm
 from ..vectors.values import Vector
 from .group import GroupOptions
+from .stagnation import warn_without_steps
 from .traits import Trait
 from .worker import Worker, methods_with
 
@@ -72,6 +73,9 @@ OBJECT_ARGUMENTS = {
 
 MAX_CALLS_PER_INSTANT = 100_000
 """The limit on one worker's calls at one instant. Ten more calls are allowed per worker in the cluster."""
+
+ROUNDS_BETWEEN_CHECKS = 100
+"""How often rounds without any step are examined. Probes cannot do that, because no time may pass."""
 
 
 class CheckedWorker(Worker):
@@ -129,6 +133,8 @@ def _checked_method(name: str, keyword: str | None) -> Callable[..., Any]:
             worker.round_calls += 1
         elif ends_round:
             worker.repeated_round_calls += 1
+            if not context.steps.taken and worker.repeated_round_calls % ROUNDS_BETWEEN_CHECKS == 0:
+                warn_without_steps(context, [worker])
 
         # An algorithm that loops without taking simulated time would never end.
         now = context.clock.now

@@ -53,7 +53,7 @@ def warn_without_steps(context: Context, workers: Sequence[Worker]) -> None:
         return
 
     rounds = max(worker.round for worker in workers)
-    if rounds >= max(ROUNDS_WITHOUT_STEP, WORK_WITHOUT_STEP / len(workers)):
+    if rounds >= max(ROUNDS_WITHOUT_STEP, WORK_WITHOUT_STEP / context.settings.workers):
         warn_once(
             f"the algorithm '{context.algorithm.name}' has not computed a gradient in over "
             f"{ROUNDS_WITHOUT_STEP:,} rounds, and only steps can end this run; gossip is no step, "

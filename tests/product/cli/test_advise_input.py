@@ -217,7 +217,7 @@ VALUES = {
     "parameters": ("--model-size 7e9", "", "model size", ["7 GB", "14 GB", "28 GB"]),
     "bare_latency": ("--latency f.txt", ",a,b\na,0,0.25\nb,0.25,0\n", "latency", ["250 ms", "250 µs", "250 ms"]),
     "unusable_hint": ("--latency f.txt", "from/to,e,w\ne,3,70\nw,70,4\n", "latency", ["70 s", "70 ms", "70 s"]),
-    "round_trips": ("--latency f.txt", "RTT (ms),a,b\na,0,8\nb,8,0\n", "latency", ["8 ms", "4 ms"]),
+    "round_trips": ("--latency f.txt", "RTT (ms),a,b\na,0,8\nb,8,0\n", "latency", ["4 ms", "8 ms"]),
     "triangle": ("--latency f.txt", "ms,a,b\na,0,10\nb,0,0\n", "latency", ["10 ms", "0 s to 10 ms"]),
     "blank_half": ("--latency f.txt --workers 3", "ms,a,b,c\na,0\nb,1,0\nc,9,2,0\n", "latency", ["1 ms to 9 ms"]),
     "both_directions": (

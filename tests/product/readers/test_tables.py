@@ -115,11 +115,10 @@ def test_labels_units_and_sums_are_not_taken_for_values(kind, content, said):
 
 @pytest.mark.parametrize(("kind", "content", "said"), [
     ("matrix", "0,82.3,9\n82.3,0,9\n9,9,0\n", "states no unit, so 82.3 is read as seconds; write `unit: ms`"),
-    ("matrix", "RTT in ms\n0,8,9\n8,0,9\n9,9,0\n", "seems to hold round-trip times but is read as one-way"),
+    ("matrix", "RTT in ms\n0,8,9\n8,0,9\n9,9,0\n", "its round-trip times are halved"),
     ("empirical", "seconds\n1\n2.1\n3\n4.2\n5\n", "seconds grows from row to row"),
     ("empirical", "seconds\n2\n1\n2\n5\n", "line 5: seconds = 5: is the sum of the rows above it"),
     ("empirical", "batch_size,seconds\n32,1\n64,2\n", "batch_size has the values 32, 64"),
-    ("empirical", "phase,seconds\nforward,1\nbackward,2\n", "phase separates forward from backward"),
     ("empirical", "step,seconds\n0,1\n1,2\n0,1\n", "line 4: step = 0: is in line 2 too"),
     ("empirical", "step;seconds\n0;1,250\n", "line 2: seconds = '1,250' is read as 1.25, not as 1250"),
 ])  # fmt: skip

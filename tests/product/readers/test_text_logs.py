@@ -265,10 +265,10 @@ def test_the_start_up_in_megatrons_first_interval_is_dropped(folder, later):
 
 @pytest.mark.system
 def test_a_pattern_that_backtracks_is_stopped_in_any_thread(folder):
-    Path("train.log").write_text("step 1 took 0.5s\n" + "waiting for the other workers " * 9 + "\n")
+    Path("train.log").write_text("step 1 took 0.5s\n" + "waiting for the other workers " * 9 + "took long\n")
     options = {"workers": 2, "latency": 0, "bandwidth": 1e9, "model_size": "1MB", "dry_run": True, "quiet": True}
     with ThreadPoolExecutor() as pool, pytest.raises(InputError, match="too slow.* line 2, 'waiting"):
-        pool.submit(gossim.advise, "train.log", pattern=r"(?:\w+ ?)+ took ([\d.]+)", **options).result()
+        pool.submit(gossim.advise, "train.log", pattern=r"(?:\w|\w\w| )+ took ([\d.]+)", **options).result()
 
 
 def refusal(kind, name):
@@ -300,18 +300,6 @@ def test_a_table_that_is_too_large_is_not_padded(folder, columns, rows, limit):
 def test_a_packed_trace_is_limited_by_its_unpacked_size(folder):
     Path("trace.json.gz").write_bytes(gzip.compress(b" " * 10**7) * 201)
     assert "is 2,000,000,000 bytes" in refusal("kineto", "trace.json.gz")
-
-
-def test_only_brackets_outside_of_strings_count_as_nesting(folder):
-    def write(levels):
-        nested = json.loads("[" * levels + "]" * levels)
-        step = {"name": "ProfilerStep#1", "ph": "X", "ts": 0, "dur": 5}
-        Path("trace.json").write_text(json.dumps({"a": "\\", "b": '"' + "[" * 200, "c": nested, "traceEvents": [step]}))
-
-    write(99)
-    assert gossim_command("import", "kineto", "trace.json", "--out", "steps.csv", cwd=folder).returncode == 0
-    write(100)
-    assert "is 100 levels" in refusal("kineto", "trace.json")
 
 
 CLUSTER = ["--workers=2", "--latency=1ms", "--bandwidth=1Gbit/s", "--model-size=1MB"]

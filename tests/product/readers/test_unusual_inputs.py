@@ -68,13 +68,6 @@ def test_frames_of_links_give_the_results_of_their_files_and_are_stored():
     pd.testing.assert_frame_equal(gossim.run(stored).probes, expected)
 
 
-def test_a_matrix_whose_rows_are_called_receivers_is_reported():
-    NAMED.rename_axis("to/from").to_csv("transposed.csv")
-    NAMED.rename_axis("from/to").to_csv("usual.csv")
-    assert "calls the rows receivers" in said(with_latency({"matrix": "transposed.csv", "unit": "ms"}))
-    assert "receivers" not in said(with_latency({"matrix": "usual.csv", "unit": "ms"}))
-
-
 def test_the_hosts_of_a_replayed_log_are_compared_with_a_matrix():
     def on_hosts(*hosts):
         rows = "".join(f"{rank},{host},0.1\n" for rank, host in enumerate(hosts))

@@ -31,11 +31,12 @@ def test_importing_the_package_does_not_import_the_runner(tmp_path):
     expected = [
         "gossim",
         "gossim._version",
+        "gossim.base",
         "gossim.base.errors",
         "gossim.base.process",
         "gossim.base.process.file_audit",
+        "gossim.base.process.user_code",
     ]
-    expected.append("gossim.base.process.user_code")
     assert ran([sys.executable, "-c", code], tmp_path).stdout.split() == expected
 
 

@@ -16,7 +16,7 @@ def test_the_manual_lists_every_limit():
 
 
 def test_each_limit_is_used_and_no_other_module_defines_one():
-    files = [file for file in (ROOT / "gossim").rglob("*.py") if file != ROOT / "gossim" / "limits.py"]
+    files = [file for file in (ROOT / "gossim").rglob("*.py") if file != ROOT / "gossim" / "base" / "limits.py"]
     code = "\n".join(file.read_text(encoding="utf-8") for file in files)
     names = {name for name, limit in vars(limits).items() if isinstance(limit, limits.Limit)}
     assert names <= set(re.findall(r"\w+", code))

@@ -161,3 +161,24 @@ def speedup_errors(scenario, probe):
 def test_nine_of_ten_speedups_are_within_a_tenth():
     errors = np.concatenate([speedup_errors(RACE | changes, {}) for changes in RACES.values()])
     assert np.quantile(errors, 0.9) < 0.1
+
+
+@pytest.mark.parametrize(
+    "vary", [{}, {"until": [{"steps": 100}, {"time_s": 200}]}], ids=["alone", "beside a time limit"]
+)
+@pytest.mark.parametrize("target", [None, {"test_accuracy": 0.9}])
+def test_an_arm_that_waits_for_long_gets_few_probes_at_the_times_of_the_others(target, vary):
+    """Its 100 steps take 12,000 s. Evenly spaced probes would be 60,000."""
+    scenario = {
+        "workers": 4,
+        "until": {"steps": 100},
+        "target": target,
+        "problem": {"model": "logistic", "data": "digits"},
+        "optimizer": {"learning_rate": 0.1},
+        "compute": {"time_s": 0.1},
+        "network": {"latency_s": "1ms", "bandwidth_bytes_per_s": "100Mbit/s", "message_bytes": "1GB"},
+        "arms": ["allreduce"],
+    }
+    results = run(scenario, vary=vary, gradients=False)
+    assert results.probes.groupby("arm").size().max() < 1500
+    assert len({arm.probe.grid for arm in results.scenario.arms.values()}) == 1

@@ -9,7 +9,7 @@ from gossim.base.files.written import is_as_written
 from gossim.base.process.call_cache import one_call
 from gossim.runner import merge
 from gossim.tables.kept_files import KeptFiles, kept_in
-from gossim.tables.own_files import figure_files, foreign_files, is_own
+from gossim.tables.own_files import figure_files, figure_name, foreign_files, is_own
 from support.stored import runs_in, unpacked
 
 
@@ -140,3 +140,8 @@ def test_a_copy_under_another_name_is_the_users(tmp_path):
     for name in ("my_overview.png", "overview.png.old"):
         (tmp_path / name).write_text("drawn")
     assert [file.name for file in tmp_path.iterdir() if is_as_written(file)] == ["overview.png"]
+
+
+def test_measures_with_special_characters_have_their_own_figures():
+    assert len({figure_name("overview", name) for name in ("α", "β", "-")}) == 3
+    assert figure_name("overview", "test_loss") == "overview_test_loss"
