@@ -21,7 +21,7 @@ TOLERANCE = 1e-4
 
 
 def small_problem(settings: ProblemSettings) -> ProblemSettings:
-    """Return a problem with the same model, data and loss, which is quick to score, and has no partition."""
+    """Return a problem with the same model, data and loss, which is quick to score, and suits one worker."""
     if settings.data is None:
         return settings
     sizes = settings.data.split_sizes()
@@ -31,14 +31,15 @@ def small_problem(settings: ProblemSettings) -> ProblemSettings:
         "data": settings.data.model_copy(update={"partition": IID()}),
         "batch_size": min(batch_size, SCORED_SAMPLES, sizes["train"]),
         "evaluate": Evaluate(**limits),
+        "start": None,
     }
     return settings.model_copy(update=changes)
 
 
-def first_step(settings: ProblemSettings, workers: int) -> str | None:
+def first_step(settings: ProblemSettings, workers: int, dtype: str) -> str | None:
     """Return the scores of a `small_problem` as text, or None if computing them again gives others."""
     with GLOBAL_RNG_LOCK, one_thread():
-        problem = build(settings, workers, 0, "float32", torch.device("cpu"))
+        problem = build(settings, workers, 0, dtype, torch.device("cpu"))
         first = _scores(problem)
         return first if are_same(first, _scores(problem)) else None
 

@@ -27,14 +27,14 @@ def evenly_spaced(times_s: np.ndarray, most: int | None = None) -> np.ndarray:
 
 
 def without_dense_start(scenario: Scenario, probes: pd.DataFrame) -> pd.DataFrame:
-    """Keep only evenly spaced probes of each arm with `probe.max_every_s`, and the last probe of each task.
+    """Keep only evenly spaced probes of each arm whose grid `has_dense_start`, and the last probe of each task.
 
     The sampled mean distance of a remaining probe then covers the time since the previous remaining one.
     """
     intervals_s = {}
     for name, end_s in probes.groupby("arm")["time_s"].max().items():
         grid = scenario.arms[str(name)].probe.grid
-        if grid.max_every_s:
+        if grid.has_dense_start:
             intervals_s[name] = grid.interval_s(end_s)
     if not intervals_s:
         return probes

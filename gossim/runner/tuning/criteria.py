@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from ...base.errors import InputError, ScenarioError
 from ...optimizers.schedules import Custom, Scheduler
+from ...problems.data._base import worker_indices
 from ...problems.data._splits import FOR_TRIALS
 from ...problems.scoring.metrics import SUBOPTIMALITY, on_part, part_of
 from ...scenario.overrides import ScenarioDict, difference
@@ -53,9 +54,14 @@ class Criteria(NamedTuple):
             arms[name] = {"algorithm": sections.pop("algorithm"), **difference(sections, shared)}
 
         try:
-            return trials._parse_expansion(shared | {"arms": arms}, trials._assumed, "the trials", alone=False)
+            held_out = trials._parse_expansion(shared | {"arms": arms}, trials._assumed, "the trials", alone=False)
         except ScenarioError as error:
             raise InputError(NO_SPLIT.format(next(iter(error.details())))) from None
+
+        for name, arm in held_out.arms.items():
+            if (reason := _partition_error(arm, trials.seed)) and not _partition_error(trials.arms[name], trials.seed):
+                raise InputError(NO_SPLIT.format(f"without a fifth of the samples, {reason}"))
+        return held_out
 
 
 def trial_criteria(scenario: Scenario, is_timed: bool = True) -> Criteria:
@@ -78,6 +84,16 @@ def trial_criteria(scenario: Scenario, is_timed: bool = True) -> Criteria:
     return Criteria(
         loss, target.on(on_part("validation", target.measure) if is_replaced else target.measure), holds_out
     )
+
+
+def _partition_error(arm: Settings, seed: int) -> str:
+    """Return why the training samples cannot be divided among the workers, or an empty string."""
+    try:
+        if arm.problem and arm.problem.data:
+            worker_indices(arm.problem.data, arm.workers, seed)
+    except InputError as error:
+        return str(error)
+    return ""
 
 
 def _with_held_out(settings: Settings) -> ScenarioDict:

@@ -206,6 +206,7 @@ class Summary(NamedTuple):
         undone_steps: The time of each restart and the steps that it undid, or None if the job cannot restart.
         discarded_gradients: The number of gradients that were abandoned, or finished but not used.
         mean_weights: Where the mixing weight was, if the algorithm has one.
+        ends_within_collectives: Whether all that was still under way on its shared links belonged to collectives.
         dense_samples_s: The start and the end of each span in which the consensus distance was sampled densely.
         steps_between_probes: Each start or end of a disturbance that is not at a probe, with the steps until then.
     """
@@ -239,3 +240,4 @@ class Summary(NamedTuple):
     dense_samples_s: list[list[float]] | None = None
     steps_between_probes: list[tuple[float, int]] | None = None
     backlog: dict[str, Any] | None = None
+    ends_within_collectives: bool = False

@@ -129,6 +129,11 @@ class Network:
         """Describe the longest queue that keeps growing. The result is empty if none does."""
         return self.queues.longest_growing(self._transfers, self.clock.now) if self.queues else {}
 
+    def has_only_collectives(self) -> bool:
+        """Return whether links are shared, and all that is under way belongs to collectives, which cannot pile up."""
+        sending = [transfer for transfer in self._transfers if transfer.size_bytes]
+        return bool(self.queues and sending) and all(transfer.outlives for transfer in sending)
+
     def can_deliver(self) -> bool:
         """Return whether a message or request is on its way to a node that it can reach now."""
         now = self.clock.now

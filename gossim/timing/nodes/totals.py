@@ -66,6 +66,7 @@ def summarize(
         dense_samples_s=dense_samples_s,
         steps_between_probes=steps_between_probes,
         backlog=network.backlog(),
+        ends_within_collectives=network.has_only_collectives(),
         graph_parts=1 if servers or has_allreduces else _graph_parts(context, workers),
         undone_steps=list(context.restarts.undone) if context.restarts else None,
         gradient_staleness=context.updates.mean_staleness if has_versions else None,

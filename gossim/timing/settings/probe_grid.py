@@ -8,6 +8,9 @@ from typing import NamedTuple
 GOLDEN = (math.sqrt(5) - 1) / 2
 """The fractional parts of its multiples are spread evenly, so they fall into step with no period."""
 
+DENSE_START = 64
+"""The `thin_after` of the default probes that resolve an early target. Later intervals are at most 3.1% of the time."""
+
 
 class ProbeGrid(NamedTuple):
     """Probes at multiples of `every_s`, numbered from 0.
@@ -26,6 +29,11 @@ class ProbeGrid(NamedTuple):
     every_s: float
     thin_after: int | None = None
     max_every_s: float | None = None
+
+    @property
+    def has_dense_start(self) -> bool:
+        """Whether the first probes only resolve an early target, so that a curve of the whole run does not need them."""
+        return bool(self.max_every_s) or self.thin_after == DENSE_START
 
     def time_s(self, number: int) -> float:
         """Return the time of a probe. It is a product and not a sum, so that it has no accumulated rounding error."""

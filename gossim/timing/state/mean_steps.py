@@ -10,13 +10,13 @@ from ..settings import Settings
 class MeanSteps:
     """Converts the steps of all workers into the mean steps of one.
 
-    A limit on the steps counts those of all M workers, so each step is then 1/M, and the schedule ends with the run.
-    Without such a limit, a step is one over the number of workers that are up. Otherwise, a crash would slow the decay.
+    Without a time limit, the run counts the steps of all M workers, so each is 1/M, and the schedule ends with the run.
+    With one, a step is one over the number of workers that are up. Otherwise, a crash would slow the decay.
     """
 
     def __init__(self, settings: Settings):
         until = settings.until
-        self._counts_all = bool(until.steps or until.gradient_steps or until.epochs)
+        self._counts_all = until.time_s is None and bool(until.steps or until.gradient_steps or until.epochs)
         self.workers = settings.workers  # those among which a step is shared
         self._total = 0  # the steps when the number of workers last changed
         self._mean: Fraction | int = 0  # their mean

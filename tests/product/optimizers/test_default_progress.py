@@ -28,9 +28,10 @@ def test_a_slow_worker_decays_with_the_run():
     assert last_rates(SLOW | {"optimizer": LINEAR | {"progress": "own"}})[3] > 0.07
 
 
-def test_a_crash_does_not_delay_the_decay_of_a_timed_run():
+@pytest.mark.parametrize("unreached", [{}, {"steps": 10**6}])
+def test_a_crash_does_not_delay_the_decay_of_a_timed_run(unreached):
     crash = {"name": "crash", "workers": [2, 3], "at_s": 0.5}
-    rates = last_rates({"compute": {"time_s": 1}, "until": {"time_s": 30.5}, "faults": [crash]})
+    rates = last_rates({"compute": {"time_s": 1}, "until": {"time_s": 30.5} | unreached, "faults": [crash]})
     assert rates[0] == pytest.approx(0.1 * (1 - 30 / 40), abs=0.1 / 40)
 
 

@@ -32,7 +32,7 @@ def test_no_point_is_analysed_again(folder, monkeypatch):
     assert str(again) == str(first)
     assert again.table.equals(first.table)
     assert repr(again.diagnostics) == repr(first.diagnostics)
-    assert len(first.diagnosis())
+    assert any(arms["gosgd_push"].findings for arms in first.diagnostics.values())
 
 
 @pytest.mark.parametrize("content", ["", "[]", '{"of": 1}'])

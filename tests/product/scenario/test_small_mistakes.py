@@ -10,6 +10,12 @@ import gossim
 AVERAGING = {"workers": 4, "until": {"steps": 3}, "problem": "average", "arms": ["dpsgd"]}
 
 
+class Lazy(gossim.Algorithm):
+    def worker(self, w):
+        for _ in range(2100):
+            w.x = yield from w.gossip(w.x)
+
+
 def test_a_directed_file_with_every_link_in_both_directions_is_undirected(folder):
     nx.write_gml(nx.path_graph(4).to_directed(), "chain.gml")
     from_file = gossim.run(AVERAGING | {"topology": {"name": "edge_list", "file": "chain.gml"}}, quiet=True)
@@ -28,10 +34,5 @@ def test_a_long_unknown_metric_is_shortened():
 
 
 def test_gossip_without_steps_warns_although_no_time_passes(caplog):
-    class Lazy(gossim.Algorithm):
-        def worker(self, w):
-            for _ in range(2100):
-                w.x = yield from w.gossip(w.x)
-
     gossim.run(AVERAGING | {"workers": 10, "topology": "ring", "arms": [Lazy]}, jobs=1)
     assert "has not computed a gradient in over 2,000 rounds" in caplog.text

@@ -36,10 +36,11 @@ def steps_per_s(scenario, **arms):
 
 
 @pytest.mark.parametrize("collective", ["ring", "nccl", "gloo"])
-def test_concurrent_groups_share_an_uplink(collective):
+def test_concurrent_groups_share_an_uplink(collective, caplog):
     """A pair sends one model through the uplink in each direction, so a round of four pairs takes four seconds."""
     rates = steps_per_s(CLUSTER, pairs=Pairs(collective={"name": collective}))
     assert rates["pairs"] == pytest.approx(8 / 4.1, rel=0.1)
+    assert "can carry only" not in caplog.text
 
 
 def test_random_groups_take_the_time_of_their_messages():

@@ -104,7 +104,7 @@ def test_whatever_is_compared_halves_the_same_interval(values, grid):
 
 
 def test_all_even_probes_remain_in_an_arm_that_waits():
-    scenario = SHORT | slow([0], 20) | {"until": {"steps": 60}, "arms": ["allreduce"]}
+    scenario = SHORT | slow([0], 20) | {"until": {"steps": 60, "time_s": 200}, "arms": ["allreduce"]}
     even = run(scenario | {"target": None}).probes.set_index("time_s")
     probes = run(scenario).probes.set_index("time_s")
     assert len(even) > 100

@@ -1,0 +1,39 @@
+"""An edit of a file that compiled code reads shows in the first step, so the stored result is not reused."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+import torch
+from safetensors.torch import save_file
+
+import gossim
+
+LOSS = """
+import torch
+from safetensors.torch import load_file
+
+def loss(outputs, targets):
+    weights = load_file("weights.safetensors")["w"]
+    return torch.nn.functional.cross_entropy(outputs, targets, reduction="none") * (weights @ torch.ones_like(outputs[0]))
+"""
+SCENARIO = {"workers": 2, "until": {"steps": 2}, "optimizer": {"learning_rate": 0.1}, "arms": ["dpsgd"]}
+PROBLEM = {"model": "logistic", "data": "digits", "loss": "weighted:loss"}
+
+
+@pytest.mark.parametrize(
+    ("dtype", "start"), [("float32", None), ("float64", None), ("float32", [[0.0] * 650, [0.1] * 650])]
+)
+def test_the_result_after_an_edit_is_that_of_an_empty_directory(dtype, start, folder):
+    Path("weighted.py").write_text(LOSS)
+    scenario = SCENARIO | {"dtype": dtype, "problem": PROBLEM | {"start": start}}
+
+    def loss(weight, out):
+        save_file({"w": torch.full((10,), weight, dtype=getattr(torch, dtype))}, "weights.safetensors")
+        return gossim.run(scenario, out, quiet=True, jobs=1).summary()["test_loss"].item()
+
+    before = loss(0.1, "out")
+    assert loss(0.1, "out") == before
+    assert not Path("out/earlier").exists()
+    assert loss(0.5, "out") == loss(0.5, "fresh") != before
