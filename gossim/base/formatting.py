@@ -40,7 +40,7 @@ def format_scores(values: Sequence[float]) -> list[str]:
 def format_ratio(ratio: float) -> str:
     """Format a ratio with two significant digits, or with more if needed to show its difference from 1."""
     if 0.9 < ratio < 1.1:
-        return f"{ratio:.2f}" if f"{ratio:.2f}" != "1.00" else _format_decimal(ratio, _ratio_decimals(ratio))
+        return f"{ratio:.2f}" if f"{ratio:.2f}" != "1.00" else _format_decimal(ratio, _ratio_decimals(ratio) - 1)
     if ratio >= 10:
         return f"{ratio:,.0f}" if ratio < 1e6 else f"{ratio:.2g}"
     return f"{ratio:.1f}" if ratio > 1 else f"{ratio:.2g}"

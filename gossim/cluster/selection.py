@@ -70,6 +70,10 @@ class Chosen(Frozen):
         first = next((worker for worker in self.workers or () if worker >= workers), None)
         return None if first is None else f"workers has {first}"
 
+    def selected(self, workers: int, seed: int, number: int) -> list[int]:
+        """Return the workers to which the rule `applies_to` in one seed."""
+        return [worker for worker in range(workers) if self.applies_to(worker, workers, seed, number)]
+
     def applies_to(self, worker: int, workers: int, seed: int, number: int) -> bool:
         """Return whether the rule applies to `worker`. `number` is the index of the rule in its list of rules."""
         if self.workers is not None:

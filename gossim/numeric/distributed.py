@@ -16,7 +16,7 @@ from .arrays import Rows
 from .executor import Executor, ExecutorFactory
 from .partitioning import Division, Transfer
 from .recorder import Recorder
-from .spread import consensus_distance
+from .spread import sampled_distances
 
 
 class RowExchange(Protocol):
@@ -45,7 +45,7 @@ class WindowResult(NamedTuple):
         out_of_memory: Whether that error was an out-of-memory error.
     """
 
-    probes: dict[int, Measurements | float | None]
+    probes: dict[int, Measurements | list[float] | None]
     failure: str | None
     out_of_memory: bool = False
 
@@ -75,7 +75,7 @@ class Divided(Executor):
         self.division = Division(workers, exchange.ranks)
         self.windows = 0
         self._probes: list[Probe] = []
-        self._measured: dict[int, Measurements | float | None] = {}
+        self._measured: dict[int, Measurements | list[float] | None] = {}
 
     def run(self, ops: Sequence[Op], live: Sequence[int] | None = None) -> None:
         """Run this process's part of a window.
@@ -179,7 +179,7 @@ class Divided(Executor):
     def _measure(self, rows: Rows, number: int) -> None:
         stats = self._probes[number].stats
         if isinstance(stats, Population):
-            self._measured[number] = consensus_distance(rows, stats)
+            self._measured[number] = sampled_distances(rows, stats)
             return
         try:
             self._measured[number] = self.recorder.evaluate_rows(rows, stats)
@@ -197,8 +197,8 @@ class Divided(Executor):
                 raise Diverged(probe.stats.time_s, probe.stats.gradient_steps)
             if self.exchange.rank != 0:
                 continue
-            if isinstance(numbers, float):
-                self.recorder.observed.samples.append(numbers)
+            if isinstance(numbers, list):
+                self.recorder.observed.add_sample(probe.stats, numbers)
             else:
                 self.recorder.observed.add(probe.stats, self.recorder.update_average(numbers, probe.stats))
 

@@ -21,7 +21,7 @@ from ..timing.settings import ProbeSettings, Settings
 from ..timing.state.probe_stats import Population, ProbeStats
 from .arrays import Array, Rows, to_numpy
 from .arrays import stacked as stacked
-from .spread import Extras, Modes, consensus_distance, spread
+from .spread import Extras, Modes, sampled_distances, spread
 
 if TYPE_CHECKING:  # these import torch
     from ..problems.problem import Problem
@@ -107,7 +107,7 @@ class Recorder:
     def measure(self, rows: Rows, stats: ProbeStats | Population) -> None:
         """Record a probe or a sample of `rows`. A probe that is not finite raises Diverged, and is not recorded."""
         if isinstance(stats, Population):
-            self.observed.samples.append(consensus_distance(rows, stats))
+            self.observed.add_sample(stats, sampled_distances(rows, stats))
             return
 
         with ProbeTimer.current().timing():

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import math
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
@@ -79,13 +78,11 @@ class Spread(NamedTuple):
     modes: Columns | None
 
 
-def consensus_distance(rows: Rows, population: Population) -> float:
-    """Return the mean distance of the participants from their mean. It is not finite if they have diverged."""
+def sampled_distances(rows: Rows, population: Population) -> list[float]:
+    """Return the distance of each row from the mean of the participants. It is not finite if they have diverged."""
     if isinstance(rows, Sequence) and all(row is rows[0] for row in rows):  # equal large rows share their memory
-        return 0.0
-    distances = spread(rows, population, Extras({})).distances
-    present = population.participants
-    return math.fsum(distances[worker] / len(present) for worker in present)
+        return [0.0] * len(rows)
+    return list(spread(rows, population, Extras({})).distances)
 
 
 def spread(rows: Rows, population: Population, extras: Extras) -> Spread:

@@ -18,6 +18,7 @@ from matplotlib.ticker import MaxNLocator
 from ..analysis.measures.shares import stored_shares
 from ..base.formatting import format_percent
 from ..tables.run_data import RunData
+from .drawing.given_axes import subplots
 from .drawing.layout import finish_figure
 from .names import as_text
 from .style import SHOWN_WORKERS, SLIDE_INCHES, fixed_width, inches, points, title
@@ -46,7 +47,7 @@ def draw_shares(results: RunData, tables: Mapping[str, pd.DataFrame]) -> Figure 
     rows = math.ceil(len(tables) / columns)
     columns = math.ceil(len(tables) / rows)
     figure = Figure(figsize=inches(SLIDE_INCHES, max(6.75, 1.5 + 2.6 * rows)))
-    grid = figure.subplots(rows, columns, sharey=True, squeeze=False).ravel()
+    grid = subplots(figure, rows, columns, sharey=True).ravel()
     for axes in grid[len(tables) :]:
         axes.remove()
 

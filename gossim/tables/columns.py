@@ -496,6 +496,12 @@ DISTURBANCES = (
     Column("end_probe_s", "float64", "s", "time of the probe that stands for the end; the last one if it lasts"),
     Column("consensus_distance_at_start", "float64", "", "consensus distance at `start_probe_s`"),
     Column("consensus_distance_at_end", "float64", "", "consensus distance at `end_probe_s`"),
+    Column(
+        "recovery_time_s",
+        "float64",
+        "s",
+        "time from the end until the distance is back in its range; infinite after a miss, empty if it never left",
+    ),
 )
 
 DERIVED = {

@@ -364,7 +364,7 @@ class World:
         assert self.sample_times is not None
         self.sample_times.count_sample()
 
-        population = Population(self._taking_part(), self.context.counts_for)
+        population = Population(self._taking_part(), self.context.counts_for, self.clock.now_s, self.gradient_steps)
         workers = self.workers
         if self.servers:  # they do not count, and may be nearly all workers
             workers = [workers[index] for index in population.participants]

@@ -11,7 +11,7 @@ from typing import Literal, NamedTuple
 
 import pandas as pd
 
-from ...base.formatting import round_significant
+from ...base.formatting import counted, format_workers, round_significant
 from ...cluster.faults import Crash
 from ...cluster.selection import Chosen
 from ...scenario.arm import Arm
@@ -19,6 +19,7 @@ from ...scenario.scenario import Scenario
 from ...tables.columns import DISTURBANCES
 from ...tables.frames import with_types
 from ...tables.run_data import RunData
+from .recovery import RECOVERY_TIME, stored_recoveries
 
 NEARBY_SHARE = 0.1
 """A probe stands for the start or the end of a disturbance if it is earlier by at most this share of the duration."""
@@ -53,6 +54,18 @@ class Disturbance(NamedTuple):
         return self.kind == "crash" and self.end_s == math.inf
 
     @property
+    def label(self) -> str:
+        """A few words for a figure or a table."""
+        return self.kind if self.kind == "partition" else self.state_of_workers("is", "are")
+
+    def state_of_workers(self, singular: str, plural: str) -> str:
+        """Say what its workers are, with one of these verbs."""
+        subject = format_workers(self.workers) if self.workers else counted(self.size, "random worker")
+        factor = "" if self.factor == 1 else f"{self.factor:g}× "
+        verb = singular if self.size == 1 else plural
+        return f"{subject} {verb} {factor}{self.state}"
+
+    @property
     def times_s(self) -> list[float]:
         """Its start, and its end if it has one."""
         return [self.start_s, self.end_s] if self.end_s < math.inf else [self.start_s]
@@ -60,8 +73,21 @@ class Disturbance(NamedTuple):
 
 def disturbances_of(arm: Arm) -> list[Disturbance]:
     """Return the disturbances that begin before an arm's time limit, in order."""
-    scheduled = {*_slowdowns(arm), *_crashes(arm), *_partitions(arm)}
+    scheduled = {each for each, *_ in (*_slowdowns(arm), *_crashes(arm))} | set(_partitions(arm))
     return sorted(each for each in scheduled if each.start_s < (arm.until.time_s or math.inf))
+
+
+def can_recover(arm: Arm) -> bool:
+    """Return whether an arm has several workers with parameters, and a disturbance that ends."""
+    return bool(arm.problem and arm.workers > 1 and any(each.end_s < math.inf for each in disturbances_of(arm)))
+
+
+def affected_workers(arm: Arm, seed: int) -> list[set[int] | None]:
+    """Return the workers that each of the `disturbances_of` an arm hits in one seed. A partition has None."""
+    hit: dict[Disturbance, set[int]] = {}
+    for each, rule, number in (*_slowdowns(arm), *_crashes(arm)):
+        hit.setdefault(each, set()).update(rule.selected(arm.workers, seed, number))
+    return [hit.get(each) for each in disturbances_of(arm)]
 
 
 def arms_by_disturbance(scenario: Scenario, names: Iterable[str]) -> dict[Disturbance, list[str]]:
@@ -80,23 +106,24 @@ def arms_by_disturbance(scenario: Scenario, names: Iterable[str]) -> dict[Distur
     return dict(sorted(described.items()))
 
 
-def _slowdowns(arm: Arm) -> Iterator[Disturbance]:
-    for rule in arm.compute.stragglers:
+def _slowdowns(arm: Arm) -> Iterator[tuple[Disturbance, Chosen, int]]:
+    """Yield each slowdown, with its rule and the index of that rule."""
+    for number, rule in enumerate(arm.compute.stragglers):
         profile = rule.profile(0)
         is_scheduled = profile.from_s > 0 or profile.until_s < math.inf
         if not is_scheduled or profile.factor == 1 or not rule.count(arm.workers):
             continue
         slowdown = Disturbance(profile.from_s, profile.until_s, "slowdown", *_hit_by(rule, arm))
         if profile.factor > 1:
-            yield slowdown._replace(state="slower", factor=profile.factor)
+            yield slowdown._replace(state="slower", factor=profile.factor), rule, number
         else:
-            yield slowdown._replace(state="faster", factor=round_significant(1 / profile.factor, 3))
+            yield slowdown._replace(state="faster", factor=round_significant(1 / profile.factor, 3)), rule, number
 
 
-def _crashes(arm: Arm) -> Iterator[Disturbance]:
-    for fault in arm.faults:
+def _crashes(arm: Arm) -> Iterator[tuple[Disturbance, Chosen, int]]:
+    for number, fault in enumerate(arm.faults):
         if isinstance(fault, Crash) and fault.count(arm.workers) and not fault.outage.is_absence:
-            yield Disturbance(fault.at_s, fault.outage.up_s, "crash", *_hit_by(fault, arm))
+            yield Disturbance(fault.at_s, fault.outage.up_s, "crash", *_hit_by(fault, arm)), fault, number
 
 
 def _partitions(arm: Arm) -> Iterator[Disturbance]:
@@ -122,16 +149,19 @@ def disturbance_table(results: RunData) -> pd.DataFrame:
     """Return the table `disturbances`, with one row per arm, seed and disturbance."""
     by_arm = {name: disturbances_of(arm) for name, arm in results.scenario.arms.items()}
     probes = pd.concat(results.pieces("probes", ["arm", "seed", "time_s", "gradient_steps", "consensus_distance"]))
-    counts = {(each["arm"], each["seed"]): each.get("steps_between_probes", ()) for each in results.manifest["runs"]}
+    entries = {(each["arm"], each["seed"]): each for each in results.manifest["runs"]}
+    counts = {task: each.get("steps_between_probes", ()) for task, each in entries.items()}
 
     rows = []
     for (name, seed), of_task in probes.groupby(["arm", "seed"], sort=False):
         by_time = of_task.set_index(of_task["time_s"].round(DIGITS))
         between = {round(time_s, DIGITS): steps for time_s, steps in counts.get((name, seed), ())}
         steps = pd.Series(between | by_time["gradient_steps"].to_dict()).sort_index()
-        for disturbance in by_arm[name]:
+        recoveries = stored_recoveries(entries.get((name, seed), {})) or [math.nan] * len(by_arm[name])
+        for disturbance, recovery_s in zip(by_arm[name], recoveries, strict=False):
             effects = _effects(by_time, steps, disturbance, by_arm[name])
-            rows.append({"arm": name, "seed": seed, **disturbance._asdict(), **effects})
+            effects[RECOVERY_TIME] = recovery_s
+            rows.append({"arm": name, "seed": seed, "label": disturbance.label, **disturbance._asdict(), **effects})
     return with_types("disturbances", pd.DataFrame(rows, columns=[column.name for column in DISTURBANCES]))
 
 

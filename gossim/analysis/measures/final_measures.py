@@ -10,6 +10,7 @@ from ...timing.settings.measure_names import MEAN_DISTANCE
 from .averaging import AVERAGING_TIME, BIAS
 from .mixing_weights import ALPHA_COLUMNS
 from .optional_measures import GRADIENT_STALENESS, MESSAGE_STALENESS
+from .recovery import RECOVERY_TIME
 from .sampled_distance import DISTANCE
 from .summary import SPENT
 from .target import is_higher_better
@@ -25,7 +26,16 @@ SPENT_TO_TARGET = {name: column for column, names in SPENT.items() for name in n
 TO_TARGET = (*SPENT_TO_TARGET, AVERAGING_TIME)
 """The measures that a task lacks if it misses the target, or the accuracy of the averaging time."""
 
-OF_WHOLE_RUN = (*RATES, MEAN_DISTANCE, *ALPHA_COLUMNS, GRADIENT_STALENESS, MESSAGE_STALENESS, "idle_share", "time_s")
+OF_WHOLE_RUN = (
+    *RATES,
+    MEAN_DISTANCE,
+    *ALPHA_COLUMNS,
+    GRADIENT_STALENESS,
+    MESSAGE_STALENESS,
+    "idle_share",
+    "time_s",
+    RECOVERY_TIME,
+)
 """The measures that describe a whole run, and not its last probe."""
 
 DISTANCES = (MEAN_DISTANCE, DISTANCE, "consensus_variance")
@@ -62,4 +72,4 @@ def has_better_side(scenario: Scenario, measure: str) -> bool:
         return True
     if measure in scenario.measured:
         return bool(scenario.measured[measure].better)
-    return measure in (*TO_TARGET, *RATES, "mean_error", BIAS)
+    return measure in (*TO_TARGET, *RATES, "mean_error", BIAS, RECOVERY_TIME)

@@ -13,6 +13,7 @@ import pandas as pd
 from ...base.formatting import round_significant
 from ...tables.run_data import RunData
 from .mixing_weights import weight_totals
+from .recovery import RECOVERY_TIME, mean_recovery_s, over_seeds, stored_recoveries
 
 ALPHA_SUM = "alpha_sum"
 GRADIENT_STALENESS = "gradient_staleness"
@@ -22,6 +23,7 @@ OPTIONAL_MEASURES = {
     ALPHA_SUM: "has mixing weights",
     GRADIENT_STALENESS: "has a server that applies the workers' gradients",
     MESSAGE_STALENESS: "merges messages",
+    RECOVERY_TIME: "computes gradients, and has a partition, a crash or a slowdown that ends",
 }
 """What an arm needs to have each measure."""
 
@@ -47,7 +49,20 @@ def optional_measures(results: RunData) -> dict[str, Values]:
         for name, value in values.items():
             if value is not None and name not in results.scenario.custom_measures:
                 by_arm[entry["arm"]].setdefault(name, {})[entry["seed"]] = value
+
+    if RECOVERY_TIME not in results.scenario.custom_measures:
+        for arm, by_seed in _recovery_times_s(results).items():
+            by_arm[arm][RECOVERY_TIME] = dict(zip(by_seed, over_seeds(list(by_seed.values())), strict=False))
     return dict(by_arm)
+
+
+def _recovery_times_s(results: RunData) -> dict[str, dict[int, float]]:
+    """Return the mean over the disturbances of each task that has a record of them, by arm and seed."""
+    by_arm: dict[str, dict[int, float]] = {}
+    for entry in results.manifest["runs"]:
+        if entry["status"] == "complete" and (times_s := stored_recoveries(entry)):
+            by_arm.setdefault(entry["arm"], {})[entry["seed"]] = mean_recovery_s(times_s)
+    return by_arm
 
 
 def with_optional(tasks: pd.DataFrame, metric: str | None, of_arms: Iterable[Values]) -> pd.DataFrame:

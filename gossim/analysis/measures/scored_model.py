@@ -15,6 +15,7 @@ from ...tables.run_data import RunData
 from ...timing.core.summary import Observed
 from .censored import median
 from .final_measures import sign_of
+from .own_scores import final_own_scores
 from .samples import rows_at
 
 
@@ -45,18 +46,11 @@ def active_workers(results: RunData, tasks: pd.DataFrame) -> dict[str, float]:
 
 
 def own_scores(
-    scenario: Scenario, tasks: Sequence[Mapping[str, Any]], entries: Sequence[TaskEntry], has_output: bool
+    scenario: Scenario, tasks: Sequence[Mapping[str, Any]], entries: Sequence[TaskEntry]
 ) -> dict[str, float]:
     """Return the median final scores of the workers' own models, given the rows and the entries of an arm's tasks."""
-    stored = {entry["seed"]: entry.get("final_own_models") for entry in entries}
-    by_task: list[Mapping[str, Any]] = []
-    for task in tasks:
-        if scores := stored[task["seed"]]:
-            by_task.append(scores)
-        elif task["consensus_distance"] == 0 and not has_output:
-            by_task.append(task)
-        else:
-            by_task.append({column: task.get(f"own_{column}", math.nan) for column in task})
+    by_seed = {entry["seed"]: entry for entry in entries}
+    by_task = [final_own_scores(scenario, task, by_seed[task["seed"]]) for task in tasks]
 
     medians = {}
     for column in (*scenario.measured, "workers"):

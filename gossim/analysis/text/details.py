@@ -5,10 +5,12 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
-from ...base.formatting import join_truncated
+from ...base.formatting import join_truncated, joined
+from ...tables.run_data import RunData
 from ..comparisons.caveats import is_only_rounding
 from ..comparisons.ranked_arms import RankedArms, rows_of
 from ..measures.censored import median
+from ..measures.contraction import spectral_gaps
 from ..measures.optional_measures import GRADIENT_STALENESS
 from ..measures.run import MeasuredRun
 from ..measures.sampled_distance import DISTANCE
@@ -25,6 +27,16 @@ def weight_note(run: MeasuredRun) -> str | None:
         f"Σα, the sum of the mixing weights including those in flight, stayed 1 at every probe of "
         f"{join_truncated(list(errors))} (largest error {max(errors.values()):.2g})."
     )
+
+
+def gap_note(results: RunData) -> str | None:
+    """Give the spectral gap of each arm that mixes with a fixed matrix."""
+    gaps = [f"{gap:.3g} in {arm}" for arm, gap in spectral_gaps(results).items()]
+    if not gaps:
+        return None
+    is_random = any(arm.topology.is_random for arm in results.scenario.arms.values())
+    seed = f" of seed {results.scenario.seed}" if is_random else ""
+    return f"The spectral gap 1 − |λ₂| of the mixing matrix{seed} is {joined(gaps)}."
 
 
 def staleness_notes(run: MeasuredRun) -> Iterator[str]:

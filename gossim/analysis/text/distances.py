@@ -21,7 +21,9 @@ from ..comparisons.distances import (
 from ..comparisons.ranked_arms import rows_of
 from ..measures.final_measures import DISTANCES
 from .names import conditions_in_words, full_name, names_of, quoted
+from .own_values import is_in_table
 from .results import format_factor, format_steps
+from .table import MAX_ROWS
 
 
 def about_unequal_steps(comparison: Comparison) -> Iterator[str]:
@@ -83,6 +85,8 @@ def about_far_workers(comparison: Comparison) -> Iterator[str]:
     for row in far_rows(comparison):
         assert row.diagnostics.far_worker is not None
         worker, factor = row.diagnostics.far_worker
+        if is_in_table(row, worker, MEAN_DISTANCE) and len(comparison.rows) <= MAX_ROWS:
+            continue
         phrases = phrases_by_worker.setdefault(worker, [])
         reference = "" if phrases else " as far from x̄ as the others"
         phrases.append(f"{format_factor(factor)}{reference} in {full_name(row)}")

@@ -14,6 +14,7 @@ from ..comparisons.ranked_arms import ArmResult, ArmVariant, RankedArms
 from ..measures.averaging import AVERAGING_TIME, REMAINING
 from ..measures.mixing_weights import ALPHA_IN_FLIGHT, LARGEST_ALPHA, SMALLEST_ALPHA
 from ..measures.optional_measures import ALPHA_SUM, MESSAGE_STALENESS
+from ..measures.recovery import RECOVERY_TIME
 from ..measures.throughput import THROUGHPUTS
 
 ORDINARY_WORDS = ("acid", "demo", "epidemic", "extra", "hierarchical", "hop", "scaffold", "shatter", "swift")
@@ -34,6 +35,7 @@ MEASURE_WORDS = {
     MESSAGE_STALENESS: "message staleness",
     ALPHA_IN_FLIGHT: "weight in flight",
     AVERAGING_TIME: "averaging time",
+    RECOVERY_TIME: "recovery time",
     "time_s": "duration",
 }
 

@@ -24,6 +24,7 @@ from matplotlib.transforms import Bbox, ScaledTranslation
 
 from ..names import drawable, from_label, shorten_text, text_width, wrap_text
 from ..style import points, take_caption
+from .given_axes import finish_given_axes
 from .marks import label_marks
 
 NO_LAYOUT = {"figure.constrained_layout.use": False, "figure.autolayout": False}
@@ -63,6 +64,9 @@ def finish_figure(figure: Figure, entries: Mapping[str, Any], heading: str | Non
     Returns:
         The same figure.
     """
+    if finish_given_axes(figure, entries, heading):
+        return figure
+
     _prepare_layout(figure, entries)
     label_marks(figure)
 
@@ -89,6 +93,9 @@ def finish_sections(figure: Figure, sections: Mapping[SubFigure, tuple[Mapping[s
         figure: The figure, whose subfigures are the rows of one grid.
         sections: The entries and the title of each subfigure's legend, from the top.
     """
+    if finish_given_axes(figure, *next(iter(sections.values()))):
+        return figure
+
     _prepare_layout(figure, {label: None for entries, _ in sections.values() for label in entries})
     label_marks(figure)
 

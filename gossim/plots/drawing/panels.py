@@ -9,6 +9,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from ..style import SLIDE_INCHES, fixed_width, inches
+from .given_axes import subplots
 
 MAX_HEIGHT_INCHES = 40.0
 """The maximum height of one column of panels, in inches."""
@@ -25,7 +26,7 @@ MIN_PANEL_INCHES = 2.5
 def single_panel() -> tuple[Figure, Axes]:
     """Create a slide-sized figure with one panel."""
     figure = Figure(figsize=inches(SLIDE_INCHES, 6.75))
-    return figure, figure.subplots()
+    return figure, subplots(figure)[0, 0]
 
 
 def panel_row(count: int) -> tuple[Figure, list[Axes]]:
@@ -33,7 +34,7 @@ def panel_row(count: int) -> tuple[Figure, list[Axes]]:
     stacked = (fixed_width() or SLIDE_INCHES) < 4 * count
     rows, columns = (count, 1) if stacked else (1, count)
     figure = Figure(figsize=inches(8 * count, 7.5 * rows))
-    return figure, list(figure.subplots(rows, columns, sharey=True))
+    return figure, list(subplots(figure, rows, columns, sharey=True).flat)
 
 
 def panel_rows(count: int) -> tuple[Figure, list[Axes]]:
@@ -41,14 +42,14 @@ def panel_rows(count: int) -> tuple[Figure, list[Axes]]:
     rows, columns, width = _grid_of(count)
     height = 6.75 if rows == 1 else 5 * rows + 1
     figure = Figure(figsize=inches(width, height))
-    return figure, first_panels(count, figure.subplots(rows, columns, squeeze=False, sharex=True, sharey=True))
+    return figure, first_panels(count, subplots(figure, rows, columns, sharex=True, sharey=True))
 
 
 def panel_pairs(count: int) -> tuple[Figure, list[Axes], list[Axes]]:
     """Create the grid of `panel_rows` with a second panel below each. Returns the upper and the lower panels."""
     rows, columns, width = _grid_of(count)
     figure = Figure(figsize=inches(width, 8.5 * rows + 1))
-    grid = figure.subplots(2 * rows, columns, squeeze=False, sharex=True)
+    grid = subplots(figure, 2 * rows, columns, sharex=True)
     upper = first_panels(count, grid[::2])
     lower = first_panels(count, grid[1::2])
     for first, *others in (upper, lower):
@@ -84,7 +85,7 @@ def panels(
     heights = [max(panel_heights[row * columns : (row + 1) * columns]) for row in range(rows)]
 
     figure = Figure(figsize=inches(width * (1 + 0.6 * (columns - 1)), 1.5 + sum(heights)))
-    grid = figure.subplots(rows, columns, squeeze=False, sharex=sharex, height_ratios=heights)
+    grid = subplots(figure, rows, columns, sharex=sharex, height_ratios=heights)
     return figure, first_panels(count, grid)
 
 

@@ -11,6 +11,7 @@ from matplotlib.figure import Figure, SubFigure
 
 from ...tables.run_data import RunData
 from ..style import SIZES, SLIDE_INCHES, fixed_width, inches, points, title
+from .given_axes import require_room_for, subplots
 from .layout import finish_sections
 
 MIN_TWO_COLUMNS_INCHES = 7.0
@@ -53,6 +54,7 @@ def draw_sections(results: RunData, sections: list[Section]) -> Figure:
 
 
 def _stack_sections(results: RunData, sections: list[Section]) -> Figure:
+    require_room_for(len(sections))
     is_narrow = (fixed_width() or SLIDE_INCHES) < MIN_TWO_COLUMNS_INCHES
     rows = [section.panels if is_narrow else 1 for section in sections]
     heights = [count * section.height + 0.4 for count, section in zip(rows, sections, strict=True)]
@@ -73,7 +75,7 @@ def _draw_section(results: RunData, section: Section, subfigure: SubFigure, rows
     subfigure.suptitle(section.heading, fontsize=points(16), fontweight="bold", fontfamily="sans-serif")
     per_plot = section.panels_per_plot
     shares_axes = per_plot > 1
-    grid = subfigure.subplots(rows, section.panels // rows, squeeze=False, sharex=shares_axes, sharey=shares_axes)
+    grid = subplots(subfigure, rows, section.panels // rows, sharex=shares_axes, sharey=shares_axes)
     panels = list(grid.flat)
     for axes in panels:
         axes.set_xlabel(results.time_label)

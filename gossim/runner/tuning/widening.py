@@ -12,6 +12,9 @@ from ..grid_edges import edge
 MAX_ROUNDS = 8
 """The maximum number of times that a grid is widened. An optimum beyond that suggests a different problem."""
 
+STEP_TOLERANCE = 0.05
+"""The share of its step by which rounding may move a new value."""
+
 
 def beyond(values: Sequence[Any], best: Any) -> float | None:
     """Return the value to try next if `best` lies at an edge of the grid.
@@ -27,4 +30,10 @@ def beyond(values: Sequence[Any], best: Any) -> float | None:
     extrapolated = last * (last / before) if min(values) > 0 else last + (last - before)
     if all(isinstance(value, int) for value in values):
         return round(extrapolated) if round(extrapolated) != last else None
-    return round_significant(extrapolated, 6) if math.isfinite(extrapolated) else None
+    if not math.isfinite(extrapolated):
+        return None
+
+    # Close values, such as 0.99 and 0.999, need more digits.
+    candidates = [round_significant(extrapolated, digits) for digits in range(3, 7)]
+    allowed_error = STEP_TOLERANCE * abs(extrapolated - last)
+    return next((value for value in candidates if abs(value - extrapolated) <= allowed_error), candidates[-1])

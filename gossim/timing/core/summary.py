@@ -7,7 +7,7 @@ it does not change if the simulation continues.
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields
 from typing import Any, NamedTuple
 
@@ -106,6 +106,7 @@ class MeanWeights(NamedTuple):
         in_flight: That of the unmerged messages, over the whole run.
         heavy: The shares of the first workers that held over twice the workers' mean, by their indices as JSON keys.
         light: The same for under half of that mean.
+        shares: The share of each worker, or NaN if it was hardly ever up. The manifest omits them.
     """
 
     largest: float
@@ -113,6 +114,7 @@ class MeanWeights(NamedTuple):
     in_flight: float
     heavy: dict[str, float]
     light: dict[str, float]
+    shares: Sequence[float] = ()
 
 
 @dataclass

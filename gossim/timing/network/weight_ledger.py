@@ -132,6 +132,7 @@ class WeightLedger:
             in_flight=max(0.0, round(1 - math.fsum(of_whole_run), DECIMALS)),
             heavy={str(worker): float(shares[worker]) for worker in heavy},
             light={str(worker): float(shares[worker]) for worker in light},
+            shares=shares.tolist(),
         )
 
     def _elapsed(self) -> tuple[float, int]:

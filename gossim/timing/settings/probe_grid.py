@@ -32,7 +32,7 @@ class ProbeGrid(NamedTuple):
 
     @property
     def has_dense_start(self) -> bool:
-        """Whether the first probes only resolve an early target, so that a curve of the whole run does not need them."""
+        """Whether the first probes only resolve an early target, so that a curve of the run does not need them."""
         return bool(self.max_every_s) or self.thin_after == DENSE_START
 
     def time_s(self, number: int) -> float:

@@ -28,9 +28,10 @@ PARTS_PER_DOUBLING = 8
 
 
 def peak_events(settings: Settings, seed: int) -> Iterator[int]:
-    """Yield the ticks after which the distance may fall quickly: the start, returns, and the ends of partitions."""
+    """Yield the ticks after which the distance may fall quickly: the start, and the ends of disturbances."""
     partitions = settings.network.partitions if settings.network else ()
     sources_s: list[Iterable[float]] = [[0.0], sorted(partition.until_s for partition in partitions)]
+    sources_s.append(sorted(rule.profile(0).until_s for rule in settings.compute.stragglers))
     if settings.faults:
         for worker in range(settings.workers):
             outages = outages_of(settings.faults, seed, worker, settings.workers, settings.until.time_s)
@@ -52,7 +53,6 @@ class SampleTimes:
         rounds: The gossip rounds of a step. The distance falls in each, so they multiply the samples.
 
     Attributes:
-        fine_events: The number of events that get parts shorter than a step. Only an earlier checkpoint limits it.
         dense_spans_s: The spans of whole intervals in which an event has shortened the parts, in seconds.
     """
 

@@ -54,11 +54,15 @@ class ByWorker(NamedTuple):
 class Population(NamedTuple):
     """The workers over which means are taken. A probe that has no other statistics is a sample of their distance.
 
-    The attributes have the same meaning as in `WorkerStats` and `ProbeStats`.
+    The attributes have the same meaning as in `WorkerStats` and `ProbeStats`. If the rows are those of only some
+    workers, `workers` has the index of each.
     """
 
     takes_part: list[bool]
     counts_for: Sequence[float] | None
+    time_s: float = 0.0
+    gradient_steps: int = 0
+    workers: Sequence[int] | None = None
 
     @property
     def participants(self) -> list[int]:
@@ -79,7 +83,7 @@ class Population(NamedTuple):
         """Return the population without the other workers."""
         present = self.participants
         counts_for = None if self.counts_for is None else [self.counts_for[m] for m in present]
-        return Population([True] * len(present), counts_for)
+        return self._replace(takes_part=[True] * len(present), counts_for=counts_for, workers=present)
 
 
 class ProbeStats(NamedTuple):

@@ -15,19 +15,19 @@ import torch
 from safetensors.torch import load_file
 
 def loss(outputs, targets):
-    weights = load_file("weights.safetensors")["w"]
-    return torch.nn.functional.cross_entropy(outputs, targets, reduction="none") * (weights @ torch.ones_like(outputs[0]))
+    weight = load_file("weights.safetensors")["w"] @ torch.ones_like(outputs[0])
+    return torch.nn.functional.cross_entropy(outputs, targets, reduction="none") * weight
 """
 SCENARIO = {"workers": 2, "until": {"steps": 2}, "optimizer": {"learning_rate": 0.1}, "arms": ["dpsgd"]}
 PROBLEM = {"model": "logistic", "data": "digits", "loss": "weighted:loss"}
 
 
 @pytest.mark.parametrize(
-    ("dtype", "start"), [("float32", None), ("float64", None), ("float32", [[0.0] * 650, [0.1] * 650])]
+    ("dtype", "start"), [("float32", {}), ("float64", {}), ("float32", {"start": [[0.0] * 650, [0.1] * 650]})]
 )
 def test_the_result_after_an_edit_is_that_of_an_empty_directory(dtype, start, folder):
     Path("weighted.py").write_text(LOSS)
-    scenario = SCENARIO | {"dtype": dtype, "problem": PROBLEM | {"start": start}}
+    scenario = SCENARIO | {"dtype": dtype, "problem": PROBLEM | start}
 
     def loss(weight, out):
         save_file({"w": torch.full((10,), weight, dtype=getattr(torch, dtype))}, "weights.safetensors")

@@ -92,5 +92,6 @@ def test_trials_count_the_epochs_of_all_data_and_may_run_longer(folder):
 
 def test_too_few_samples_to_hold_out_get_an_error_that_says_what_to_state(folder):
     scenario = with_test_labels("data.npz", 0) | {"workers": 320}
+    scenario["problem"]["data"]["partition"] = "disjoint"
     with pytest.raises(gossim.InputError, match="without a fifth of the samples.* state problem.data.validation"):
         gossim.tune(scenario, {RATE: [0.01, 1]}, seeds=1, jobs=1)

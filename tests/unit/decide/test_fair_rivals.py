@@ -4,7 +4,6 @@ import pytest
 
 import gossim
 from gossim.analysis.measures.disturbances import disturbances_of
-from gossim.analysis.text.disturbances import disturbance_label
 from gossim.decide.map.entrants import GOSSIP, entrants_of
 from gossim.decide.map.grid import cluster_of
 from gossim.decide.ranking.rules import Rules
@@ -87,9 +86,7 @@ def test_a_control_does_not_wait_for_the_workers_that_it_leaves_out():
     compute = {"time_s": 0.1, "stragglers": SLOW}
     scenario, _ = controlled(faults=CRASH, problem=problem, compute=compute, heartbeat_timeout_s=5)
     assert steps_of(scenario).loc[1, "sync_without_slow"] >= 5 * 8
-    assert [disturbance_label(each) for each in disturbances_of(scenario.arms["sync_without_slow"])] == [
-        "worker 2 is down"
-    ]
+    assert [each.label for each in disturbances_of(scenario.arms["sync_without_slow"])] == ["worker 2 is down"]
 
 
 @pytest.mark.sample("0")
