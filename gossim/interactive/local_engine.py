@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
+from collections.abc import Callable
 from typing import Any
 
 from ..base.errors import InputError, did_you_mean
@@ -40,7 +41,6 @@ class LocalEngine:
         self.lessons = {lesson.name: lesson for lesson in ([own, *lessons] if scenario else [*lessons, own])}
         self.stored = edited_runs(lessons)
         self._running = threading.Lock()
-        self._latest: Request | None = None
 
     def stored_answer(self, number: Any) -> str:
         """Return the answer of one of the `stored` runs, as JSON. Raises InputError if there is no such run."""
@@ -49,8 +49,8 @@ class LocalEngine:
         with self._running:
             return to_json(self.stored[number].answer())
 
-    def respond(self, data: Any, budget_s: float) -> str:
-        """Return the answer to a request, as JSON. Its trace ends after `budget_s`, or when another request arrives.
+    def respond(self, data: Any, budget_s: float, is_abandoned: Callable[[], bool] = lambda: False) -> str:
+        """Return the answer to a request, as JSON. Its trace ends after `budget_s`, or once it `is_abandoned`.
 
         Raises:
             InputError: If the request is malformed.
@@ -58,13 +58,12 @@ class LocalEngine:
         request = Request.parse(data)
         if request.lesson not in self.lessons:
             raise InputError(f"lesson: there is no such lesson{did_you_mean(request.lesson, self.lessons)}")
-        self._latest = request
         deadline_s = None
 
         def is_due() -> bool:
             nonlocal deadline_s
             deadline_s = deadline_s or time.monotonic() + budget_s  # from the first event, after the data has loaded
-            return self._latest is not request or time.monotonic() > deadline_s
+            return is_abandoned() or time.monotonic() > deadline_s
 
         with self._running:
             return to_json(answer(self.lessons[request.lesson], request, is_due=is_due))

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import re
+import select
 from functools import cached_property
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -118,12 +119,18 @@ class _Handler(BaseHTTPRequestHandler):
         """Print nothing."""
 
     def _run(self, body: bytes) -> None:
+        budget_s = BUDGETS_S[self.path.removeprefix("/")]
         try:
-            text = self.server.engine.respond(json.loads(body), BUDGETS_S[self.path.removeprefix("/")])
+            text = self.server.engine.respond(json.loads(body), budget_s, self._has_hung_up)
         except (ValueError, RecursionError) as error:
             self._fail(HTTPStatus.BAD_REQUEST, str(error))
         else:
             self._send(HTTPStatus.OK, ".json", text.encode())
+
+    def _has_hung_up(self) -> bool:
+        """Return whether the page has closed the connection. It sends nothing else after its request."""
+        readable, _, _ = select.select([self.connection], [], [], 0)
+        return bool(readable)
 
     def _is_refused(self) -> bool:
         """Refuse a request from another site, or for another host name that resolves to this machine."""

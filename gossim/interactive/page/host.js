@@ -28,10 +28,15 @@ function keyOf({lesson, arm, seed, values, clicks}, code) {
   return JSON.stringify([lesson, arm ?? usual.arms[0].name, seed ?? usual.seed, Object.entries(values).sort(), acts, code])
 }
 
+let latest = null
+
+/** Hang up on the previous request of this page, at which the server ends its run. */
 async function askServer(path, request) {
+  latest?.abort()
+  latest = new AbortController()
   try {
     const options = {method: "POST", headers: {"Content-Type": "application/json"}, body: JSON.stringify(request)}
-    return await (await fetch(path, options)).json()
+    return await (await fetch(path, {...options, signal: latest.signal})).json()
   } catch {
     return {error: {message: "The server does not answer. Is gossim lab still running?"}}
   }

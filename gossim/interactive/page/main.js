@@ -118,7 +118,7 @@ function continued(first) {
 
 /** Show the answers to a state: one, or in a race one for each arm. */
 function receive(answers, asked, cursor, problems) {
-  const answer = answers.find(each => each.error) ?? answers[0]
+  const answer = answers.find(each => each.error) ?? answers.find(each => !each.trace.is_complete) ?? answers[0]
   const {trace, error} = answer
   const lesson = currentLesson()
   const isRace = lesson.subject === "race"

@@ -39,7 +39,8 @@ export class Race {
   }
 
   show({time}) {
-    const first = Math.min(...this.lanes.map(lane => lane.finish))
+    const isDecided = this.lanes.every(lane => lane.replay.trace.is_complete)
+    const first = isDecided ? Math.min(...this.lanes.map(lane => lane.finish)) : null
     for (const lane of this.lanes) lane.show(time, first)
   }
 }
@@ -59,17 +60,18 @@ class Lane {
     this.element = html("div", {class: "lane", id: `lane-${arm}`}, ring, track)
   }
 
-  /** Draw the lane at a time. `first` is the time at which the winner finishes. */
+  /** Draw the lane at a time. `first` is the time at which the winner finishes, or null. */
   show(time, first) {
     const {replay, finish} = this
-    const {measure, probes, target, end_s} = replay.trace
+    const {measure, probes, target, end_s, is_complete} = replay.trace
     const now = Math.min(time, this.end)
     const hasFinished = time >= finish
     const loss = replay.probed(measure, now)
     const share = Math.log(probes[measure][0] / loss) / Math.log(probes[measure][0] / target.goal)
     this.graph.show(replay.positionAt(now), undefined)
     this.bar.style.width = `${100 * (hasFinished ? 1 : Math.min(NEAR_THE_LINE, Math.max(0, share)))}%`
-    const running = time >= end_s ? `not finished after ${number(end_s)} s` : `loss ${number(loss, 2)}`
+    const ending = is_complete ? "not finished after" : "computed only up to"
+    const running = time >= end_s ? `${ending} ${number(end_s)} s` : `loss ${number(loss, 2)}`
     setText(this.result, hasFinished ? `finished after ${number(finish)} s` : running)
     setText(this.gradients, `${replay.probed("gradient_steps", now) * replay.trace.accumulate} gradients`)
     set(this.element, {class: hasFinished && finish === first ? "lane winner" : "lane"})

@@ -5,7 +5,9 @@ from __future__ import annotations
 import json
 import re
 import signal
-from collections.abc import Iterator
+import threading
+import time
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from http.client import HTTPConnection
 from typing import Any
@@ -121,3 +123,18 @@ def test_a_notebook_shows_a_widget_without_a_port_or_else_a_frame(has_widgets) -
     assert first["text/html"].startswith('<iframe src="http://127.0.0.1:') != has_widgets
     assert (again["text/plain"] == "<gossim lab>") == has_widgets
     assert last["text/plain"] == "200"
+
+
+def test_a_run_ends_when_its_page_hangs_up(url: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    ended = threading.Event()
+
+    def endless_answer(*_: Any, is_due: Callable[[], bool]) -> None:
+        while not is_due():
+            time.sleep(0.01)
+        ended.set()
+
+    monkeypatch.setattr("gossim.interactive.local_engine.answer", endless_answer)
+    with closing(HTTPConnection(urlsplit(url).netloc)) as connection:
+        connection.request("POST", "/more", json.dumps(REQUEST), JSON)
+        assert not ended.wait(0.1)
+    assert ended.wait(30)

@@ -423,3 +423,32 @@ def test_the_lab_runs_code_in_the_browser(browser: Any, tmp_path: Path) -> None:
         opened.run_code(STARTERS["dpsgd"].replace("gossip(w.x)", "gossip(0.99 * w.x)"))
         opened.assert_same_as_gossim_run(tmp_path / "edited")
         assert not any("gossip" in body for body in posted)
+
+
+def test_a_second_page_does_not_end_the_race_of_the_first(browser: Any) -> None:
+    with (
+        closing(gossim.lab()) as lab,
+        closing(Page(browser, lab.url)) as first,
+        closing(Page(browser, lab.url)) as second,
+    ):
+        second.open("lesson=pair")
+        with first.page.expect_request(lambda request: '"gossip"' in (request.post_data or "")):
+            first.page.goto(lab.url)
+        second.page.evaluate("location.hash = 'lesson=rounds'")
+        first.settle()
+        first.page.press("#cursor", "End")
+        assert first.page.locator(".winner h2").all_inner_texts() == ["Gossip"]
+
+
+def test_a_race_with_an_incomplete_lane_names_no_winner(browser: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    def cut_gossip_short(route: Any) -> None:
+        if route.request.post_data_json["arm"] == "gossip":
+            monkeypatch.setattr("gossim.interactive.trace.MAX_EVENTS", 100)
+        route.continue_()
+
+    with closing(gossim.lab()) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.page.route("**/run", cut_gossip_short)
+        opened.open()
+        opened.page.press("#cursor", "End")
+        assert opened.page.locator(".winner").count() == 0
+        assert opened.text("#lane-gossip .result").startswith("computed only up to")
