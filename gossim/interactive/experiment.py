@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
+from itertools import permutations
 from typing import Any, NamedTuple
 
 from ..algorithms import Algorithm
@@ -13,8 +14,10 @@ from ..base.formatting import round_significant
 from ..base.limits import LAB_WORKERS
 from ..cluster.collectives.standard import Collective
 from ..scenario.arm import Arm
+from ..scenario.derived import message_bytes
 from ..scenario.overrides import WORKER_RULES, ScenarioDict, get_path, merged_arm, set_path, with_absolute_indices
 from ..scenario.scenario import Scenario
+from ..timing.world import World
 from .controls import Control
 from .request import Click, Request
 
@@ -24,7 +27,7 @@ SLOWDOWN = 5
 """The factor by which a click slows a worker down."""
 
 TIMEOUT_SHARE = 0.1
-"""The timeout that an algorithm gets if it needs one, as a fraction of the time between two probes."""
+"""If an algorithm needs a timeout, it gets the longest round trip plus this fraction of the time between two probes."""
 
 
 class Experiment(NamedTuple):
@@ -69,7 +72,10 @@ def experiment_of(
         except ScenarioError:
             if custom is not None or not _may_lack_timeout(data, arm):
                 raise
-        algorithm["timeout_s"] = round_significant(TIMEOUT_SHARE * (arm.probe.max_every_s or arm.probe.every_s), 1)
+        margin_s = round_significant(TIMEOUT_SHARE * (arm.probe.max_every_s or arm.probe.every_s), 1)
+        algorithm["timeout_s"] = margin_s  # without any, the scenario cannot be parsed
+        round_trip_s = _longest_round_trip_s(Scenario.parse(data, SOURCE))
+        algorithm["timeout_s"] = round_significant(round_trip_s + margin_s, 3)
         notes.append(f"A worker goes on without a missing message after {algorithm['timeout_s']:g} s.")
         return Experiment(Scenario.parse(data, SOURCE), notes)
 
@@ -150,6 +156,19 @@ def _may_lack_timeout(data: ScenarioDict, arm: Arm) -> bool:
     """Return whether messages can be missing, and the algorithm has a `timeout_s` that is not set."""
     has_outages = bool(data.get("faults")) or _may_lose_messages(data)
     return has_outages and getattr(arm.algorithm, "timeout_s", 0) is None
+
+
+def _longest_round_trip_s(scenario: Scenario) -> float:
+    """Return how long a reply can take if all workers share its link. A shorter timeout would expire before a click."""
+    (arm,) = scenario.arms.values()
+    size_bytes = message_bytes(arm)
+    network = World(arm, arm.algorithm, scenario.seed, size_bytes, with_gradients=False).network
+
+    one_way_s = 0.0
+    for link in permutations(range(arm.nodes), 2):
+        transfer_s = network.links.takes_s(*link, arm.workers * size_bytes)
+        one_way_s = max(one_way_s, network.latency_s(*link) + transfer_s)
+    return 2 * (one_way_s + network.settings.message_overhead_s)
 
 
 def _expose_collective(data: ScenarioDict, arm: Arm) -> list[str]:

@@ -452,3 +452,17 @@ def test_a_race_with_an_incomplete_lane_names_no_winner(browser: Any, monkeypatc
         opened.page.press("#cursor", "End")
         assert opened.page.locator(".winner").count() == 0
         assert opened.text("#lane-gossip .result").startswith("computed only up to")
+
+
+def test_a_cut_changes_nothing_before_its_click(browser: Any) -> None:
+    def values_at(time_s: int) -> list[str]:
+        opened.page.locator("#cursor").fill(str(time_s))
+        return opened.page.locator("#graph .value").all_text_contents()
+
+    with closing(gossim.lab()) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.open("lesson=push_sum&question=5&latency=0.2")
+        before = [values_at(time_s) for time_s in (2, 10, 20)]
+        opened.page.press("#link-0-1", "Enter")
+        opened.settle()
+        assert "click=cut_0-1_20" in opened.page.url
+        assert [values_at(time_s) for time_s in (2, 10, 20)] == before
