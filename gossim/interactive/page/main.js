@@ -27,7 +27,7 @@ const RELATIVE_CONTROLS = ["rate", "bandwidth", "duration"]
 const {lessons} = catalogue
 const main = document.querySelector("main")
 const runner = new Runner(catalogue)
-const stage = new Stage(click, () => writeLink(state, pausedTime()), explainIfShown)
+const stage = new Stage(click, updateLink, explainIfShown)
 const parts = new Parts(lessons, onSwitch)
 const controls = new Controls({setArm, setValue, setSeed: seed => change({seed})})
 const editor = new Editor({
@@ -42,10 +42,10 @@ let approvedCode = null // code runs only if the user has chosen to run exactly 
 let shown = null // the last answer with a trace, and its code
 let notes = []
 let canContinue = false
+let isExtended = false // whether the run gets the longest real time
 
 const currentLesson = () => lessons.find(lesson => lesson.name === state.lesson)
 const runningCode = () => (state.code === approvedCode ? state.code : null)
-const pausedTime = () => (stage.player.isPlaying ? null : stage.player.position.time)
 const isNarrow = () => getComputedStyle(main).display === "flex"
 const fromStart = () => ({time: 0, isPlaying: !matchMedia("(prefers-reduced-motion: reduce)").matches})
 
@@ -88,18 +88,20 @@ function change(changes, cursor = fromStart()) {
   run(cursor)
 }
 
-function run(cursor, problems = [], path = "run") {
+function run(cursor, problems = []) {
   const lesson = currentLesson()
   const asked = {...state, code: runningCode()}
   const arms = lesson.subject === "race" ? lesson.arms.map(arm => arm.name) : [asked.arm]
   const requests = arms.map(arm => requestOf({...asked, arm}))
   progress.isShowable = false
   canContinue = false
-  writeLink(state, cursor.isPlaying ? null : cursor.time)
+  isExtended = Boolean(cursor.isExtended)
+  writeLink(state, cursor, isExtended)
   parts.reveal(state, startOf(lesson, state.question))
   showPanels()
+  const path = isExtended ? "more" : "run"
   let isFirst = true
-  runner.run({lesson, requests, code: asked.code, mayPreview: cursor.time === 0 && path === "run", path}, answers => {
+  runner.run({lesson, requests, code: asked.code, mayPreview: cursor.time === 0 && !isExtended, path}, answers => {
     receive(answers, asked, isFirst ? cursor : continued(cursor), problems)
     isFirst = false
   })
@@ -107,13 +109,17 @@ function run(cursor, problems = [], path = "run") {
 
 /** Compute more of a run that has ended for lack of real time. */
 function more() {
-  run({time: stage.player.position.time, isPlaying: false}, [], "more")
+  run({...stage.player.cursor, isPlaying: false, isExtended: true})
+}
+
+function updateLink() {
+  writeLink(state, stage.player.cursor, isExtended)
 }
 
 /** The cursor with which a longer trace replaces its preview. */
 function continued(first) {
-  const {isPlaying, position, end} = stage.player
-  return {time: position.time, isPlaying: isPlaying || (first.isPlaying && position.time >= end)}
+  const {cursor, end} = stage.player
+  return {...cursor, isPlaying: cursor.isPlaying || (first.isPlaying && cursor.time >= end)}
 }
 
 /** Show the answers to a state: one, or in a race one for each arm. */
@@ -125,6 +131,7 @@ function receive(answers, asked, cursor, problems) {
   const question = lesson.questions[asked.question]
   const hasRun = Boolean(trace?.probes.time_s.length) && !(isRace && error)
   canContinue = Boolean(answer.can_continue) && !runner.isBusy
+  if (canContinue && !isExtended && cursor.time > trace.end_s) return run({...cursor, isExtended: true}, problems)
   notes = [...problems, ...(answer.notes ?? [])]
   byId("error").hidden = !error
   byId("error").textContent = error?.line ? `Line ${error.line} of the code: ${error.message}` : (error?.message ?? "")
@@ -137,6 +144,7 @@ function receive(answers, asked, cursor, problems) {
     main.classList.remove("empty")
     if (isRace) stage.loadRace(answers, cursor)
     else stage.load(trace, identityOf(asked), asked.clicks, cursor, !parts.showsEverything)
+    updateLink()
   }
   const isJudged = Boolean(question && hasRun && !error)
   progress.missing = isJudged ? missingFrom(asked, answer, lesson) : null
@@ -195,6 +203,7 @@ function predict(prediction) {
 
 function skip() {
   stage.player.seek(Infinity)
+  updateLink()
 }
 
 /** Make the change that the current question asks for. */
@@ -251,9 +260,9 @@ function useBuiltIn() {
 }
 
 function openLink() {
-  const {state: linked, time, problems} = readLink(lessons)
+  const {state: linked, cursor, problems} = readLink(lessons)
   approvedCode = null
-  enter(linked, time === null ? fromStart() : {time: Math.max(0, time), isPlaying: false}, problems)
+  enter(linked, cursor ?? fromStart(), problems)
 }
 
 set(byId("reset"), {onclick: reset})

@@ -9,7 +9,7 @@ export class Player {
   #replay = null
   #lastFrame = null
 
-  /** `onMove` is called whenever the position changes, and `onRest` when the user leaves it somewhere. */
+  /** `onMove` is called whenever the position changes, and `onRest` when it is left somewhere. */
   constructor(onMove, onRest) {
     this.onMove = onMove
     this.onRest = onRest
@@ -24,12 +24,21 @@ export class Player {
     return this.#replay?.trace.end_s ?? 0
   }
 
+  /** What `load` needs to return here. It has a `count` only if further events happen at the same time. */
+  get cursor() {
+    const {time, count} = this.position
+    const isBetween = count < this.#replay?.positionAt(time).count
+    return {time, count: isBetween ? count : undefined, isPlaying: this.isPlaying}
+  }
+
   /** `replay` is a `Replay` or a `Race`. */
-  load(replay, time, isPlaying) {
+  load(replay, {time, count, isPlaying}) {
     this.#replay = replay
     this.isPlaying = isPlaying
     byId("cursor").max = this.end
-    this.#move(replay.positionAt(Math.min(time, this.end)))
+    const latest = replay.positionAt(Math.min(time, this.end))
+    const isBetween = count < latest.count && replay.positionAfter(count).time === latest.time
+    this.#move(isBetween ? replay.positionAfter(count) : latest)
   }
 
   toggle() {
@@ -64,6 +73,7 @@ export class Player {
     const time = Math.min(this.end, this.position.time + seconds * this.#replay.pace * speed)
     this.isPlaying = time < this.end
     this.#move(this.#replay.positionAt(time))
+    if (!this.isPlaying) this.onRest()
   }
 
   #move(position) {

@@ -42,7 +42,7 @@ export class Stage {
   }
 
   /** Show a trace. The one before it stays in grey, unless it has the same `identity`; or the first, if it `keepsFirst`. */
-  load(trace, identity, clicks, {time, isPlaying}, keepsFirst) {
+  load(trace, identity, clicks, cursor, keepsFirst) {
     const isAnother = this.#identity !== null && identity !== this.#identity
     if (isAnother && !(keepsFirst && this.#previous)) this.#previous = this.#replay
     if (identity !== this.#identity) this.#seen = this.#hidesFuture ? 0 : Infinity
@@ -55,13 +55,13 @@ export class Stage {
     setText(byId("facts"), factsOf(trace))
     setText(byId("projection"), trace.dim > 2 ? `x: a projection of ${trace.dim.toLocaleString("en")} parameters` : "")
     showLegend(this.#replay)
-    this.player.load(this.#replay, time, isPlaying)
+    this.player.load(this.#replay, cursor)
   }
 
   /** Show the answers for all arms as a race. */
-  loadRace(answers, {time, isPlaying}) {
+  loadRace(answers, cursor) {
     this.#race = new Race(answers)
-    this.player.load(this.#race, time, isPlaying)
+    this.player.load(this.#race, cursor)
   }
 
   /** The time at which a click takes effect: the cursor, rounded up. At either end of the run, it is the start. */

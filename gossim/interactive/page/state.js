@@ -6,6 +6,9 @@ const OWN_KEYS = ["lesson", "question", "arm", "seed", "click", "code", "t"]
 
 const CLICK = /^(slow|stop|cut)_(\d+(?:-\d+)?)_([\d.]+)(?:_([\d.]+))?$/
 
+// A paused cursor: its time, the count of events if more happen at that time, and whether more of the run was computed.
+const CURSOR = /^([\d.e+-]+)(?:_(\d+))?(_more)?$/
+
 const startsOf = lesson => lesson.questions.map(question => question.start)
 
 /** The state in which a lesson's question starts. */
@@ -20,7 +23,7 @@ export const requestOf = ({lesson, arm, seed, values, clicks}) => ({lesson, arm,
 /** A text that is the same for two states if one's run is the beginning of the other's. */
 export const identityOf = state => JSON.stringify({...state, values: {...state.values, duration: undefined}})
 
-/** Read a state and a time from the URL. What it leaves out is as at the start of its question. */
+/** Read a state, and a cursor or null, from the URL. What it leaves out is as at the start of its question. */
 export function readLink(lessons) {
   const link = new URLSearchParams(location.hash.slice(1))
   const lesson = lessons.find(each => each.name === link.get("lesson")) ?? lessons[0]
@@ -41,11 +44,11 @@ export function readLink(lessons) {
     clicks: clicks.filter(Boolean),
     code: link.get("code"),
   }
-  return {state, time: Number(link.get("t")) || null, problems}
+  return {state, cursor: parseCursor(link.get("t")), problems}
 }
 
-/** Write a state to the URL. `time` is given while the run is paused. */
-export function writeLink(state, time = null) {
+/** Write a state to the URL. It has the cursor only while the run is paused. */
+export function writeLink(state, {time, count, isPlaying}, isExtended) {
   if (isEmbedded) return
   const link = new URLSearchParams({lesson: state.lesson})
   if (state.question) link.set("question", state.question + 1)
@@ -55,9 +58,16 @@ export function writeLink(state, time = null) {
   for (const {kind, workers, from_s, until_s} of state.clicks) {
     link.append("click", [kind, workers.join("-"), from_s, ...(until_s == null ? [] : [until_s])].join("_"))
   }
-  if (time) link.set("t", time)
+  const moment = count === undefined ? time : `${time}_${count}`
+  if (!isPlaying) link.set("t", isExtended ? `${moment}_more` : moment)
   if (state.code !== null) link.set("code", state.code)
   history.replaceState(null, "", `#${link}`)
+}
+
+function parseCursor(text) {
+  const [, time, count, more] = CURSOR.exec(text) ?? []
+  if (!(Number(time) >= 0)) return null
+  return {time: Number(time), count: count && Number(count), isPlaying: false, isExtended: Boolean(more)}
 }
 
 function parseClick(text) {

@@ -400,7 +400,6 @@ def test_the_lab_says_how_to_get_the_editor(browser: Any, tmp_path: Path, monkey
         assert opened.page.is_visible(".answer.right")
 
 
-@pytest.mark.slow
 def test_a_run_that_the_lab_cuts_short_can_continue(browser: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     with closing(gossim.lab("averaging")) as lab, closing(Page(browser, lab.url)) as opened:
         for kind in ("preview", "run"):
@@ -410,6 +409,9 @@ def test_a_run_that_the_lab_cuts_short_can_continue(browser: Any, monkeypatch: p
         opened.click("#more")
         assert "only the first" not in opened.text("#lesson")
         assert opened.page.locator("#more").count() == 0
+        assert_address_shows_the_same(browser, opened)
+        opened.open("t=5")  # as if from a faster machine
+        assert opened.text("#clock") == "5.0 s"
 
 
 @pytest.mark.slow
@@ -466,3 +468,27 @@ def test_a_cut_changes_nothing_before_its_click(browser: Any) -> None:
         opened.settle()
         assert "click=cut_0-1_20" in opened.page.url
         assert [values_at(time_s) for time_s in (2, 10, 20)] == before
+
+
+def assert_address_shows_the_same(browser: Any, opened: Page) -> None:
+    with closing(Page(browser, opened.url)) as other:
+        other.open(opened.page.url.split("#")[1])
+        for part in ("#clock", "#story", "#graph", "#charts"):
+            assert other.page.text_content(part) == opened.page.text_content(part)
+
+
+@pytest.mark.parametrize("buttons", [["#forward"] * 3, ["#back"] * 3, ["#choice-1", "#go-on"]], ids="".join)
+def test_the_address_keeps_a_step_and_a_skip(browser: Any, buttons: list[str]) -> None:
+    with closing(gossim.lab("averaging")) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.open("lesson=pair" if "#go-on" in buttons else "lesson=scenario")
+        for button in buttons:
+            opened.click(button)
+        assert_address_shows_the_same(browser, opened)
+
+
+def test_the_address_keeps_the_end_of_a_run_that_has_played(browser: Any) -> None:
+    with closing(gossim.lab()) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.open("lesson=pair&t=2.9")
+        opened.click("#play")
+        opened.page.wait_for_selector("#play:text('Replay')")
+        assert_address_shows_the_same(browser, opened)
