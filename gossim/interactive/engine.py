@@ -100,7 +100,12 @@ def _run(experiment: Experiment, is_due: Callable[[], bool], result: Record) -> 
         except NeedsTorch:
             if not has_torch:
                 raise
-    _trace(scenario, TorchPlane(arm, scenario.seed), is_due, result)
+
+    from ..numeric.runtime import thread_context  # imports torch
+
+    plane = TorchPlane(arm, scenario.seed)
+    with thread_context(plane.problem):
+        _trace(scenario, plane, is_due, result)
 
 
 def _trace(scenario: Scenario, plane: Plane, is_due: Callable[[], bool], result: Record) -> None:

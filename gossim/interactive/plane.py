@@ -118,10 +118,12 @@ class TorchPlane(_WithRows):
         from ..numeric.expressions import read
         from ..numeric.reference import Reference
         from ..problems.build import build, device_named
+        from ..problems.threads import one_thread
         from ..scenario.estimates.device_choice import device_of_run
 
         assert arm.problem is not None
-        problem = build(arm.problem, arm.workers, seed, arm.precision, device_named(device_of_run({"": arm})))
+        with one_thread():  # initial parameters must not depend on the number of cores
+            problem = build(arm.problem, arm.workers, seed, arm.precision, device_named(device_of_run({"": arm})))
         super().__init__(arm, seed, problem, partial(Reference, problem))
         self.evaluate = partial(read, problem, self.executor)
 

@@ -130,8 +130,8 @@ function receive(answers, asked, cursor, problems) {
   const isRace = lesson.subject === "race"
   const question = lesson.questions[asked.question]
   const hasRun = Boolean(trace?.probes.time_s.length) && !(isRace && error)
-  canContinue = Boolean(answer.can_continue) && !runner.isBusy
-  if (canContinue && !isExtended && cursor.time > trace.end_s) return run({...cursor, isExtended: true}, problems)
+  canContinue = Boolean(answer.can_continue) && !runner.isBusy && !isExtended
+  if (canContinue && cursor.time > trace.end_s) return run({...cursor, isExtended: true}, problems)
   notes = [...problems, ...(answer.notes ?? [])]
   byId("error").hidden = !error
   byId("error").textContent = error?.line ? `Line ${error.line} of the code: ${error.message}` : (error?.message ?? "")

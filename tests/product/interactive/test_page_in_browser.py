@@ -492,3 +492,13 @@ def test_the_address_keeps_the_end_of_a_run_that_has_played(browser: Any) -> Non
         opened.click("#play")
         opened.page.wait_for_selector("#play:text('Replay')")
         assert_address_shows_the_same(browser, opened)
+
+
+def test_more_is_offered_only_once(browser: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    for kind in BUDGETS_S:
+        monkeypatch.setitem(BUDGETS_S, kind, 1e-9)
+    with closing(gossim.lab("averaging")) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.open()
+        opened.click("#more")
+        assert "only the first" in opened.text(".notes")
+        assert opened.page.locator("#more").count() == 0

@@ -7,6 +7,7 @@ import json
 
 import numpy as np
 import pytest
+import torch
 
 import gossim
 from gossim.base.files import yaml12
@@ -15,6 +16,7 @@ from gossim.interactive.engine import answer, to_json
 from gossim.interactive.experiment import experiment_of
 from gossim.interactive.lessons import Lesson
 from gossim.interactive.request import Request
+from gossim.problems.threads import threads_for_torch
 from support.commands import ROOT
 from support.playground import LESSONS, STARTERS, alpha_sums, asked, assert_same_as_run, states, traced
 
@@ -220,3 +222,15 @@ def test_the_lab_shows_every_arm_of_a_shipped_scenario(name: str) -> None:
 def test_an_algorithm_without_starter_code_shows_no_other_code() -> None:
     lesson = Lesson.of(LESSONS["rounds"].scenario.override({"arms.rounds.algorithm": {"name": "adpsgd"}}))
     assert all(line.startswith("#") for line in STARTERS[lesson.starter("rounds")].splitlines())
+
+
+def test_a_small_network_trains_on_one_thread() -> None:
+    threads = []
+
+    def is_due() -> bool:
+        threads.append(torch.get_num_threads())
+        return True
+
+    with threads_for_torch(2):
+        answer(Lesson.of(gossim.load("straggler")), Request(lesson="scenario"), is_due=is_due)
+    assert threads == [1]
