@@ -234,3 +234,12 @@ def test_a_small_network_trains_on_one_thread() -> None:
     with threads_for_torch(2):
         answer(Lesson.of(gossim.load("straggler")), Request(lesson="scenario"), is_due=is_due)
     assert threads == [1]
+
+
+@pytest.mark.parametrize(
+    ("links", "clause"), [([[0, 7]], "the link 0–7 was cut"), ([[0, 7], [3, 4]], "the links 0–7 and 3–4 were cut")]
+)
+def test_an_exported_run_names_its_cut_links(links: list[list[int]], clause: str) -> None:
+    result = asked("rounds", values=SHORT, clicks=[{"kind": "cut", "workers": link, "from_s": 5} for link in links])
+    screen = str(gossim.run(yaml12.read(result["scenario"]), quiet=True))
+    assert clause in " ".join(screen.split())
