@@ -11,15 +11,34 @@ function look(figure) {
     showlegend: false}
 }
 
+// The ticks that come with a figure suit only its whole range. With a higher nticks, logarithmic labels overlap.
+function adaptTicks(box) {
+  const {tickvals, tickmode, autorange} = box.layout.yaxis
+  const wanted = autorange ? "array" : "auto"
+  if (tickvals && tickmode !== wanted) Plotly.relayout(box, {"yaxis.tickmode": wanted, "yaxis.nticks": 3})
+}
+
+let cursorTime = 0
+function placeCursors() {
+  for (const {box, line} of cursors) {
+    const {xaxis, _size} = box._fullLayout
+    const x = xaxis.l2p(cursorTime)
+    line.hidden = !(x >= 0 && x <= xaxis._length)
+    line.style.cssText = `left:${xaxis._offset + x}px;top:${_size.t}px;height:${_size.h}px`
+  }
+}
+
 const cursors = []
 for (const chart of run.charts) {
   const box = document.getElementById(chart.key)
   if (chart.cursor) box.classList.add("cursor")
   Plotly.newPlot(box, chart.figure.data, look(chart.figure), {displayModeBar: false, responsive: true})
+  box.on("plotly_relayout", () => adaptTicks(box))
   if (chart.cursor) {
     const line = box.appendChild(document.createElement("div"))
     line.className = "now"
     cursors.push({box, line})
+    box.on("plotly_afterplot", placeCursors)
   }
 }
 dark.addEventListener("change", () => {
@@ -42,10 +61,6 @@ run.arms.forEach((line, index) => {
 })
 
 addEventListener("animationtime", ({detail: time}) => {
-  for (const {box, line} of cursors) {
-    const {xaxis, _size} = box._fullLayout
-    const x = xaxis.l2p(time)
-    line.hidden = !(x >= 0 && x <= xaxis._length)
-    line.style.cssText = `left:${xaxis._offset + x}px;top:${_size.t}px;height:${_size.h}px`
-  }
+  cursorTime = time
+  placeCursors()
 })

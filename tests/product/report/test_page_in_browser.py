@@ -205,3 +205,22 @@ def test_the_page_opens_at_a_message_and_moves_unless_the_reader_asks_for_less_m
     page.emulate_media(reduced_motion="no-preference")
     page.reload()
     wait_until(page, f"Number(document.getElementById('time').value) > {start_s}")
+
+
+def test_the_numbers_and_the_paused_marker_follow_a_zoom(opened: Opened) -> None:
+    page = opened.page
+    chart = page.locator("#animation_test_loss_by_time")
+    move_to(page, 0.9)
+    chart.scroll_into_view_if_needed()
+    numbers = chart.locator(".ytick").all_text_contents()
+
+    chart.evaluate("box => Plotly.relayout(box, {'xaxis.range': [0.8, 1], 'yaxis.range': [0.31, 0.33]})")
+    page.wait_for_timeout(200)
+    area = chart.locator(".nsewdrag").bounding_box()
+    assert chart.locator(".ytick").count() >= 2
+    assert chart.locator(".now").bounding_box()["x"] == pytest.approx(area["x"] + area["width"] / 2, abs=2)
+
+    chart.evaluate("box => Plotly.relayout(box, {'yaxis.autorange': true})")
+    page.wait_for_timeout(200)
+    assert chart.locator(".ytick").all_text_contents() == numbers
+    assert not opened.wrong
