@@ -38,6 +38,7 @@ export class Parts {
     byId("switch").hidden = !this.#isGuided || !question
     byId("reset").hidden = Boolean(lesson.text)
     document.querySelector("main").classList.toggle("opening", Boolean(lesson.text))
+    document.querySelector("main").classList.toggle("own", !this.#isGuided)
   }
 
   /** Keep the controls of everything in which a state differs from `start`, so that no setting is hidden. */

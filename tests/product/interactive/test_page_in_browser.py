@@ -502,3 +502,11 @@ def test_more_is_offered_only_once(browser: Any, monkeypatch: pytest.MonkeyPatch
         opened.click("#more")
         assert "only the first" in opened.text(".notes")
         assert opened.page.locator("#more").count() == 0
+
+
+def test_the_workers_and_the_player_fit_the_first_screen_of_a_phone(browser: Any) -> None:
+    with closing(gossim.lab("averaging")) as lab, closing(Page(browser, lab.url, width=390)) as opened:
+        opened.open()
+        for part in ("#cluster", "#play", "#cursor"):
+            sync_api.expect(opened.page.locator(part)).to_be_in_viewport(ratio=1)
+        assert opened.page.locator("#tab-pair").bounding_box()["width"] >= 44
