@@ -1,5 +1,6 @@
 // Decide whether a run shows what the answer to a question explains.
 
+import {catalogue} from "./host.js"
 import {Replay} from "./replay.js"
 
 /**
@@ -44,7 +45,8 @@ function missingClicks({clicks}, {change, click_by_s: latest = 0}) {
 
 function missingEdit({code}, {change}) {
   if (!change.edit) return code === null ? null : "This question is about the built-in algorithm. Press “Use built-in”."
-  return code === null ? "Your code has not run yet." : null
+  if (code !== null) return null
+  return catalogue.has_browser_engine ? "Your code has not run yet." : "You cannot edit the code here. Press “Do it for me”."
 }
 
 /** Students write an edit in many ways, and seeds can be lucky, so some runs must also end in certain ranges. */

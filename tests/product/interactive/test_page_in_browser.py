@@ -394,6 +394,7 @@ def test_the_lab_says_how_to_get_the_editor(browser: Any, tmp_path: Path, monkey
         opened.open("lesson=push_sum&question=3")
         assert "python -m gossim.interactive" in opened.text("#editor-notice")
         opened.click("#choice-2")
+        assert "Press “Do it for me”" in opened.text("#missing")
         opened.click("#go-on")
         opened.click("#go-on")
         assert "≠ 1" in opened.text("#total")  # the lesson's own edit runs anyway
