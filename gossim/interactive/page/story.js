@@ -3,7 +3,8 @@
 import {byId, html} from "./dom.js"
 import {list, number, vector} from "./format.js"
 
-const MOST_TERMS = 4
+const FEWEST_TERMS = 3
+const MOST_TERMS = 9
 const ROUNDING = 1e-9
 
 const HINTS = [
@@ -17,12 +18,16 @@ let shown = null
 export function showStory(replay, count) {
   if (shown?.replay === replay && shown.count === count) return
   shown = {replay, count}
-  byId("story").replaceChildren(
-    ...(count ? paragraphs(replay, count) : HINTS.map(hint => html("p", {class: "line"}, hint))),
-  )
+  const story = byId("story")
+  if (!count) return story.replaceChildren(...HINTS.map(hint => html("p", {class: "line"}, hint)))
+  for (let most = MOST_TERMS; most >= FEWEST_TERMS; most--) {
+    story.replaceChildren(...paragraphs(replay, count, most))
+    if (story.scrollHeight <= story.clientHeight) break
+  }
 }
 
-function paragraphs(replay, count) {
+/** `most` limits the terms in the formula of x. */
+function paragraphs(replay, count, most) {
   const event = replay.trace.events[count - 1]
   const [sent, merged, lost] = ["sent", "merged", "lost"].map(kind =>
     (event[kind] ?? []).map(each => replay.messages[each]),
@@ -42,7 +47,7 @@ function paragraphs(replay, count) {
     html("p", {}, sentences.filter(Boolean).join(" ")),
     change && change.alpha !== null && weightLine(change, before, received, given),
     lostAlpha > 0 && html("p", {class: "formula wrong"}, `α = ${number(lostAlpha)} is lost`),
-    change && valueLine(change, before),
+    change && valueLine(change, before, most),
   ].filter(Boolean)
 }
 
@@ -58,10 +63,9 @@ function deeds({trace}, node, change, received, given) {
   return `${node >= trace.workers ? "The server" : `Worker ${node}`} ${phrases.length ? list(phrases) : "is updated"}.`
 }
 
-function valueLine({x, terms}, before) {
+function valueLine({x, terms}, before, most) {
   if (!x.length || (!terms && x.every((value, index) => value === before.x[index]))) return null
   if (!terms?.length) return html("p", {class: "formula line"}, `x: ${vector(before.x)} → ${vector(x)}`)
-  const most = x.length > 1 ? MOST_TERMS - 1 : MOST_TERMS
   const texts = terms.slice(0, most).map(({factor, x: value}, index) => {
     const sign = factor < 0 ? "− " : index ? "+ " : ""
     const operand = value.length === 1 && value[0] < 0 ? `(${vector(value)})` : vector(value)
