@@ -28,6 +28,8 @@ AVERAGING_GOAL = f"{REMAINING:.0%} of the initial RMS error"
 
 EXTREME_WORKERS = {LARGEST_ALPHA: "heaviest", SMALLEST_ALPHA: "lightest"}
 
+OLD_RANGE = "its former range"
+
 MEASURE_WORDS = {
     **THROUGHPUTS,
     **{column: f"weight of the {extreme} worker" for column, extreme in EXTREME_WORKERS.items()},
@@ -118,6 +120,8 @@ def goal_words(blocks: Sequence[RankedArms]) -> str:
 
 def the_goal(block: RankedArms) -> str:
     """Refer to the goal, after `goal_words` has named it."""
+    if block.measure == RECOVERY_TIME:
+        return OLD_RANGE
     return "that accuracy" if block.tasks.is_averaging else "the target"
 
 

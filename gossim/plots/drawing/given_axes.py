@@ -47,8 +47,9 @@ def finish_given_axes(figure: Figure, entries: Mapping[str, Any], heading: str |
         return False
     given.set_xlabel(given.get_xlabel() or figure.get_supxlabel())
     given.set_ylabel(given.get_ylabel() or figure.get_supylabel())
-    if entries:
-        given.legend(list(entries.values()), list(map(from_label, entries)), title=heading)
+    lines, labels = (list(entries.values()), list(entries)) if entries else given.get_legend_handles_labels()
+    if lines:
+        given.legend(lines, list(map(from_label, labels)), title=heading)
     return True
 
 

@@ -394,13 +394,13 @@ def test_the_lab_says_how_to_get_the_editor(browser: Any, tmp_path: Path, monkey
         opened.open("lesson=push_sum&question=3")
         assert "python -m gossim.interactive" in opened.text("#editor-notice")
         opened.click("#choice-2")
+        assert "Press “Do it for me”" in opened.text("#missing")
         opened.click("#go-on")
         opened.click("#go-on")
         assert "≠ 1" in opened.text("#total")  # the lesson's own edit runs anyway
         assert opened.page.is_visible(".answer.right")
 
 
-@pytest.mark.slow
 def test_a_run_that_the_lab_cuts_short_can_continue(browser: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     with closing(gossim.lab("averaging")) as lab, closing(Page(browser, lab.url)) as opened:
         for kind in ("preview", "run"):
@@ -410,6 +410,9 @@ def test_a_run_that_the_lab_cuts_short_can_continue(browser: Any, monkeypatch: p
         opened.click("#more")
         assert "only the first" not in opened.text("#lesson")
         assert opened.page.locator("#more").count() == 0
+        assert_address_shows_the_same(browser, opened)
+        opened.open("t=5")  # as if from a faster machine
+        assert opened.text("#clock") == "5.0 s"
 
 
 @pytest.mark.slow
@@ -423,3 +426,88 @@ def test_the_lab_runs_code_in_the_browser(browser: Any, tmp_path: Path) -> None:
         opened.run_code(STARTERS["dpsgd"].replace("gossip(w.x)", "gossip(0.99 * w.x)"))
         opened.assert_same_as_gossim_run(tmp_path / "edited")
         assert not any("gossip" in body for body in posted)
+
+
+def test_a_second_page_does_not_end_the_race_of_the_first(browser: Any) -> None:
+    with (
+        closing(gossim.lab()) as lab,
+        closing(Page(browser, lab.url)) as first,
+        closing(Page(browser, lab.url)) as second,
+    ):
+        second.open("lesson=pair")
+        with first.page.expect_request(lambda request: '"gossip"' in (request.post_data or "")):
+            first.page.goto(lab.url)
+        second.page.evaluate("location.hash = 'lesson=rounds'")
+        first.settle()
+        first.page.press("#cursor", "End")
+        assert first.page.locator(".winner h2").all_inner_texts() == ["Gossip"]
+
+
+def test_a_race_with_an_incomplete_lane_names_no_winner(browser: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    def cut_gossip_short(route: Any) -> None:
+        if route.request.post_data_json["arm"] == "gossip":
+            monkeypatch.setattr("gossim.interactive.trace.MAX_EVENTS", 100)
+        route.continue_()
+
+    with closing(gossim.lab()) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.page.route("**/run", cut_gossip_short)
+        opened.open()
+        opened.page.press("#cursor", "End")
+        assert opened.page.locator(".winner").count() == 0
+        assert opened.text("#lane-gossip .result").startswith("computed only up to")
+
+
+def test_a_cut_changes_nothing_before_its_click(browser: Any) -> None:
+    def values_at(time_s: int) -> list[str]:
+        opened.page.locator("#cursor").fill(str(time_s))
+        return opened.page.locator("#graph .value").all_text_contents()
+
+    with closing(gossim.lab()) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.open("lesson=push_sum&question=5&latency=0.2")
+        before = [values_at(time_s) for time_s in (2, 10, 20)]
+        opened.page.press("#link-0-1", "Enter")
+        opened.settle()
+        assert "click=cut_0-1_20" in opened.page.url
+        assert [values_at(time_s) for time_s in (2, 10, 20)] == before
+
+
+def assert_address_shows_the_same(browser: Any, opened: Page) -> None:
+    with closing(Page(browser, opened.url)) as other:
+        other.open(opened.page.url.split("#")[1])
+        for part in ("#clock", "#story", "#graph", "#charts"):
+            assert other.page.text_content(part) == opened.page.text_content(part)
+
+
+@pytest.mark.parametrize("buttons", [["#forward"] * 3, ["#back"] * 3, ["#choice-1", "#go-on"]], ids="".join)
+def test_the_address_keeps_a_step_and_a_skip(browser: Any, buttons: list[str]) -> None:
+    with closing(gossim.lab("averaging")) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.open("lesson=pair" if "#go-on" in buttons else "lesson=scenario")
+        for button in buttons:
+            opened.click(button)
+        assert_address_shows_the_same(browser, opened)
+
+
+def test_the_address_keeps_the_end_of_a_run_that_has_played(browser: Any) -> None:
+    with closing(gossim.lab()) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.open("lesson=pair&t=2.9")
+        opened.click("#play")
+        opened.page.wait_for_selector("#play:text('Replay')")
+        assert_address_shows_the_same(browser, opened)
+
+
+def test_more_is_offered_only_once(browser: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    for kind in BUDGETS_S:
+        monkeypatch.setitem(BUDGETS_S, kind, 1e-9)
+    with closing(gossim.lab("averaging")) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.open()
+        opened.click("#more")
+        assert "only the first" in opened.text(".notes")
+        assert opened.page.locator("#more").count() == 0
+
+
+def test_the_workers_and_the_player_fit_the_first_screen_of_a_phone(browser: Any) -> None:
+    with closing(gossim.lab("averaging")) as lab, closing(Page(browser, lab.url, width=390)) as opened:
+        opened.open()
+        for part in ("#cluster", "#play", "#cursor"):
+            sync_api.expect(opened.page.locator(part)).to_be_in_viewport(ratio=1)
+        assert opened.page.locator("#tab-pair").bounding_box()["width"] >= 44

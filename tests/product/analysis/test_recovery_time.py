@@ -1,0 +1,152 @@
+"""The time to agree again, against a closed form and against dense probes."""
+
+from __future__ import annotations
+
+import math
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import gossim
+from gossim.analysis import per_seed
+
+STEP_S = 0.1
+START_S = 4
+END_S = 8
+HALVES = [[0, 1, 2, 3], [4, 5, 6, 7]]
+
+TRAINING = {
+    "workers": 8,
+    "until": {"time_s": 14},
+    "problem": {"model": {"name": "quadratic", "dim": 20, "gradient_noise": 0.3, "optimum": {"distribution": "norm"}}},
+    "optimizer": {"learning_rate": 0.02},
+    "compute": {"time_s": STEP_S},
+    "network": {"latency_s": 0.005},
+    "heartbeat_timeout_s": 0.2,
+}
+DISTURBANCES = {
+    "partition": {
+        "network": {"latency_s": 0.005, "partitions": [{"from_s": START_S, "until_s": END_S, "groups": HALVES}]}
+    },
+    "crash": {"faults": [{"name": "crash", "workers": [2], "at_s": START_S, "back_after_s": 4, "parameters": "kept"}]},
+    "slowdown": {
+        "compute": {
+            "time_s": STEP_S,
+            "stragglers": [{"name": "temporary", "workers": [2], "factor": 30, "from_s": START_S, "until_s": END_S}],
+        }
+    },
+}
+ARMS = {
+    "synchronous": {"algorithm": {"name": "allreduce", "timeout_s": 0.05}},
+    "rounds": {"algorithm": {"name": "dpsgd", "timeout_s": 0.05}, "topology": "ring"},
+    "push": {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}},
+    "pull": {"algorithm": {"name": "gosgd_pull", "pull_probability": 0.3, "timeout_s": 0.05}},
+    "periodic": {"algorithm": {"name": "local_sgd", "period": 5, "timeout_s": 0.05}},
+}
+
+
+def test_averaging_on_a_ring_recovers_at_the_rate_of_its_slowest_mode():
+    """All workers wait during the partition. The values are an eigenvector, so each round multiplies them by λ₂."""
+    workers = 16
+    scenario = {
+        "workers": workers,
+        "topology": "ring",
+        "until": {"time_s": 100},
+        "problem": {"model": {"name": "average", "values": np.cos(2 * np.pi * np.arange(workers) / workers).tolist()}},
+        "compute": {"time_s": 1},
+        "network": {
+            "latency_s": 0.001,
+            "resend": True,
+            "partitions": [{"from_s": 2.5, "until_s": 10, "groups": [list(range(8)), list(range(8, 16))]}],
+        },
+        "arms": ["dpsgd"],
+    }
+    factor = (1 + 2 * math.cos(2 * math.pi / workers)) / 3
+    (time_s,) = gossim.run(scenario, quiet=True).disturbances["recovery_time_s"]
+    assert time_s == pytest.approx(math.log(0.1) / math.log(factor), rel=0.15)
+
+
+def from_dense_probes(results, arm, seed, kind):
+    """Apply the definition to probes at a twentieth of a step."""
+    rows = results.workers.query("arm == @arm and seed == @seed")
+    distance = (
+        (rows if kind == "partition" else rows.query("worker == 2")).groupby("time_s")["distance"].mean().dropna()
+    )
+    level = max(1.2 * distance[START_S / 2 : START_S].mean(), 1e-5 * distance.max())
+    after = distance[END_S + 1e-9 :]
+    disturbed = after.iloc[0] if kind == "crash" else distance[END_S - 1 : END_S - 1e-9].mean()
+    if not disturbed > level:
+        return math.nan
+
+    steps = results.probes.query("arm == @arm and seed == @seed").set_index("time_s")["gradient_steps"][END_S:]
+    step_s = 8 * (steps.index[-1] - END_S) / (steps.iloc[-1] - steps.iloc[0])
+    limit = max(level, 0.1 * max(after.iloc[0], disturbed))
+    back = (time_s for time_s in after.index[:-20] if after[time_s : time_s + step_s].mean() <= limit)
+    return next(back, math.inf) - END_S
+
+
+def agree(sampled_s, dense_s):
+    """No value and a recovery within one step are the same up to that step."""
+    sampled_s, dense_s = np.nan_to_num([sampled_s, dense_s], posinf=math.inf)
+    return sampled_s == dense_s or abs(sampled_s - dense_s) <= max(STEP_S, min(sampled_s, dense_s) / 5)
+
+
+@pytest.mark.system
+def test_nine_tasks_in_ten_agree_with_dense_probes():
+    pairs = []
+    for kind, sections in DISTURBANCES.items():
+        scenario = TRAINING | sections | {"arms": ARMS, "repeats": 3}
+        dense = gossim.run(scenario | {"probe": {"every_s": STEP_S / 20}}, quiet=True, jobs=1)
+        for task in gossim.run(scenario, quiet=True, jobs=1).disturbances.itertuples():
+            pairs.append((task.recovery_time_s, from_dense_probes(dense, task.arm, task.seed, kind)))
+
+    assert sum(dense_s > STEP_S for _, dense_s in pairs) > len(pairs) / 3
+    assert np.mean([agree(*pair) for pair in pairs]) >= 0.9
+
+
+@pytest.fixture(scope="module")
+def crash():
+    """Workers that never communicate are as far apart after the crash as before, but worker 2 falls behind in push."""
+    problem = {"model": {"name": "quadratic", "dim": 2, "optimum": {"distribution": "norm"}}}
+    arms = {
+        "push": ARMS["push"] | {"faults": [DISTURBANCES["crash"]["faults"][0] | {"parameters": "reset"}]},
+        "alone": {"algorithm": "sgd", "optimizer": {"learning_rate": 0.5}},
+    }
+    problem["start"] = 30
+    scenario = TRAINING | DISTURBANCES["crash"] | {"problem": problem, "arms": arms, "metric": "recovery_time_s"}
+    return gossim.run(scenario | {"optimizer": {"learning_rate": 0.1}}, quiet=True, jobs=1)
+
+
+def test_an_arm_that_was_not_disturbed_has_no_value_and_no_rank(crash):
+    times_s = per_seed(crash).set_index("arm")["recovery_time_s"]
+    assert 0 < times_s["push"] < 6
+    assert math.isnan(times_s["alone"])
+    assert "not disturbed" in str(crash)
+    assert "alone" not in crash.standings().index
+
+
+def test_the_next_disturbance_or_the_end_makes_a_miss():
+    partitions = [{"from_s": start_s, "until_s": start_s + 2, "groups": HALVES} for start_s in (2, 4.01)]
+    scenario = TRAINING | {"network": {"latency_s": 0.005, "partitions": partitions}, "until": {"time_s": 6.05}}
+    scenario |= {"problem": "average", "optimizer": None, "arms": {"rounds": ARMS["rounds"]}}
+    assert list(gossim.run(scenario, quiet=True).disturbances["recovery_time_s"]) == [math.inf, math.inf]
+
+
+def test_averaging_that_had_agreed_is_not_disturbed():
+    scenario = TRAINING | DISTURBANCES["slowdown"] | {"problem": "average", "optimizer": None}
+    assert gossim.run(scenario | {"arms": ["dpsgd"]}, quiet=True).disturbances["recovery_time_s"].isna().all()
+
+
+def test_tuning_refuses_it():
+    scenario = TRAINING | DISTURBANCES["crash"] | {"arms": {"push": ARMS["push"]}}
+    with pytest.raises(gossim.InputError, match="tuning cannot optimize"):
+        gossim.tune(scenario, {"optimizer.learning_rate": [0.1, 0.2]}, metric="recovery_time_s")
+
+
+def test_a_run_without_the_record_says_how_to_get_it(folder):
+    gossim.run(TRAINING | DISTURBANCES["crash"] | {"arms": {"push": ARMS["push"]}}, "out", quiet=True)
+    manifest = Path("out/manifest.json")
+    manifest.write_text(manifest.read_text().replace('"recoveries"', '"other"'))
+    with pytest.raises(gossim.InputError, match="was not recorded.* repeat the command"):
+        gossim.Results.open("out").with_metric("recovery_time_s")
