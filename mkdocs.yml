@@ -94,7 +94,6 @@ nav:
           - Packages: reference/api/packages.md
       - Compatibility: reference/compatibility.md
       - Changes: reference/changes.md
-      - Earlier releases: reference/earlier_releases.md
   - Findings:
       - When gossip wins: findings/when_gossip_wins.md
       - GoSGD's slides: findings/slides.md

@@ -28,12 +28,9 @@ def catalogue(topic: str, workers: int = 16) -> Table:
     """
     if topic == "scenarios":
         return scenarios()
-    table = Table(title=topic, title_justify="left", box=box.HORIZONTALS, pad_edge=False, show_lines=True)
     if topic == "algorithms":
-        table.caption = (
-            "`gossim list NAME` shows how to write one in a scenario, and when to use it. To write your own, "
-            "copy one with `gossim new NAME`, and name it as `package.module:Class`"
-        )
+        return algorithms()
+    table = Table(title=topic, title_justify="left", box=box.HORIZONTALS, pad_edge=False, show_lines=True)
     table.add_column("name", no_wrap=True)
     table.add_column("parameters", overflow="fold")
     table.add_column("description", overflow="fold")
@@ -78,7 +75,7 @@ def overview(topics: list[str]) -> Table:
     """Return a compact table of all names, grouped by topic."""
     from ..cluster.durations import DISTRIBUTIONS
 
-    caption = "`gossim list TOPIC` adds the parameters, and `gossim list NAME` explains one"
+    caption = "`gossim list TOPIC` adds details, and `gossim list NAME` explains one"
     table = Table(box=None, show_header=False, pad_edge=False, padding=(0, 1, 1, 0), caption=caption)
     for topic in topics:
         names = (
@@ -145,29 +142,33 @@ def _key_lines(cls: type[BaseModel]) -> str:
 
 
 def _full_description(entry: Any) -> str:
+    from ..algorithms import Algorithm
+
     if isinstance(entry, Path):
         return entry.read_text(encoding="utf-8").rstrip()
     if not isinstance(entry, type):
         return f"{_docstring_summary(entry)} See scipy.stats.\n\nParameters:\n  {_parameters(entry)[0]}"
-    return f"{without_attributes(entry)}\n\nParameters:\n{indent(_key_lines(entry) or 'none', '  ')}"
+
+    paragraphs = [without_attributes(entry)]
+    if issubclass(entry, Algorithm) and entry.requirements():
+        paragraphs.append(fill(f"Needs: {', '.join(entry.requirements())}.", width=78))
+    paragraphs.append(f"Parameters:\n{indent(_key_lines(entry) or 'none', '  ')}")
+    return "\n\n".join(paragraphs)
 
 
-def needs() -> Table:
-    """Return a table of the algorithms by family, with their synchronization and their requirements."""
+def algorithms() -> Table:
+    """Return a table with one line per algorithm, by family."""
     from ..algorithms import ALGORITHMS
 
-    table = Table(title="requirements of the algorithms", title_justify="left", box=box.HORIZONTALS, pad_edge=False)
-    for column in ("family", "name", "waits for", "needs"):
+    caption = (
+        "`gossim list NAME` shows how to write one in a scenario, and when to use it. To write your own, "
+        "copy one with `gossim new NAME`, and name it as `package.module:Class`"
+    )
+    table = Table(box=None, pad_edge=False, caption=caption, caption_justify="left")
+    for column in ("name", "family", "waits for"):
         table.add_column(column, overflow="fold")
-    previous_family = None
     for family, name in sorted((kind.family, name) for name, kind in ALGORITHMS.items()):
-        if previous_family not in (None, family):
-            table.add_section()
-        algorithm = ALGORITHMS[name]
-        table.add_row(
-            "" if family == previous_family else family, name, algorithm.waits_for, ", ".join(algorithm.requirements())
-        )
-        previous_family = family
+        table.add_row(name, family, ALGORITHMS[name].waits_for)
     return table
 
 

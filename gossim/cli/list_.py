@@ -53,7 +53,7 @@ def list_command(
         gossim list probe
         gossim list topologies --workers 32
     """
-    from .catalogue import catalogue, explain_name, needs, overview, scenarios
+    from .catalogue import catalogue, explain_name, overview, scenarios
 
     if workers is not None and topic not in (None, Topic.TOPOLOGIES):
         raise InputError(
@@ -69,5 +69,3 @@ def list_command(
         console.print(overview([other for other in topics if other != Topic.SCENARIOS]))
     else:
         print(explain_name(topic, topics))
-    if topic == Topic.ALGORITHMS:
-        console.print(needs())

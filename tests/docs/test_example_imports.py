@@ -24,8 +24,7 @@ FILE_SUFFIXES = (".json", ".git")
 
 def example_files(root: Path) -> list[Path]:
     """Return the files of a checkout that users copy code from. The changelog is none, and names private modules."""
-    paths = [path for pattern in EXAMPLES for path in root.glob(pattern)]
-    return sorted(path for path in paths if path.name != "earlier_releases.md")
+    return sorted(path for pattern in EXAMPLES for path in root.glob(pattern))
 
 
 def source_of(path: Path) -> str:

@@ -8,7 +8,7 @@ from gossim.base.validation.describe import parameters
 from gossim.cli import catalogue, list_, tables
 from gossim.plots.names import from_label
 
-TOPICS = [str(topic) for topic in list_.Topic if topic != "scenarios"]
+TOPICS = [str(topic) for topic in list_.Topic if topic not in ("scenarios", "algorithms")]
 
 
 def _columns(table):
@@ -18,11 +18,6 @@ def _columns(table):
 def listed_columns(topic, *workers):
     """Return what `gossim list` shows of a topic."""
     return _columns(catalogue.catalogue(topic, *workers))
-
-
-def listed_needs():
-    """Return the family and name of each algorithm, whom it waits for, and what it needs."""
-    return _columns(catalogue.needs())
 
 
 def listed_parameters(kind):

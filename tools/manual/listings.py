@@ -6,7 +6,7 @@ Run this file to write the pages on keys, worker methods, figures, columns, limi
 import ast
 import inspect
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from pathlib import Path
 
 from pydantic import BaseModel
@@ -95,12 +95,15 @@ def key_default(cls: type[BaseModel], key: str) -> str:
     return f"`{one_line(format_value(getattr(field.default, 'name', field.default)))}`"
 
 
-def key_table(cls: type[BaseModel]) -> str:
-    """Return the description of a section, followed by a table of its keys if it has any."""
-    rows = [[f"`{key}`", key_default(cls, key), one_line(key_meaning(cls, key))] for key in keys(cls)]
-    if not rows:
-        return description(cls)
-    return f"{description(cls)}\n\n" + table(["key", "default", "meaning"], rows)
+def key_table(cls: type[BaseModel], shared: Collection[str] = ()) -> str:
+    """Return the description of a section, followed by its keys. The `shared` keys have only their defaults."""
+    parts = [description(cls)]
+    own = [key for key in keys(cls) if key not in shared]
+    if rows := [[f"`{key}`", key_default(cls, key), one_line(key_meaning(cls, key))] for key in own]:
+        parts.append(table(["key", "default", "meaning"], rows).rstrip())
+    if shared:
+        parts.append("Shared keys: " + ", ".join(f"`{key}` ({key_default(cls, key)})" for key in shared) + ".")
+    return "\n\n".join(parts) + "\n"
 
 
 def key_tables() -> str:

@@ -13,7 +13,8 @@ a scenario can use. Run this file to regenerate these lists.
 import inspect
 import re
 import runpy
-from collections.abc import Callable
+from collections import Counter
+from collections.abc import Callable, Collection, Iterable
 from pathlib import Path
 from pkgutil import iter_modules, resolve_name
 from textwrap import indent
@@ -23,10 +24,12 @@ from typing import Any
 from pydantic import BaseModel
 
 from gossim.base.validation.describe import describe_key, key_meaning, keys
+from gossim.base.validation.shared_keys import SHARED_KEYS
 from gossim.cli.catalogue import scenario_sections
 
 ROOT = Path(__file__).resolve().parents[2]
 LISTINGS = runpy.run_path(str(Path(__file__).with_name("listings.py")))  # hooks have no package
+SHARED_INTRODUCTION = "Several entries have these **shared keys**. Each entry gives its own default."
 PLACE = re.compile(r"^<!-- (each of|each file of|one:|whole:) (.+?)(?: as (.+))? -->(?:\n+[- ] .*)*$", re.MULTILINE)
 
 
@@ -37,11 +40,37 @@ def entry(name: str, path: str, level: int, options: str = "") -> str:
 '''
 
 
-def member(name: str, thing: type | Callable, level: int) -> str:
+def shared_meanings(things: Iterable[Any]) -> dict[str, str]:
+    """Return the meaning of each key that several entries of a registry share, so that a page explains it once."""
+    counts = Counter(key for thing in things for key in keys_with(SHARED_KEYS, thing))
+    return {key: text for key, text in SHARED_KEYS.items() if counts[key] > 1}
+
+
+def keys_with(meanings: dict[str, str], thing: Any) -> list[str]:
+    """Return the keys of an entry that have these meanings."""
+    if not (isinstance(thing, type) and issubclass(thing, BaseModel)):
+        return []
+    return [key for key in keys(thing) if key_meaning(thing, key) == meanings.get(key)]
+
+
+def shared_table(meanings: dict[str, str]) -> str:
+    rows = [[f"`{key}`", LISTINGS["one_line"](text)] for key, text in meanings.items()]
+    return f"{SHARED_INTRODUCTION}\n\n" + LISTINGS["table"](["key", "meaning"], rows)
+
+
+def registry(things: dict[str, Any], level: int) -> str:
+    shared = shared_meanings(things.values())
+    parts = [shared_table(shared)] if shared else []
+    parts += [member(name, thing, level, keys_with(shared, thing)) for name, thing in things.items()]
+    return "\n".join(parts)
+
+
+def member(name: str, thing: type | Callable, level: int, shared: Collection[str] = ()) -> str:
     path = f"{thing.__module__}.{thing.__qualname__}"
     if not (isinstance(thing, type) and issubclass(thing, BaseModel)):
         return entry(name, path, level, ", members: false")
-    lines = [f"\n- `{describe_key(thing, key)}`: {key_meaning(thing, key)}" for key in keys(thing)]
+    meanings = {key: "a shared key" if key in shared else key_meaning(thing, key) for key in keys(thing)}
+    lines = [f"\n- `{describe_key(thing, key)}`: {text}" for key, text in meanings.items()]
     return entry(name, path, level, ", members: false, show_docstring_attributes: false") + "".join(lines) + "\n"
 
 
@@ -57,13 +86,13 @@ def on_page_markdown(markdown: str, **_: object) -> str:
         if kind == "whole:":
             return f"::: {path}\n    options: {name or {}}\n"
         if kind == "each of":
-            return "\n".join(member(each, thing, level) for each, thing in resolve_name(path).items())
+            return registry(resolve_name(path), level)
         return files(resolve_name(path), level) if kind == "each file of" else member(name, resolve_name(path), level)
 
     return PLACE.sub(expanded, markdown)
 
 
-def link(name: str, thing: Any, with_keys: bool) -> str:
+def link(name: str, thing: Any, with_keys: bool, shared: Collection[str]) -> str:
     """Return a list item with a link to the source file, and the docstring's first sentence or else the keys."""
     file = Path(inspect.getfile(inspect.unwrap(thing))).resolve().relative_to(ROOT).as_posix()
     sentence = re.split(r"(?<=\.)(?<!al\.)\s|\n\n", inspect.getdoc(thing) or "")[0]
@@ -72,7 +101,7 @@ def link(name: str, thing: Any, with_keys: bool) -> str:
     if thing in sections:
         text += f" See [its keys](keys.md#{sections[thing]})."
     elif with_keys and hasattr(thing, "model_fields"):
-        text = indent(LISTINGS["key_table"](thing), "  ").strip()
+        text = indent(LISTINGS["key_table"](thing, shared), "  ").strip()
     return f"\n- [`{name}`](../../../{file}): {text}"
 
 
@@ -86,9 +115,11 @@ def with_lists(markdown: str) -> str:
             things = {module.name: resolve_name(f"{path}.{module.name}") for module in iter_modules(things.__path__)}
         elif kind != "each of":
             things = {name if kind == "one:" else path: things}
-        return place[0].partition("\n")[0] + "".join(
-            link(key, thing, kind != "whole:") for key, thing in things.items()
-        )
+
+        shared = shared_meanings(things.values())
+        items = ["\n- " + indent(shared_table(shared), "  ").strip()] if shared else []
+        items += [link(key, thing, kind != "whole:", keys_with(shared, thing)) for key, thing in things.items()]
+        return place[0].partition("\n")[0] + "".join(items)
 
     return PLACE.sub(listed, markdown)
 

@@ -1,4 +1,4 @@
-"""Scenarios are refused for exactly those needs that `gossim list algorithms` shows."""
+"""Scenarios are refused for exactly those needs that `gossim list NAME` shows."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ import pytest
 import gossim
 from gossim import ScenarioError
 from support.algorithms import ALGORITHMS, READING, UNRELIABLE, on_a_ring
-from support.commands import ROOT
+from support.commands import ROOT, command
 from support.registry import ALGORITHMS as REGISTRY
 from support.scenarios import only_arm, scenario
-from support.shown import listed_needs
+from support.shown import listed_columns
 
 FAMILIES = {"alone", "synchronous", "local steps", "groups", "gossip", "server"}
 CRASH = {"faults": [{"name": "crash", "workers": [1], "at_s": 0.5, "back_after_s": 0.1, "parameters": "kept"}]}
@@ -61,15 +61,18 @@ def test_every_algorithm_belongs_to_a_known_family() -> None:
     assert {cls.family for cls in REGISTRY.values()} == FAMILIES
 
 
-def test_needs_are_listed_for_every_algorithm() -> None:
-    families, names, waits, wanted = listed_needs()
+def test_the_list_has_the_family_and_the_explanation_has_the_needs() -> None:
+    names, families, waits = listed_columns("algorithms")
     assert sorted(names) == sorted(REGISTRY)
-    assert set(families) - {""} == FAMILIES
-    shown = dict(zip(names, zip(waits, wanted, strict=True), strict=True))
-    assert shown["gosgd_push"] == ("nobody", "")
-    assert shown["ringmaster"] == ("the server", "a server")
-    all_of_it = "all workers up, every message, an undirected graph, a graph that does not change"
-    assert shown["extra"] == ("its neighbours", all_of_it)
+    assert set(families) == FAMILIES
+    assert waits[names.index("ringmaster")] == "the server"
+
+    explained = {name: " ".join(command("list", name)[1].split()) for name in ("gosgd_push", "ringmaster", "extra")}
+    assert "Needs:" not in explained["gosgd_push"]
+    assert "Needs: a server." in explained["ringmaster"]
+    assert (
+        "Needs: all workers up, every message, an undirected graph, a graph that does not change." in explained["extra"]
+    )
 
 
 def test_the_family_table_lists_every_algorithm():

@@ -53,4 +53,4 @@ def test_an_algorithm_without_them_is_listed_too(monkeypatch):
 
     monkeypatch.setattr("gossim.algorithms.ALGORITHMS", {"plain": Plain})
     assert "Do nothing." in command("list", "plain")[1]
-    assert "Do nothing." in command("list", "algorithms")[1]
+    assert "plain" in command("list", "algorithms")[1]

@@ -61,7 +61,7 @@ def test_a_score_has_that_of_the_own_models(dense):
 
 def test_a_bias_has_the_range_of_the_agreed_values():
     scenario = {"workers": 4, "repeats": 3, "until": {"steps": 100}, "problem": "average", "metric": "bias"}
-    results = gossim.run(scenario | {"arms": [{"name": "epidemic", "fanout": 1}]}, quiet=True)
+    results = gossim.run(scenario | {"arms": [{"name": "epidemic", "peers": 1}]}, quiet=True)
     finals = [results.values(seed=seed)[-1].mean() for seed in range(3)]
     (low, high), *_ = re.findall(r"^epidemic .* ([\d.]+) to ([\d.]+)", str(results), re.MULTILINE)
     assert (float(low), float(high)) == pytest.approx((min(finals), max(finals)), abs=1e-3)
@@ -97,7 +97,7 @@ def test_a_figure_of_one_panel_goes_into_the_given_axes():
 
     last = results.probes.query("arm == 'push'")["test_loss"].iloc[-1]
     assert any(line.get_ydata()[-1] == pytest.approx(last) for line in left.lines if len(line.get_ydata()))
-    assert [text.get_text() for text in left.get_legend().get_texts()] == ["push", "pull"]
+    assert [text.get_text().partition(":")[0] for text in left.get_legend().get_texts()] == ["push", "pull"]
     with pytest.raises(gossim.InputError, match="several panels"):
         results.plot("overview", ax=right)
     assert not right.lines

@@ -111,7 +111,7 @@ def crash():
     problem = {"model": {"name": "quadratic", "dim": 2, "optimum": {"distribution": "norm"}}}
     arms = {
         "push": ARMS["push"] | {"faults": [DISTURBANCES["crash"]["faults"][0] | {"parameters": "reset"}]},
-        "alone": {"algorithm": "sgd", "optimizer": {"learning_rate": 0.5}},
+        "alone": {"algorithm": "sgd", "optimizer": {"learning_rate": 0.2}},
     }
     problem["start"] = 30
     scenario = TRAINING | DISTURBANCES["crash"] | {"problem": problem, "arms": arms, "metric": "recovery_time_s"}
