@@ -109,7 +109,7 @@ def _steady_level(samples: Samples, span: Span, is_averaging: bool) -> float:
 
 
 def _first_time_within(samples: Samples, limit: float) -> float:
-    """Return the time of the first sample from which the mean over one step is at most `limit`, or infinity."""
+    """Return when the distance is at most `limit`, in the first step whose mean is too, or infinity."""
     time_s, steps, distance = samples
     step_s = (time_s[-1] - time_s[0]) / (steps[-1] - steps[0]) if steps[-1] > steps[0] else 0.0
     ends = np.maximum(np.searchsorted(time_s, time_s + step_s), np.arange(len(time_s)) + 1)
@@ -119,7 +119,9 @@ def _first_time_within(samples: Samples, limit: float) -> float:
         if len(confirming) < MIN_SAMPLES:
             break
         if distance[first:end].mean() <= limit and confirming.mean() <= limit:
-            return float(time_s[first])
+            # The step may begin before a sudden drop, while the distance is still at its peak.
+            within = first + np.argmax(distance[first:end] <= limit)
+            return float(time_s[within])
     return math.inf
 
 

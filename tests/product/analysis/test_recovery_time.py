@@ -82,8 +82,11 @@ def from_dense_probes(results, arm, seed, kind):
     steps = results.probes.query("arm == @arm and seed == @seed").set_index("time_s")["gradient_steps"][END_S:]
     step_s = 8 * (steps.index[-1] - END_S) / (steps.iloc[-1] - steps.iloc[0])
     limit = max(level, 0.1 * max(after.iloc[0], disturbed))
-    back = (time_s for time_s in after.index[:-20] if after[time_s : time_s + step_s].mean() <= limit)
-    return next(back, math.inf) - END_S
+    for time_s in after.index[:-20]:
+        step = after[time_s : time_s + step_s]
+        if step.mean() <= limit:
+            return step[step <= limit].index[0] - END_S
+    return math.inf
 
 
 def agree(sampled_s, dense_s):
@@ -92,11 +95,20 @@ def agree(sampled_s, dense_s):
     return sampled_s == dense_s or abs(sampled_s - dense_s) <= max(STEP_S, min(sampled_s, dense_s) / 5)
 
 
+# A worker that takes no steps falls behind only while the others still move towards the optimum.
+STILL_MOVING = {
+    "problem": {"model": {"name": "quadratic", "dim": 20, "gradient_noise": 0.3}, "start": 30},
+    "optimizer": {"learning_rate": 0.005},
+}
+
+
 @pytest.mark.system
 def test_nine_tasks_in_ten_agree_with_dense_probes():
     pairs = []
     for kind, sections in DISTURBANCES.items():
         scenario = TRAINING | sections | {"arms": ARMS, "repeats": 3}
+        if kind != "partition":
+            scenario |= STILL_MOVING
         dense = gossim.run(scenario | {"probe": {"every_s": STEP_S / 20}}, quiet=True, jobs=1)
         for task in gossim.run(scenario, quiet=True, jobs=1).disturbances.itertuples():
             pairs.append((task.recovery_time_s, from_dense_probes(dense, task.arm, task.seed, kind)))
@@ -108,10 +120,10 @@ def test_nine_tasks_in_ten_agree_with_dense_probes():
 @pytest.fixture(scope="module")
 def crash():
     """Workers that never communicate are as far apart after the crash as before, but worker 2 falls behind in push."""
-    problem = {"model": {"name": "quadratic", "dim": 2, "optimum": {"distribution": "norm"}}}
+    problem = {"model": {"name": "quadratic", "dim": 2, "condition_number": 1, "optimum": {"distribution": "norm"}}}
     arms = {
         "push": ARMS["push"] | {"faults": [DISTURBANCES["crash"]["faults"][0] | {"parameters": "reset"}]},
-        "alone": {"algorithm": "sgd", "optimizer": {"learning_rate": 0.2}},
+        "alone": {"algorithm": "sgd", "optimizer": {"learning_rate": 0.5}},
     }
     problem["start"] = 30
     scenario = TRAINING | DISTURBANCES["crash"] | {"problem": problem, "arms": arms, "metric": "recovery_time_s"}
