@@ -142,7 +142,9 @@ def test_the_next_disturbance_or_the_end_makes_a_miss():
     partitions = [{"from_s": start_s, "until_s": start_s + 2, "groups": HALVES} for start_s in (2, 4.01)]
     scenario = TRAINING | {"network": {"latency_s": 0.005, "partitions": partitions}, "until": {"time_s": 6.05}}
     scenario |= {"problem": "average", "optimizer": None, "arms": {"rounds": ARMS["rounds"]}}
-    assert list(gossim.run(scenario, quiet=True).disturbances["recovery_time_s"]) == [math.inf, math.inf]
+    results = gossim.run(scenario, quiet=True)
+    assert list(results.disturbances["recovery_time_s"]) == [math.inf, math.inf]
+    assert " > 0.01 s\n" in str(results)
 
 
 def test_averaging_that_had_agreed_is_not_disturbed():
