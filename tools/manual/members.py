@@ -24,11 +24,11 @@ from typing import Any
 from pydantic import BaseModel
 
 from gossim.base.validation.describe import describe_key, key_meaning, keys
-from gossim.base.validation.shared_keys import SHARED_KEYS
 from gossim.cli.catalogue import scenario_sections
 
 ROOT = Path(__file__).resolve().parents[2]
 LISTINGS = runpy.run_path(str(Path(__file__).with_name("listings.py")))  # hooks have no package
+MIN_SHARING = 3
 SHARED_INTRODUCTION = "Several entries have these **shared keys**. Each entry gives its own default."
 PLACE = re.compile(r"^<!-- (each of|each file of|one:|whole:) (.+?)(?: as (.+))? -->(?:\n+[- ] .*)*$", re.MULTILINE)
 
@@ -40,17 +40,26 @@ def entry(name: str, path: str, level: int, options: str = "") -> str:
 '''
 
 
+def meanings_of(thing: Any) -> dict[str, str]:
+    """Return the meaning of each key of an entry."""
+    if not (isinstance(thing, type) and issubclass(thing, BaseModel)):
+        return {}
+    return {key: key_meaning(thing, key) for key in keys(thing)}
+
+
 def shared_meanings(things: Iterable[Any]) -> dict[str, str]:
     """Return the meaning of each key that several entries of a registry share, so that a page explains it once."""
-    counts = Counter(key for thing in things for key in keys_with(SHARED_KEYS, thing))
-    return {key: text for key, text in SHARED_KEYS.items() if counts[key] > 1}
+    counts = Counter(pair for thing in things for pair in meanings_of(thing).items())
+    shared: dict[str, str] = {}
+    for (key, text), count in counts.most_common():
+        if count >= MIN_SHARING:
+            shared.setdefault(key, text)
+    return shared
 
 
 def keys_with(meanings: dict[str, str], thing: Any) -> list[str]:
     """Return the keys of an entry that have these meanings."""
-    if not (isinstance(thing, type) and issubclass(thing, BaseModel)):
-        return []
-    return [key for key in keys(thing) if key_meaning(thing, key) == meanings.get(key)]
+    return [key for key, text in meanings_of(thing).items() if text == meanings.get(key)]
 
 
 def shared_table(meanings: dict[str, str]) -> str:
