@@ -12,10 +12,16 @@ from ..base.validation.violations import one_line
 from ..scenario.arm import Arm
 from ..scenario.assumed import assumed_hyperparameters
 from ..scenario.controls.synchronous import parsed_algorithm
-from ..scenario.controls.timeouts import HEARTBEAT, Timeouts, harmless_timeout_s, loses_all_workers
+from ..scenario.controls.timeouts import (
+    HEARTBEAT,
+    Timeouts,
+    harmless_timeout_s,
+    loses_all_workers,
+    steps_in_round,
+    with_steady_links,
+)
 from ..scenario.overrides import ScenarioDict, get_path, plain_copy, set_path, with_values
 from ..scenario.scenario import Scenario
-from ..timing.state.recipe import Recipe
 
 
 def remedy(data: Mapping[str, Any], arguments: Sequence[str]) -> str | None:
@@ -94,13 +100,4 @@ def _timeout_s(arm: Arm) -> float | None:
     reply_s = timeouts.of_reply_s(arm.algorithm)
     if not (reply_s or arm.unfit()):
         return None
-    steps = _steps_in_round(arm)
-    return harmless_timeout_s(arm, reply_s or timeouts.of_round_s(steps), steps)
-
-
-def _steps_in_round(arm: Arm) -> int:
-    """Return the most steps that a worker takes between two exchanges. A period in epochs depends on its data."""
-    recipe = Recipe(arm, arm.algorithm, 0)
-    algorithms = map(recipe.algorithm_of, range(arm.workers))
-    counts = [getattr(algorithm, key, 1) for algorithm in algorithms for key in ("period", "local_steps")]
-    return max(count if isinstance(count, int) else 1 for count in counts)
+    return harmless_timeout_s(with_steady_links(arm), reply_s or timeouts.of_round_s(steps_in_round(arm)))

@@ -14,6 +14,7 @@ from ..base.formatting import round_significant
 from ..base.limits import LAB_WORKERS
 from ..cluster.collectives.standard import Collective
 from ..scenario.arm import Arm
+from ..scenario.controls.timeouts import harmless_timeout_s
 from ..scenario.derived import message_bytes
 from ..scenario.overrides import WORKER_RULES, ScenarioDict, get_path, merged_arm, set_path, with_absolute_indices
 from ..scenario.scenario import Scenario
@@ -27,7 +28,7 @@ SLOWDOWN = 5
 """The factor by which a click slows a worker down."""
 
 TIMEOUT_SHARE = 0.1
-"""If an algorithm needs a timeout, it gets the longest round trip plus this fraction of the time between two probes."""
+"""If an algorithm needs a timeout, it gets at least a round trip plus this fraction of the time between two probes."""
 
 
 class Experiment(NamedTuple):
@@ -74,8 +75,7 @@ def experiment_of(
                 raise
         margin_s = round_significant(TIMEOUT_SHARE * (arm.probe.max_every_s or arm.probe.every_s), 1)
         algorithm["timeout_s"] = margin_s  # without any, the scenario cannot be parsed
-        round_trip_s = _longest_round_trip_s(Scenario.parse(data, SOURCE))
-        algorithm["timeout_s"] = round_significant(round_trip_s + margin_s, 3)
+        algorithm["timeout_s"] = _timeout_s(Scenario.parse(data, SOURCE), request.clicks, margin_s)
         notes.append(f"A worker goes on without a missing message after {algorithm['timeout_s']:g} s.")
         return Experiment(Scenario.parse(data, SOURCE), notes)
 
@@ -158,11 +158,19 @@ def _may_lack_timeout(data: ScenarioDict, arm: Arm) -> bool:
     return has_outages and getattr(arm.algorithm, "timeout_s", 0) is None
 
 
-def _longest_round_trip_s(scenario: Scenario) -> float:
-    """Return how long a reply can take if all workers share its link. A shorter timeout would expire before a click."""
+def _timeout_s(scenario: Scenario, clicks: Sequence[Click], margin_s: float) -> float:
+    """Return a timeout that does not expire before a click, and that no further click changes."""
     (arm,) = scenario.arms.values()
+    stated = len(arm.compute.stragglers) - sum(click.kind == "slow" for click in clicks)
+    compute = arm.compute.model_copy(update={"stragglers": arm.compute.stragglers[:stated]})
+    shortest_s = round_significant(_longest_round_trip_s(arm, scenario.seed) + margin_s, 3)
+    return harmless_timeout_s(arm.model_copy(update={"compute": compute}), shortest_s)
+
+
+def _longest_round_trip_s(arm: Arm, seed: int) -> float:
+    """Return how long a reply can take if all workers share its link."""
     size_bytes = message_bytes(arm)
-    network = World(arm, arm.algorithm, scenario.seed, size_bytes, with_gradients=False).network
+    network = World(arm, arm.algorithm, seed, size_bytes, with_gradients=False).network
 
     one_way_s = 0.0
     for link in permutations(range(arm.nodes), 2):

@@ -1,6 +1,6 @@
 """The timeouts that gossim proposes for an unreliable cluster, and how quickly its rivals detect a failure.
 
-The controls, the map, the ranking and the hint for a rejected scenario all follow these rules.
+The controls, the map, the ranking, the playground and the hint for a rejected scenario all follow these rules.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from ...base.formatting import round_significant
 from ...cluster.durations import Distribution
 from ...cluster.faults import Churn, Crash, Failures
 from ...cluster.network.over_time import LatencyOverTime
+from ...timing.state.recipe import Recipe
 from ..arm import Arm
 from ..estimates.average_cost import average_over_links
 from ..estimates.cost import mean_gradient_s, run_length
@@ -96,19 +97,28 @@ def with_steady_links(arm: Arm) -> Arm:
     return arm.model_copy(update={"network": network.model_copy(update=steady)})
 
 
-def harmless_timeout_s(arm: Arm, shortest_s: float, steps_in_round: int) -> float:
-    """Double a timeout until it changes nothing in a short simulation without failures, loss and jitter.
+def steps_in_round(arm: Arm) -> int:
+    """Return the most steps that a worker takes between two exchanges. A period in epochs depends on its data."""
+    recipe = Recipe(arm, arm.algorithm, 0)
+    algorithms = map(recipe.algorithm_of, range(arm.workers))
+    counts = [getattr(algorithm, key, 1) for algorithm in algorithms for key in ("period", "local_steps")]
+    return max(count if isinstance(count, int) else 1 for count in counts)
 
-    The arm's algorithm has no timeout yet. One that reads values cannot be timed, and keeps `shortest_s`.
+
+def harmless_timeout_s(arm: Arm, shortest_s: float) -> float:
+    """Double a timeout until it changes nothing in a short simulation without failures, loss and partitions.
+
+    An algorithm that reads values cannot be timed, and keeps `shortest_s`.
     """
     if arm.algorithm.reads_values():
         return shortest_s
-    healthy = with_steady_links(arm).model_copy(update={"faults": (), "restart": None})
-    steps = max(SAMPLE_STEPS, ROUNDS * steps_in_round * arm.workers)
+    network = arm.network and arm.network.model_copy(update={"loss": None, "partitions": ()})
+    healthy = arm.model_copy(update={"network": network, "faults": (), "restart": None})
+    steps = max(SAMPLE_STEPS, ROUNDS * steps_in_round(arm) * arm.workers)
 
-    def outcome(timeout_s: float | None) -> tuple[int, ...]:
+    def outcome(timeout_s: float | None) -> tuple[object, ...]:
         world = timing_of(healthy, arm.algorithm.model_copy(update={"timeout_s": timeout_s}), steps)
-        return world.clock.now, world.network.messages_sent, world.context.updates.discarded
+        return world.clock.now, world.network.messages_sent, world.context.updates.discarded, world.staleness()
 
     expected = outcome(None)
     candidates = (round_significant(shortest_s * 2**doublings, 2) for doublings in range(MAX_DOUBLINGS))

@@ -60,6 +60,26 @@ def test_a_click_leaves_the_past_unchanged(lesson: str) -> None:
     assert plain != clicked
 
 
+@pytest.mark.parametrize("algorithm", ["adpsgd", "dpsgd", "sgp", {"name": "gossip_pga", "period": 4}, "allreduce"])
+@pytest.mark.parametrize("click", [CLICKS[2], CLICKS[3] | {"from_s": 4}], ids=["stop", "cut"])
+def test_the_timeout_that_a_click_adds_outlasts_stragglers_and_jitter(algorithm, click) -> None:
+    settings = {
+        "workers": 6,
+        "until": {"time_s": 6},
+        "problem": {"model": {"name": "quadratic", "dim": 2, "gradient_noise": 1}},
+        "optimizer": {"learning_rate": 0.05},
+        "compute": {"time_s": 0.1, "stragglers": [{"workers": [2], "factor": 7}]},
+        "network": {"latency_s": 0.01, "jitter_s": {"distribution": "expon", "scale": 0.05}},
+        "probe": {"every_s": 0.5},
+        "arms": [algorithm],
+    }
+    scenario = gossim.Scenario.parse(settings)
+    plain, clicked = (in_lab(scenario, clicks=clicks)["trace"]["probes"] for clicks in ([], [click]))
+    for column in plain:
+        assert plain[column][:8] == clicked[column][:8]
+    assert plain != clicked
+
+
 def test_every_event_conserves_the_weight_and_the_weighted_sum() -> None:
     trace = traced("push_sum", values={"duration": "20", "loss": "0.2", "latency": "0.5"}, clicks=CLICKS)
     np.testing.assert_allclose(alpha_sums(trace), 1, atol=1e-14)
