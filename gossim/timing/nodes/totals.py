@@ -29,15 +29,16 @@ def summarize(
 ) -> Summary:
     """Return a plain record of the simulation up to the current time. The last three arguments are fields of it."""
     network = context.network
+    count = context.settings.workers  # in lockstep, one worker stands for all
     kinds: tuple[ActivityKind, ...] = ("computing", "waiting", "sending", "down")
     staleness_steps, staleness_s = total(network.exchanges.values()).staleness()
     unread = (message for worker in workers if worker.finished for message in worker.mailbox)
     has_versions = any(server.version for server in servers)
-    uplinks, downlinks = node_links(network, len(workers) + len(servers))
+    uplinks, downlinks = node_links(network, count + len(servers))
 
     return Summary(
         duration_s=context.clock.now_s,
-        workers=len(workers),
+        workers=count,
         gradient_steps=context.steps.taken,
         messages_sent=network.messages_sent,
         messages_lost=network.messages_lost,
@@ -47,10 +48,10 @@ def summarize(
         pairs=list(pair_traffic(network)),
         uplinks=uplinks,
         downlinks=downlinks,
-        other_links=list(other_links(network, len(workers))),
+        other_links=list(other_links(network, count)),
         timeline=context.timeline.columns(),
         logs=context.logs.columns(),
-        discarded=context.updates.summary(network.exchanges, len(workers)),
+        discarded=context.updates.summary(network.exchanges, count),
         discarded_gradients=_discarded_gradients(context, workers),
         waits=waits,
         stranded_weight=float(sum(message.alpha or 0 for message in unread) * network.unit),
