@@ -8,6 +8,7 @@ import torch
 
 from ..base.process.global_rng import GLOBAL_RNG_LOCK
 from .build import build
+from .footprint import footprints_unchanged
 from .partition import IID
 from .problem import Problem
 from .settings import Evaluate, ProblemSettings
@@ -38,7 +39,7 @@ def small_problem(settings: ProblemSettings) -> ProblemSettings:
 
 def first_step(settings: ProblemSettings, workers: int, dtype: str) -> str | None:
     """Return the scores of a `small_problem` as text, or None if computing them again gives others."""
-    with GLOBAL_RNG_LOCK, one_thread():
+    with GLOBAL_RNG_LOCK, one_thread(), footprints_unchanged():
         problem = build(settings, workers, 0, dtype, torch.device("cpu"))
         first = _scores(problem)
         return first if are_same(first, _scores(problem)) else None

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import NamedTuple
 
 from ..base.process.call_cache import call_cache
@@ -22,13 +24,27 @@ class Footprint(NamedTuple):
     evaluation: int = 0
 
 
+def _recorded() -> dict[tuple[ModelSpec, tuple[int, ...]], Footprint]:
+    recorded: dict[tuple[ModelSpec, tuple[int, ...]], Footprint] = call_cache().setdefault(Footprint, {})
+    return recorded
+
+
+@contextmanager
+def footprints_unchanged() -> Iterator[None]:
+    """Forget the footprints of the problems that are built meanwhile, because they are not those of the run."""
+    before = dict(_recorded())
+    try:
+        yield
+    finally:
+        call_cache()[Footprint] = before
+
+
 def record_footprint(spec: ModelSpec, shape: tuple[int, ...], footprint: Footprint) -> None:
     """Remember the footprint of a model for samples of this shape, until the current call ends."""
-    call_cache()["footprint", spec, shape] = footprint
+    _recorded()[spec, shape] = footprint
 
 
 def footprint_of(spec: ModelSpec, shape: tuple[int, ...], classes: int) -> Footprint:
     """Return the footprint of a model. That of a custom model is zero until a problem has been built with it."""
     declared = Footprint(activations=spec.activations(shape, classes))
-    footprint: Footprint = call_cache().get(("footprint", spec, shape), declared)
-    return footprint
+    return _recorded().get((spec, shape), declared)
