@@ -1,8 +1,8 @@
 """Run the experiment "Do we need asynchronous SGD?" and print its two tables.
 
 The first table has the time ratios that arXiv:2602.03802 derives for fixed compute times. The second has the
-simulated seconds to the target. For each regime of compute times, the learning rate of every arm of
-scenarios/synchronous_or_not.yaml is tuned on three trial seeds, and the arm then runs with it on five other seeds.
+simulated seconds to the target, with the final average. For each regime of compute times, the learning rate of every
+arm of scenarios/synchronous_or_not.yaml is tuned on three trial seeds, and the arm then runs with it on five others.
 
 Limitations: the data are IID, buffer sizes are not tuned, and the grid of learning rates is coarse.
 Five seeds cannot resolve differences below about 30%. Gossip is evaluated on the mean of the workers'
@@ -84,7 +84,7 @@ def main(
             continue
         scenario = base.override(slowed(factors, **changes))
         tuned = gossim.tune(scenario, {"optimizer.learning_rate": RATES}, seeds=3, quiet=True)
-        seconds = per_seed(tuned.results).set_index("arm")["time_to_target_s"]
+        seconds = per_seed(tuned.results).set_index("arm")["time_to_model_s"]
         cells = []
         for arm in base.arms:
             times, rate = seconds.loc[arm], tuned.chosen[arm]["optimizer.learning_rate"]

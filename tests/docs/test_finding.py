@@ -67,7 +67,7 @@ def test_only_on_rural_5g_gossip_wins_against_all_reduce_and_local_sgd_and_there
     wins = (speedups[["plain all-reduce", "synchronous", "local SGD"]] >= LEAD).all(axis="columns")
     assert list(wins[wins].index) == ["rural 5G"]
     assert speedups.loc["rural 5G", "accumulating rennala"] < 1 / LEAD
-    assert round(1 / speedups.loc["rural 5G", "server without waiting"], 1) == 2.2
+    assert round(1 / speedups.loc["rural 5G", "server without waiting"], 1) == 2.3
 
 
 def test_more_momentum_turns_two_losses_into_ties_with_the_same_all_reduce():
