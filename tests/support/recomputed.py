@@ -10,6 +10,8 @@ from scipy import stats
 
 ACTIVITIES = ["computing", "waiting", "sending", "down"]
 
+SCORED_PARTS = ("train_", "test_", "suboptimality")
+
 NUMBER = r"-?\d[\d,]*(?:\.\d+)?(?:e-\d+)?"
 
 
@@ -51,6 +53,7 @@ class Stored:
         task["idle_share"] = 1 - spent_s["computing_s"] / spent_s.sum()
         own_models = entry.get("final_own_models", task)  # equal models are not scored again
         task["own_loss"] = own_models["test_loss"]
+        task |= {f"own_{name}": score for name, score in own_models.items() if name.startswith(SCORED_PARTS)}
         task["own_models"] = own_models.get("workers", self.scenario["workers"])
         task["mean_consensus_distance"] = (probes["mean_consensus_distance"] * shares_of_time).sum()
         weights = entry.get("mean_weights", {})

@@ -14,7 +14,7 @@ from ...scenario.controls.names import CONTROLS
 from ...scenario.scenario import Scenario
 from ..comparisons.comparison import Comparison
 from ..measures.diagnosis import OVERLOADED
-from ..measures.records import Finding, Problem
+from ..measures.records import Problem
 
 ABOUT_THE_RATE = ("target_not_held", "collapsed", "learned_nothing", "diverged")
 """The kinds of findings that another learning rate may cure."""
@@ -23,10 +23,10 @@ LONG_WAITING = 1 / 3
 """From this share of its time on, the waiting of synchronous SGD is named as the reason for controls."""
 
 
-def tune_command(scenario: Scenario, findings: Sequence[Problem | Finding], directory: str) -> str | None:
+def tune_command(scenario: Scenario, problems: Sequence[Problem], directory: str) -> str | None:
     """Return the command that tunes the run in `directory`, if an arm has a bad loss, and no evident cause of it."""
-    overloaded = {finding.arm for finding in findings if finding.kind == OVERLOADED}
-    with_bad_loss = {finding.arm for finding in findings if finding.kind in ABOUT_THE_RATE}
+    overloaded = {problem.arm for problem in problems if problem.kind == OVERLOADED or problem.strained_link}
+    with_bad_loss = {problem.arm for problem in problems if problem.kind in ABOUT_THE_RATE}
     diagnosed = [scenario.arms[name] for name in with_bad_loss - overloaded]
     if all(arm.has_byzantine_workers for arm in diagnosed):
         return None

@@ -11,9 +11,7 @@ from ...analysis.measures.logged import logged_name
 from ...analysis.measures.run import MeasuredRun
 from ...analysis.measures.summary import APPENDED, final_columns, spent_columns
 from ...analysis.measures.throughput import THROUGHPUT, USEFUL_THROUGHPUT
-from ...base.files.atomic import (
-    atomic_path,
-)
+from ...base.files.atomic import atomic_path
 from ...scenario.scenario import Scenario
 from ...scenario.sweep import Sweep
 from ...timing.settings.measure_names import MEAN_DISTANCE
@@ -26,7 +24,7 @@ def point_rows(scenario: Scenario, run: MeasuredRun | None) -> list[dict[str, An
         rows["status"] = "failed"
     else:
         status = run.tasks[["arm", "seed", "status"]]
-        rows = rows.merge(status, how="left").fillna({"status": "failed"}).merge(run.by_seed, how="left")
+        rows = rows.merge(status, how="left").fillna({"status": "failed"}).merge(run.with_own_scores(), how="left")
         if not scenario.has_restarts and USEFUL_THROUGHPUT not in rows:  # other points of the sweep may have restarts
             rows[USEFUL_THROUGHPUT] = rows[THROUGHPUT]
     return list(rows.to_dict("records"))
@@ -61,6 +59,8 @@ def sweep_table(sweep: Sweep, rows: dict[str, list[dict[str, Any]]]) -> pd.DataF
     if any(point.scenario.has_restarts for point in sweep.points):
         optional.append(USEFUL_THROUGHPUT)
     measures += [name for name in optional if probed and name not in measures and all(name in row for row in probed)]
+    own_scores = dict.fromkeys(f"own_{name}" for point in sweep.points for name in point.scenario.measured)
+    measures += [name for name in own_scores if name in columns and name not in measures]
     measures += sorted(column for column in columns if logged_name(column) is not None)
     measures += [name for name in APPENDED if name in columns and name not in measures]
 

@@ -107,7 +107,9 @@ def test_each_value_is_compared_with_the_previous_one(is_sweep):
         logs, ratio = np.log(seeds[higher] / seeds[1]), medians[higher] / medians[1]
         margin = stats.t.ppf(1 - 0.04 / 2 / 2, 4) * logs.sem()  # two comparisons share 4%
         interval = np.exp(np.sort([logs.mean(), np.log(ratio)]) + np.array([-margin, margin]))
-        assert_shows(found(rf" {value} \S+ \S+× .*?\)", screen), [value, medians[value], ratio, direction, *interval])
+        row = found(rf" {value} \S+ \S+ \S+ \S+× .*?\)", screen).split()
+        del row[2:4]  # the distances of the straggler and of the others
+        assert_shows(" ".join(row), [value, medians[value], ratio, direction, *interval])
 
     shares = 100 * tasks.groupby(PROBABILITY)["mean_alpha_in_flight"].median()
     assert_shows(found(r"in flight held .*?\)", screen), [shares[1], 1])
@@ -210,7 +212,7 @@ def test_a_divergence_gives_all_reduce_no_weights():
 
 def test_a_difference_among_ratios_is_labelled():
     screen = run({"workers": [1, 2, 4]}, arms=PUSH, repeats=5).with_metric(DISTANCE)
-    found(r" 2 \S+ \S+ higher \(diff\. ", screen)
+    found(r" 2 \S+ \S+ \S+ higher \(diff\. ", screen)
 
 
 def results_of(command, grid, **changes):
@@ -241,10 +243,13 @@ def test_tuned_arms_and_controls_give_their_learning_rates():
 
 
 @pytest.mark.parametrize("command", ["varied", "sweep"])
-def test_a_far_worker_is_named_at_the_value_where_it_is_furthest(command):
+def test_a_column_replaces_the_sentence_on_a_far_straggler(command):
     results = results_of(command, {FACTOR: [1, 20]}, workers=6, arms=["gosgd_pull"], repeats=3)
-    found(r"Worker 0 is on average \S+ as far .* with straggler factor 20", results.with_metric(DISTANCE))
-    assert "as far" not in str(results.with_metric("test_loss"))
+    screen = results.with_metric(DISTANCE)
+    _, mean, slow, others = map(float, found(r" 20 \S+ \S+ \S+", screen).split())
+    assert slow > 2 * others
+    assert mean == pytest.approx((slow + 5 * others) / 6, rel=0.02)
+    assert "as far" not in str(screen) + str(results.with_metric("test_loss"))
 
 
 @pytest.mark.parametrize("command", ["varied", "sweep"])

@@ -58,7 +58,7 @@ def test_the_six_lines_say_that_the_ring_is_faster():
 
 
 def test_arms_at_their_floors_tie_with_any_number_of_seeds():
-    results = run(SIX_LINES | {"repeats": 4})
+    results = run(SIX_LINES | {"repeats": 4, "dtype": "float32"})
     standings = results.standings("star")
     assert standings.loc["ring", "median"] > standings.loc["star", "median"]
     assert list(standings.index) == ["ring", "star"]
@@ -79,7 +79,7 @@ CHAIN = {"algorithm": "dpsgd", "topology": "chain"}
 
 
 def test_the_floor_rises_with_the_values():
-    large = {"problem": {"model": {"name": "average", "values": {"linspace": [1000, 1100]}}}}
+    large = {"problem": {"model": {"name": "average", "values": {"linspace": [1000, 1100]}}}, "dtype": "float32"}
     assert "both converge up to rounding errors" in screen(run(SIX_LINES | large).with_metric("mean_error"))
 
 

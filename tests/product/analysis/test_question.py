@@ -85,6 +85,17 @@ def test_an_edit_of_the_question_is_stored_and_repeats_nothing(folder):
     assert not Path("out/earlier").exists()
 
 
+def test_a_question_that_was_edited_in_the_stored_scenario_removes_the_report(folder):
+    with only("loss"):
+        gossim.run(TIMING, "out", figures=False, quiet=True).report("out/report.html")
+    stored = Path("out/scenario.yaml")
+    last_arm = list(gossim.load(stored).arms)[-1]
+    stored.write_text(f"{stored.read_text()}baseline: {last_arm}\n")
+
+    gossim.run(stored, "out", figures=False, quiet=True)
+    assert not Path("out/report.html").exists()
+
+
 def test_an_unfinished_run_resumes_with_another_question(folder):
     with pytest.raises(KeyboardInterrupt):
         gossim.run(TIMING | {"metric": "idle_share"}, "out", progress=Stopped(1))
@@ -221,8 +232,10 @@ def test_the_table_of_a_disturbance_has_the_named_measure():
     results = gossim.run(scenario, quiet=True)
 
     heaviest = results.workers.groupby("time_s")["alpha"].max()
-    assert "largest α arm before during at 1 s at 3 s" in screen(results)
-    assert list(map(float, rows_of(results, "gosgd_push")[0][-2:])) == pytest.approx(list(heaviest[[1, 3]]), rel=0.005)
+    assert "largest α recovery arm before during at 1 s at 3 s time" in screen(results)
+    assert list(map(float, rows_of(results, "gosgd_push")[0][-4:-2])) == pytest.approx(
+        list(heaviest[[1, 3]]), rel=0.005
+    )
 
 
 def test_a_column_has_the_wrong_values_of_several_arms():

@@ -152,3 +152,14 @@ def test_an_arm_that_agrees_exactly_leaves_the_axis_logarithmic() -> None:
     assert axes.get_yscale() == "log"
     (line,) = (line for line in axes.get_lines() if line.get_label().endswith("exact: reaches 0 at 5 steps"))
     assert list(line.get_xdata()) == [0, 1, 2, 3, 4]
+
+
+def test_a_row_of_the_heat_map_has_the_largest_distance_of_its_workers() -> None:
+    values = np.random.default_rng(0).normal(size=300)
+    problem = {"model": {"name": "average", "values": values.tolist()}}
+    settings = {"workers": 300, "topology": "ring", "until": {"steps": 3}, "problem": problem, "arms": ["dpsgd"]}
+    axes = gossim.run(settings, quiet=True).plot("worker_distances").axes[0]
+
+    assert axes.get_ylabel() == "worker, largest of 2"
+    at_the_start = np.asarray(axes.collections[0].get_array())[:, 0]
+    assert at_the_start == pytest.approx(np.abs(values - values.mean()).reshape(150, 2).max(axis=1))

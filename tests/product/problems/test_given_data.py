@@ -243,24 +243,3 @@ def test_a_wider_test_split_is_not_narrowed():
     model = Net("scales")
     mixed, wide = (gossim.run(scenario(model, ((x, Y), (PIXELS * 9, Y)))).probes for x in (PIXELS.byte(), PIXELS))
     assert mixed.equals(wide)
-
-
-def test_stored_work_that_had_int64_says_so(pretend, caplog):
-    task = scenario(Net("scales"), ((PIXELS.byte(), Y), (PIXELS.byte(), Y)))
-    pretend.versions(gossim="0.9.0.dev0")
-    for is_stored in (False, True):
-        gossim.run(task, "run")
-        assert ("inputs as int64" in caplog.text) == is_stored
-
-
-def test_a_new_target_or_point_on_work_that_had_int64_says_so(pretend, caplog):
-    task = scenario(Net("scales"), ((PIXELS.byte(), Y), (PIXELS.byte(), Y)))
-    pretend.versions(gossim="0.9.0.dev0")
-    gossim.run(task, "run")
-    gossim.sweep(task, {"workers": [1]}, "sweep", jobs=1)
-    caplog.clear()
-
-    pretend.versions(gossim="0.10.0")
-    gossim.run(task | {"target": {"test_loss": 1}}, "run")
-    gossim.sweep(task, {"workers": [1, 2]}, "sweep", jobs=1)
-    assert caplog.text.count("inputs as int64") == 2

@@ -458,7 +458,8 @@ def test_fast_workers_that_outrun_their_scheduler_are_reported(caplog):
     for progress in ("run", "own"):
         section = {"name": described["optimizer"], "progress": progress}
         gossim.run(described | {"optimizer": section, "arms": ["allreduce", "sgd"]})
-        assert ("far apart in the learning-rate schedule" in caplog.text) == (progress == "own")
+        assert ("took more than 8 steps" in caplog.text) == (progress == "own")
+    caplog.clear()
     gossim.run(described | {"arms": [{"name": "allreduce", "backup": 2}]})
     assert "took more than 8 steps" in caplog.text
 

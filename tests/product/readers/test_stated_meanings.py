@@ -27,6 +27,7 @@ def latencies(text, **keys):
         ("rtt_ms,a,b\na,0,100\nb,100,0\n", {"factor": 0.5}, (0.05, 0.05)),
         ("rtt_ms,a,b\na,0,100\nb,100,0\n", {"factor": 1}, (0.1, 0.1)),
         ("dst/src,a,b\na,0,1ms\nb,100ms,0\n", {}, (0.1, 0.001)),
+        ("dst\\src,a,b\na,0,1ms\nb,100ms,0\n", {}, (0.1, 0.001)),
         ("src/dst,a,b\na,0,1ms\nb,100ms,0\n", {}, (0.001, 0.1)),
     ],
 )
@@ -34,13 +35,18 @@ def test_the_header_of_a_matrix(text, keys, expected, folder):
     assert latencies(text, **keys) == pytest.approx(expected)
 
 
-def imported(header, row):
+def imported(header, row, *options):
     Path("log.csv").write_text("\n".join([header, *map(row, range(1, 21))]))
-    return command("import", "log", "log.csv", "--out", "steps.csv")
+    return command("import", "log", "log.csv", "--out", "steps.csv", *options)
 
 
 def test_logged_communication_is_subtracted_from_timestamps(folder):
     imported("step,timestamp,comm_time_s", lambda step: f"{step},{1_700_000_000 + step / 2},0.3")
+    assert pd.read_csv("steps.csv")["seconds"].mean() == pytest.approx(0.2)
+
+
+def test_logged_communication_is_shared_among_the_steps_of_a_row(folder):
+    imported("step_time_s,comm_time_s", lambda _: "5,3", "--steps-per-row", "10")
     assert pd.read_csv("steps.csv")["seconds"].mean() == pytest.approx(0.2)
 
 

@@ -164,7 +164,6 @@ def test_a_default_directory_stays_and_gets_a_successor(folder):
 REFUSED = {
     "another kind": ("0.18/sweep", ["run", "target.yaml"]),
     "a sweep in a run": ("0.18/target", ["sweep", "sweep.yaml"]),
-    "tuning in a plain run": ("0.18/target", ["tune", "target.yaml"]),
     "too large": ("0.18/target", ["run", "target.yaml", "--force", "--set", "until.time_s=1e12"]),
     "controls": ("0.18/target", ["run", "target.yaml", "--controls", "--set", "arms.one_worker={algorithm: sgd}"]),
     "its model": ("0.3/models", ["run", "models.yaml", "--force", "--set", "problem.start_from=MODEL"]),

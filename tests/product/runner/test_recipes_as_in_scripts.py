@@ -31,16 +31,11 @@ class OnVectors(gossim.Algorithm):
 
 @pytest.mark.parametrize("algorithm", ["sgd", OnVectors])
 def test_the_nth_step_of_the_run_has_the_position_n_over_m(algorithm, caplog):
-    results = gossim.run(UNEVEN | {"optimizer": LINEAR | {"progress": "run"}, "arms": {"a": algorithm}})
+    results = gossim.run(UNEVEN | {"optimizer": LINEAR, "arms": {"a": algorithm}})
     gradients = results.weights("a").gradients.dropna(subset="used_s").sort_values(["used_s", "worker"])
     np.testing.assert_allclose(4 * gradients["eta_a"], 0.1 * (1 - np.arange(80) // 4 / 20))
     np.testing.assert_allclose(gradients["a"], 1 / 4)
     assert "schedule" not in caplog.text
-
-
-def test_own_steps_remain_the_default_with_a_warning(caplog):
-    gossim.run(UNEVEN | {"optimizer": LINEAR, "arms": ["sgd"]})
-    assert "set `optimizer.progress: run`" in caplog.text
 
 
 class InRounds(gossim.Algorithm):

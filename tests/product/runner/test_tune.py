@@ -152,7 +152,7 @@ def test_no_arm_is_tuned_by_a_loss_that_the_values_change() -> None:
     with pytest.raises(InputError, match="metric = train_loss: is not comparable across trials"):
         tune(scenario(problem=problem), over)
     goal = {"test_accuracy": 0.9}
-    with pytest.raises(InputError, match="metric = time_to_target_s: if no trial reaches the target, train_loss"):
+    with pytest.raises(InputError, match="metric = time_to_model_s: if no trial reaches the target, validation_loss"):
         tune(scenario(problem=problem, target=goal), over)
     with pytest.raises(InputError, match="own:focal.*cannot be imported"):  # the metric is accepted
         tune(scenario(problem=problem, target=goal), over, metric="test_accuracy")

@@ -205,7 +205,7 @@ def test_short_forms_equal_the_long_ones():
     long = short | {
         "compute": {"time_s": 1},
         "network": {"latency_s": 0, "bandwidth_bytes_per_s": None},
-        "probe": {"every_s": 10},
+        "probe": {"every_s": 10, "thin_after": 256},
         "arms": {
             "dpsgd": {"algorithm": "dpsgd"},
             "Mine": {"algorithm": {"name": f"{__name__}:Mine", "period": 2}},

@@ -403,7 +403,7 @@ def test_the_disk_fills_while_figures_are_drawn(where, tmp_path, pretend):
     for name in ("python", "command"):
         manifest = Results.open(tmp_path / name).manifest
         assert manifest["status"] == "failed"
-        assert "the tables are complete" in manifest["error"]
+        assert "`gossim plot` draws them from the tables" in manifest["error"]
         assert [entry["status"] for entry in manifest["runs"]] == ["complete"] * 2
     pretend.undo()
     with only("loss"):

@@ -28,7 +28,7 @@ class Names(NamedTuple):
 
 
 MEASURES = {
-    TIME: Names("reache[sd]|time to", "time to target", "seconds to"),
+    TIME: Names("reache[sd]|time to", "time to (?:target|model)", "seconds to"),
     AVERAGING_TIME: Names("initial RMS error|averaging time", "averaging time", "mean squared"),
     "test_loss": Names("test loss", "test loss", "test loss"),
     "test_accuracy": Names("test accuracy", "test accuracy", "accur", -1),

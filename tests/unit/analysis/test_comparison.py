@@ -104,7 +104,7 @@ def test_losses_of_different_functions_are_not_compared() -> None:
     """The one with the smaller numbers need not be better. Other metrics are compared."""
     losses = {"plain": [0.1, 0.2], "smoothed": [0.3, 0.5]}
     results = made_up({"plain": [None] * 2, "smoothed": [None] * 2}, losses=losses)
-    assert set(results.compare()["measure"]) == {"test_loss", "time_to_target_s"}
+    assert set(results.compare()["measure"]) == {"test_loss", "time_to_model_s"}
     data = results.scenario.to_data()
     data["arms"]["smoothed"]["problem"] = {"loss": "own:smoothed"}
     last = results.probes["time_s"] > 0
@@ -205,7 +205,7 @@ CASES: list[tuple[dict[str, Any], str]] = [
     (
         {"times_s": {"gossip": [100.0, 200, 300], "allreduce": [100.3, 200.6, 301.2]}, "end_s": 400},
         "gossip reaches test loss 0.25 1.003× faster than allreduce "
-        "(95% CI 1.0016–1.0048, 3 paired seeds; medians 200 s and 201 s).",
+        "(95% CI 1.002–1.005, 3 paired seeds; medians 200 s and 201 s).",
     ),
     (
         {"times_s": {"gossip": [59.99999999999] * 2, "allreduce": [None, None]}},
@@ -307,7 +307,7 @@ def test_an_arm_does_not_beat_one_that_ended_before_it_had_the_model(first) -> N
 def test_a_target_that_must_hold_may_have_been_met_in_the_last_probes() -> None:
     results = made_up({"gossip": [10.0] * 3, "allreduce": [None] * 3}, every_s=10.0, hold_probes=2)
     assert " at least 5× faster " in results.sentences()[0]
-    assert results.compare().set_index("measure").loc["time_to_target_s", "at_least"] == 5
+    assert results.compare().set_index("measure").loc["time_to_model_s", "at_least"] == 5
 
 
 def test_communication_gets_no_credit_for_another_optimizer() -> None:
@@ -364,4 +364,4 @@ def test_the_details_include_the_sentences(tmp_path: Any) -> None:
 
 def test_time_ratio_has_no_pairs_if_an_arm_never_reaches_the_target():
     compared = made_up({"a": [1.0, 2.0], "b": [None, None]}).compare().set_index("measure")
-    assert compared.loc["time_to_target_s", "pairs"] == 0
+    assert compared.loc["time_to_model_s", "pairs"] == 0

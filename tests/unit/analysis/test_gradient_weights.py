@@ -161,7 +161,7 @@ def test_gosgd_moves_the_weighted_mean_by_each_step_times_its_weight(form, decay
         plain(gradient)
 
     for worker in world.workers:
-        worker.step = partial(step, worker, worker.step)
+        worker._step_with_row = partial(step, worker, worker._step_with_row)
 
     def weighted_sum() -> torch.Tensor:
         held = [(worker.alpha, worker.row) for worker in world.workers]

@@ -4,6 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from gossim.cluster.network.link_rates import LinkRates
 from gossim.timing.network.queues import Queues
 
 END = 100
@@ -11,7 +12,7 @@ END = 100
 
 def longest(early, late, delivered=0, receivers=1):
     """Let node 0 send: `early` messages that arrive in the first half, `delivered` singly, and `late` that remain."""
-    queues = Queues()
+    queues = Queues(LinkRates(1e6))
 
     def send(count, tick):
         transfers = [SimpleNamespace(sender=0, receiver=1 + n % receivers, size_bytes=8) for n in range(count)]
@@ -44,7 +45,7 @@ def test_each_condition_has_its_edge(within, beyond):
 
 
 def test_a_downlink_queues_the_messages_of_all_senders():
-    queues = Queues()
+    queues = Queues(LinkRates(1e6))
     transfers = [SimpleNamespace(sender=n % 5, receiver=9, size_bytes=8) for n in range(15)]
     for transfer in transfers:
         queues.add(transfer, END)
@@ -60,7 +61,7 @@ def test_a_downlink_queues_the_messages_of_all_senders():
     ],
 )
 def test_a_queue_is_found_although_each_of_its_messages_has_another_receiver(ticks, is_found):
-    queues = Queues()
+    queues = Queues(LinkRates(1e6))
     transfers = [SimpleNamespace(sender=0, receiver=1 + n, size_bytes=8) for n in range(len(ticks))]
     for transfer, tick in zip(transfers, ticks, strict=True):
         queues.add(transfer, tick)

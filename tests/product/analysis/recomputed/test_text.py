@@ -3,6 +3,7 @@
 import html
 import math
 import re
+import statistics
 
 import pytest
 
@@ -65,6 +66,15 @@ def distance_before(edge):
     return lambda run, arm: [run.by_seed(arm, "consensus_distance").loc[: run.outages[0][edge]].iloc[-1].median()]
 
 
+def recovery_cell(run, arm):
+    """The samples are not stored, so the times of the tasks come from the manifest."""
+    stored = [entry["recoveries"][0] for entry in run.entries if entry["arm"] == arm]
+    if 2 * stored.count(None) > len(stored):
+        return ["not disturbed"]
+    time_s = statistics.median({None: 0, "missed": math.inf}.get(each, each) for each in stored)
+    return [time_s] if time_s < math.inf else [">", run.tasks[arm]["time_s"].min() - run.outages[0][1]]
+
+
 MEDIANS = {
     "time to target": time_cell,
     "time to model": time_cell,
@@ -84,6 +94,7 @@ MEDIANS = {
     "during": lambda run, arm: [run.rate_between(arm, *run.outages[0])],
     "consensus distance at 1.87 s": distance_before(0),
     "at 3.23 s": distance_before(1),
+    "recovery time": recovery_cell,
 }
 """What each column of the answer shows for an arm."""
 

@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 from gossim.analysis.answer import answer_text, findings_in
+from gossim.analysis.measures.diagnosis import diagnose
 from gossim.analysis.text.columns import heading_of
 from gossim.analysis.text.next_steps import tune_command
 from gossim.scenario.vary import vary_arms
@@ -59,13 +60,13 @@ def test_an_overloaded_arm_wins_no_timing_race():
     )
 
 
-@pytest.mark.parametrize("backlog", [0, 200])
-def test_an_overloaded_arm_gets_no_advice_on_its_rate(backlog):
-    run = written_run(TRAINING, sending([0, 0, 0, 0, backlog], train_loss=[1, 2, 3, 4, 5]))
+@pytest.mark.parametrize(("backlog", "entry"), [(0, {}), (0, WARNED), (200, WARNED)])
+def test_an_overloaded_arm_gets_no_advice_on_its_rate(backlog, entry):
+    run = written_run(TRAINING, sending([0, 0, 0, 0, backlog], entry=entry, train_loss=[1, 2, 3, 4, 5]))
     findings = findings_in(run)
     assert findings[-1].kind == "learned_nothing"
-    assert ("learning rate" in findings[-1].text) == (backlog == 0)
-    assert bool(tune_command(run.scenario, findings, "out")) == (backlog == 0)
+    assert ("learning rate" in findings[-1].text) == (not entry)
+    assert bool(tune_command(run.scenario, diagnose(run), "out")) == (not entry)
 
 
 def test_a_stored_warning_is_given_once_unless_it_was_printed():

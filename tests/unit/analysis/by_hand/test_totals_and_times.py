@@ -215,8 +215,11 @@ def test_own_scores_are_medians_in_which_a_lost_seed_is_worst():
     scenario = scenario_with(TRAINING)
     tasks = [{"seed": seed, "consensus_distance": 0 if seed == 1 else 1, "test_loss": 0.7} for seed in range(3)]
     entries = [{"seed": 0, "final_own_models": {"test_loss": 0.9, "test_accuracy": 0.6}}, {"seed": 1}, {"seed": 2}]
-    assert own_scores(scenario, tasks, entries, False) == {"test_loss": 0.9, "test_accuracy": -math.inf}
-    assert own_scores(scenario, tasks, entries, True)["test_loss"] == math.inf
+    tasks = [each | {"arm": "ant"} for each in tasks]
+    assert own_scores(scenario, tasks, entries) == {"test_loss": 0.9, "test_accuracy": -math.inf}
+
+    with_server = scenario_with(TRAINING | {"arms": {"ant": {"algorithm": "downpour"}}})
+    assert own_scores(with_server, tasks, entries)["test_loss"] == math.inf
 
 
 def test_workers_that_are_down_at_the_end_are_not_active():
