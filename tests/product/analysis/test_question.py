@@ -233,9 +233,8 @@ def test_the_table_of_a_disturbance_has_the_named_measure():
 
     heaviest = results.workers.groupby("time_s")["alpha"].max()
     assert "largest α recovery arm before during at 1 s at 3 s time" in screen(results)
-    assert list(map(float, rows_of(results, "gosgd_push")[0][-4:-2])) == pytest.approx(
-        list(heaviest[[1, 3]]), rel=0.005
-    )
+    shown = rows_of(results, "gosgd_push")[0][-4:-2]
+    assert list(map(float, shown)) == pytest.approx(list(heaviest[[1, 3]]), rel=0.005)
 
 
 def test_a_column_has_the_wrong_values_of_several_arms():
