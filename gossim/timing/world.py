@@ -20,8 +20,8 @@ from .inspection.capabilities import Capability
 from .inspection.effects import effects_of, is_self_contained
 from .inspection.global_draws import GlobalDraws
 from .inspection.watch import SharedStateWatch
+from .network.machines import Machines
 from .network.traffic import total
-from .network.transport import Machines
 from .network.weight_ledger import WeightLedger
 from .nodes.checked_worker import CheckedWorker, check_yields
 from .nodes.failures import start_job

@@ -34,7 +34,7 @@ LAST_SHARE = 0.25
 """The final share of a disturbance whose mean distance says whether the workers have left their range."""
 
 MIN_SAMPLES = 4
-"""If a step has fewer samples, so many must confirm its mean. The distance may dip once per step, and never recover."""
+"""The fewest samples that confirm the mean of a step. The distance may dip once per step, and never recover."""
 
 
 class Span(NamedTuple):

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from ...base.formatting import join_truncated, joined
-from ...tables.run_data import RunData
+from ...scenario.scenario import Scenario
 from ..comparisons.caveats import is_only_rounding
 from ..comparisons.ranked_arms import RankedArms, rows_of
 from ..measures.censored import median
-from ..measures.contraction import spectral_gaps
 from ..measures.optional_measures import GRADIENT_STALENESS
 from ..measures.run import MeasuredRun
 from ..measures.sampled_distance import DISTANCE
@@ -29,13 +28,13 @@ def weight_note(run: MeasuredRun) -> str | None:
     )
 
 
-def gap_note(results: RunData) -> str | None:
+def gap_note(scenario: Scenario, spectral_gaps: Mapping[str, float]) -> str | None:
     """Give the spectral gap of each arm that mixes with a fixed matrix."""
-    gaps = [f"{gap:.3g} in {arm}" for arm, gap in spectral_gaps(results).items()]
+    gaps = [f"{gap:.3g} in {arm}" for arm, gap in spectral_gaps.items()]
     if not gaps:
         return None
-    is_random = any(arm.topology.is_random for arm in results.scenario.arms.values())
-    seed = f" of seed {results.scenario.seed}" if is_random else ""
+    is_random = any(arm.topology.is_random for arm in scenario.arms.values())
+    seed = f" of seed {scenario.seed}" if is_random else ""
     return f"The spectral gap 1 − |λ₂| of the mixing matrix{seed} is {joined(gaps)}."
 
 

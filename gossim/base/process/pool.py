@@ -18,7 +18,7 @@ POLL_S = 0.2
 
 
 class KillablePool(ProcessPoolExecutor):
-    """A pool that ends at once on request. Whoever waits for it other than by `result` has to `poll` it."""
+    """A pool that ends at once on request. A thread that waits for it other than by `result` has to `poll` it."""
 
     def submit(self, work: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Future[Any]:
         relay = _Relay(self.poll)

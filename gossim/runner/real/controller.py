@@ -20,7 +20,7 @@ from ...program import Probe, expanded
 from ...scenario.arm import Arm
 from ...timing.core.clock import Clock, Completion
 from ...timing.network.link_sharing import NEVER, Transfer
-from ...timing.network.transport import Average
+from ...timing.network.machines import Average
 from ...timing.nodes.failures import lose_worker
 from ...timing.nodes.planned_steps import OneStep
 from ...timing.world import World

@@ -15,7 +15,7 @@ from ...cluster.collectives.message_rounds import Links, Round, Sending, all_to_
 from ...cluster.collectives.standard import Collective, CollectiveCost, Direct, Link, RingEvents, RingGather
 from ...cluster.network.latency import latency_groups
 from ..network.link_sharing import NEVER, Transfer
-from ..network.transport import Average
+from ..network.machines import Average
 from ..state.context import Context
 from .formula import FormulaRun
 

@@ -19,9 +19,9 @@ from ..core.timeouts import Watches
 from ..inspection.call_sites import CallSites
 from ..inspection.capabilities import Capability, capabilities_of, is_strict
 from ..inspection.code import methods_used
+from ..network.machines import MachineLinks, Machines, MeasuredMachines
 from ..network.network import Network
 from ..network.noise import LinkNoise
-from ..network.transport import MachineLinks, Machines, MeasuredMachines
 from ..settings import Settings
 from ..vectors.leases import Lease, Leases
 from ..vectors.readings import Logs, Readings

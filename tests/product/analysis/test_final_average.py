@@ -53,7 +53,7 @@ def test_only_a_model_that_no_node_holds_is_charged():
         "energy_to_{}_kwh": M * 300 * seconds / 3.6e6,
     }.items():
         assert charged(results, column) == pytest.approx(dict.fromkeys(arms, 0) | {"alone": charge, "gossip": charge})
-    assert "The time to target includes a final all-reduce" in " ".join(repr(results).split())
+    assert "The time includes a final all-reduce" in " ".join(repr(results).split())
     verdicts = results.sentences()[: len(arms) - 1]
     assert all("alone spends 0.17 s on the final average" in verdict for verdict in verdicts)
 

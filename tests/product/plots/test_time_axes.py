@@ -25,7 +25,7 @@ def end_of(figure):
 
 
 def test_the_axes_end_soon_after_the_values_and_the_errors_have_settled(tmp_path):
-    results = run(RING)
+    results = run(RING | {"dtype": "float32"})
     assert end_of(results.plot("values")) == 2 * per_seed(results)["averaging_time_s"].item()
 
     # The error falls by |λ₂| per step, from 0.3 to a few spacings of float32.

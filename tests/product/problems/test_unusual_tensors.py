@@ -215,11 +215,12 @@ def test_extra_state_that_is_no_tensor_is_reported(caplog):
     assert cross_entropy(results.model("arm")(X), Y).item() == pytest.approx(results.probes["test_loss"].iloc[-1])
 
 
-def test_a_start_is_rejected_by_its_header(tmp_path):
-    """The file ends after its header, so reading its tensors would give another error."""
-    header = json.dumps({"block.w1": {"dtype": "F32", "shape": [2**30], "data_offsets": [0, 2**32]}}).encode()
+def test_a_start_is_rejected_by_its_header(tmp_path, monkeypatch):
+    """Only the names in the header are compared, so no tensor of the file is read."""
+    header = json.dumps({"block.w1": {"dtype": "F32", "shape": [4], "data_offsets": [0, 16]}}).encode()
     path = tmp_path / "model.safetensors"
-    path.write_bytes(len(header).to_bytes(8, "little") + header)
+    path.write_bytes(len(header).to_bytes(8, "little") + header + bytes(16))
+    monkeypatch.setattr("gossim.problems.model_file.deserialized", lambda *_: pytest.fail("the tensors were read"))
     with pytest.raises(InputError, match=r"'block\.w1', which the model does not have.* in your factory"):
         gossim.run(alone(experts, data, problem={"start_from": str(path)}))
     with pytest.raises(InputError, match=r"is a directory.* in your factory"):

@@ -161,7 +161,7 @@ def test_only_the_final_runs_of_a_search_stop():
         seeds=1,
         quiet=True,
     )
-    assert set(tuned.trials["time_s"]) == {6}
+    assert set(tuned.trials["time_s"]) == {9}  # on held-out data, a trial may run half as long again
     assert tuned.results.stopped_s("a", 0) < 6
 
 
