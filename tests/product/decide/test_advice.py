@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shutil
 from pathlib import Path
 
 import numpy as np
@@ -12,7 +11,6 @@ import pytest
 import gossim
 from support.advice import keep_candidates, keep_synchronous_candidates
 from support.browser import CHROMIUM, measured
-from support.stored import twice, unpacked
 
 FAST = {"latency": 0, "bandwidth": "100Gbit/s", "model_size": "1kB"}
 DIGITS = {"model": "logistic", "data": "digits"}
@@ -134,18 +132,6 @@ def test_the_own_model_has_a_winner_only_if_the_seeds_resolve_it(advise, monkeyp
     few = advise(write_log(20, 1), **options, seeds=3, out="few")
     assert (few.winner, few.choice) == (None, "ddp")
     assert "not significant; a significance test needs at least --seeds" in str(few)
-
-
-@pytest.mark.slow
-def test_timing_only_advice_of_the_previous_release_is_reused(advise, pretend):
-    shutil.copytree(unpacked("0.2") / "timing_advice", "advice")
-    before = Path("advice/run/probes.parquet").stat().st_mtime_ns
-    pretend.versions(**gossim.Results.open("advice/run").manifest["versions"] | {"gossim": "99.0"})
-    cluster = {"step_time": "1s", "workers": 2, "latency": "10ms", "bandwidth": "1MB/s", "model_size": "1MB"}
-    advice = twice(advise, **cluster, seeds=3)
-    assert Path("advice/run/probes.parquet").stat().st_mtime_ns == before
-    assert advice.frame()["time_s"]["allreduce"] == pytest.approx(2.02)
-    assert "ddp" in advise(**cluster, seeds=3, force=True).frame().index
 
 
 @pytest.mark.slow

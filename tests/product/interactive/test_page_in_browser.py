@@ -152,7 +152,7 @@ def test_a_disc_has_the_area_of_its_weight_and_the_weighted_sum_stays(page: Page
 
 @pytest.mark.slow
 def test_a_link_shows_the_controls_that_it_changes_and_the_switch_shows_all(page: Page) -> None:
-    page.open("question=2&graph=star&seed=3")  # as gossim 0.4 read it
+    page.open("lesson=rounds&question=2&graph=star&seed=3")
     assert page.page.get_attribute("#tab-rounds", "aria-current") == "true"
     assert page.visible_controls() == ["graph", "weights", "seed"]
     page.show_everything()
@@ -333,7 +333,7 @@ def test_code_in_a_link_runs_only_after_a_click_and_stays_text(page: Page) -> No
     assert page.page.is_hidden("#output")
     page.click("#run-code")
     assert page.text("#output").strip() == EVIL
-    page.open(f"lesson={quote(EVIL)}&graph={quote(EVIL)}")
+    page.open(f"lesson=rounds&graph={quote(EVIL)}")
     assert EVIL[:30] in page.text("#error")
     page.click("#reset")
     assert page.page.is_hidden("#error")

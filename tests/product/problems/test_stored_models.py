@@ -1,8 +1,7 @@
-"""Stored runs of models with infinite constants, untracked statistics, or labels that 0.3.0 renumbered."""
+"""Stored runs of models with infinite constants or untracked statistics."""
 
 from __future__ import annotations
 
-import json
 import math
 
 import pytest
@@ -14,7 +13,6 @@ from torch.nn.functional import cross_entropy
 import gossim
 from gossim import InputError
 from support.one_worker import alone, seeded
-from support.stored import kept_in_earlier
 
 pytestmark = pytest.mark.system
 
@@ -59,12 +57,3 @@ def test_a_start_with_another_infinite_value_is_rejected(folder):
 def test_statistics_that_a_file_cannot_hold_are_reported(tracks, folder, caplog):
     gossim.run(alone({"name": normalized, "tracks": tracks}, data, save_models="mean"), "out", figures=False)
     assert ("['0'] have no running statistics" in caplog.text) == (not tracks)
-
-
-def test_a_run_with_renumbered_labels_is_not_reused(folder):
-    described = alone(masked, data)
-    manifest = gossim.run(described, "out", figures=False).manifest
-    earlier = {name: digest for name, digest in manifest["inputs"].items() if not name.startswith("the labels of ")}
-    (folder / "out" / "manifest.json").write_text(json.dumps(manifest | {"inputs": earlier}))
-    with kept_in_earlier("out", "were renumbered, and are now kept"):
-        gossim.run(described, "out", figures=False)

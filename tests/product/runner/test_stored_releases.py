@@ -88,7 +88,7 @@ def test_a_sweep_has_the_points_of_its_stored_table(default, name, folder):
     merged = gossim_command("merge", sweep, "--out", "merged", "--import", cwd=folder)
 
     if "points are not done" in merged.stderr:
-        assert len(stored) < 2 * len(stored.drop_duplicates(["arm", "seed"]))  # it has fewer than two points
+        assert not stored.duplicated(["arm", "seed"]).any()  # it has fewer than two points
         return
     assert merged.returncode == 0, merged.stderr
     table = pd.read_parquet("merged/sweep.parquet")

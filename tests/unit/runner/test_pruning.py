@@ -229,10 +229,10 @@ def test_a_trial_resumes_from_its_checkpoint(goal, steps, tmp_path, pretend, mon
 
 
 @pytest.mark.slow
-def test_stored_full_trials_are_reused_unless_forced(tmp_path: Path) -> None:
+def test_pruning_after_full_trials_gives_the_table_of_an_empty_directory(tmp_path: Path) -> None:
     full = tune(DATA, out=tmp_path, prune=False)
-    assert tune(DATA, out=tmp_path).trials.equals(full.trials)
-    for force in (True, False):
+    assert "pruned" not in set(full.trials["status"])
+    for force in (False, True, False):
         assert "pruned" in set(tune(DATA, out=tmp_path, force=force).trials["status"])
     (tmp_path / "trials/screening_1/screening.json").write_text("[]")
     with pytest.raises(InputError, match="is damaged"):
