@@ -154,10 +154,10 @@ def measure(case: Case) -> dict[str, float]:
 
 
 def measured_in(checkout: Path, name: str) -> dict[str, float]:
-    """Run a case in a new process, with the gossim of a checkout."""
+    """Run a case in a new process. Each checkout uses its own copy of this file, which imports private modules."""
     environment = os.environ | {"PYTHONPATH": str(checkout.resolve()), "OMP_NUM_THREADS": "1"}
     with tempfile.TemporaryDirectory() as folder:
-        command = [sys.executable, __file__, "--case", name]
+        command = [sys.executable, str(checkout.resolve() / "benchmarks" / "models.py"), "--case", name]
         output = subprocess.run(command, cwd=folder, env=environment, check=True, stdout=subprocess.PIPE).stdout
     return dict(json.loads(output))
 
