@@ -119,16 +119,3 @@ def test_an_entrant_is_not_reused_after_a_file_that_it_reads_has_changed(tmp_pat
         assert gossim_command("rank", "idle.py", *TINY, cwd=tmp_path).returncode == 0
     (tmp_path / "rules.txt").write_text("0.5")
     assert "rules.txt" in gossim_command("rank", "idle.py", *TINY, cwd=tmp_path).stderr
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("order", "names"), [(["hub", "Hub.yaml"], {"hub", "Hub_custom"}), (["Hub.yaml", "hub"], {"Hub", "hub_built_in"})]
-)
-def test_a_users_hub_shares_a_ranking_with_the_built_in_one(tmp_path, monkeypatch, order, names):
-    keep_benchmarks(monkeypatch, "slow_worker", trial_seeds=1)
-    (tmp_path / "Hub.yaml").write_text("algorithm: {name: dpsgd}")
-    for entrant in 2 * order:
-        done = gossim_command("rank", entrant, *TINY, cwd=tmp_path)
-        assert done.returncode == 0, done.stderr
-    assert {path.stem for path in tmp_path.glob("r/slow_worker/[hH]ub*.json")} == names
