@@ -68,7 +68,11 @@ class RestOfRoute(Generic[Flow]):
     @property
     def level(self) -> float:
         """The highest rate that these ends allow."""
-        return min([end.level for end in self.ends], default=math.inf)
+        lowest = math.inf
+        for end in self.ends:  # faster than `min`, and called for every flow whenever a crowded end changes
+            if end.level < lowest:
+                lowest = end.level
+        return lowest
 
 
 def passages(ends: Sequence[LinkEnd[Flow]]) -> list[tuple[LinkEnd[Flow], LinkEnd[Flow] | RestOfRoute[Flow]]]:
@@ -112,10 +116,9 @@ def settle(ends: Iterable[LinkEnd[Flow]]) -> Iterable[LinkEnd[Flow]]:
         lower = level if level < before else before
         for other in end.flows.values():
             if other.level > lower:
-                if isinstance(other, RestOfRoute):
-                    pending.update(dict.fromkeys(other.ends))
-                elif len(other.flows) > 1 or other.level != other.capacity:
-                    pending[other] = None
+                for limited in other.ends if isinstance(other, RestOfRoute) else (other,):
+                    if len(limited.flows) > 1 or limited.level != limited.capacity:
+                        pending[limited] = None
     return changed
 
 
