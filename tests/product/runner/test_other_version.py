@@ -35,6 +35,8 @@ def prepare(archive, out):
     shutil.copytree(unpacked(archive), ".", dirs_exist_ok=True)
     before = files_of(Path(out))
     Path(out, NOTES).write_text("mine")
+    Path(out, "figures").mkdir(exist_ok=True)
+    Path(out, "figures", NOTES).write_text("mine")
     return before
 
 
@@ -44,6 +46,7 @@ def assert_moved(out, before):
     assert kept.items() >= before.items()
     assert kept.keys() - before.keys() <= {".gossim-written"}
     assert Path(out, NOTES).read_text() == "mine"
+    assert Path(out, "figures", NOTES).read_text() == "mine"
 
 
 @pytest.fixture
@@ -181,7 +184,7 @@ def test_a_refusal_moves_nothing(case, folder, short_studies):
     model = str(next(Path(out).rglob("mean.safetensors"), ""))
     done = gossim_command(*(word.replace("MODEL", model) for word in arguments), "--out", out, cwd=folder)
     assert done.returncode == 2, done.stderr
-    assert files_of(Path(out)) == before | {NOTES: b"mine"}
+    assert files_of(Path(out)) == before | {NOTES: b"mine", f"figures/{NOTES}": b"mine"}
     assert not Path(out, "earlier").exists()
 
 
