@@ -28,7 +28,7 @@ def require_same_inputs(located: Iterable[tuple[Path, dict[str, Any]]]) -> None:
             LOADED: portable_digests(manifest.get(LOADED) or {}),
         }
         for what, values in recorded.items():
-            for name, value in values.items():
+            for name, value in sorted(values.items()):  # gossim precedes Python and the other packages
                 first_value, first_path = seen.setdefault((what, name), (value, path))
                 if first_value == value:
                     continue
