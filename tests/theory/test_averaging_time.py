@@ -97,6 +97,13 @@ def test_a_bias_is_unsettled_while_the_workers_disagree():
     assert "wrong" not in screen
 
 
+def test_workers_that_never_form_their_mean_do_not_win_on_the_bias():
+    alone = {"algorithm": {"name": "gosgd_push", "push_probability": 0}}
+    lossy = {"network": {"loss": 0.3}, "compute": {"time_s": 1}, "until": {"steps": 150}}
+    results = run(arms={"push": PUSH, "alone": alone}, metric="bias", **lossy)
+    assert on_one_line(results).startswith('The bias of "alone" is still unsettled')
+
+
 def test_an_undefined_time_is_no_miss():
     stopped = run(target={"consensus_distance": 0.1}, until={"steps": 60, "target": True})
     for results in (run(np.full(6, 0.1)), stopped.with_metric(TIME)):

@@ -222,7 +222,7 @@ def _status(tasks: PairedTasks, winner: str, loser: str, measure: str, tested: V
     gap = median(other) - median(best)
     resolution_s = tasks.resolution_s(winner, loser) if is_timed else 0.0
     looks_equal = not is_timed and format_score(median(best)) == format_score(median(other))
-    if looks_equal or gap <= resolution_s / 2:
+    if looks_equal or gap <= resolution_s / 2 or tasks.is_between_samples(winner, loser, measure):
         return PairStatus.SAME
     is_exact = tasks.diagnostics[winner].is_exact and tasks.diagnostics[loser].is_exact
     return PairStatus.EXACT if is_exact and gap >= resolution_s * (1 - ROUNDING) else PairStatus.UNTESTED

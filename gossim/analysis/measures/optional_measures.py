@@ -13,7 +13,7 @@ import pandas as pd
 from ...base.formatting import round_significant
 from ...tables.run_data import RunData
 from .mixing_weights import weight_totals
-from .recovery import RECOVERY_TIME, mean_recovery_s, over_seeds, stored_recoveries
+from .recovery import RECOVERY_TIME, is_measured, mean_recovery_s, over_seeds, stored_recoveries
 
 ALPHA_SUM = "alpha_sum"
 GRADIENT_STALENESS = "gradient_staleness"
@@ -57,11 +57,13 @@ def optional_measures(results: RunData) -> dict[str, Values]:
 
 
 def _recovery_times_s(results: RunData) -> dict[str, dict[int, float]]:
-    """Return the mean over the disturbances of each task that has a record of them, by arm and seed."""
+    """Return the mean over the disturbances of each task that `is_measured`, by arm and seed."""
     by_arm: dict[str, dict[int, float]] = {}
     for entry in results.manifest["runs"]:
         if entry["status"] == "complete" and (times_s := stored_recoveries(entry)):
-            by_arm.setdefault(entry["arm"], {})[entry["seed"]] = mean_recovery_s(times_s)
+            by_seed = by_arm.setdefault(entry["arm"], {})
+            if is_measured(entry):
+                by_seed[entry["seed"]] = mean_recovery_s(times_s)
     return by_arm
 
 

@@ -9,17 +9,22 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Sequence
+from statistics import mode
 from typing import NamedTuple
 
 import numpy as np
 
 from ...tables.manifest import TaskEntry
 from .censored import median
+from .records import Recoveries
 
 RECOVERY_TIME = "recovery_time_s"
 
 MISSED = "missed"
-"""How a manifest stores an infinite time. It stores NaN as null."""
+NOT_DISTURBED = "not disturbed"
+STILL_DISTURBED = "still disturbed"
+NO_STEADY_TIME = "no steady time"
+"""The reasons why a disturbance has no time, as the manifest stores them and the screen shows them."""
 
 ABOVE_STEADY = 1.2
 OF_PEAK = 0.1
@@ -44,6 +49,13 @@ class Span(NamedTuple):
     start_s: float
     end_s: float
     until_s: float
+
+
+class Recovery(NamedTuple):
+    """The time to recover or the reason for its absence, and by how much the samples may overstate that time."""
+
+    outcome: float | str
+    resolution_s: float = 0.0
 
 
 class Samples(NamedTuple):
@@ -75,27 +87,35 @@ def spans_of(times_s: Sequence[tuple[float, float]], task_end_s: float) -> list[
     return spans
 
 
-def recovery_time_s(samples: Samples, span: Span, task_end_s: float, is_averaging: bool) -> float:
-    """Return the time to recover. It is infinite after a miss, and NaN if the distance did not leave its range."""
+def recovery_from(samples: Samples, span: Span, task_end_s: float, is_averaging: bool) -> Recovery:
+    """Measure the recovery from one disturbance."""
     if span.end_s >= task_end_s:
-        return math.nan
+        return Recovery(STILL_DISTURBED)
+    level = _steady_level(samples, span, is_averaging)
+    if math.isnan(level):
+        return Recovery(NO_STEADY_TIME)
 
     after = samples.between(span.end_s, span.until_s)
-    level = _steady_level(samples, span, is_averaging)
     last_part = samples.between(span.end_s - LAST_SHARE * (span.end_s - span.start_s), span.end_s)
 
     # A worker that was down has no distance until it returns, and a short disturbance may have no sample.
     disturbed = last_part.mean() if len(last_part.time_s) else next(iter(after.distance), math.inf)
     if not disturbed > level:
-        return math.nan
+        return Recovery(NOT_DISTURBED)
     if not len(after.time_s):
-        return math.inf
+        return Recovery(MISSED)
 
     # The workers may have merged before the first sample.
     first = float(after.distance[0])
     peak = first if first > level else disturbed
     limit = OF_PEAK * peak if is_averaging else max(level, OF_PEAK * peak)
-    return _first_time_within(after, limit) - span.end_s
+    back = _first_sample_within(after, limit)
+    if back is None:
+        return Recovery(MISSED)
+
+    back_s = float(after.time_s[back])
+    previous_s = float(after.time_s[back - 1]) if back else span.end_s
+    return Recovery(back_s - span.end_s, back_s - previous_s)
 
 
 def _steady_level(samples: Samples, span: Span, is_averaging: bool) -> float:
@@ -108,8 +128,8 @@ def _steady_level(samples: Samples, span: Span, is_averaging: bool) -> float:
     return math.nan if math.isnan(steady) else max(ABOVE_STEADY * steady, ROUNDING * known.max())
 
 
-def _first_time_within(samples: Samples, limit: float) -> float:
-    """Return when the distance is at most `limit`, in the first step whose mean is too, or infinity."""
+def _first_sample_within(samples: Samples, limit: float) -> int | None:
+    """Return the index of the first distance of at most `limit`, in the first step whose mean is too."""
     time_s, steps, distance = samples
     step_s = (time_s[-1] - time_s[0]) / (steps[-1] - steps[0]) if steps[-1] > steps[0] else 0.0
     ends = np.maximum(np.searchsorted(time_s, time_s + step_s), np.arange(len(time_s)) + 1)
@@ -120,21 +140,42 @@ def _first_time_within(samples: Samples, limit: float) -> float:
             break
         if distance[first:end].mean() <= limit and confirming.mean() <= limit:
             # The step may begin before a sudden drop, while the distance is still at its peak.
-            within = first + np.argmax(distance[first:end] <= limit)
-            return float(time_s[within])
-    return math.inf
+            return first + int(np.argmax(distance[first:end] <= limit))
+    return None
 
 
-def to_stored(time_s: float) -> float | str | None:
-    if math.isnan(time_s):
-        return None
-    return MISSED if math.isinf(time_s) else time_s
+def recovery_entry(recoveries: Sequence[Recovery]) -> TaskEntry:
+    """Return what the manifest stores about the disturbances of a task."""
+    entry: TaskEntry = {"recoveries": [each.outcome for each in recoveries]}
+    if resolutions_s := [each.resolution_s for each in recoveries if not isinstance(each.outcome, str)]:
+        entry["recovery_resolution_s"] = sum(resolutions_s) / len(resolutions_s)
+    return entry
 
 
 def stored_recoveries(entry: TaskEntry) -> list[float]:
-    """Return the time for each disturbance of a task, or nothing if it has no record of them."""
-    special: dict[object, float] = {None: math.nan, MISSED: math.inf}
-    return [special[stored] if stored in special else float(stored or 0) for stored in entry.get("recoveries", ())]
+    """Return the time for each recorded disturbance of a task. It is infinite after a miss, and else NaN if absent."""
+    outcomes = [math.inf if outcome == MISSED else outcome for outcome in entry.get("recoveries", ())]
+    return [math.nan if isinstance(outcome, str) else outcome for outcome in outcomes]
+
+
+def is_measured(entry: TaskEntry) -> bool:
+    """Return whether some disturbance of a task has a time, has a miss, or has left the distance in its range."""
+    return any(outcome not in (STILL_DISTURBED, NO_STEADY_TIME) for outcome in entry.get("recoveries", ()))
+
+
+def recoveries_in(entries: Sequence[TaskEntry]) -> Recoveries | None:
+    """Summarize the completed tasks of an arm, or return None if they have no record of a disturbance."""
+    recorded = [entry for entry in entries if entry["status"] == "complete" and entry.get("recoveries")]
+    if not recorded:
+        return None
+
+    reasons = []
+    for outcomes in zip(*(entry["recoveries"] for entry in recorded), strict=False):
+        absent = [outcome for outcome in outcomes if isinstance(outcome, str) and outcome != MISSED]
+        reasons.append(mode(absent or [NOT_DISTURBED]))
+
+    resolutions_s = [entry["recovery_resolution_s"] for entry in recorded if "recovery_resolution_s" in entry]
+    return Recoveries(reasons, median(resolutions_s) if resolutions_s else 0.0)
 
 
 def mean_recovery_s(times_s: Iterable[float]) -> float:
@@ -144,11 +185,11 @@ def mean_recovery_s(times_s: Iterable[float]) -> float:
 
 
 def over_seeds(times_s: Sequence[float]) -> list[float]:
-    """Return the times by which an arm is ranked, or nothing if most of its seeds were not disturbed.
+    """Return the times by which an arm is ranked, or nothing unless most of its seeds were disturbed.
 
-    Otherwise, a seed that was not disturbed has spent no time outside of its range.
+    A seed that was not disturbed has spent no time outside of its range.
     """
-    if 2 * sum(map(math.isnan, times_s)) > len(times_s):
+    if 2 * sum(map(math.isnan, times_s)) >= len(times_s):
         return []
     return [0.0 if math.isnan(time_s) else time_s for time_s in times_s]
 

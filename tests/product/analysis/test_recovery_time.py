@@ -10,6 +10,7 @@ import pytest
 
 import gossim
 from gossim.analysis import per_seed
+from gossim.analysis.measures.recovery import over_seeds
 
 STEP_S = 0.1
 START_S = 4
@@ -150,6 +151,46 @@ def test_the_next_disturbance_or_the_end_makes_a_miss():
 def test_averaging_that_had_agreed_is_not_disturbed():
     scenario = TRAINING | DISTURBANCES["slowdown"] | {"problem": "average", "optimizer": None}
     assert gossim.run(scenario | {"arms": ["dpsgd"]}, quiet=True).disturbances["recovery_time_s"].isna().all()
+
+
+def averaging_after_a_partition(arms, until_s, repeats):
+    network = {"partitions": [{"from_s": 0, "until_s": 20, "groups": HALVES}]}
+    scenario = {"workers": 8, "problem": "average", "network": network, "arms": arms, "metric": "recovery_time_s"}
+    scenario |= {"compute": {"time_s": 1}, "until": {"time_s": until_s}, "repeats": repeats}
+    return gossim.run(scenario, quiet=True, jobs=1)
+
+
+def test_the_headline_and_compare_count_the_misses():
+    complete = {"algorithm": {"name": "dpsgd", "timeout_s": 0.01}, "topology": "complete"}
+    rare = {"algorithm": {"name": "gosgd_push", "push_probability": 0.01}}
+    results = averaging_after_a_partition({"complete": complete, "rare": rare}, until_s=30, repeats=4)
+    assert "misses it in 4 of 4 seeds" in " ".join(str(results).split())
+    row = results.compare().set_index("measure").loc["recovery_time_s"]
+    assert (row["first_reached"], row["second_reached"]) == (4, 0)
+
+
+@pytest.mark.parametrize("repeats", [1, 8])
+def test_arms_that_are_back_before_their_first_samples_tie(repeats):
+    """Both average at the very end of the partition, but longer steps have later samples."""
+    local = {"algorithm": {"name": "local_sgd", "period": 5}}
+    arms = {"short": local, "long": local | {"compute": {"time_s": 4}}}
+    results = averaging_after_a_partition(arms, until_s=40, repeats=repeats)
+    assert "lower" not in str(results)
+    assert str(results).count("≤") == 2
+
+
+@pytest.mark.parametrize(("from_s", "until_s", "reason"), [(0, 1, "no steady time"), (1, 2, "still disturbed")])
+def test_a_disturbed_arm_without_a_value_gets_its_reason(from_s, until_s, reason):
+    network = {"partitions": [{"from_s": from_s, "until_s": until_s, "groups": HALVES}]}
+    scenario = TRAINING | {"network": network, "until": {"time_s": 2}, "metric": "recovery_time_s"}
+    text = str(gossim.run(scenario | {"arms": {"rounds": ARMS["rounds"], "push": ARMS["push"]}}, quiet=True, jobs=1))
+    assert reason in text
+    assert "not disturbed" not in text
+
+
+def test_undisturbed_seeds_count_only_beside_more_disturbed_ones():
+    assert over_seeds([1, math.nan, 2]) == [1, 0, 2]
+    assert over_seeds([1, math.nan, 2, math.nan]) == []
 
 
 def test_tuning_refuses_it():

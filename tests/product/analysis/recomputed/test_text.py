@@ -69,9 +69,9 @@ def distance_before(edge):
 def recovery_cell(run, arm):
     """The samples are not stored, so the times of the tasks come from the manifest."""
     stored = [entry["recoveries"][0] for entry in run.entries if entry["arm"] == arm]
-    if 2 * stored.count(None) > len(stored):
+    if 2 * stored.count("not disturbed") >= len(stored):
         return ["not disturbed"]
-    time_s = statistics.median({None: 0, "missed": math.inf}.get(each, each) for each in stored)
+    time_s = statistics.median({"not disturbed": 0, "missed": math.inf}.get(each, each) for each in stored)
     return [time_s] if time_s < math.inf else [">", run.tasks[arm]["time_s"].min() - run.outages[0][1]]
 
 

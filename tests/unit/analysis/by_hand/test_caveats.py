@@ -72,7 +72,7 @@ def test_the_most_uneven_holder_of_each_arm_is_listed_heaviest_first():
 
 
 def averaging(bias, is_wrong=False, is_settled=True):
-    return Averaging(1e-4, bias, 3, True, is_settled, is_wrong)
+    return Averaging(1e-4, bias, 3, True, is_settled, is_wrong, is_settled)
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gossim.analysis.measures.recovery import Samples, recovery_time_s, spans_of
+from gossim.analysis.measures.recovery import Samples, recovery_from, spans_of
 from gossim.analysis.measures.singled_out import singled_out_in
 
 
@@ -18,14 +18,14 @@ def test_the_range_comes_from_the_time_since_the_previous_disturbance():
     """The steady time is from 10 s to 14 s, so the range ends at 1.2. With the first disturbance, it would exceed 3."""
     samples = samples_of([1] * 4 + [9] * 6 + [1] * 4 + [8] * 2 + [3] * 3 + [1] * 3)
     _, second = spans_of([(4, 10), (14, 16)], 22)
-    assert recovery_time_s(samples, second, 22, is_averaging=False) == 3
+    assert recovery_from(samples, second, 22, is_averaging=False).outcome == 3
 
 
 def test_a_sudden_drop_is_not_anticipated():
     """The mean over the step from 6.75 s is 0.45, and so in the range, although the distance is still 1.5."""
     samples = samples_of([1] * 4 + [8] * 2 + [1.5] + [0.1] * 3)
     (span,) = spans_of([(4, 6)], 10)
-    assert recovery_time_s(samples, span, 10, is_averaging=False) == 1
+    assert recovery_from(samples, span, 10, is_averaging=False).outcome == 1
 
 
 def test_the_values_of_single_workers_are_medians_over_the_seeds():
