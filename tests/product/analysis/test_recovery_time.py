@@ -10,7 +10,6 @@ import pytest
 
 import gossim
 from gossim.analysis import per_seed
-from gossim.analysis.measures.recovery import over_seeds
 
 STEP_S = 0.1
 START_S = 4
@@ -186,11 +185,6 @@ def test_a_disturbed_arm_without_a_value_gets_its_reason(from_s, until_s, reason
     text = str(gossim.run(scenario | {"arms": {"rounds": ARMS["rounds"], "push": ARMS["push"]}}, quiet=True, jobs=1))
     assert reason in text
     assert "not disturbed" not in text
-
-
-def test_undisturbed_seeds_count_only_beside_more_disturbed_ones():
-    assert over_seeds([1, math.nan, 2]) == [1, 0, 2]
-    assert over_seeds([1, math.nan, 2, math.nan]) == []
 
 
 def test_tuning_refuses_it():

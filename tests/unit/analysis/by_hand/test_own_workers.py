@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gossim.analysis.measures.recovery import Samples, recovery_from, spans_of
+from gossim.analysis.measures.recovery import Samples, over_seeds, recovery_from, spans_of
 from gossim.analysis.measures.singled_out import singled_out_in
 
 
@@ -26,6 +26,11 @@ def test_a_sudden_drop_is_not_anticipated():
     samples = samples_of([1] * 4 + [8] * 2 + [1.5] + [0.1] * 3)
     (span,) = spans_of([(4, 6)], 10)
     assert recovery_from(samples, span, 10, is_averaging=False).outcome == 1
+
+
+def test_undisturbed_seeds_count_only_beside_more_disturbed_ones():
+    assert over_seeds([1, np.nan, 2]) == [1, 0, 2]
+    assert over_seeds([1, np.nan, 2, np.nan]) == []
 
 
 def test_the_values_of_single_workers_are_medians_over_the_seeds():
