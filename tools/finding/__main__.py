@@ -89,7 +89,7 @@ SERVERS = (RENNALA, ACCUMULATING_RENNALA, HUB)
 
 FIXED = {
     GOSSIP: Setting("adpsgd", {LEARNING_RATE: 0.006, MOMENTUM: 0.97, NESTEROV: True}),
-    LOCAL: Setting("local_sgd", {LEARNING_RATE: 0.00643, MOMENTUM: 0.97, NESTEROV: True}),
+    LOCAL: Setting("local_sgd", {LEARNING_RATE: 0.0063, MOMENTUM: 0.97, NESTEROV: True}),
     SYNC: Setting(SYNC_BEST, {LEARNING_RATE: 0.0214, MOMENTUM: 0.9, NESTEROV: True}),
 }
 """Settings from `finding.csv`: those of gossip and local SGD under churn, and that of all-reduce with equal workers."""
