@@ -17,7 +17,7 @@ from .names import (
     the_goal,
     values_in_words,
 )
-from .results import MAX_LISTED, at_floor, describe_lack, describe_results, format_value
+from .results import MAX_LISTED, at_floor, describe_lack, describe_results, format_result
 from .verdicts import wording_of
 
 MAX_ARMS = 3
@@ -74,7 +74,7 @@ def _range(trend: Trend, names: Sequence[str], goal: str) -> str:
     phrases = []
     for name, row in ends.items():
         duration = f" after {trend.scenario.format_time(row.duration_s)}" if with_durations else ""
-        phrases.append(f"{_values(trend, [name])} ({format_value(trend, row.value)}{duration})")
+        phrases.append(f"{_values(trend, [name])} ({format_result(row, row.value)}{duration})")
     measure = f"time to {goal}" if trend.is_timed else measure_words(trend.measure, trend.scenario)
     return f"The arm {_subject(trend)} has its lowest {measure} with {phrases[0]}, and its highest with {phrases[1]}."
 

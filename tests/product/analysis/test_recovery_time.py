@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from pathlib import Path
 
 import numpy as np
@@ -175,7 +176,11 @@ def test_arms_that_are_back_before_their_first_samples_tie(repeats):
     arms = {"short": local, "long": local | {"compute": {"time_s": 4}}}
     results = averaging_after_a_partition(arms, until_s=40, repeats=repeats)
     assert "lower" not in str(results)
-    assert str(results).count("≤") == 2
+
+    # The sentence and both tables show the times as bounds.
+    bounds = re.findall(r"≤[\d.]+ s", str(results))
+    assert len(bounds) == 4
+    assert re.findall(r"≤[\d.]+ s", str(results.with_metric("bias"))) == bounds[2:]
 
 
 @pytest.mark.parametrize(("from_s", "until_s", "reason"), [(0, 1, "no steady time"), (1, 2, "still disturbed")])
