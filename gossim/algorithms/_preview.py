@@ -1,13 +1,17 @@
 """Start the real timing plane for a moment, so that the rules of its calls can reject a scenario before any work.
 
 A preview has real workers on a cluster without faults, and no data. It is short, so it may miss a late call. The run
-checks every call again. Only under `optimizer.progress: run` does a result depend on the preview, which tells whether
+checks every call again. A result depends on the preview only through `Context.shares_rounds`: the preview tells whether
 the first steps belong to a round, and whether rounds follow the clock.
 """
 
 from __future__ import annotations
 
-from contextlib import suppress
+import io
+import logging
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext, redirect_stderr, redirect_stdout, suppress
 from functools import cache, lru_cache
 from typing import Any, NamedTuple
 
@@ -18,7 +22,7 @@ from ..timing.inspection.code import methods_used
 from ..timing.inspection.effects import effects_of
 from ..timing.inspection.watch import SharedStateError, SharedStateWatch
 from ..timing.settings import Settings
-from ..timing.state.context import ROUND_METHODS, Call
+from ..timing.state.calls import ROUND_METHODS, Call
 from ..timing.world import World
 
 REDUCED_WORKERS = 256
@@ -40,6 +44,9 @@ MESSAGE_BYTES = 2**20
 MAX_CACHED = 1024
 MAX_SEED = 9
 
+_MUTING = threading.RLock()
+"""The streams and the loggers belong to the process, so only one thread at a time may replace and restore them."""
+
 
 class Preview(NamedTuple):
     """The first call at each place in an algorithm, and what else was observed."""
@@ -50,9 +57,6 @@ class Preview(NamedTuple):
     @property
     def methods(self) -> set[str]:
         return {call.method for call in self.calls}
-
-
-"""Each preview, with the objects whose ids are in its key."""
 
 
 def is_built_in(cls: type) -> bool:
@@ -138,12 +142,28 @@ def _world(algorithm: Any, cluster: Settings, seed: int = 0) -> World:
     return _world(algorithm, cluster, seed + 1)
 
 
+@contextmanager
+def _muted() -> Iterator[None]:
+    """Discard what is printed or logged."""
+    with _MUTING, redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()):
+        disabled = logging.root.manager.disable
+        handlers = list(logging.root.handlers)
+        logging.disable()
+        try:
+            yield
+        finally:
+            logging.disable(disabled)
+            logging.root.handlers[:] = handlers  # `logging.info` adds one if there is none, for the discarded stream
+
+
 def _start(algorithm: Any, cluster: Settings, shown: Settings) -> Preview:
     """Run an algorithm on a cluster for a moment. It gets the settings that are `shown` if it asks for them."""
     periods = {name: EPOCH_STEPS for name, _, _ in periods_in_epochs(algorithm)}
-    watch = SharedStateWatch(effects_of(algorithm), {})
+    effects = effects_of(algorithm)
+    watch = SharedStateWatch(effects, {})
     world = None
-    with suppress(Exception):  # the run reports an error with its place, if it has the same
+    muting = _muted() if effects.cause else nullcontext()
+    with muting, suppress(Exception):  # the run reports an error with its place, if it has the same
         world = _world(algorithm.model_copy(update=periods, deep=True), cluster)
         for node in (*world.workers, *world.servers):
             node.settings = shown

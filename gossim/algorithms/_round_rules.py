@@ -8,7 +8,7 @@ from ..cluster.topology import WeightUse
 from ..timing.nodes.traits import Trait
 from ..timing.nodes.worker import methods_with
 from ..timing.settings import Settings
-from ..timing.state.context import Call
+from ..timing.state.calls import Call
 from ._objection import Declarations, Objection, Options, may_fail, unless_detected
 
 GOSSIP_METHODS = methods_with(Trait.WAITS_FOR_ROUND)

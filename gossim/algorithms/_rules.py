@@ -12,7 +12,7 @@ from ..cluster.byzantine import most_faulty
 from ..timing.inspection.capabilities import is_strict
 from ..timing.nodes.group import BACKWARD_SHARE
 from ..timing.settings import Settings
-from ..timing.state.context import Call
+from ..timing.state.calls import Call
 from ._compression import Compression, LowRank
 from ._group_rules import all_mean_rules, group_rules
 from ._objection import LOSES_EVERY_MESSAGE, Declarations, Objection, Options, may_fail, unless_detected

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from fractions import Fraction
+from functools import lru_cache
 from typing import Annotated, Any, ClassVar, Literal, NamedTuple, Protocol, Self
 
 from ..base.validation.bounds import Bounds
@@ -29,15 +30,22 @@ class ClipNorm(NamedTuple):
 LearningRate: Any = scalar_or_per_worker(NonNegative)
 
 
+@lru_cache(maxsize=256)
+def _as_ratio(speed: float) -> Fraction:
+    """Return a speed as a fraction, so that three steps at a third make exactly one."""
+    return Fraction(speed).limit_denominator(10**6)
+
+
 class OptimizerSettings(Frozen):
     """The hyperparameters that all optimizers share.
 
     Attributes:
         learning_rate: The learning rate η: one number, or a list with one per worker.
         schedule: The schedule, which multiplies the learning rate by a factor f at each step.
-        progress: How a worker's position in the learning-rate schedule is determined. With `run`, all workers share
-            one position, which is the mean of their step counts. With `own`, each worker counts its own steps, so slow
-            workers lag behind. This key has no effect if the workers synchronize in rounds.
+        progress: How a worker's position in the learning-rate schedule is determined. With `run`, the position follows
+            the steps of all workers. With `own`, each worker counts its own steps, so slow workers lag behind.
+        schedule_speed: The number of steps by which a schedule in steps advances in one step of the run. The position
+            is rounded down. gossim sets this key in a control whose steps have more or fewer samples.
         weight_decay: The weight decay coefficient λ.
         clip_norm: The maximum norm of a gradient, over all parameters. A larger gradient is scaled down.
         accumulate: The number of minibatches whose gradients are averaged for one step. Each minibatch takes
@@ -50,6 +58,7 @@ class OptimizerSettings(Frozen):
     learning_rate: LearningRate
     schedule: AnySchedule = Constant()
     progress: Literal["own", "run"] = "run"
+    schedule_speed: Annotated[float, Bounds("a number in [1e-6, 1e6]", ge=1e-6, le=1e6)] = 1.0
     weight_decay: NonNegative = 0.0
     clip_norm: Positive | None = None
     accumulate: Annotated[int, Bounds("an integer in [1, 65536]", ge=1, le=2**16), AS_INTEGER] = 1
@@ -92,9 +101,29 @@ class OptimizerSettings(Frozen):
         return any("epochs" in schedule.units for schedule in self.all_schedules())
 
     @property
+    def counts_steps(self) -> bool:
+        """Whether a schedule is given in steps or epochs, so that it depends on a position."""
+        return any(schedule.units - {"s"} for schedule in self.all_schedules())
+
+    @property
     def follows_run(self) -> bool:
         """Whether a schedule counts the steps or the epochs of all workers together."""
-        return self.progress == "run" and any(schedule.units - {"s"} for schedule in self.all_schedules())
+        return self.progress == "run" and self.counts_steps
+
+    @property
+    def has_schedule_in_steps(self) -> bool:
+        """Whether `schedule_speed` applies to any schedule."""
+        return any("steps" in schedule.units for schedule in self.all_schedules())
+
+    def scaled(self, position: float) -> float:
+        """Return the step of the schedule at a position. The schedules must have been converted by `in_steps`."""
+        if self.schedule_speed == 1:
+            return position
+        return math.floor(position * _as_ratio(self.schedule_speed))
+
+    def factor_at(self, position: float, now_s: float) -> float:
+        """Return the factor of the main schedule at a position of the run, and at a simulated time."""
+        return self.schedule.at(self.scaled(position), now_s)
 
     @property
     def schedule_names(self) -> set[str]:
@@ -112,13 +141,17 @@ class OptimizerSettings(Frozen):
 
         The epoch of a scheduler is rounded up, like the length of a DataLoader, unless it follows a run `until_epochs`.
         """
+        # The position is scaled for all schedules together, so one in epochs must count in the same scaled steps.
+        speed = self.schedule_speed if self.has_schedule_in_steps else 1.0
+        scaled_epoch = epoch * _as_ratio(speed)
+
         is_rounded = isinstance(self.schedule, Scheduler) and not (until_epochs and self.progress == "run")
-        schedule = self.schedule.in_steps(Fraction(math.ceil(epoch)) if is_rounded else epoch)
+        schedule = self.schedule.in_steps(math.ceil(epoch) * _as_ratio(speed) if is_rounded else scaled_epoch)
         groups = [
-            group.model_copy(update={"schedule": group.schedule and group.schedule.in_steps(epoch)})
+            group.model_copy(update={"schedule": group.schedule and group.schedule.in_steps(scaled_epoch)})
             for group in self.groups
         ]
-        return self.model_copy(update={"schedule": schedule, "groups": tuple(groups)})
+        return self.model_copy(update={"schedule": schedule, "groups": tuple(groups), "schedule_speed": speed})
 
     def by_group(self) -> list[OptimizerSettings]:
         """Return the complete settings of each group, followed by those of the tensors in no group."""
@@ -196,9 +229,9 @@ class Optimizer:
         Args:
             gradient: The row of the gradient.
             scale: Multiplies the learning rate, in addition to the schedule.
-            at: The step count at which to evaluate the schedule. Defaults to `steps`.
+            at: The position in the schedule. Defaults to `steps`.
         """
-        at = self.steps if at is None else at
+        at = self.settings.scaled(self.steps if at is None else at)
         self.steps += 1
         if self.settings.clip_norm is None or not self.clips:
             return self._step(gradient, scale, at)

@@ -52,7 +52,8 @@ class LinearStandIn(SGDSettings):
     @classmethod
     def of(cls, optimizer: OptimizerSettings) -> LinearStandIn:
         """Return the stand-in with an optimizer's learning rates, schedule and accumulation."""
-        kept = {key: getattr(optimizer, key) for key in ("learning_rate", "schedule", "progress", "accumulate")}
+        keys = ("learning_rate", "schedule", "progress", "schedule_speed", "accumulate")
+        kept = {key: getattr(optimizer, key) for key in keys}
         state = max((part.own_state_names for part in optimizer.by_group()), key=len)
         return cls.model_construct(**kept, state=state)
 

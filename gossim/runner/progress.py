@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections import Counter
 from typing import Protocol
 
@@ -54,7 +53,7 @@ class NoProgress:
 
 def share_done(arm: Arm, limit: int | None, time_s: float, gradient_steps: int) -> float:
     """Return how far a task has come towards the nearest of its limits on time, cost and steps."""
-    until_s = min(arm.until.time_s or math.inf, arm.budget_s())
+    until_s = arm.end_s
     return max(time_s / until_s, gradient_steps / limit if limit else 0.0)
 
 

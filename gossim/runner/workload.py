@@ -213,7 +213,7 @@ def _simulated_length(arm: Arm) -> tuple[float, float]:
         return run_length(arm, size_bytes)
 
     steps_per_s = world.gradient_steps / world.clock.now_s
-    end_s = min(arm.until.time_s or math.inf, arm.budget_s(), (limit or math.inf) / steps_per_s)
+    end_s = min(arm.end_s, (limit or math.inf) / steps_per_s)
     return end_s * steps_per_s, end_s
 
 

@@ -2,61 +2,86 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from contextlib import suppress
+from typing import NamedTuple
 
 from ..base.errors import InputError, RunError
 from ..base.validation.violations import Violation
+from ..optimizers.copied import template_of
 from ..optimizers.schedules import Scheduler
 from ..timing.settings import Settings
+from ..timing.settings.work_limit import counting_limit
 from .arm import Arm
 from .derived import expected_steps
 
 MAX_PREVIEWED_STEPS = 100_000
 
-COLLAPSED_SHARE = 0.1 + 1e-9
-"""A tenth, with room for rounding."""
+PER_BATCH = ("CyclicLR", "OneCycleLR")
+"""The schedulers that PyTorch defines per batch."""
+
+ROUNDING = 1e-9
+
+
+class Collapse(NamedTuple):
+    """A learning rate that falls to `share` of its peak within the first 1/`part` of a run."""
+
+    share: float
+    part: int
+    words: str
+
+
+COLLAPSES = (Collapse(0.1, 3, "a tenth"), Collapse(0.5, 10, "half"))
 
 
 def ambiguous_scheduler(shared: Settings, arms: Mapping[str, Arm]) -> Violation | None:
-    """Return a violation if a scheduler does not state `every`, and its rate collapses in the first third of a run.
+    """Return a violation if a scheduler does not state `every`, and its rate collapses early in a run.
 
     One that suits the shared settings was meant per step, even if an arm with fewer workers outlasts it.
     """
     shared_schedule = shared.optimizer.schedule if shared.optimizer else None
     for name, arm in arms.items():
-        schedule = arm.optimizer.schedule if arm.optimizer else None
-        if not isinstance(schedule, Scheduler) or "every" in schedule.model_fields_set:
+        optimizer = arm.optimizer
+        if optimizer is None or not isinstance(schedule := optimizer.schedule, Scheduler):
+            continue
+        if "every" in schedule.model_fields_set:
             continue
 
         with suppress(InputError, RunError):  # the run reports the error
-            steps = expected_steps(arm)
-            step = _step_of_collapse(schedule, steps)
-            if step is None:
+            steps = math.ceil(expected_steps(arm) * optimizer.schedule_speed)
+            found = _early_collapse(schedule, steps)
+            if found is None:
                 continue
-            has_fewer_workers = arm.workers < shared.workers and schedule == shared_schedule and not arm.until.steps
-            if has_fewer_workers and _step_of_collapse(schedule, steps * arm.workers // shared.workers) is None:
+            has_fewer_workers = arm.workers < shared.workers and schedule == shared_schedule
+            outlasts_others = has_fewer_workers and counting_limit(arm) != "steps"
+            if outlasts_others and _early_collapse(schedule, steps * arm.workers // shared.workers) is None:
                 continue
 
+            step, collapse = found
             rule = (
-                f"if the scheduler steps after every optimizer step, the learning rate of arm '{name}' falls to a "
-                f"tenth after {step:,} of {steps:,} steps; for once per epoch, write {_spelling('epoch')}, and "
-                f"for once per step, {_spelling('step')}"
+                f"if the scheduler steps after every optimizer step, the learning rate of arm '{name}' falls to "
+                f"{collapse.words} after {step:,} of {steps:,} steps; state whether it steps after every epoch or "
+                'every step, as `(optimizer, scheduler, "epoch")` or `(optimizer, scheduler, "step")`'
             )
             return Violation(("optimizer",), None, rule)
     return None
 
 
-def _step_of_collapse(schedule: Scheduler, steps: int) -> int | None:
-    """Return the first step, within a third of `steps`, after which the rate is a tenth of its peak so far."""
-    peak = 0.0
-    for step in range(min(steps // 3, MAX_PREVIEWED_STEPS) + 1):
-        factor = schedule.at(step, 0)
-        peak = max(peak, factor)
-        if peak > 0 and factor <= COLLAPSED_SHARE * peak:
-            return step
+def _early_collapse(schedule: Scheduler, steps: int) -> tuple[int, Collapse] | None:
+    """Return the first step after which the rate of a parameter group has collapsed, in a run of `steps`."""
+    template = template_of(schedule.name)
+    if any(kind.__name__ in PER_BATCH for kind in type(template.scheduler).__mro__):
+        return None
+
+    groups = [schedule.model_copy(update={"group": number}) for number, rate in enumerate(template.rates) if rate]
+    peaks = [0.0] * len(groups)
+    for step in range(min(steps // COLLAPSES[0].part, MAX_PREVIEWED_STEPS) + 1):
+        for number, group in enumerate(groups):
+            factor = group.at(step, 0)
+            peaks[number] = max(peaks[number], factor)
+            for collapse in COLLAPSES:
+                is_low = peaks[number] > 0 and factor <= (collapse.share + ROUNDING) * peaks[number]
+                if is_low and step <= steps // collapse.part:
+                    return step, collapse
     return None
-
-
-def _spelling(every: str) -> str:
-    return f'`"optimizer": {{"name": (optimizer, scheduler), "schedule": {{"every": "{every}"}}}}`'

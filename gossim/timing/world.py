@@ -117,6 +117,7 @@ class World:
         self.allreduces = AllReduces(self.context, self.workers)
         check_yields(algorithm)
         self._create_nodes(one)
+        self.context.schedule.workers = self.workers
 
         self._last_round = None
         if settings.until.steps and gradient_steps == settings.until.steps * settings.workers and machines is None:

@@ -93,21 +93,22 @@ def _is_schedule_running(arm: Arm, steps: float, final_steps: float, epochs: flo
     `steps` and `final_steps` are per worker, and `epochs` is the length of the run if it is known.
     """
     inner = (value for _, value in arm.algorithm if isinstance(value, OptimizerSettings))
-    if any(schedule.units - {"s"} for optimizer in inner for schedule in optimizer.all_schedules()):
+    if any(optimizer.counts_steps for optimizer in inner):
         return True
     if arm.optimizer is None:
         return False
 
-    is_users = any(":" in name for name in arm.optimizer.schedule_names)  # a stored run may not import it
-    for schedule in arm.optimizer.all_schedules():
-        if schedule.units <= {"s"}:
-            continue
-        if is_users or ("epochs" in schedule.units and not epochs):
-            return True
-        in_steps = schedule.in_steps(Fraction(final_steps / epochs)) if epochs else schedule
-        if in_steps.at(steps, 0) != in_steps.at(final_steps, 0):
-            return True
-    return False
+    optimizer = arm.optimizer
+    if not optimizer.counts_steps:
+        return False
+    is_users = any(":" in name for name in optimizer.schedule_names)  # a stored run may not import it
+    if is_users or (optimizer.counts_epochs and not epochs):
+        return True
+
+    if epochs:
+        optimizer = optimizer.in_steps(Fraction(final_steps / epochs))
+    first, last = optimizer.scaled(steps), optimizer.scaled(final_steps)
+    return any(schedule.at(first, 0) != schedule.at(last, 0) for schedule in optimizer.all_schedules())
 
 
 def long_final_average_s(results: RunData, name: str, measure: str) -> float | None:

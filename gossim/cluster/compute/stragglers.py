@@ -48,7 +48,11 @@ class Profile(NamedTuple):
     @property
     def is_constant(self) -> bool:
         """Whether the worker is always slow, by the same amount in every seed."""
-        return self.share == 1 and self.from_s == 0 and self.until_s == math.inf and self.drawn_from is None
+        return self.is_constant_until(math.inf)
+
+    def is_constant_until(self, end_s: float) -> bool:
+        """Return whether that holds in a run that ends at `end_s`."""
+        return self.share == 1 and self.from_s == 0 and self.until_s >= end_s and self.drawn_from is None
 
 
 class Straggler(Chosen):

@@ -40,7 +40,6 @@ from .names import (
     SYNC_WITHOUT_SLOW,
     SYNCHRONOUS,
 )
-from .schedule_length import schedule_caveat
 from .subcluster import (
     drawn_speeds,
     drawn_stragglers,
@@ -294,7 +293,7 @@ class ControlRules:
 
     def with_accumulation(self) -> ScenarioDict | None:
         """Let the fastest control compute for about as long as it communicates. A search varies this in every one."""
-        if self.cluster.optimizer is None:
+        if self.cluster.optimizer is None or self.is_searched:
             return None
         candidates = []
         for sections in self._rivals():
@@ -303,11 +302,6 @@ class ControlRules:
             awaited = present[: len(present) - sections["algorithm"].get("backup", 0)]
             count = accumulation_for(self.averaging_s(cluster, sorted(present)), round_of(cluster, awaited).step_s)
             if count == 1:
-                continue
-            caveat = schedule_caveat(cluster, count)
-            if caveat and caveat not in self.notes:
-                self.notes.append(caveat)
-            if self.is_searched:
                 continue
 
             values = accumulating(cluster, count, sections["algorithm"].get("timeout_s"))

@@ -10,8 +10,7 @@ import numpy as np
 from ...cluster.compute.work_time import WorkTime
 from ..arm import Arm
 from ..overrides import ScenarioDict
-from .schedule_length import fewer_steps, shortened_schedule
-from .subcluster import relative_step_times
+from .subcluster import relative_step_times, schedule_at_speed
 
 ACCUMULATE = "optimizer.accumulate"
 
@@ -33,15 +32,16 @@ def accumulation_for(averaging_s: float, step_s: float) -> int:
 def accumulating(cluster: Arm, count: int, timeout_s: float | None) -> ScenarioDict:
     """Return the values, by dotted key, with which an all-reduce has `count` times as many gradients per round.
 
-    Limits and schedules in steps are divided by `count`, so that they span the same samples as before.
+    Limits in steps are divided by `count`, and schedules run `count` times as fast, so that both span
+    the same samples as before.
     """
     values: ScenarioDict = {ACCUMULATE: cluster.accumulate * count}
     if timeout_s is not None:
         values["algorithm.timeout_s"] = timeout_s * count
     for limit in ("steps", "gradient_steps"):
         if steps := getattr(cluster.until, limit):
-            values[f"until.{limit}"] = fewer_steps(steps, count)
-    return values | shortened_schedule(cluster, count)
+            values[f"until.{limit}"] = max(1, round(steps / count))
+    return values | schedule_at_speed(cluster, count)
 
 
 def proportional_times(cluster: Arm) -> np.ndarray:

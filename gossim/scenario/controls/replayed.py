@@ -35,7 +35,7 @@ def moments_s(arm: Arm, count: int) -> list[float]:
 
 def _length_s(arm: Arm) -> float:
     """Estimate the length of a run that averages after each step. Slow links prolong one that ends by steps."""
-    end_s = min(arm.until.time_s or math.inf, arm.budget_s())
+    end_s = arm.end_s
     steps = steps_limit(arm)
     if steps is None:
         return end_s if math.isfinite(end_s) else 0.0

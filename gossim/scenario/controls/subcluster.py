@@ -19,9 +19,9 @@ from ...cluster.network.over_time import OverTime
 from ...cluster.network.pair_rates import BandwidthMatrix, RegionBandwidth
 from ...cluster.network.places import ByPlace, Places
 from ...timing.settings import Settings
+from ...timing.settings.work_limit import counting_limit
 from ..arm import Arm
 from ..overrides import set_path
-from .schedule_length import shortened_schedule
 
 Write = Callable[[str, str], Path]
 """Stores a text under a file name, and returns the path of the file."""
@@ -37,7 +37,7 @@ def relative_step_times(cluster: Settings) -> np.ndarray:
     """
     source = cluster.compute.time_s
     workers = range(cluster.workers)
-    rules = [rule for rule in cluster.compute.stragglers if rule.profile(0).is_constant]
+    rules = _lasting_stragglers(cluster)
     if isinstance(source, Replay):
         times = np.array([source.of_worker(worker).seconds.mean() for worker in workers])
     else:
@@ -52,6 +52,11 @@ def relative_step_times(cluster: Settings) -> np.ndarray:
             profile = rule.profile(worker)
             times[worker] = profile.factor * times[worker] + profile.extra_s
     return times
+
+
+def _lasting_stragglers(cluster: Settings) -> list[Straggler]:
+    """Return the rules that slow down their workers by the same amount throughout the run."""
+    return [rule for rule in cluster.compute.stragglers if rule.profile(0).is_constant_until(cluster.end_s)]
 
 
 def regions_of(cluster: Settings, size_bytes: int) -> list[list[int]]:
@@ -88,6 +93,14 @@ def _matrix_regions(cluster: Settings, size_bytes: int) -> list[int]:
     return list(connected_components(seconds <= ordered[gaps.argmax()], directed=False)[1])
 
 
+def schedule_at_speed(cluster: Settings, factor: float) -> dict[str, Any]:
+    """Return the value, by dotted key, that keeps a schedule in steps on its samples if a step has `factor` as many."""
+    optimizer = cluster.optimizer
+    if optimizer is None or not optimizer.has_schedule_in_steps or factor == 1:
+        return {}
+    return {"optimizer.schedule_speed": optimizer.schedule_speed * factor}
+
+
 def subcluster(cluster: Settings, members: Sequence[int], write: Write | None) -> dict[str, Any]:
     """Return the sections of an arm that has only `members`, which are renumbered from 0.
 
@@ -111,9 +124,10 @@ def subcluster(cluster: Settings, members: Sequence[int], write: Write | None) -
         sections["watts"] = _select(data["watts"], members)
 
     # Under a limit on the work of all workers, fewer of them take more steps each, and would outlast their schedule.
-    if cluster.until.gradient_steps or cluster.until.epochs:
-        for key, steps in shortened_schedule(cluster, len(members) / cluster.workers).items():
-            set_path(sections, key, steps, "the subcluster")
+    slower_schedule = schedule_at_speed(cluster, len(members) / cluster.workers)
+    if slower_schedule and counting_limit(cluster) in ("gradient_steps", "epochs"):
+        for key, speed in slower_schedule.items():
+            set_path(sections, key, speed, "the subcluster")
 
     if list(members) == list(range(len(members))):  # an arm with fewer workers keeps the first ones
         return sections
@@ -144,7 +158,8 @@ def fast_subcluster(cluster: Settings, members: Sequence[int], write: Write | No
 
 def drawn_stragglers(cluster: Settings) -> list[Straggler]:
     """Return the rules that slow down a random part of the workers for the whole run."""
-    rules = (rule for rule in cluster.compute.stragglers if (rule.constant_factor or 1) > 1)
+    uniform = (rule for rule in _lasting_stragglers(cluster) if rule.is_uniform and not rule.profile(0).extra_s)
+    rules = (rule for rule in uniform if rule.profile(0).factor > 1)
     return [rule for rule in rules if rule.fraction and rule.count(cluster.workers) < cluster.workers]
 
 
@@ -241,7 +256,7 @@ def drawn_speeds(cluster: Settings) -> list[Straggler]:
             continue
         selects_some = rule.fraction is not None and rule.count(cluster.workers) < cluster.workers
         profile = rule.profile(0)
-        if profile.drawn_from or (profile.is_constant and selects_some):
+        if profile.drawn_from or (profile.is_constant_until(cluster.end_s) and selects_some):
             rules.append(rule)
     return rules
 

@@ -175,7 +175,7 @@ def values_bytes(arm: Arm, dim: int, grid: ProbeGrid | None = None) -> float:
     size_bytes = (arm.network and arm.network.message_bytes) or row_bytes
     steps, shortest_s = run_length(arm, size_bytes)
     waiting_s = steps / arm.algorithm.training_at_once(arm.workers) * _waiting_s(arm, size_bytes)
-    end_s = min(shortest_s + waiting_s, arm.until.time_s or math.inf, arm.budget_s())
+    end_s = min(shortest_s + waiting_s, arm.end_s)
     return ((grid or arm.probe.grid).intervals_until(end_s) + 1) * arm.workers * row_bytes
 
 
@@ -191,7 +191,7 @@ def _graph_degree(arm: Arm) -> float:
 
 def run_length(arm: Arm, size_bytes: float) -> tuple[float, float]:
     """Estimate the total steps and the simulated seconds. If workers wait for peers, a step includes one message."""
-    end_s = min(arm.until.time_s or math.inf, arm.budget_s())
+    end_s = arm.end_s
     limit = max(steps_limit(arm) or math.inf, arm.algorithm.steps_counted_together())
     time_s = arm.compute.time_s
     if isinstance(time_s, Replay) and time_s.at_end == "stop":

@@ -43,8 +43,9 @@ def short_cycle(arm: Arm) -> Iterator[Violation]:
         return
 
     with suppress(InputError, RunError):  # the run reports the error
-        schedule = Recipe(arm, arm.algorithm, 0).in_steps(arm.optimizer).schedule
-        if isinstance(schedule, Scheduler) and expected_steps(arm) > schedule.max_steps:
+        optimizer = Recipe(arm, arm.algorithm, 0).in_steps(arm.optimizer)
+        last_step = optimizer.scaled(expected_steps(arm) - 1)
+        if isinstance(optimizer.schedule, Scheduler) and last_step + 1 > optimizer.schedule.max_steps:
             yield Violation(("optimizer",), None, "the total_steps of the scheduler end before the run does")
 
 

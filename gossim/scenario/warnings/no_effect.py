@@ -57,6 +57,11 @@ def without_effect(arm: Arm) -> Iterator[Violation]:
         rule = "has no effect without a problem, because it changes no times"
         yield Violation(("network", "noise"), network.noise, rule)
 
+    optimizer = arm.optimizer
+    if optimizer is not None and optimizer.schedule_speed != 1 and not optimizer.has_schedule_in_steps:
+        rule = "has no effect, because no schedule is given in steps"
+        yield Violation(("optimizer", "schedule_speed"), optimizer.schedule_speed, rule)
+
     algorithm = arm.algorithm
     for key, rule in algorithm.without_effect().items():
         yield Violation(("algorithm", key), getattr(algorithm, key), f"has no effect, {rule}")

@@ -13,7 +13,7 @@ from ...base.formatting import format_workers
 from ...cluster.collectives.standard import Collective
 from ..core.clock import Clock
 from ..state.context import Context
-from ..state.protocols import Member
+from ..state.protocols import Member, Place
 from .base import Averaging, Contribution, mean_row, share_weights
 from .timing import CollectiveRun
 
@@ -39,9 +39,11 @@ class AllReduceRound:
         done: The event that the round has finished.
         weighted: Whether the mean is weighted by α.
         size_bytes: The size of the vector on the network, or None for the default message size.
+        reached: The place in the schedule of the furthest worker that arrived in time.
     """
 
     size_bytes: int | None = None
+    reached: Place | None = None
     closed_at = 0
     steps = 0
 
@@ -424,6 +426,7 @@ class AllReduceMean(Membership):
         round_.closed.succeed()
 
         self.awaited |= round_.guests
+        self._leave_behind_missing(round_)
         round_.joining = self.joining
         self.joining = {}
         donor = arrived[0]
@@ -433,6 +436,16 @@ class AllReduceMean(Membership):
         members = sorted(worker.index for worker in (*round_.entered, *round_.joining))
         then_s = self.collective.transfer_state([worker.index for worker in round_.joining], donor.index)
         self._run(members, then_s, mean)
+
+    def _leave_behind_missing(self, round_: AllReduceRound) -> None:
+        """Record that the members without a row in a shared round no longer owe its steps."""
+        reached = round_.reached
+        if reached is None or not (reached.is_in_step and self.context.shares_rounds):
+            return
+        for worker in self.awaited:
+            if worker not in round_.arrived:
+                worker.leave_behind(reached)
+        self.context.schedule.reach(reached.counted - 1)
 
     def _run(self, members: list[int], then_s: Callable[[], float], mean: int) -> None:
         """Run the collective of the round that has just closed."""

@@ -11,7 +11,7 @@ from ...cluster.collectives.buckets import Bucket, Overlap
 from ...cluster.collectives.standard import Collective
 from ..core.clock import Clock
 from ..state.context import Context
-from ..state.protocols import Member
+from ..state.protocols import Member, Place
 from .base import Averaging, Contribution, mean_row, share_weights
 from .timing import CollectiveRun, MessageExchange
 
@@ -20,10 +20,11 @@ class BarrierFreeRound:
     """The state of one round of a barrier-free all-reduce.
 
     `arrived` maps the members that have arrived to their rows. `ended` maps each member to the event that it has
-    received the mean. `number` and `size_bytes` are as in `AllReduceRound`.
+    received the mean. `number`, `size_bytes` and `reached` are as in `AllReduceRound`.
     """
 
     size_bytes: int | None = None
+    reached: Place | None = None
     weighted = False
 
     def __init__(self, clock: Clock, members: Sequence[Member], number: int):

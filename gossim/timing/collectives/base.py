@@ -10,7 +10,7 @@ import simpy
 
 from ...program import Program
 from ..state.context import Context
-from ..state.protocols import Member
+from ..state.protocols import Member, Place
 
 Decode = Callable[[Program, int, Sequence[tuple[float, int]]], None]
 """A function that post-processes the mean in place.
@@ -55,6 +55,14 @@ def mean_row(context: Context, rows: Mapping[Member, int], weighted: bool, decod
     for worker in arrived:
         worker._give_back(rows[worker])
     return mean
+
+
+def hand_in_place(round_: Any, worker: Member, uncounted_steps: int = 0) -> Place | None:
+    """Return the place of a worker in the schedule, and let the round keep the furthest one that is in time."""
+    place = worker.place_in_round(uncounted_steps)
+    if place is not None and not round_.closed.triggered:
+        round_.reached = max(place, round_.reached or place)
+    return place
 
 
 class Contribution(NamedTuple):

@@ -9,6 +9,7 @@ from ...base.limits import REPLAYED_MESSAGES
 from ...cluster.collectives.base import Collective, Link, MessageCollective
 from ...cluster.compute.compute_time import first_step_times
 from ..settings import Settings
+from ..settings.work_limit import work_limits
 
 MIN_ROUNDS = 100
 """A run counts as having at least this many rounds, which also bounds the memory for the messages of one round."""
@@ -33,13 +34,9 @@ def has_too_many_messages(settings: Settings, collective: Collective) -> bool:
     if not current_trust().files:  # nothing runs, and the step times may be in a file
         return False
 
-    until = settings.until
-    steps_of_all = until.steps * settings.workers if until.steps else None
-    step_limits = [steps_of_all, until.gradient_steps, settings.gradients_in_epochs()]
-    rounds = min(filter(None, step_limits), default=math.inf) / settings.workers
+    rounds = min(work_limits(settings).values(), default=math.inf) / settings.workers
     if steps_s := first_step_times(settings.gradient_s(0, 0), TIMED_STEPS):
-        end_s = min(until.time_s or math.inf, settings.budget_s())
-        rounds = min(rounds, end_s * len(steps_s) / sum(steps_s))
+        rounds = min(rounds, settings.end_s * len(steps_s) / sum(steps_s))
 
     rounds /= settings.steps_per_round
     per_round = collective.cost(settings.workers, 1, Link(0.0, 0.0, 0.0)).messages

@@ -102,6 +102,12 @@ class PartialMean:
 
     def _end(self, mean: int, contributors: Sequence[Member]) -> None:
         self._running = False
+
+        # Every member takes this step, whether or not it has contributed to the earlier ones.
+        if self.context.schedule.is_used:
+            for worker in self.members:
+                worker.skipped_steps = self._round_number - worker.taken
+            self.context.schedule.reach(self._round_number)
         self._round_number += 1
 
         rows = self.context.program.rows

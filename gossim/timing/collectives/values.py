@@ -16,7 +16,7 @@ from ..state.context import Context
 from ..state.protocols import Member
 from ..vectors.leases import Lease
 from .barrier import AllReduceMean, AllReduceRound
-from .base import mean_row
+from .base import hand_in_place, mean_row
 from .timing import CollectiveRun
 
 
@@ -77,14 +77,18 @@ class MeanOfValues(AllReduceMean):
             if call.call is not None and call.call.crashed_at != NEVER_CRASHED and process is not None:
                 self._recovered[worker] = process
 
+            round_ = self.enter(worker)
+            place = hand_in_place(round_, worker)
             try:
-                mean: int = yield self.arrive(self.enter(worker), worker, self.context.program.copy(call.row))
+                mean: int = yield self.arrive(round_, worker, self.context.program.copy(call.row))
             except simpy.Interrupt as interrupt:
                 if interrupt.cause is not self:  # a crash
                     raise
                 return None
 
             if worker not in self._left_out:
+                if place and round_.reached:
+                    worker.leave_round(round_.reached, place, None)
                 del worker.drafts[mean]
                 return mean
             self._left_out.remove(worker)

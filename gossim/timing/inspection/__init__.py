@@ -6,8 +6,8 @@
 Inspection can change results in these ways:
 
 - The shortcuts may round differently.
-- `effects` decides whether a custom algorithm has a preview. Under `optimizer.progress: run`, the preview determines
-  the learning rates before the first round. `effects` also decides whether a run measures the workers' shares.
+- `effects` decides whether a custom algorithm has a preview. The preview tells whether the workers share their rounds,
+  on which their learning rates depend. `effects` also decides whether a run measures the workers' shares.
 - `call_sites` decides which calls are averaged together after a failure.
 - `code` decides whether a subclass of a built-in algorithm gets a server that samples clients.
 - A declared capability determines how `until.epochs` counts.

@@ -12,6 +12,7 @@ import dataclasses
 import enum
 import inspect
 import itertools
+import logging
 import sys
 from collections import deque
 from collections.abc import Iterator
@@ -46,6 +47,8 @@ IMPURE_NAMES = {"breakpoint", "delattr", "eval", "exec", "globals", "id", "input
 IMPURE_PREFIXES = ("rand", "save", "load")
 """Code is self-contained only if it uses these packages, without the functions that have these names or prefixes."""
 
+LOG_FUNCTIONS = {"critical", "debug", "error", "exception", "getLogger", "info", "log", "warning"}
+
 NAMESPACES = {"__dict__", "__globals__", "__setattr__", "__delattr__"}  # they bypass ordinary assignments
 DYNAMIC_LOOKUPS = {"getattr", "attrgetter", "methodcaller", "__getattribute__"}
 
@@ -55,7 +58,7 @@ class Effects:
     """What an algorithm can reach.
 
     Attributes:
-        allows_preview: Whether running a deep copy of the algorithm changes nothing else.
+        allows_preview: Whether running a deep copy of the algorithm changes nothing else, apart from writing text.
         cause: Why running the algorithm may change something, or empty. A watch sets it if a run shows a change.
         assignable: Each object that the workers share, with the attribute names that the code might assign to it.
         containers: The mutable containers among the hyperparameters.
@@ -133,8 +136,12 @@ def _search(algorithm: type, instance: object, held: list[object]) -> Effects:
     if suspects or impure:
         owners = [*values, instance]
         cause = first_use(functions, suspects, impure, owners)
+
+    def is_harmless(value: object) -> bool:
+        return _only_writes_text(value) or _stays_in_copy(value, instance_data)
+
     return Effects(
-        allows_preview=not (draws or stores) and all(_stays_in_copy(value, instance_data) for value in impure),
+        allows_preview=not (draws or stores) and all(map(is_harmless, impure)),
         cause=cause,
         assignable=list(_assignable(functions, values)),
         containers=list(containers.values()),
@@ -159,6 +166,15 @@ def _contents(held: list[object], packages: set[str]) -> dict[int, object]:
         if is_searched(type(value), packages) and not isinstance(value, type | enum.Enum):
             waiting.extend(_held_by(value))
     return contents
+
+
+def _only_writes_text(value: object) -> bool:
+    """Return whether a value serves only to print or to log, which a preview mutes."""
+    if isinstance(value, logging.Logger | logging.LoggerAdapter):
+        return True
+    if _module_of(value) == "logging":
+        return getattr(value, "__name__", "") in LOG_FUNCTIONS
+    return any(value is writer for writer in (print, sys.stdout, sys.stderr))
 
 
 def _stays_in_copy(value: object, instance_data: dict[int, object]) -> bool:

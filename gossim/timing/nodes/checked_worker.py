@@ -23,7 +23,7 @@ from typing import Any
 from ...base.errors import AlgorithmError, RunError, place_of
 from ...base.process.call_cache import cached_for_class
 from ...base.process.user_code import global_value
-from ..state.context import ROUND_METHODS
+from ..state.calls import ROUND_METHODS
 from ..state.protocols import DistributedAlgorithm
 from ..vectors.values import Vector
 from .group import GroupOptions

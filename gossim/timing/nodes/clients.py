@@ -238,12 +238,24 @@ class Clients:
         self._replaced.update(drawn)
 
         updates = [update for update in map(Invitation.take_update, invitations) if update]
+        self._leave_behind_missing(updates)
         if self.by_samples:
             weights = [drawn[update.sender] for update in updates]
         else:
             weights = [self.workers[update.sender].counts_for for update in updates]
         total = sum(weights)
         return [(weight / total, update) for weight, update in zip(weights, updates, strict=True)]
+
+    def _leave_behind_missing(self, updates: Sequence[Message]) -> None:
+        """Record that the workers without an update no longer owe the steps of a round that was meant for all."""
+        context = self.server.context
+        if not (updates and context.schedule.is_used) or context.recipe.samples_clients:
+            return
+        senders = {update.sender for update in updates}
+        reached = self.workers[updates[0].sender].place_in_round(0)
+        for worker in self.workers:
+            if reached and worker.index not in senders:
+                worker.leave_behind(reached)
 
     def keep_one_training(self, count: int, handler: Answer) -> Process:
         """Send the server's x to one client after the other, and handle each update. `count` clients make a round."""
@@ -270,9 +282,8 @@ class Clients:
         for message in outdated:
             w.discard(message)
 
-        if w.optimizer:
-            w.skip_schedule_to(model.note.round * steps)
-            w.skipped_steps = model.note.round * steps - w.taken
+        if w.optimizer and w.context.schedule.is_used and w.context.shares_rounds:
+            w._skip_to(model.note.round * steps, model.note.round * steps)
 
         if not model.note.ended.triggered:
             for client in self._replaced - self.invited.keys():

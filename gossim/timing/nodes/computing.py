@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Generator
-from statistics import median_low
-from typing import Any, cast
+from typing import Any
 from weakref import ref
 
 import simpy
@@ -14,7 +13,6 @@ from ...base.units import ticks
 from ...cluster.compute.compute_time import RecordingExhausted
 from ...optimizers import optimizer_for
 from ...optimizers.base import ClipNorm
-from ...optimizers.schedules import Constant
 from ..core.clock import Completion
 from ..core.timeline import Activity
 from ..network.link_sharing import NEVER
@@ -22,20 +20,13 @@ from ..state.context import Context
 from ..state.protocols import Peers
 from ..vectors.values import Vector, as_factor, as_vector
 from .pending import Computation, PendingGradient
-from .planned_steps import PlannedSteps
-from .recovery import Recovering
+from .scheduled import Scheduled
 from .traits import Trait, traits
 
-REPEATED_SCHEDULE = (
-    "from the first `w.step` on, the schedule follows the optimizer, which has not counted the earlier updates of "
-    "`w.x`, so their rates repeat; to continue the schedule, call `w.skip_schedule_to(w.steps - 1)` before that step"
-)
 
-
-class Computing(Recovering):
+class Computing(Scheduled):
     """The part of a worker that computes gradients, waits for their compute time, and applies them."""
 
-    step_plan: PlannedSteps | None = None
     compute_span = (0, 0)
     """The ticks at which the last minibatch of the last `_compute` begins and ends."""
     # Each worker reuses one gradient row. Rows from the shared pool would create dependencies between workers.
@@ -45,13 +36,8 @@ class Computing(Recovering):
     _step_ends = 0  # the same for the last gradient on a new batch
     _steps_before_gradient = -1  # the counted steps when that gradient began
     _computation: Computation | None = None  # of a gradient with `wait=False`, until other work starts
-    _is_stepped = False  # whether `step` has been called other than for local steps
-    skipped_steps = 0  # the steps of the schedule for which the worker has sat out
-    _unscheduled_steps = 0  # the counted steps that the optimizer had not taken when the last gradient began
-    _has_read_rate = False
     round_calls = 0  # the number of its steps after which it has called one of the `ROUND_METHODS`
     repeated_round_calls = 0  # the further calls of these methods without a step in between
-    _pace_in_run = (1, 1)  # the steps of the run per worker, and its own, up to its latest step
     shared_mean: ref[Vector] | None = None  # the last mean over all workers, until `step` has applied it
     has_altered_mean = False  # whether it has stepped with something else in place of such a mean
     _last_gradient_row = -1
@@ -77,7 +63,7 @@ class Computing(Recovering):
                 self._l2 = settings.problem.l2
                 self.optimizer.plain = None
 
-        self.taken = 0  # steps counted so far; `steps` also includes finished planned steps
+        self.taken = 0
         self.gradients = 0
         self.activity = Activity(context.timeline, index)
         self.pace = settings.gradient_s(context.seed, index)
@@ -86,13 +72,6 @@ class Computing(Recovering):
     def alone(self) -> bool:
         """Whether there is only one worker."""
         return self.workers == 1
-
-    @property
-    def steps(self) -> int:
-        """The number of steps that this worker has taken."""
-        if self.step_plan is not None:
-            self.step_plan.settle()
-        return self.taken
 
     @property
     def is_in_step(self) -> bool:
@@ -129,58 +108,6 @@ class Computing(Recovering):
     def modifies_gradients(self) -> bool:
         """Whether its gradients are something other than the gradient of the loss on one minibatch."""
         return self._accumulate > 1 or self._l2 > 0 or self._clip is not None or self._proximal is not None
-
-    def _schedule_position(self) -> float:
-        """The schedule follows the counted steps until the first `step`, and the optimizer from then on."""
-        self._has_read_rate = True
-        return self._position_in_schedule(self.optimizer.steps + self._unscheduled_steps) if self.optimizer else 0
-
-    def _position_in_schedule(self, step: int) -> int:
-        """Return the position in the schedule of one of its own steps. They are equal if all workers keep pace."""
-        in_run, own = self._pace_in_run
-        if self.context.has_rounds:
-            return step
-        return max(0, (step + 1) * in_run // own - 1)
-
-    def _follow_run(self) -> None:
-        """Under `optimizer.progress: run`, give the step that counts next the position of `MeanSteps`."""
-        context = self.context
-        if self.optimizer and context.follows_run:
-            self._pace_in_run = context.mean_steps.whole(context.steps.taken) + 1, self.taken + 1
-            context.has_shifted_rates |= self._position_in_schedule(self.taken) != self.taken
-            if context.positions is not None and not context.has_rounds:
-                context.positions[self.index, self.gradients - 1] = self._position_in_schedule(self.taken)
-
-    def _follow_schedule(self) -> None:
-        """Continue the schedule where the others are, because workers with rounds share one learning rate."""
-        context = self.context
-        has_schedule = self.optimizer is not None and "steps" in self.optimizer.settings.schedule.units
-        if not (has_schedule and context.has_rounds and context.rounds_follow_steps) or self.peers.servers:
-            return
-
-        workers = cast("list[Computing]", self.peers.workers)
-        others = [other for other in workers if other.takes_part and other is not self]
-        in_step = [other for other in others if not other._awaits_first_round]
-        positions = [other.optimizer.steps + other._unscheduled_steps for other in in_step if other.optimizer]
-        if positions:
-            position = median_low(positions)
-            Computing.skip_schedule_to(self, position)
-            self.skipped_steps = position - self.taken
-
-    def _follow_optimizer(self) -> None:
-        """Let the schedule follow the optimizer from now on, and warn if that repeats rates that were read before."""
-        settings = self.context.settings.optimizer
-        is_scheduled = settings is not None and not isinstance(settings.schedule, Constant)
-        if is_scheduled and self._has_read_rate and self.has_set_x and self._unscheduled_steps > 0:
-            self.context.mistakes[REPEATED_SCHEDULE] = None
-        self._is_stepped = True
-        self._unscheduled_steps = 0
-
-    def skip_schedule_to(self, steps: int) -> None:
-        """Move the learning-rate schedule to the position `steps`, and continue from there."""
-        self._unscheduled_steps = 0
-        if self.optimizer:
-            self.optimizer.skip_to(steps)
 
     def clip_in_step(self) -> None:
         self._clip = None
@@ -381,8 +308,10 @@ class Computing(Recovering):
         self.context.record_step()
         if not self._is_stepped:
             self._follow_optimizer()
+        if self.context.schedule.is_used and self.holds_gradient:  # it may count this step only afterwards
+            self._schedule_counted_step()
         if self.optimizer:
-            self.optimizer.step(lease.row, as_factor(scale), self._position_in_schedule(self.optimizer.steps))
+            self.optimizer.step(lease.row, as_factor(scale), self._next_position())
 
         if self.shared_mean is not None and self.shared_mean() is gradient and scale == 1:
             self.context.observed.stepped_with_mean = True
@@ -398,9 +327,9 @@ class Computing(Recovering):
         if self.takes_part:  # otherwise its group is restoring it
             self.context.record_own_update()
         if own:
-            self._follow_run()
+            self._schedule_counted_step()
         if self.optimizer:
-            self.optimizer.step(gradient, 1.0, self._position_in_schedule(self.optimizer.steps))
+            self.optimizer.step(gradient, 1.0, self._next_position())
         self._give_back(gradient)
 
         if own:
@@ -411,7 +340,7 @@ class Computing(Recovering):
 
     def count_step(self) -> None:
         """Add one to this worker's step count. Call this when you apply a gradient that has not been counted yet."""
-        self._follow_run()
+        self._schedule_counted_step()
         self.taken += 1
         self.context.steps.stepped(self.index)
 

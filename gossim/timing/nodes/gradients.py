@@ -143,8 +143,7 @@ class WithGradients(WithLocalSteps):
         context = self.context
         if context.leases.sums:
             context.leases.add_up_sums()
-        if not self._is_stepped and self.optimizer:
-            self._unscheduled_steps = self.taken + self.skipped_steps - self.optimizer.steps
+        self._schedule_gradient()
 
         point = None if at is None else as_vector(at, "`at`", context.leases).lease()
         point_row = self.row if point is None else point.row

@@ -11,6 +11,7 @@ import simpy
 from ...base.errors import AlgorithmError
 from ...cluster.collectives.buckets import Overlap
 from ...cluster.collectives.standard import Collective, RingCollective, RingGather
+from ..collectives.base import hand_in_place
 from ..settings import Settings
 from ..state.protocols import Aggregate, Compression, CoordinateSelection
 from ..vectors.values import Vector, as_vector
@@ -278,6 +279,7 @@ class Group:
             rest = vector - worker._vector(row)
         del vector  # its row can be freed when the round closes
 
+        place = hand_in_place(round_, worker, self._uncounted_steps)
         computed = worker.pending_gradient
         meanwhile = not wait or computed is not None
         averaged = self._averaging.arrive(round_, worker, row, self.options.weighted, size_bytes, meanwhile)
@@ -289,7 +291,11 @@ class Group:
         if meanwhile:
             averaged = self._averaging.wait_for(round_, worker)
         mean_row = yield averaged
-        self._end_round(compressor, is_late=worker in round_.late)
+
+        is_late = worker in round_.late
+        if place and round_.reached:
+            worker.leave_round(round_.reached, place, self._uncounted_steps if is_late else None)
+        self._end_round(compressor, is_late)
 
         if self.options.weighted:  # the all-reduce has assigned it together with the weights
             return worker.x

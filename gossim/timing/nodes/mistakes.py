@@ -7,8 +7,11 @@ from collections.abc import Iterator, Sequence
 from fractions import Fraction
 
 from ...base.errors import RunError
+from ...base.units import ticks
+from ...optimizers import OptimizerSettings
 from ...optimizers.schedules import Scheduler
 from ..inspection.code import accesses
+from ..state.accounting import traffic_cost
 from ..state.context import Context
 from .worker import Worker
 
@@ -37,6 +40,7 @@ def observed_mistakes(context: Context, workers: Sequence[Worker]) -> list[str]:
         *_unforeseen_rounds(context),
         *_uneven_schedule(context, workers),
         *_overrun_schedule(context, workers),
+        *_delayed_schedule(context),
         *_lost_periods(context),
         *_uncounted_minibatches(context, workers),
     ]
@@ -87,13 +91,14 @@ def _missing_averages(context: Context, workers: Sequence[Worker]) -> Iterator[s
         )
 
 
-def _has_schedule_in_steps(context: Context) -> bool:
+def _scheduled_optimizer(context: Context) -> OptimizerSettings | None:
+    """Return the scenario's optimizer if it has taken steps on a schedule in steps or epochs."""
     optimizer = context.recipe.optimizer if context.with_gradients else None
-    return optimizer is not None and "steps" in optimizer.schedule.units
+    return optimizer if optimizer is not None and optimizer.counts_steps else None
 
 
 def _unforeseen_rounds(context: Context) -> Iterator[str]:
-    if context.has_rounds and context.has_shifted_rates and _has_schedule_in_steps(context):
+    if context.schedule.has_shifted_rates and context.shares_rounds:
         yield (
             "the schedule followed the run until the first round, so fast and slow workers had different learning "
             "rates in that round; set `optimizer.progress: own`"
@@ -102,65 +107,84 @@ def _unforeseen_rounds(context: Context) -> Iterator[str]:
 
 def _uneven_schedule(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
     """Say if workers have ended far apart in their schedule, or beyond a scheduler's end, where a cosine rises."""
-    optimizer = context.recipe.optimizer if context.with_gradients else None
-    if not optimizer or (optimizer.progress == "run" and not context.has_rounds):
+    optimizer = _scheduled_optimizer(context)
+    if not optimizer or (optimizer.progress == "run" and not context.shares_rounds):
         return
     steps = [w.optimizer.steps for w in workers if w.up and w.optimizer and w.optimizer.steps]
     if not steps or any(worker.skipped_steps or worker.sits_out for worker in workers):
         return
 
     compared_steps = []
-    if max(steps) - 2 > FAR_APART * min(steps):
+    if context.shares_rounds and max(steps) - 2 > FAR_APART * min(steps):
         compared_steps = [min(steps), sum(steps) // len(steps), max(steps)]
+    positions = [context.schedule.position(step - 1, (1, 1), fixes=False) for step in compared_steps]
     try:
-        factors = [optimizer.schedule.at(step - 1, context.clock.now_s) for step in compared_steps]
+        factors = [optimizer.factor_at(position, context.clock.now_s) for position in positions]
     except RunError:  # a user's schedule has failed, which the run reports
         return
 
     mean = context.steps.limit / context.settings.workers
-    if context.has_rounds and factors and max(factors) > FAR_APART * min(factors):
+    last = context.schedule.position(max(steps) - 1, (1, 1), fixes=False)
+    if factors and max(factors) > FAR_APART * min(factors):
         yield "fast and slow workers ended far apart in the learning-rate schedule; give a schedule in seconds"
-    elif isinstance(optimizer.schedule, Scheduler) and max(steps) - 2 > (1 + NOTICEABLE_SHARE) * mean:
+    elif isinstance(optimizer.schedule, Scheduler) and last - 1 > (1 + NOTICEABLE_SHARE) * mean:
         yield f"some workers took more than {math.ceil(mean):,} steps, and their schedulers continued beyond that step"
 
 
 def _overrun_schedule(context: Context, workers: Sequence[Worker]) -> Iterator[str]:
-    """Say if the schedule has gone beyond the limit for each worker, because some workers took no steps."""
-    until = context.settings.until
-    if not _has_schedule_in_steps(context):
+    """Say if a schedule that counts own steps or rounds has gone beyond the limit, because steps were lost."""
+    optimizer = _scheduled_optimizer(context)
+    if optimizer is None:
         return
     expected = context.steps.limit / len(workers)
 
-    if context.has_had_crash and context.algorithm.training_at_once(len(workers)) == len(workers):
-        position = _position_of_survivors(context, workers)
-        if position > max((1 + NOTICEABLE_SHARE) * expected, expected + 1):
+    if context.recipe.samples_clients:
+        reached = max((worker.counted_place for worker in workers if worker.skipped_steps), default=0)
+        if context.recipe.counting_limit in ("steps", "epochs") and reached > (1 + NOTICEABLE_SHARE) * expected:
+            total = round(context.steps.taken * expected / reached)
             yield (
-                f"workers that are down take no steps, so the others ran the learning-rate schedule to step "
-                f"{position:,} instead of {math.ceil(expected):,}; to give all arms the same schedule, "
-                "state it in seconds, as with `over_s`, and end the run with `until.time_s`"
+                f"only some clients train in each round, so the learning-rate schedule ran to step {reached:,} instead "
+                f"of {math.ceil(expected):,}; to end there, write `until: {{gradient_steps: {total}}}`"
             )
         return
 
-    if not (until.steps or until.epochs):
+    has_lost_steps = context.has_had_crash or any(worker.skipped_steps for worker in workers)
+    if optimizer.progress == "own" and has_lost_steps:
+        steps = [worker.optimizer.steps for worker in workers if worker.up and worker.optimizer]
+        # In rounds, a worker that has just returned catches up in its next one.
+        reached = max(steps, default=0) if context.shares_rounds else min(steps, default=0)
+        if reached > max((1 + NOTICEABLE_SHARE) * expected, expected + 1):
+            yield (
+                f"workers that are down or late lose steps, so the others ran the learning-rate schedule to step "
+                f"{reached:,} instead of {math.ceil(expected):,}; to end there, write `optimizer.progress: run`"
+            )
+
+
+def _delayed_schedule(context: Context) -> Iterator[str]:
+    """Say if time, cost or energy has ended a run whose learning rate would be clearly lower without lost steps."""
+    optimizer = _scheduled_optimizer(context)
+    schedule = context.schedule
+    if not (optimizer and optimizer.follows_run and schedule.counts_work) or context.recipe.samples_clients:
         return
-    reached = max((worker.taken + worker.skipped_steps for worker in workers if worker.skipped_steps), default=0)
-    if reached > (1 + NOTICEABLE_SHARE) * expected:
-        total = round(context.steps.taken * expected / reached)
+    settings = context.settings
+    end_s = min(settings.end_s, settings.budget_s(traffic_cost(settings, context.network)))
+    if context.steps.taken >= context.steps.limit or end_s == math.inf or context.clock.now < ticks(max(0.0, end_s)):
+        return
+
+    reached, undelayed = schedule.delayed_and_undelayed(context.steps.taken)
+    if undelayed <= (1 + NOTICEABLE_SHARE) * reached + 1:
+        return
+    try:
+        factor, undelayed_factor = (optimizer.factor_at(at, context.clock.now_s) for at in (reached, undelayed))
+    except RunError:  # a user's schedule may end before that step
+        return
+
+    if factor > FAR_APART * undelayed_factor:
+        limit = f"until.{context.recipe.counting_limit}"
         yield (
-            f"only some clients train in each round, so the learning-rate schedule ran to step {reached:,} instead of "
-            f"{math.ceil(expected):,}; to end there, write `until: {{gradient_steps: {total}}}`"
+            f"the run ended before {limit}, and lost steps had delayed the learning-rate schedule: it reached step "
+            f"{reached:,} instead of {undelayed:,}; for a schedule that ignores lost steps, remove {limit}"
         )
-
-
-def _position_of_survivors(context: Context, workers: Sequence[Worker]) -> int:
-    """Return the step of the schedule that all workers that are up have reached, or 0 if it follows the run."""
-    optimizer = context.recipe.optimizer
-    if optimizer is None or (optimizer.progress == "run" and not context.has_rounds):
-        return 0
-    positions = [worker.optimizer.steps for worker in workers if worker.up and worker.optimizer]
-    if context.has_rounds:  # a worker that has just returned catches up in its next round
-        return max(positions, default=0)
-    return min(positions, default=0)
 
 
 def _lost_periods(context: Context) -> Iterator[str]:

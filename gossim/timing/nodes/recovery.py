@@ -40,7 +40,7 @@ class Recovering(Asking):
         self.stop_stepping()
         self.crashes += 1
         if self.up:
-            context.mean_steps.add_workers(-1, context.steps.taken)
+            context.schedule.add_workers(-1, context.steps.taken)
         self.up = False
         self.gone = permanently
         self.takes_part = False
@@ -76,7 +76,7 @@ class Recovering(Asking):
     def come_up(self) -> None:
         """End an outage. The worker takes part again only when it has its parameters."""
         if not self.up:
-            self.context.mean_steps.add_workers(1, self.context.steps.taken)
+            self.context.schedule.add_workers(1, self.context.steps.taken)
         self.up = True
         if self.context.network.weights:
             self.context.network.weights.came_up(self.index)
@@ -102,7 +102,7 @@ class Recovering(Asking):
         if not self.takes_part:  # this method also runs at the start
             self.is_outdated = True
             self._awaits_first_round = True
-            self._follow_schedule()
+            self._rejoin_schedule()
             if self.context.observed.recovered_alone_s is None:
                 self.context.observed.recovered_alone_s = self.now_s
         self.takes_part = True

@@ -31,9 +31,9 @@ class Rounds(Messaging):
         """Record the end of an average. Only now does a recovered worker know where the others begin a round."""
         if self._awaits_first_round:
             self._awaits_first_round = False
-            self._follow_schedule()
+            self._rejoin_schedule()
 
-    def _follow_schedule(self) -> None:
+    def _rejoin_schedule(self) -> None:
         """Continue the learning-rate schedule where the other workers are."""
 
     @traits(Trait.CHECKED)

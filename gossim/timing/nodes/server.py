@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-from collections import Counter
 from collections.abc import Callable, Generator, Sequence
 from typing import Any
 
@@ -16,6 +15,7 @@ from ...optimizers import optimizer_for
 from ..network.message import Message
 from ..state.context import Context
 from ..state.protocols import Peers
+from ..state.schedule_clock import ServerPosition
 from ..vectors.values import Scalar, Vector, as_factor, as_vector
 from .clients import Clients, checked_clients
 from .mailbox import Mailbox
@@ -60,8 +60,9 @@ class Server(Mailbox):
         self.known = dict.fromkeys(range(settings.workers), 0)
         self.clocks = dict.fromkeys(range(settings.workers), 0)
         self.rng = stream(context.seed, Purpose.SERVER, index - settings.workers)
-        self._gradients_used = Counter[int]()  # by the optimizer so far, by the workers among which a step was shared
         self._received = 0  # messages whose vectors it has used
+        self._before_last_message = ServerPosition(context.schedule)
+        self._applied = ServerPosition(context.schedule)  # by the optimizer
         self._gradient_s: dict[int, float] = {}
         self._pending_replies: list[Callable[[], None]] = []
         self._held: dict[int, dict[int, Message]] = {}
@@ -99,7 +100,7 @@ class Server(Mailbox):
         if senders is not None:
             count = len(senders)
         elif self._received:
-            count = min(self.workers, max(0, self._received - self._gradients_used.total()))
+            count = min(self.workers, max(0, self._received - self._applied.gradients))
         else:
             count = self.workers
 
@@ -111,6 +112,8 @@ class Server(Mailbox):
 
     def open(self, message: Message) -> tuple[Vector | Scalar, ...]:
         if message.values is None and message.receiver == self.index and message.rows:
+            if self._received:
+                self._before_last_message.add(1)
             self._received += 1
             self._record_staleness(message)
         return super().open(message)
@@ -131,9 +134,9 @@ class Server(Mailbox):
             self.context.updates.by_staleness[message.versions_behind] += 1
 
     def _schedule_position(self) -> float:
-        if not self._gradients_used.total():
-            return max(0, self._received - 1) // self.workers
-        return self._position
+        if not self._applied.gradients:  # it uses the messages without its optimizer
+            return int(self._before_last_message.position)
+        return self._applied.position
 
     def counts_for(self, worker: int) -> float:
         """Return the sample weight of a worker; see `Worker.counts_for`."""
@@ -216,22 +219,14 @@ class Server(Mailbox):
         """Return the number of server updates since parameters were last sent to `worker`."""
         return self.version - self.known[worker]
 
-    @property
-    def _position(self) -> float:
-        """The position of its optimizer in the schedule."""
-        return sum(count / workers for workers, count in self._gradients_used.items())
-
     def _step(self, gradient: int, scale: float, count: int) -> None:
         """Apply the mean of `count` gradients. The schedule advances by one step per gradient of each worker."""
         if not self._one_rate:
             raise RunError("a server uses one learning rate, but optimizer.learning_rate has several")
         self.context.record_step()
         if self.optimizer:
-            self.optimizer.step(gradient, scale, at=self._position)
-
-        context = self.context
-        workers = context.mean_steps.workers if context.follows_run else context.settings.workers
-        self._gradients_used[max(1, workers)] += count
+            self.optimizer.step(gradient, scale, at=self._applied.position)
+        self._applied.add(count)
 
     def hold(
         self,

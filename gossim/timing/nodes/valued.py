@@ -17,6 +17,7 @@ from ...cluster.topology import Topology
 from ...optimizers import Optimizer, OptimizerSettings, Shapes, optimizer_for
 from ..settings import Settings
 from ..state.protocols import Compression, CoordinateSelection
+from ..state.schedule_clock import Pace
 from ..vectors.values import Scalar, Value, Vector, as_number, as_value, as_vector
 from .compressor import VectorCompressor, compressed
 from .node import Node
@@ -138,10 +139,14 @@ class Valued(Node):
         """Return the factor by which the schedule multiplies the learning rate of the next step."""
         if self.optimizer is None:
             return 1.0
-        return self.optimizer.settings.schedule.at(self._schedule_position(), self.now_s)
+        return self.optimizer.settings.factor_at(self._schedule_position(), self.now_s)
 
     def _schedule_position(self) -> float:
         raise NotImplementedError
+
+    def _outer_pace(self) -> Pace:
+        """Return the pace of an optimizer of `optimizer_on`. That of a server already follows all workers."""
+        return 1, 1
 
     def clip_in_step(self) -> None:
         """From now on, apply `clip_norm` to what is passed to `step`, instead of to each gradient."""
@@ -164,11 +169,16 @@ class Valued(Node):
         context = self.context
         own = self._draft(as_vector(row, "`w.optimizer_on`", context.leases))
         if not (context.with_gradients and context.settings.optimizer):
-            return VectorOptimizer(self, own, None)
+            return VectorOptimizer(self, own, None, every, self._outer_pace)
         own_settings = context.recipe.in_steps(settings.of_worker(self.index % self.workers), every)
         optimizer = optimizer_for(own_settings, context.program, own, context.clock, context.recipe.shapes)
         self.drafts.update(dict.fromkeys(optimizer.rows))
-        return VectorOptimizer(self, own, optimizer)
+
+        if own_settings.counts_steps:
+            context.schedule.is_used = True
+            # Planned steps are counted late, so they would not give the pace of a worker.
+            context.steps.stepwise |= self.index < self.workers and not context.shares_rounds
+        return VectorOptimizer(self, own, optimizer, every, self._outer_pace)
 
     @traits(Trait.CHECKED)
     def compress(

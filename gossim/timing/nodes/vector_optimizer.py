@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from ...optimizers import Optimizer
+from ..state.schedule_clock import Pace
 from ..vectors.values import Vector, as_vector
 from .node import Node
 
@@ -10,8 +13,10 @@ from .node import Node
 class VectorOptimizer:
     """An optimizer with its own parameters `x`. Get it with `optimizer_on`."""
 
-    def __init__(self, node: Node, row: int, optimizer: Optimizer | None):
+    def __init__(self, node: Node, row: int, optimizer: Optimizer | None, every: int, pace: Callable[[], Pace]):
         self._node = node
+        self._every = every
+        self._pace = pace
         self._row = row
         self._optimizer = optimizer
 
@@ -25,7 +30,12 @@ class VectorOptimizer:
         as_vector(vector, "`optimizer.x`", self._node.context.leases).write_to(self._row)
 
     def step(self, gradient: Vector, at: float | None = None) -> None:
-        """Take one step. `at` is the position in its schedule, and defaults to the number of its earlier steps."""
-        lease = as_vector(gradient, "`optimizer.step`", self._node.context.leases).lease()
-        if self._optimizer:
-            self._optimizer.step(lease.row, at=at)
+        """Take one step. `at` is its number in the schedule, and defaults to the number of earlier steps."""
+        context = self._node.context
+        lease = as_vector(gradient, "`optimizer.step`", context.leases).lease()
+        if self._optimizer is None:
+            return
+
+        step = self._optimizer.steps if at is None else at
+        position = context.schedule.outer_position(self._optimizer.settings, self._every, step, self._pace())
+        self._optimizer.step(lease.row, at=position)

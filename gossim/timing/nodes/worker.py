@@ -1,7 +1,7 @@
 """The `Worker` class: the interface in which algorithms are written.
 
 `Worker` inherits from a chain of classes, one per file and concern: `node`, `valued`, `mailbox`, `messaging`,
-`rounds`, `rpc`, `recovery`, `computing`, `local_steps`, `gradients` and `gossip`.
+`rounds`, `rpc`, `recovery`, `scheduled`, `computing`, `local_steps`, `gradients` and `gossip`.
 This file adds peer selection and collectives.
 
 Only the simulator calls `crash`, `come_back`, `begin_alone`, `take_over`, `take_in`, `heard` and `stop_stepping`.

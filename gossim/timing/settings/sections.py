@@ -303,6 +303,11 @@ class Settings(Frozen):
         return min(ends)
 
     @property
+    def end_s(self) -> float:
+        """The latest time at which the limits on time, cost and energy end the run; infinity if there are none."""
+        return min(self.until.time_s or math.inf, self.budget_s())
+
+    @property
     def loses_messages(self) -> bool:
         """Whether the network can lose a message between two workers permanently."""
         return self.workers > 1 and self.network is not None and self.network.can_lose_messages

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import Any
 
 from ...cluster.network.section import NetworkSettings
 from ...cluster.topology import Topology
@@ -26,37 +26,23 @@ from ..settings import Settings
 from ..vectors.leases import Lease, Leases
 from ..vectors.readings import Logs, Readings
 from .accounting import Stalls
-from .mean_steps import MeanSteps
+from .calls import GOSSIP_METHODS, ROUND_METHODS, Call, couples_all_workers
 from .own_copy import own_copy
 from .protocols import DistributedAlgorithm
 from .recipe import Recipe
 from .restarts import Restarts
+from .schedule_clock import ScheduleClock
 from .step_count import Steps
 from .updates import Updates
-
-GOSSIP_METHODS = {"gather", "gathered", "gossip", "mix"}
-ROUND_METHODS = {*GOSSIP_METHODS, "all_mean", "group", "invitation"}
-"""Workers that call these methods share rounds, and need the same learning rate in the same round."""
-
-
-class Call(NamedTuple):
-    """A call of a method of a worker or a server, with the arguments that its rules depend on.
-
-    `steps` counts the steps of all workers before it.
-    """
-
-    method: str
-    options: Mapping[str, Any]
-    steps: int = 0
 
 
 class Context:
     """The state shared by all nodes. It does not refer to the nodes, which the world builds and runs.
 
-    `program` receives the operations on rows, and `steps` counts gradient steps. `ties`, `turns` and `lottery` order
-    simultaneous events. `watches` detects failed nodes for workers that wait with a timeout, and `detector` for
-    all workers. `leases`, `readings` and `logs` serve the algorithm's vectors, and `output` is the model that it has
-    chosen for the probes.
+    `program` receives the operations on rows, `steps` counts gradient steps, and `schedule` gives them their position
+    in the learning-rate schedule. `ties`, `turns` and `lottery` order simultaneous events. `watches` detects failed
+    nodes for workers that wait with a timeout, and `detector` for all workers. `leases`, `readings` and `logs` serve
+    the algorithm's vectors, and `output` is the model that it has chosen for the probes.
 
     Args:
         settings: The sections of the scenario.
@@ -138,21 +124,11 @@ class Context:
         can_plan = can_plan and (links.is_bandwidth_limited or not asks_workers)
         stepwise = stepwise or machines is not None or not can_plan
         self.steps = Steps(self.clock, self.network, gradient_steps, stepwise, finish)
-        self.mean_steps = MeanSteps(settings)
+        self.schedule = ScheduleClock(self.recipe, lambda: self.shares_rounds)
 
         self.restarts: Restarts | None = None
         if settings.restart and algorithm.uses_restart():
             self.restarts = Restarts(settings.restart, self.clock, self.program)
-
-        self.has_rounds = self.restarts is not None  # also from the first call of one of the `ROUND_METHODS` on
-        self._round_methods = ROUND_METHODS
-        self.follows_run = settings.optimizer is not None and settings.optimizer.follows_run
-        if self.follows_run and not is_preview:
-            if not self.rounds_follow_steps:
-                self._round_methods = set()
-            self.has_rounds |= not self._round_methods.isdisjoint(self._pristine_algorithm._expected_methods(settings))
-        self.has_shifted_rates = False  # whether a worker has followed the run to another position than its own
-        self.positions: dict[tuple[int, int], int] | None = None  # in the schedule, by worker and gradient, if wanted
 
         self.stalls: Stalls | None = None
         self.updates = Updates()
@@ -212,7 +188,7 @@ class Context:
     def check_call(self, method: str, options: Mapping[str, Any]) -> None:
         """Record a call, and apply the rules of its method. Raises RunError."""
         self.calls.append(Call(method, options, self.steps.taken))
-        self.has_rounds |= method in self._round_methods
+        vars(self).pop("shares_rounds", None)  # a preview may have missed this call
         if not self.is_preview:
             self.cautions += self._pristine_algorithm._check_calls(self.calls, self.settings)
 
@@ -223,9 +199,24 @@ class Context:
         return algorithm
 
     @cached_property
-    def rounds_follow_steps(self) -> bool:
-        """Whether the workers take equally many steps in a round, instead of averaging by the clock."""
-        return self.is_preview or not self._pristine_algorithm._averages_by_clock(self.settings)
+    def shares_rounds(self) -> bool:
+        """Whether the workers wait for each other after equally many steps, as far as the calls so far show."""
+        if self.restarts is not None:
+            return True
+
+        calls = self.calls
+        if not self.is_preview:
+            if self._averages_by_clock:
+                return False
+            calls = [*self._pristine_algorithm._calls(self.settings), *calls]
+
+        if self.recipe.samples_clients:  # published recipes count their rounds, also with `keep_inviting`
+            return any(call.method in ROUND_METHODS for call in calls)
+        return couples_all_workers(calls, self.settings.workers)
+
+    @cached_property
+    def _averages_by_clock(self) -> bool:
+        return self._pristine_algorithm._averages_by_clock(self.settings)
 
     def has_only_gossip_rounds(self) -> bool:
         """Return whether the workers wait for their neighbours in rounds, and never for an all-reduce or a server."""

@@ -6,13 +6,15 @@ They avoid import cycles: instead of importing a class that depends on it, a mod
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Sequence
-from typing import Any, ClassVar, Protocol
+from typing import Any, ClassVar, NamedTuple, Protocol
 
 import simpy
 
 from ...optimizers import Optimizer
 from ..core.timeline import Activity
 from ..network.message import Message
+from .calls import Call
+from .schedule_clock import Pace
 
 Event = simpy.Event
 """What a node can wait for."""
@@ -53,6 +55,8 @@ class DistributedAlgorithm(Protocol):
     def servers_among(self, workers: int) -> int: ...
 
     def worker(self, w: Any) -> Process: ...
+
+    def _calls(self, settings: Any) -> Sequence[Call]: ...
 
     def _averages_by_clock(self, settings: Any) -> bool: ...
 
@@ -145,6 +149,24 @@ class Peer(Answering, Protocol):
     def count_step(self) -> None: ...
 
 
+class Place(NamedTuple):
+    """Where a worker is in the learning-rate schedule as it hands in a vector. The furthest place is the largest.
+
+    Attributes:
+        is_in_step: False if the worker has just recovered, and so may have begun its round at any step.
+        counted: The steps that it has taken or skipped.
+        step: The number of its next step in the schedule, with any that it has applied without its optimizer.
+        optimizer_steps: The same without those.
+        pace: Its pace in the run.
+    """
+
+    is_in_step: bool
+    counted: int
+    step: int
+    optimizer_steps: int
+    pace: Pace
+
+
 class Member(Peer, Protocol):
     """The interface of a worker for its all-reduce."""
 
@@ -152,6 +174,7 @@ class Member(Peer, Protocol):
     compute_span: tuple[int, int]
     crashed_at: int | None
     is_outdated: bool
+    skipped_steps: int
 
     @property
     def corrupt(self) -> Callable[[Sequence[int]], None] | None: ...
@@ -172,6 +195,12 @@ class Member(Peer, Protocol):
     def _give_back(self, row: int) -> None: ...
 
     def _step_with_row(self, gradient: int, own: bool = True) -> None: ...
+
+    def place_in_round(self, uncounted_steps: int) -> Place | None: ...
+
+    def leave_behind(self, reached: Place) -> None: ...
+
+    def leave_round(self, reached: Place, own: Place, dropped_steps: int | None) -> None: ...
 
     def begin_alone(self) -> None: ...
 

@@ -19,6 +19,7 @@ from ...optimizers.from_torch import TorchSettings
 from ...optimizers.groups import Ties, check_ties
 from ...optimizers.schedules import Scheduler
 from ..settings import Settings
+from ..settings.work_limit import counting_limit
 
 
 class Recipe:
@@ -51,6 +52,17 @@ class Recipe:
         return self._with_periods(samples / self._batch_sizes[worker])
 
     @cached_property
+    def counting_limit(self) -> str | None:
+        """The key of the limit on work that counts, if any."""
+        return counting_limit(self.settings)
+
+    @property
+    def samples_clients(self) -> bool:
+        """Whether only some of the workers train in a round."""
+        workers = self.settings.workers
+        return bool(self._original.training_at_once(workers) < workers)
+
+    @cached_property
     def optimizer(self) -> OptimizerSettings | None:
         """The scenario's optimizer, with its schedules in steps."""
         if self.settings.optimizer is None:
@@ -66,7 +78,8 @@ class Recipe:
             return optimizer
         workers = self.settings.workers
         stretch = workers / Fraction(self._original.training_at_once(workers))
-        return optimizer.in_steps(self._steps_per_epoch("schedule") * stretch / every, bool(self.settings.until.epochs))
+        epoch = self._steps_per_epoch("schedule") * stretch / every
+        return optimizer.in_steps(epoch, until_epochs=self.counting_limit == "epochs")
 
     def period_in_epochs(self) -> tuple[Fraction, int] | None:
         """If the algorithm's period is given in epochs, return them, and the steps of all workers in one period."""
@@ -97,10 +110,10 @@ class Recipe:
                 layout_of(optimizer, self.shapes(), path)
 
         steps = self.settings.until.steps
-        if steps and self.optimizer and isinstance(self.optimizer.schedule, Scheduler):
-            schedule = self.optimizer.schedule
-            schedule.at(steps - 1, 0)  # any scheduler may have been made for fewer steps
-            if steps > schedule.max_steps:
+        optimizer = self.optimizer if steps else None
+        if steps and optimizer and isinstance(optimizer.schedule, Scheduler) and self.counting_limit == "steps":
+            optimizer.factor_at(steps - 1, 0)  # any scheduler may have been made for fewer steps
+            if optimizer.scaled(steps - 1) + 1 > optimizer.schedule.max_steps:
                 raise InputError(f"optimizer: the total_steps of OneCycleLR end before until.steps = {steps}")
 
     def optimizer_of(self, name: str) -> OptimizerSettings:

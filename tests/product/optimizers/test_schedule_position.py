@@ -1,0 +1,198 @@
+"""A schedule has one position for the whole run, also with slow, late and failed workers, and in custom algorithms."""
+
+from __future__ import annotations
+
+import logging
+
+import pytest
+
+import gossim
+from support.algorithms import ALGORITHMS, UNRELIABLE
+
+LINEAR = {"learning_rate": 0.1, "schedule": {"name": "linear", "over_steps": 40}}
+CLUSTER = {"workers": 4, "problem": {"model": {"name": "quadratic", "dim": 2}}, "optimizer": LINEAR}
+SLOW = {"compute": {"time_s": 1, "stragglers": [{"workers": [3], "factor": 5}]}, "until": {"steps": 40}}
+
+
+class Alone(gossim.Algorithm):
+    def worker(self, w):
+        while True:
+            w.log("rate", w.learning_rate)
+            yield from w.local_steps(1)
+
+
+def last_rates(scenario):
+    logs = gossim.run(CLUSTER | scenario | {"arms": {"alone": Alone()}}, quiet=True).logs
+    return logs.groupby("worker")["value"].last()
+
+
+def test_a_slow_worker_decays_with_the_run():
+    assert last_rates(SLOW).max() < 0.01
+    assert last_rates(SLOW | {"optimizer": LINEAR | {"progress": "own"}})[3] > 0.07
+
+
+@pytest.mark.parametrize("unreached", [{}, {"steps": 10**6}])
+def test_a_crash_does_not_delay_the_decay_of_a_timed_run(unreached):
+    crash = {"name": "crash", "workers": [2, 3], "at_s": 0.5}
+    rates = last_rates({"compute": {"time_s": 1}, "until": {"time_s": 30.5} | unreached, "faults": [crash]})
+    assert rates[0] == pytest.approx(0.1 * (1 - 30 / 40), abs=0.1 / 40)
+
+
+def test_a_crash_does_not_delay_the_decay_of_a_server():
+    """The survivors see the same objective, so only a rate that has reached 0 keeps the noise from moving the model."""
+    scenario = CLUSTER | {
+        "problem": {"model": {"name": "quadratic", "dim": 2, "gradient_noise": 1}},
+        "compute": {"time_s": 1},
+        "until": {"time_s": 60},
+        "faults": [{"name": "crash", "workers": [2, 3], "at_s": 0.5}],
+        "arms": {"server": {"algorithm": {"name": "downpour", "timeout_s": 1}}},
+    }
+    losses = gossim.run(scenario, quiet=True).probes.set_index("time_s")["train_loss"]
+    assert losses[45:].nunique() == 1
+    assert losses[30:35].nunique() > 1
+
+
+ASKED = []
+
+
+def recorded(position):
+    ASKED.append(position)
+    return 1 / (1 + position / 20)
+
+
+RECORDED = {"name": f"{__name__}:recorded"}
+CRASH = {"faults": [{"name": "crash", "workers": [2, 3], "at_s": 4.5}], "heartbeat_timeout_s": 0.25}
+
+
+def asked(algorithm, **sections):
+    """Return the positions above 0 of the optimizer steps of a run of 40 steps per worker, in order."""
+    scenario = CLUSTER | {
+        "optimizer": {"learning_rate": 0.01, "schedule": RECORDED},
+        "compute": {"time_s": 1},
+        "network": {"latency_s": 0.001, "bandwidth_bytes_per_s": 1e9},
+        "until": {"steps": 40},
+        "probe": {"every_s": 1000},
+        "arms": {"arm": {"algorithm": algorithm}},
+    }
+    loaded = gossim.load(scenario | sections)
+    ASKED.clear()
+    gossim.run(loaded, quiet=True, jobs=1)
+    return [position for position in ASKED if position]  # validation asks for position 0 too
+
+
+@pytest.mark.parametrize("name", ["allreduce", "dpsgd"])
+def test_the_survivors_of_a_crash_share_the_position_of_the_work(name):
+    """Four workers take the steps 0 to 3. Before step k >= 4, the work is 16 + 2 (k - 4)."""
+    expected = [k for k in (1, 2, 3) for _ in range(4)]
+    expected += [(16 + 2 * (k - 4)) // 4 for k in range(4, 76) for _ in range(2)]
+    assert asked({"name": name}, **CRASH) == expected
+
+
+def test_without_a_limit_on_work_a_round_has_its_number():
+    positions = asked({"name": "dpsgd"}, **CRASH, until={"time_s": 20.9})
+    assert sorted(set(positions)) == list(range(1, 20))
+
+
+def test_dropped_gradients_are_no_work():
+    """Each round has three gradients, and all four workers apply their mean at one rate."""
+    positions = asked({"name": "allreduce", "backup": 1}, compute=SLOW["compute"])
+    assert positions == [3 * k // 4 for k in range(2, 54) for _ in range(4)]
+
+
+@pytest.mark.parametrize("name", ["dpsgd", "local_sgd", "moshpit"])
+def test_a_slowdown_moves_no_position_in_shared_rounds(name):
+    slow, calm = (sorted(asked(ALGORITHMS[name], **sections)) for sections in (SLOW, {}))
+    assert slow[:140] == calm[:140]  # at the end, a fast group may be a round ahead
+
+
+@pytest.mark.parametrize("factor", [5, 1000])
+@pytest.mark.parametrize(("until", "end"), [({"steps": 40}, 40), ({"time_s": 70}, 60)], ids=["work", "time"])
+def test_a_late_worker_decays_with_the_others(until, end, factor):
+    """A round has three steps, and lasts 3.5 s. The slow worker's steps must not be behind at the end."""
+    compute = {"time_s": 1, "stragglers": [{"workers": [3], "factor": factor}]}
+    positions = asked({"name": "local_sgd", "period": 3, "timeout_s": 0.5}, compute=compute, until=until)
+    assert end - 3 <= max(positions) <= end
+    assert min(positions[-30:]) >= end - 18
+
+
+def test_the_outer_schedule_ends_with_the_run():
+    """After the crash, 76 steps make 19 rounds, and the schedule has 10."""
+    algorithm = {"name": "diloco", "period": 4, "outer": {"learning_rate": 0.5, "schedule": RECORDED}}
+    positions = asked(algorithm, **CRASH, optimizer={"learning_rate": 0.01})
+    assert positions == sorted(positions)
+    assert positions[-1] == 9
+
+
+CONDITIONS = {
+    "slow": {"compute": SLOW["compute"]},
+    "crash": CRASH,
+    "churn": {
+        "faults": [{"name": "churn", "fraction": 0.75, "mean_up_s": 8, "mean_down_s": 8, "parameters": "kept"}],
+        "heartbeat_timeout_s": 0.25,
+    },
+}
+ALL_UP = {name for name, cls in gossim.algorithms.ALGORITHMS.items() if cls.all_up}
+ALL_UP |= {"sgp", "osgp"}  # they lose their weight, and diverge
+CASES = [(name, each) for name in ALGORITHMS for each in CONDITIONS if each == "slow" or name not in ALL_UP]
+
+
+@pytest.mark.sample("eager_sgd-slow", "hierarchical-slow", "prague-crash", "scaffold-churn", "swift-churn")
+@pytest.mark.parametrize(("name", "condition"), CASES)
+def test_every_schedule_is_half_way_at_half_of_the_work(name, condition):
+    """The tolerance is two rounds of three steps."""
+    algorithm = ALGORITHMS[name] if condition == "slow" else UNRELIABLE[name]
+    positions = asked(algorithm, **CONDITIONS[condition] | {"until": {"steps": 80}})
+    first_late = next(index for index, position in enumerate(positions) if position >= 40)
+    assert first_late / len(positions) == pytest.approx(0.5, abs=6 / 80)
+    assert max(positions) == pytest.approx(79, abs=6)
+
+
+class ByClock(gossim.Algorithm):
+    """Averages the gradients of five seconds, and steps with the mean."""
+
+    prints: bool = False
+
+    def worker(self, w):
+        while True:
+            end_s = w.now_s + 5
+            total = w.zeros()
+            while w.now_s < end_s:
+                total += yield from w.compute_gradient()
+            w.step((yield from w.all_mean(total / 5)))
+
+
+class TalksByClock(ByClock):
+    def worker(self, w):
+        print("printed by", w.index)
+        logging.getLogger("talks").warning("logged by %d", w.index)
+        yield from super().worker(w)
+
+
+def test_the_members_of_an_average_apply_it_at_one_rate():
+    probes = gossim.run(CLUSTER | SLOW | {"arms": {"timed": ByClock()}}, quiet=True).probes
+    assert probes["consensus_distance"].max() == 0
+    assert probes["train_loss"].iloc[-1] < probes["train_loss"].iloc[0]
+
+
+def test_printing_changes_no_result_and_the_preview_is_silent(capsys, caplog):
+    plain, talking = (
+        gossim.run(CLUSTER | SLOW | {"arms": {"timed": algorithm}}, quiet=True, jobs=1).probes
+        for algorithm in (ByClock(), TalksByClock())
+    )
+    assert talking["train_loss"].tolist() == plain["train_loss"].tolist()
+    assert capsys.readouterr().out.count("printed by 0") == 1
+    assert caplog.messages.count("logged by 0") == 1
+
+
+@pytest.mark.parametrize("name", ["gosgd_push", "dpsgd"])
+@pytest.mark.parametrize("faults", [CRASH, {}], ids=["crash", "calm"])
+def test_a_decay_that_lost_steps_have_delayed_is_reported(name, faults, caplog):
+    """Four workers could take their 160 steps in 40 s. With a latency, or after a crash, they do not."""
+    scenario = CLUSTER | faults | {"compute": {"time_s": 1}, "network": {"latency_s": 0.2}, "arms": [name]}
+    gossim.run(scenario | {"until": {"steps": 40, "time_s": 41}}, quiet=True)
+    assert ("lost steps had delayed the learning-rate schedule" in caplog.text) == bool(faults)
+
+
+def test_the_speed_scales_the_position_and_rounds_down():
+    optimizer = {"learning_rate": 0.01, "schedule": RECORDED, "schedule_speed": 1 / 3}
+    assert asked({"name": "sgd"}, workers=1, optimizer=optimizer) == [k // 3 for k in range(3, 40)]
