@@ -9,6 +9,7 @@ from typing import Any
 
 from ..base.errors import InputError, RunError
 from ..base.validation.violations import one_line
+from ..cluster.faults import FAULTS
 from ..scenario.arm import Arm
 from ..scenario.assumed import assumed_hyperparameters
 from ..scenario.controls.synchronous import parsed_algorithm
@@ -86,7 +87,9 @@ def _recovery_modes(data: Mapping[str, Any], path: str) -> ScenarioDict:
     faults = get_path(data, path)
     changes = {}
     for number, fault in enumerate(faults if isinstance(faults, list) else ()):
-        recovers = get_path(fault, "back_after_s") or get_path(fault, "name") in ("churn", "availability")
+        kind = FAULTS.get(str(get_path(fault, "name")))
+        mode = kind.model_fields.get("parameters") if kind else None
+        recovers = get_path(fault, "back_after_s") or (mode is not None and mode.is_required())
         if recovers and not get_path(fault, "parameters"):
             changes[f"{path}.{number}.parameters"] = "fetched"
     return changes

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from ..base.process.activity import report_activity, tell_once
 from ..base.process.call_cache import log_warnings
 from ..scenario.arm import Arm
 from ..scenario.derived import steps_limit
+from ..scenario.estimates.recorded_values import simulations_per_task
 from ..scenario.sweep import Point
 
 
@@ -51,10 +53,32 @@ class NoProgress:
         log_warnings([message])
 
 
-def share_done(arm: Arm, limit: int | None, time_s: float, gradient_steps: int) -> float:
-    """Return how far a task has come towards the nearest of its limits on time, cost and steps."""
-    until_s = arm.end_s
-    return max(time_s / until_s, gradient_steps / limit if limit else 0.0)
+class TwinProgress(NoProgress):
+    """Reports the calm twin of a task as the continuation of that task, which has reached `time_s` and `steps`."""
+
+    def __init__(self, progress: Progress, time_s: float, steps: int):
+        self._progress = progress
+        self._time_s = time_s
+        self._steps = steps
+
+    def advance(self, time_s: float, gradient_steps: int) -> None:
+        self._progress.advance(self._time_s + time_s, self._steps + gradient_steps)
+
+
+class TaskLength(NamedTuple):
+    """The simulated time and the steps after which a task ends, including those of its calm twin."""
+
+    time_s: float
+    steps: float
+
+    @classmethod
+    def of(cls, arm: Arm, limit: int | None) -> TaskLength:
+        simulations = simulations_per_task(arm)
+        return cls(simulations * arm.end_s, simulations * (limit or math.inf))
+
+    def share_done(self, time_s: float, gradient_steps: int) -> float:
+        """Return how far the task has come towards the nearest of these limits."""
+        return max(time_s / self.time_s, gradient_steps / self.steps)
 
 
 class PlainProgress(NoProgress):
@@ -70,14 +94,14 @@ class PlainProgress(NoProgress):
 
     def arm(self, name: str, seed: int, settings: Arm, gradient_steps: int | None) -> None:
         self.current = id(settings), seed  # the points of a sweep have arms of the same name
-        self.limits = settings, gradient_steps
+        self.length = TaskLength.of(settings, gradient_steps)
         self._report()
 
     def advance(self, time_s: float, gradient_steps: int) -> None:
         added = max(0, gradient_steps - self.steps[self.current])  # a task may have restarted
         self.steps[self.current] += added
         self.total_steps += added
-        self.shares[self.current] = min(1.0, share_done(*self.limits, time_s, gradient_steps))
+        self.shares[self.current] = min(1.0, self.length.share_done(time_s, gradient_steps))
         self._report()
 
     def kept(self, name: str, seed: int) -> None:

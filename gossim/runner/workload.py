@@ -26,6 +26,7 @@ from ..scenario.derived import message_bytes, parameter_bytes, steps_limit
 from ..scenario.estimates.cost import DENSE_MODELS, FLOPS_PER_S, LONG_S, MOVE_FLOPS, cost, run_length
 from ..scenario.estimates.device_choice import device_of_run
 from ..scenario.estimates.machine import cores
+from ..scenario.estimates.recorded_values import simulations_per_task
 from ..scenario.scenario import Scenario
 from ..timing.inspection.effects import is_self_contained
 from ..timing.settings import ProbeSettings
@@ -67,7 +68,8 @@ class Workload(NamedTuple):
     @classmethod
     def of_runs(cls, scenarios: Iterable[Scenario], remedy: str = f"lower {SHORTER}, or remove arms") -> Workload:
         tasks = [(arm, scenario.repeats) for scenario in scenarios for arm in scenario.arms.values()]
-        return cls(counted(sum(count for _, count in tasks), "task"), tasks, remedy)
+        simulations = [(arm, count * simulations_per_task(arm)) for arm, count in tasks]
+        return cls(counted(sum(count for _, count in tasks), "task"), simulations, remedy)
 
     def seconds(self, device: str | None = None, margin: float = MAX_UNDERESTIMATE) -> float:
         """Estimate the time on one core or GPU.

@@ -39,6 +39,7 @@ from .nodes.weights import explain_missing_weight
 from .nodes.worker import Worker
 from .settings import Settings
 from .state.accounting import Stalls, accounting_totals, traffic_cost
+from .state.calls import MESSAGE_METHODS
 from .state.context import Context
 from .state.distance_samples import SampleTimes
 from .state.probe_stats import ByWorker, Population, ProbeStats, by_worker, taking_part
@@ -110,6 +111,7 @@ class World:
         self.finished = False
         self.pauses_at_probes = False  # whether every probe ends a window, so that the caller can `stop` there
         self.sample_times: SampleTimes | None = None  # if set, the consensus distance is sampled between the probes
+        self.sample_positions: list[int] | None = None  # if set, it receives the position in the schedule of each
         self.count_steps_at_s: deque[float] = deque()  # ascending times at which to count the steps, if no probe does
         self._steps_between_probes: list[tuple[float, int]] = []
         self.workers: list[Worker] = []
@@ -288,6 +290,18 @@ class World:
             steps_between_probes=self._steps_between_probes,
         )
 
+    def has_only_waited(self) -> bool:
+        """Return whether the workers share their rounds, and no round has gone on without one of them.
+
+        A slowdown or a partition has then changed only the times, and no parameter.
+        """
+        context = self.context
+        has_lost_some = context.has_had_crash or self.network.messages_lost or context.updates.unused()
+        takes_what_has_arrived = any(call.method in MESSAGE_METHODS for call in context.calls)
+        if has_lost_some or takes_what_has_arrived or context.updates.has_partial_rounds:
+            return False
+        return context.shares_rounds
+
     def alpha_in_flight(self) -> Any:
         """Return the total weight α of unmerged messages, or None if the algorithm has no weights."""
         if not self.context.algorithm.weighted:
@@ -364,6 +378,8 @@ class World:
     def _sample(self) -> None:
         assert self.sample_times is not None
         self.sample_times.count_sample()
+        if self.sample_positions is not None:
+            self.sample_positions.append(self.context.schedule.run_position(self.gradient_steps))
 
         population = Population(self._taking_part(), self.context.counts_for, self.clock.now_s, self.gradient_steps)
         workers = self.workers

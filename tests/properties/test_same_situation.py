@@ -26,6 +26,7 @@ BASE = {
 COLUMNS = ["time_s", "gradient_steps", "bytes_sent", "train_loss", "consensus_distance"]
 
 FILES = {
+    "outages.csv": "worker,down_s,up_s\n4,1.05,3.15\n5,1.05,3.15\n",
     "steps.csv": "worker,time_s\n" + "".join(f"{m},{0.4 if m == 5 else 0.1}\n" for m in range(M) for _ in range(100)),
 }
 
@@ -101,6 +102,9 @@ def step_scheduler(sgd):
 HALVES = [[0, 1, 2], [3, 4, 5]]
 STRAGGLER = slow({"workers": [5], "factor": 4})
 CRASH = {"name": "crash", "workers": [4, 5], "at_s": 1.05}
+RETURN = CRASH | {"back_after_s": 2.1, "parameters": "kept"}
+IN_FILE = {"name": "availability", "file": "outages.csv", "parameters": "kept"}
+SAME_OPTIMUM = {"problem": {"model": {"name": "quadratic", "dim": 4, "gradient_noise": 0.1}}}
 COSINE = schedule("cosine", over_steps=24)
 AFTER_CRASH = down(CRASH) | COSINE
 BY_WORK = down(CRASH) | until(gradient_steps=24 * M)
@@ -141,6 +145,11 @@ PAIRS = {
         graph("complete"),
         graph({"name": "edge_list", "edges": [[i, j] for i in range(M) for j in range(i)]}),
     ),
+    # Outages.
+    "crash_or_file": ({}, down(RETURN), down(IN_FILE)),
+    "crash_or_file_with_straggler": (slow({"workers": [0], "factor": 4}) | SAME_OPTIMUM, down(RETURN), down(IN_FILE)),
+    "crash_or_two_rules": ({}, down(RETURN), down(RETURN | {"workers": [4]}, RETURN | {"workers": [5]})),
+    "no_regrouping_or_0_s": (down(RETURN), {}, {"regroup_s": 0}),
     # Limits that are never reached.
     "safety_steps": (STRAGGLER, {}, until(time_s=6, steps=100_000)),
     "safety_time": (STRAGGLER, until(steps=24), until(steps=24, time_s=1000)),
@@ -207,7 +216,7 @@ def statements(name, folder):
     return [BASE | shared | (own() if callable(own) else own) for own in both]
 
 
-@pytest.mark.sample("straggler_or_log", "safety_steps_after_crash", "safety_time_after_crash", "schedule_or_scheduler")
+@pytest.mark.sample("crash_or_file", "safety_steps_after_crash", "safety_time_after_crash", "schedule_or_scheduler")
 @pytest.mark.parametrize("name", PAIRS)
 def test_the_arms_have_the_same_numbers(name, folder):
     first, second = (gossim.run(scenario, quiet=True, jobs=1) for scenario in statements(name, folder))
@@ -215,11 +224,11 @@ def test_the_arms_have_the_same_numbers(name, folder):
 
     end_s = first.probes["time_s"].max()
     listed = [results.disturbances.query(f"end_s < {end_s}").reset_index(drop=True) for results in (first, second)]
-    assert len(listed[0]) == len(listed[1])
+    pd.testing.assert_frame_equal(*listed, rtol=1e-6)
 
 
 @pytest.mark.system
-@pytest.mark.sample("safety_steps_beside_work", "schedule_or_function")
+@pytest.mark.sample("crash_or_file_with_straggler", "schedule_or_function")
 @pytest.mark.parametrize("name", PAIRS)
 def test_the_controls_are_equally_strong(name, folder):
     """The controls may differ in a choice that has no effect, so the best one of each family is compared."""

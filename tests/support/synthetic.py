@@ -90,6 +90,7 @@ def compared_variants(arms, grid, diagnostics=None):
 def _compared(scenario, rows, diagnostics, metric=None):
     run = MeasuredRun.__new__(MeasuredRun)
     vars(run).update(scenario=scenario, whole_scenario=scenario, tasks=rows, time=TIME, time_words="simulated time")
+    run.scheduled = {}
     run.with_far_workers = lambda: run
     run.diagnostics = _diagnostics(rows, diagnostics)
     return Comparison(run, metric)

@@ -107,6 +107,7 @@ CHECKS = [
     Study("to 84%", OTHER_SEEDS | STRICTER, (JITTER,), (SYNC, LOCAL)),
     Study("32 workers", OTHER_SEEDS | {"workers": 32}, (JITTER,), (SYNC, LOCAL)),
     Study("milder jitter", OTHER_SEEDS | MILDER_JITTER, (JITTER,), (SYNC, LOCAL)),
+    Study("regrouping in 1 s", {"repeats": 12, "regroup_s": 1}, (CHURN,), (SYNC, LOCAL)),
     Study("detection in 0.1 s", {"repeats": 12, "heartbeat_timeout_s": 0.1}, (CHURN,), (SYNC, LOCAL), settings=FIXED),
     Study("more momentum", {"repeats": 12}, (EQUAL, DATA_CENTRE), settings=FIXED),
 ]

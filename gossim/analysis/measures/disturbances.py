@@ -1,23 +1,16 @@
-"""Disturbances: the slowdowns, crashes and partitions that a scenario schedules for stated times, and their effects.
-
-The screen, the figures and the report all use this list. Random events, such as churn, are not part of it.
-"""
+"""The disturbances that a run has met, and their effects."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator, Sequence
-from typing import Literal, NamedTuple
+from collections.abc import Iterable, Mapping, Sequence
 
 import pandas as pd
 
-from ...base.formatting import counted, format_workers, round_significant
-from ...cluster.faults import Crash
-from ...cluster.selection import Chosen
-from ...scenario.arm import Arm
-from ...scenario.scenario import Scenario
+from ...scenario.disturbances import Disturbance, disturbances_of
 from ...tables.columns import DISTURBANCES
 from ...tables.frames import with_types
+from ...tables.migrations import former_crashes
 from ...tables.run_data import RunData
 from .recovery import RECOVERY_TIME, stored_recoveries
 
@@ -31,110 +24,42 @@ DIGITS = 9
 """Times are compared in whole nanoseconds, because multiples of a probe interval have rounding errors."""
 
 
-class Disturbance(NamedTuple):
-    """Something that happens to a cluster from `start_s` until `end_s`, which is infinite if it lasts.
+def disturbances_in(results: RunData, name: str) -> list[Disturbance]:
+    """Return the disturbances of an arm as its tasks have listed them. The file of a fault may no longer exist."""
+    arm = results.scenario.arms[name]
+    if not arm.faults:
+        return disturbances_of(arm)
 
-    Attributes:
-        size: The number of workers that it hits, or the number of groups in a partition.
-        workers: The workers that it hits in every seed. A partition names none.
-        state: What these workers are meanwhile.
-        factor: How many times slower or faster they are, or 1 if that is not to be shown.
-    """
+    entries = (entry for entry in results.manifest["runs"] if entry["arm"] == name and "outages" in entry)
+    entry = next(entries, None)
+    if entry is None:
+        return disturbances_of(arm, former_crashes(arm))
 
-    start_s: float
-    end_s: float
-    kind: Literal["slowdown", "crash", "partition"]
-    size: int
-    workers: tuple[int, ...] = ()
-    state: Literal["down", "slower", "faster"] = "down"
-    factor: float = 1
-
-    @property
-    def is_permanent_crash(self) -> bool:
-        return self.kind == "crash" and self.end_s == math.inf
-
-    @property
-    def label(self) -> str:
-        """A few words for a figure or a table."""
-        return self.kind if self.kind == "partition" else self.state_of_workers("is", "are")
-
-    def state_of_workers(self, singular: str, plural: str) -> str:
-        """Say what its workers are, with one of these verbs."""
-        subject = format_workers(self.workers) if self.workers else counted(self.size, "random worker")
-        factor = "" if self.factor == 1 else f"{self.factor:g}× "
-        verb = singular if self.size == 1 else plural
-        return f"{subject} {verb} {factor}{self.state}"
-
-    @property
-    def times_s(self) -> list[float]:
-        """Its start, and its end if it has one."""
-        return [self.start_s, self.end_s] if self.end_s < math.inf else [self.start_s]
+    crashes = []
+    for outage in entry["outages"]:
+        end_s = math.inf if outage["end_s"] is None else outage["end_s"]
+        crashes.append(Disturbance(outage["start_s"], end_s, "crash", outage["size"], tuple(outage["workers"])))
+    return disturbances_of(arm, crashes)
 
 
-def disturbances_of(arm: Arm) -> list[Disturbance]:
-    """Return the disturbances that begin before an arm's time limit, in order."""
-    scheduled = {each for each, *_ in (*_slowdowns(arm), *_crashes(arm))} | set(_partitions(arm))
-    return sorted(each for each in scheduled if each.start_s < (arm.until.time_s or math.inf))
+def disturbances_by_arm(results: RunData, names: Iterable[str]) -> dict[str, list[Disturbance]]:
+    return {name: disturbances_in(results, name) for name in names}
 
 
-def can_recover(arm: Arm) -> bool:
-    """Return whether an arm has several workers with parameters, and a disturbance that ends."""
-    return bool(arm.problem and arm.workers > 1 and any(each.end_s < math.inf for each in disturbances_of(arm)))
-
-
-def affected_workers(arm: Arm, seed: int) -> list[set[int] | None]:
-    """Return the workers that each of the `disturbances_of` an arm hits in one seed. A partition has None."""
-    hit: dict[Disturbance, set[int]] = {}
-    for each, rule, number in (*_slowdowns(arm), *_crashes(arm)):
-        hit.setdefault(each, set()).update(rule.selected(arm.workers, seed, number))
-    return [hit.get(each) for each in disturbances_of(arm)]
-
-
-def arms_by_disturbance(scenario: Scenario, names: Iterable[str]) -> dict[Disturbance, list[str]]:
+def arms_by_disturbance(by_arm: Mapping[str, Sequence[Disturbance]]) -> dict[Disturbance, list[str]]:
     """Return the disturbances of some arms in order, each with the arms that have it.
 
     Slowdowns that differ only in their factor count as one, whose description has no factor.
     """
     variants: dict[Disturbance, set[Disturbance]] = {}
     arms: dict[Disturbance, dict[str, None]] = {}
-    for name in names:
-        for each in disturbances_of(scenario.arms[name]):
+    for name, disturbances in by_arm.items():
+        for each in disturbances:
             general = each._replace(factor=1)
             variants.setdefault(general, set()).add(each)
             arms.setdefault(general, {})[name] = None
     described = {general if len(alike) > 1 else min(alike): list(arms[general]) for general, alike in variants.items()}
     return dict(sorted(described.items()))
-
-
-def _slowdowns(arm: Arm) -> Iterator[tuple[Disturbance, Chosen, int]]:
-    """Yield each slowdown, with its rule and the index of that rule."""
-    for number, rule in enumerate(arm.compute.stragglers):
-        profile = rule.profile(0)
-        is_scheduled = profile.from_s > 0 or profile.until_s < math.inf
-        if not is_scheduled or profile.factor == 1 or not rule.count(arm.workers):
-            continue
-        slowdown = Disturbance(profile.from_s, profile.until_s, "slowdown", *_hit_by(rule, arm))
-        if profile.factor > 1:
-            yield slowdown._replace(state="slower", factor=profile.factor), rule, number
-        else:
-            yield slowdown._replace(state="faster", factor=round_significant(1 / profile.factor, 3)), rule, number
-
-
-def _crashes(arm: Arm) -> Iterator[tuple[Disturbance, Chosen, int]]:
-    for number, fault in enumerate(arm.faults):
-        if isinstance(fault, Crash) and fault.count(arm.workers) and not fault.outage.is_absence:
-            yield Disturbance(fault.at_s, fault.outage.up_s, "crash", *_hit_by(fault, arm)), fault, number
-
-
-def _partitions(arm: Arm) -> Iterator[Disturbance]:
-    for partition in arm.network.partitions if arm.network else ():
-        groups = sum(any(node < arm.nodes for node in group) for group in partition.groups)
-        if groups > 1:
-            yield Disturbance(partition.from_s, partition.until_s, "partition", groups)
-
-
-def _hit_by(rule: Chosen, arm: Arm) -> tuple[int, tuple[int, ...]]:
-    return rule.count(arm.workers), tuple(sorted(rule.in_every_seed(arm.workers)))
 
 
 def failure_times_s(results: RunData) -> dict[str, float]:
@@ -147,7 +72,7 @@ def failure_times_s(results: RunData) -> dict[str, float]:
 
 def disturbance_table(results: RunData) -> pd.DataFrame:
     """Return the table `disturbances`, with one row per arm, seed and disturbance."""
-    by_arm = {name: disturbances_of(arm) for name, arm in results.scenario.arms.items()}
+    by_arm = disturbances_by_arm(results, results.scenario.arms)
     probes = pd.concat(results.pieces("probes", ["arm", "seed", "time_s", "gradient_steps", "consensus_distance"]))
     entries = {(each["arm"], each["seed"]): each for each in results.manifest["runs"]}
     counts = {task: each.get("steps_between_probes", ()) for task, each in entries.items()}

@@ -23,7 +23,10 @@ OPTIONAL_MEASURES = {
     ALPHA_SUM: "has mixing weights",
     GRADIENT_STALENESS: "has a server that applies the workers' gradients",
     MESSAGE_STALENESS: "merges messages",
-    RECOVERY_TIME: "computes gradients, and has a partition, a crash or a slowdown that ends",
+    RECOVERY_TIME: (
+        "computes gradients, and has a partition, an outage or a slowdown that ends; "
+        "a large problem also needs `probe.recovery: true`"
+    ),
 }
 """What an arm needs to have each measure."""
 

@@ -1,8 +1,8 @@
 """The time from the end of a disturbance until the consensus distance is back in its range.
 
-The range ends at the larger of two levels: 1.2 times the mean over the second half of the steady time before the
-disturbance, and a tenth of the distance just after its end. Plain averaging has no steady level, so only the latter
-counts. The distance is back once its mean over the next step is in the range.
+The range ends at the larger of two levels: 1.2 times the distance of the task's calm twin, and a tenth of the distance
+just after the end. Plain averaging has no steady level, so only the latter counts. The distance is back once its mean
+over the next step is in the range.
 """
 
 from __future__ import annotations
@@ -14,19 +14,23 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ...tables.manifest import TaskEntry
+from ...scenario.disturbances import Disturbance
+from ...tables.manifest import NoRecovery, TaskEntry
 from .censored import median
 from .records import Recoveries
 
 RECOVERY_TIME = "recovery_time_s"
 
-MISSED = "missed"
-NOT_DISTURBED = "not disturbed"
-STILL_DISTURBED = "still disturbed"
-NO_STEADY_TIME = "no steady time"
-"""The reasons why a disturbance has no time, as the manifest stores them and the screen shows them."""
+MISSED: NoRecovery = "missed"
+NOT_DISTURBED: NoRecovery = "not disturbed"
+STILL_DISTURBED: NoRecovery = "still disturbed"
+NO_MESSAGES: NoRecovery = "no messages"
+NO_CALM_RUN: NoRecovery = "no calm run"
 
-ABOVE_STEADY = 1.2
+CALM_STEPS = 5
+"""The calm distance is a mean over this many steps on each side, and over at least half of `MIN_SAMPLES` on each."""
+
+ABOVE_CALM = 1.2
 OF_PEAK = 0.1
 
 AGREED = 0.01
@@ -43,73 +47,118 @@ MIN_SAMPLES = 4
 
 
 class Span(NamedTuple):
-    """The last change before a disturbance, its start, its end, and the next start or the end of the task."""
+    """The start of a disturbance, its end, and the next start or the end of the task.
 
-    steady_s: float
+    It `has_ended` if the task has outlasted it, and no partition continues beyond its end.
+    """
+
     start_s: float
     end_s: float
     until_s: float
+    has_ended: bool
 
 
 class Recovery(NamedTuple):
     """The time to recover or the reason for its absence, and by how much the samples may overstate that time."""
 
-    outcome: float | str
+    outcome: float | NoRecovery
     resolution_s: float = 0.0
 
 
 class Samples(NamedTuple):
-    """The `time_s` of each sample, the `steps` per worker until then, and its `distance`, which is NaN while down."""
+    """The samples of a task.
+
+    Attributes:
+        time_s: The time of each sample.
+        steps: The steps per worker until then.
+        distance: The distance of the workers that a disturbance hits. It is NaN while they are down.
+        calm: The mean distance of the same workers in the calm twin, or 0 in plain averaging.
+    """
 
     time_s: np.ndarray
     steps: np.ndarray
     distance: np.ndarray
+    calm: np.ndarray
+
+    def select(self, index: np.ndarray | slice) -> Samples:
+        return Samples(*(column[index] for column in self))
 
     def between(self, first_s: float, last_s: float) -> Samples:
-        is_inside = (first_s <= self.time_s) & (self.time_s < last_s) & ~np.isnan(self.distance)
-        return Samples(*(column[is_inside] for column in self))
+        return self.select((first_s <= self.time_s) & (self.time_s < last_s) & ~np.isnan(self.distance))
 
-    def mean(self) -> float:
-        """Return the mean distance over time, or NaN without samples."""
-        if len(self.time_s) < 2:
-            return float(self.distance.mean()) if len(self.time_s) else math.nan
-        return float(np.average(self.distance, weights=np.gradient(self.time_s) + np.finfo(float).tiny))
+    def mean(self, values: np.ndarray) -> float:
+        """Return the mean over time of one value for each sample, or NaN without samples."""
+        if len(values) < 2:
+            return float(values[0]) if len(values) else math.nan
+        return float(np.average(values, weights=_durations(self.time_s)))
 
 
-def spans_of(times_s: Sequence[tuple[float, float]], task_end_s: float) -> list[Span]:
-    """Return the span of each disturbance of a task, given the start and the end of each."""
-    changes_s = [time_s for each in times_s for time_s in each]
+def _durations(time_s: np.ndarray) -> np.ndarray:
+    """Return the time for which each of at least two samples stands."""
+    durations: np.ndarray = np.gradient(time_s) + np.finfo(float).tiny
+    return durations
+
+
+def spans_of(disturbances: Sequence[Disturbance], task_end_s: float) -> list[Span]:
+    """Return the span of each disturbance of a task."""
+    partitions = [each for each in disturbances if each.kind == "partition"]
     spans = []
-    for start_s, end_s in times_s:
-        steady_s = max((time_s for time_s in changes_s if time_s < start_s), default=0.0)
-        next_s = min((other_s for other_s, _ in times_s if other_s >= end_s and other_s > start_s), default=math.inf)
-        spans.append(Span(steady_s, start_s, end_s, min(next_s, task_end_s)))
+    for each in disturbances:
+        later_s = [other.start_s for other in disturbances if other.start_s >= each.end_s]
+        is_covered = any(partition.start_s < each.end_s < partition.end_s for partition in partitions)
+        has_ended = each.end_s < task_end_s and not is_covered
+        spans.append(Span(each.start_s, each.end_s, min([*later_s, task_end_s]), has_ended))
     return spans
 
 
-def recovery_from(samples: Samples, span: Span, task_end_s: float, is_averaging: bool) -> Recovery:
-    """Measure the recovery from one disturbance."""
-    if span.end_s >= task_end_s:
-        return Recovery(STILL_DISTURBED)
-    level = _steady_level(samples, span, is_averaging)
-    if math.isnan(level):
-        return Recovery(NO_STEADY_TIME)
+def calm_distances(time_s: np.ndarray, positions: np.ndarray, distance: np.ndarray, at: np.ndarray) -> np.ndarray:
+    """Return the mean distance of a calm twin around some positions. It is NaN if the twin has too few samples.
+
+    Args:
+        time_s: The time of each of the twin's samples.
+        positions: Their positions, in steps per worker, in ascending order.
+        distance: Their distances.
+        at: The positions of the disturbed task.
+    """
+    is_up = ~np.isnan(distance)
+    if is_up.sum() < 2:
+        return np.full(len(at), math.nan)
+    durations = _durations(time_s)[is_up]
+    positions = positions[is_up]
+    areas = durations * distance[is_up]
+
+    middle = np.searchsorted(positions, at)
+    firsts = np.minimum(np.searchsorted(positions, at - CALM_STEPS), middle - MIN_SAMPLES // 2).clip(min=0)
+    ends = np.maximum(np.searchsorted(positions, at + CALM_STEPS, "right"), middle + MIN_SAMPLES // 2)
+
+    # A cumulative sum would lose the late distances of a decaying rate, which may be many digits smaller.
+    windows = list(zip(firsts.tolist(), ends.tolist(), strict=True))
+    means = {(first, end): areas[first:end].sum() / durations[first:end].sum() for first, end in set(windows)}
+    return np.array([means[window] for window in windows])
+
+
+def recovery_from(samples: Samples, span: Span, is_averaging: bool) -> Recovery:
+    """Measure the recovery from a disturbance that has ended."""
+    if np.isnan(samples.calm).any():
+        return Recovery(NO_CALM_RUN)
+    floor = _floor(samples.distance, is_averaging)
 
     after = samples.between(span.end_s, span.until_s)
     last_part = samples.between(span.end_s - LAST_SHARE * (span.end_s - span.start_s), span.end_s)
 
     # A worker that was down has no distance until it returns, and a short disturbance may have no sample.
-    disturbed = last_part.mean() if len(last_part.time_s) else next(iter(after.distance), math.inf)
-    if not disturbed > level:
+    at_end = last_part if len(last_part.time_s) else after.select(slice(1))
+    disturbed = at_end.mean(at_end.distance)
+    if disturbed <= max(ABOVE_CALM * at_end.mean(at_end.calm), floor):
         return Recovery(NOT_DISTURBED)
     if not len(after.time_s):
         return Recovery(MISSED)
 
     # The workers may have merged before the first sample.
-    first = float(after.distance[0])
-    peak = first if first > level else disturbed
-    limit = OF_PEAK * peak if is_averaging else max(level, OF_PEAK * peak)
-    back = _first_sample_within(after, limit)
+    levels = np.maximum(ABOVE_CALM * after.calm, floor)
+    peak = after.distance[0] if after.distance[0] > levels[0] else disturbed
+    limits = OF_PEAK * peak if is_averaging else np.maximum(levels, OF_PEAK * peak)
+    back = _first_sample_within(after, after.distance - limits)
     if back is None:
         return Recovery(MISSED)
 
@@ -118,29 +167,28 @@ def recovery_from(samples: Samples, span: Span, task_end_s: float, is_averaging:
     return Recovery(back_s - span.end_s, back_s - previous_s)
 
 
-def _steady_level(samples: Samples, span: Span, is_averaging: bool) -> float:
-    """Return the distance up to which the workers count as undisturbed, or NaN if there was no time before."""
-    known = samples.distance[~np.isnan(samples.distance)]
-    if is_averaging:
-        return max(AGREED * next(iter(known), 0.0), ROUNDING * known.max(initial=0.0))
+def _floor(distance: np.ndarray, is_averaging: bool) -> float:
+    """Return the distance up to which the workers agree, whatever the calm twin does."""
+    known = distance[~np.isnan(distance)]
+    rounding = ROUNDING * known.max(initial=0.0)
+    if is_averaging and len(known):
+        return float(max(rounding, AGREED * known[0]))
+    return float(rounding)
 
-    steady = samples.between((span.steady_s + span.start_s) / 2, span.start_s).mean()
-    return math.nan if math.isnan(steady) else max(ABOVE_STEADY * steady, ROUNDING * known.max())
 
-
-def _first_sample_within(samples: Samples, limit: float) -> int | None:
-    """Return the index of the first distance of at most `limit`, in the first step whose mean is too."""
-    time_s, steps, distance = samples
+def _first_sample_within(samples: Samples, excess: np.ndarray) -> int | None:
+    """Return the index of the first sample without an `excess`, in the first step whose mean has none."""
+    time_s, steps, *_ = samples
     step_s = (time_s[-1] - time_s[0]) / (steps[-1] - steps[0]) if steps[-1] > steps[0] else 0.0
     ends = np.maximum(np.searchsorted(time_s, time_s + step_s), np.arange(len(time_s)) + 1)
 
     for first, end in enumerate(ends):
-        confirming = distance[first : max(end, first + MIN_SAMPLES)]
+        confirming = excess[first : max(end, first + MIN_SAMPLES)]
         if len(confirming) < MIN_SAMPLES:
             break
-        if distance[first:end].mean() <= limit and confirming.mean() <= limit:
+        if excess[first:end].mean() <= 0 and confirming.mean() <= 0:
             # The step may begin before a sudden drop, while the distance is still at its peak.
-            return first + int(np.argmax(distance[first:end] <= limit))
+            return first + int(np.argmax(excess[first:end] <= 0))
     return None
 
 
@@ -160,7 +208,8 @@ def stored_recoveries(entry: TaskEntry) -> list[float]:
 
 def is_measured(entry: TaskEntry) -> bool:
     """Return whether some disturbance of a task has a time, has a miss, or has left the distance in its range."""
-    return any(outcome not in (STILL_DISTURBED, NO_STEADY_TIME) for outcome in entry.get("recoveries", ()))
+    outcomes = entry.get("recoveries", ())
+    return any(not isinstance(outcome, str) or outcome in (MISSED, NOT_DISTURBED) for outcome in outcomes)
 
 
 def recoveries_in(entries: Sequence[TaskEntry]) -> Recoveries | None:

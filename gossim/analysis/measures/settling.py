@@ -10,7 +10,7 @@ import pandas as pd
 
 from ...tables.run_data import RunData
 from .averaging import REMAINING, only_averages, time_from
-from .disturbances import disturbances_of
+from .disturbances import disturbances_in
 from .floors import floors_of
 from .records import Floor
 from .sharing import shared
@@ -85,6 +85,6 @@ def _floor_time_s(probes: pd.DataFrame, floor: Floor | None) -> float:
 
 def _disturbed_until_s(results: RunData, arms: Collection[str]) -> float:
     """Return a time shortly after the last disturbance, or 0 if nothing disturbs the run."""
-    disturbances = [each for arm in arms for each in disturbances_of(results.scenario.arms[arm])]
+    disturbances = [each for arm in arms for each in disturbances_in(results, arm)]
     times_s = [time_s for each in disturbances for time_s in each.times_s]
     return MARGIN * max(times_s, default=0.0)

@@ -9,7 +9,7 @@ from contextlib import suppress
 import numpy as np
 
 from ...base.errors import RunError
-from ...cluster.faults import Crash
+from ...cluster.outages import scheduled_outages
 from ...scenario.arm import Arm
 from ...tables.manifest import TaskEntry
 from .records import SingledOut
@@ -29,9 +29,9 @@ def singled_out(arm: Arm, seed: int) -> tuple[str, list[int]]:
             slow.update(rule.selected(arm.workers, seed, number))
 
     crashed: set[int] = set()
-    for number, fault in enumerate(arm.faults):
-        if isinstance(fault, Crash) and not fault.outage.is_absence:
-            crashed.update(fault.selected(arm.workers, seed, number))
+    for outage in scheduled_outages(arm.faults, arm.workers, arm.end_s):
+        if not outage.is_absence:
+            crashed |= outage.workers(seed)
 
     for role, workers in (("slow", slow), ("crashed", crashed)):
         if 0 < len(workers) < arm.workers:

@@ -22,7 +22,7 @@ from ...scenario.warnings import scenario_warnings
 from ...timing.settings import Settings
 from .score import AT_TARGET, BYTES_TO_MODEL, FINAL_LOSS, Score
 
-CLUSTER_SECTIONS = ("compute", "network", "faults")
+CLUSTER_SECTIONS = ("compute", "network", "faults", "regroup_s")
 """A cell describes its cluster for all arms, so warnings that one does not use a part of it are omitted."""
 
 

@@ -11,7 +11,7 @@ from ..compared import unlike
 from ..scenario import Scenario
 from .timeouts import HEARTBEAT
 
-CONDITIONS = ("workers", "compute", "network", "faults", "byzantine", "problem", "optimizer", "until")
+CONDITIONS = ("workers", "compute", "network", "faults", "regroup_s", "byzantine", "problem", "optimizer", "until")
 """The sections that must be equal for a fair comparison with the controls, apart from the learning rate."""
 
 

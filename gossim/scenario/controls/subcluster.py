@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import hashlib
+import math
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Any
@@ -13,11 +15,12 @@ from ...base.errors import InputError
 from ...cluster.compute.replay import Replay
 from ...cluster.compute.stragglers import Straggler
 from ...cluster.durations import Distribution
-from ...cluster.faults import Crash, Fault
+from ...cluster.faults import Fault, Outage
 from ...cluster.network.latency import LatencyMatrix, Regions
 from ...cluster.network.over_time import OverTime
 from ...cluster.network.pair_rates import BandwidthMatrix, RegionBandwidth
 from ...cluster.network.places import ByPlace, Places
+from ...cluster.outages import scheduled_outages
 from ...timing.settings import Settings
 from ...timing.settings.work_limit import counting_limit
 from ..arm import Arm
@@ -140,7 +143,11 @@ def subcluster(cluster: Settings, members: Sequence[int], write: Write | None) -
         file = _store(write, "steps", "rank,seconds\n" + "".join(rows))
         applied = {key: None for key, value in log if value is not None and key != "at_end"}  # such as warm_up
         sections["compute"]["time_s"] = applied | {"replay": file, "worker": "rank", "column": "seconds", "unit": "s"}
-    sections |= {name: _renumbered_rules(data[name], members) for name in ("faults", "byzantine") if data.get(name)}
+    if cluster.faults:
+        rules = [rule for fault in cluster.faults for rule in _with_listed_workers(fault, cluster.workers)]
+        sections["faults"] = _renumbered_rules(rules, members)
+    if cluster.byzantine:
+        sections["byzantine"] = _renumbered_rules(data["byzantine"], members)
     if network := _network(cluster, data["network"], members, write):
         sections["network"] = network
     return sections
@@ -172,11 +179,34 @@ def _fixed_numbering(cluster: Settings) -> str | None:
     present = {
         "trace": cluster.trace,
         "times_of": cluster.times_of,
-        "faults": any(fault.name == "availability" for fault in cluster.faults),
+        "faults": any(_names_workers(fault) and (fault.rate or fault.fraction) for fault in cluster.faults),
         "network.partitions": network.partitions,
         "the measurements over time": any(isinstance(link, OverTime) and link.worker for link in links),
     }
     return next((name for name, has in present.items() if has), None)
+
+
+def _names_workers(fault: Fault) -> bool:
+    """Return whether the schedule of a fault names workers, which its key `workers` does not show."""
+    return any(named is not None for _, named in fault.schedule())
+
+
+def _with_listed_workers(fault: Fault, workers: int) -> list[dict[str, Any]]:
+    """Return rules with the outages of a fault, whose workers can be renumbered."""
+    if not _names_workers(fault):
+        return [fault.model_dump(mode="json")]
+
+    hit: dict[Outage, set[int]] = defaultdict(set)
+    for outage, named in fault.scheduled(workers):
+        hit[outage].update(named)
+
+    rules = []
+    for outage, named in hit.items():
+        rule = {"name": "crash", "workers": sorted(named), "at_s": outage.down_s}
+        if outage.up_s < math.inf:
+            rule |= {"back_after_s": outage.up_s - outage.down_s, "parameters": outage.parameters}
+        rules.append(rule)
+    return rules
 
 
 def _network(cluster: Settings, data: dict[str, Any], members: Sequence[int], write: Write | None) -> dict[str, Any]:
@@ -262,10 +292,6 @@ def drawn_speeds(cluster: Settings) -> list[Straggler]:
 
 
 def present_workers(arm: Arm) -> list[int]:
-    absent = {worker for fault in arm.faults if _is_absence(fault) for worker in fault.workers or ()}
+    outages = scheduled_outages(arm.faults, arm.workers)
+    absent = {worker for outage in outages if outage.is_absence for worker in outage.named}
     return [worker for worker in range(arm.workers) if worker not in absent]
-
-
-def _is_absence(fault: Fault) -> bool:
-    """Return whether the workers of a fault never take part."""
-    return isinstance(fault, Crash) and fault.outage.is_absence

@@ -25,6 +25,7 @@ from ...cluster.collectives.base import Collective
 from ...cluster.collectives.buckets import DDP_BYTES
 from ...cluster.collectives.standard import HierarchicalCollective, OneHop, RecursiveDoubling
 from ...cluster.compute.compute_time import first_step_times
+from ...cluster.outages import scheduled_outages
 from ...cluster.topology import Complete
 from ...timing.core.clock import Clock
 from ...timing.core.timeline import Timeline
@@ -308,7 +309,9 @@ def gains_without_drawn(cluster: Settings, workers: int) -> bool:
 def fastest_worker(cluster: Settings) -> int:
     """Return the fastest of the workers that the fewest faults name. In a tie, it has the fewest straggler rules."""
     faults = np.zeros(cluster.workers)
-    np.add.at(faults, [worker for fault in cluster.faults for worker in fault.workers or ()], 1)
+    np.add.at(faults, [worker for fault in cluster.faults if fault.rate for worker in fault.workers or ()], 1)
+    for outage in scheduled_outages(cluster.faults, cluster.workers, cluster.end_s):
+        faults[list(outage.named)] += 1
     rules = np.zeros(cluster.workers)
     np.add.at(rules, [worker for rule in cluster.compute.stragglers for worker in rule.workers or ()], 1)
     return int(np.lexsort((rules, relative_step_times(cluster), faults))[0])

@@ -14,8 +14,8 @@ from ...algorithms._preview import preview
 from ...algorithms.allreduce import AllReduce
 from ...base.formatting import round_significant
 from ...cluster.durations import Distribution
-from ...cluster.faults import Churn, Crash, Failures
 from ...cluster.network.over_time import LatencyOverTime
+from ...cluster.outages import scheduled_outages
 from ...timing.state.recipe import Recipe
 from ..arm import Arm
 from ..estimates.average_cost import average_over_links
@@ -128,13 +128,10 @@ def harmless_timeout_s(arm: Arm, shortest_s: float) -> float:
 def loses_all_workers(arm: Arm, seeds: range) -> bool:
     """Return whether, in some seed, every worker crashes permanently before the time limit."""
     end_s = arm.until.time_s or math.inf
-    crashes = {number: fault for number, fault in enumerate(arm.faults) if isinstance(fault, Crash)}
-    fatal = {number: each for number, each in crashes.items() if each.outage.up_s == math.inf and each.at_s <= end_s}
-
-    def is_lost(worker: int, seed: int) -> bool:
-        return any(crash.applies_to(worker, arm.workers, seed, number) for number, crash in fatal.items())
-
-    return any(all(is_lost(worker, seed) for worker in range(arm.workers)) for seed in seeds)
+    outages = scheduled_outages(arm.faults, arm.workers)
+    fatal = [outage for outage in outages if outage.up_s == math.inf and outage.down_s <= end_s]
+    lost_by_seed = ({worker for outage in fatal for worker in outage.workers(seed)} for seed in seeds)
+    return any(len(lost) == arm.workers for lost in lost_by_seed)
 
 
 def _distinct_workers(arm: Arm) -> set[int]:
@@ -197,21 +194,24 @@ def with_detector_of_arms(cluster: Scenario, scenario: Scenario) -> tuple[Scenar
 def undetected_failures(cluster: Arm) -> int:
     """Estimate how many workers are down at once without having been detected. A backup worker hides each."""
     delay_s = cluster.heartbeat_timeout_s or 0.0
-    crashed = 0
-    recurring = 0.0
+    at_once = 0  # in the largest outage that is worth its own backup workers
+    on_average = 0.0  # in all others
     for fault in cluster.faults:
-        count = fault.count(cluster.workers)
-        if isinstance(fault, Crash):
-            # Backups drop gradients throughout the run, which may cost more than one wait.
-            wait_s = 0.0 if fault.outage.is_absence else min(delay_s, fault.back_after_s or math.inf)
-            if wait_s and wait_s > _synchronous_run_s(cluster) * count / max(1, cluster.workers - count):
-                crashed = max(crashed, count)
-        elif isinstance(fault, Churn):
-            recurring += count * min(delay_s, fault.mean_down_s) / (fault.mean_up_s + fault.mean_down_s)
-        elif isinstance(fault, Failures):
-            up_s = fault.mean_time_to_failure_s / fault.machines_per_worker
-            recurring += count * min(delay_s, fault.repair_s) / (up_s + fault.repair_s)
-    return crashed + math.ceil(recurring)
+        if rate := fault.rate:
+            on_average += fault.count(cluster.workers) * min(delay_s, rate.down_s) / rate.cycle_s
+
+    outages = [
+        each for each in scheduled_outages(cluster.faults, cluster.workers, cluster.end_s) if not each.is_absence
+    ]
+    run_s = _synchronous_run_s(cluster) if outages and delay_s else math.inf
+    for outage in outages:
+        # Backups drop gradients throughout the run, which may cost more than one wait.
+        wait_s = min(delay_s, outage.up_s - outage.down_s)
+        if wait_s > run_s * outage.size / max(1, cluster.workers - outage.size):
+            at_once = max(at_once, outage.size)
+        elif outage.down_s < run_s:
+            on_average += outage.size * wait_s / run_s
+    return at_once + math.ceil(on_average)
 
 
 def _synchronous_run_s(cluster: Arm) -> float:

@@ -15,7 +15,6 @@ from ...cluster.compute.replay import Replay
 from ...cluster.compute.stragglers import Straggler
 from ...cluster.compute.work_time import WorkTime
 from ...cluster.durations import Distribution
-from ...cluster.faults import Churn, Failures
 from ...cluster.times_of import Kind
 from ...cluster.topology.base import GraphSettings
 from ...cluster.topology.matchings import Matchings
@@ -250,14 +249,9 @@ def _relative_speed(arm: Arm, rule: Straggler, step_s: float) -> float:
 
 def _state_changes(arm: Arm, end_s: float) -> float:
     """Estimate the total number of failures, recoveries, and starts and ends of slow intervals."""
-    churn = [(rule, 2 / (rule.mean_up_s + rule.mean_down_s)) for rule in arm.faults if isinstance(rule, Churn)]
+    failures = [(rule, 2 / rule.rate.cycle_s) for rule in arm.faults if rule.rate]
     slowdowns = [(rule, rule.profile(0).changes_per_s) for rule in arm.compute.stragglers]
-    failures = [
-        (rule, 2 / (rule.mean_time_to_failure_s / rule.machines_per_worker + rule.repair_s))
-        for rule in arm.faults
-        if isinstance(rule, Failures)
-    ]
-    return sum(rule.count(arm.workers) * end_s * per_s for rule, per_s in churn + slowdowns + failures if per_s)
+    return sum(rule.count(arm.workers) * end_s * per_s for rule, per_s in failures + slowdowns if per_s)
 
 
 def _parameter_memory(arm: Arm, dim: int, steps: float, peers: float) -> Amounts:

@@ -9,6 +9,7 @@ from contextvars import ContextVar
 from ...base.process.call_cache import cached_for_object
 from ...timing.settings.probe_grid import ProbeGrid
 from ..arm import Arm
+from ..calm_twin import may_need_twin
 from ..derived import parameter_bytes
 from ..scenario import Scenario
 from .cost import FEW_PARAMETERS, values_bytes
@@ -65,3 +66,8 @@ def _counted_bytes(arm: Arm) -> float:
     # The early probes that a target adds must not cost a run its values.
     even_bytes = values_bytes(arm, dim, ProbeGrid(max(arm.probe.every_s, arm.probe.max_every_s)))
     return max(even_bytes, values_bytes(arm, dim) / MAX_EXCESS)
+
+
+def simulations_per_task(arm: Arm) -> int:
+    """Return 2 if a task of this arm that starts now may also simulate its calm twin, and otherwise 1."""
+    return 2 if _budget.get() != OF_TRIALS and may_need_twin(arm) else 1

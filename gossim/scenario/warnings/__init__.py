@@ -13,7 +13,15 @@ from .comparability import loss_warnings, partition_inputs, target_warnings, tok
 from .defaults import assumed_values, large_problem_defaults
 from .files import array_warnings, file_warnings, label_warnings, replay_warnings
 from .graphs import topology_warnings, weight_warnings
-from .no_effect import absent_workers, equal_starts, idle_detector, restart_warnings, surplus_prices, without_effect
+from .no_effect import (
+    absent_workers,
+    equal_starts,
+    idle_detector,
+    idle_regrouping,
+    restart_warnings,
+    surplus_prices,
+    without_effect,
+)
 
 
 def scenario_warnings(scenario: Compared) -> list[Violation]:
@@ -45,6 +53,7 @@ def scenario_warnings(scenario: Compared) -> list[Violation]:
         *surplus_prices(scenario),
         *restart_warnings(scenario),
         *idle_detector(scenario),
+        *idle_regrouping(scenario),
         *topology_warnings(scenario),
         *replay_warnings(scenario),
         *array_warnings(scenario),

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ...base.files.trust import current_trust
 from ...base.formatting import joined
 from ...base.validation.violations import Violation
 from ...cluster.network.places import ByPlace
 from ..assumed import BANDWIDTH, LATENCY, LINKS, about_assumed
+from ..calm_twin import measures_recovery
 from ..compared import Compared
 from ..default_probes import EVEN_PROBES_WITHOUT_DATA, EVERY, FINAL_TRAIN_SAMPLES, MAX_EVERY, THIN_AFTER, TRAIN_SAMPLES
+from ..disturbances import can_recover
+from .no_effect import may_regroup
 
 
 def assumed_values(scenario: Compared) -> Iterator[Violation]:
@@ -41,7 +45,13 @@ def assumed_values(scenario: Compared) -> Iterator[Violation]:
             (measured,) = links.keys() - stated
             partly_measured.append(f"{measured} = as measured between network.places (but {stated[0]} is as stated)")
 
-    yield from about_assumed(keys, dict.fromkeys(partly_measured))
+    trained = scenario.arms.values() if current_trust().files else ()
+    others = dict.fromkeys(partly_measured)
+    if any(arm.regroup_s is None and may_regroup(arm) for arm in scenario.arms.values()):
+        others["regroup_s = 0 (an all-reduce forms a new group at once)"] = None
+    if any(arm.probe.recovery is None and can_recover(arm) and not measures_recovery(arm) for arm in trained):
+        others["probe.recovery = false (a recovery time would double the time of this large problem)"] = None
+    yield from about_assumed(keys, others)
 
 
 def large_problem_defaults(scenario: Compared) -> Iterator[Violation]:

@@ -6,11 +6,10 @@ import math
 from collections.abc import Iterator
 from contextlib import suppress
 
-from ...algorithms._base import standard_parameter
+from ...algorithms._base import groups_of, is_built_in, standard_parameter
 from ...base.errors import InputError
 from ...base.files import trust
 from ...base.validation.violations import Violation
-from ...cluster.faults import Availability, Crash
 from ..arm import Arm
 from ..compared import Compared
 from ..unused import rules
@@ -74,21 +73,25 @@ def without_effect(arm: Arm) -> Iterator[Violation]:
 def _faults_after_end(arm: Arm) -> Iterator[Violation]:
     """Warn about faults and partitions that begin after the run has stopped."""
     end_s = math.inf if arm.until.time_s is None else arm.until.time_s
+    start_times_s: dict[tuple[str, ...], tuple[object, float]] = {}
     for number, fault in enumerate(arm.faults):
         # An empty `workers` means a shared fault that applies to none of this arm's workers.
-        if isinstance(fault, Availability) and fault.workers != () and fault.first_s(arm.workers) >= end_s:
-            yield Violation(("faults", str(number), "file"), fault.file, "has no outage of these workers in the run")
+        if fault.rate or not fault.count(arm.workers):
+            continue
+        path = "faults", str(number), fault.schedule_key
+        stated = getattr(fault, fault.schedule_key)
+        starts_s = [outage.down_s for outage, _ in fault.scheduled(arm.workers)]
+        if starts_s:
+            start_times_s[path] = stated, min(starts_s)
+        else:
+            yield Violation(path, stated, "has no outage of these workers in the run")
 
-    start_times_s: dict[tuple[str, ...], float] = {}
-    for number, fault in enumerate(arm.faults):
-        if isinstance(fault, Crash):
-            start_times_s["faults", str(number), "at_s"] = fault.at_s
     for number, partition in enumerate(arm.network.partitions if arm.network else ()):
-        start_times_s["network", "partitions", str(number), "from_s"] = partition.from_s
+        start_times_s["network", "partitions", str(number), "from_s"] = partition.from_s, partition.from_s
 
-    for path, time_s in start_times_s.items():
+    for key, (stated, time_s) in start_times_s.items():
         if time_s >= end_s:
-            yield Violation(path, time_s, f"never happens, because the run ends at {end_s:g} s")
+            yield Violation(key, stated, f"never happens, because the run ends at {end_s:g} s")
 
 
 def surplus_prices(scenario: Compared) -> Iterator[Violation]:
@@ -115,3 +118,21 @@ def idle_detector(scenario: Compared) -> Iterator[Violation]:
     if arms and not any(arm.has_outages for arm in arms):
         rule = "has no effect without faults or partitions; it detects neither slow workers nor random losses"
         yield Violation(("heartbeat_timeout_s",), arms[0].heartbeat_timeout_s, rule)
+
+
+def may_regroup(arm: Arm) -> bool:
+    """Return whether a failure may make an all-reduce of this arm form a new process group."""
+    if not arm.faults or arm.workers == 1 or arm.can_restart or arm.times_of:
+        return False
+    if groups := groups_of(arm.algorithm, arm):
+        return not all(group.collective.servers for group in groups)
+    return "all_mean" in arm.algorithm._expected_methods(arm)
+
+
+def idle_regrouping(scenario: Compared) -> Iterator[Violation]:
+    arms = [arm for arm in scenario.arms.values() if arm.regroup_s]
+    if arms and not any(arm.faults for arm in arms):
+        yield Violation(("regroup_s",), arms[0].regroup_s, "has no effect without faults")
+    elif arms and all(is_built_in(type(arm.algorithm)) and not may_regroup(arm) for arm in arms):
+        rule = "has no effect; it needs an all-reduce under faults, without a parameter server, restart or times_of"
+        yield Violation(("regroup_s",), arms[0].regroup_s, rule)

@@ -13,7 +13,8 @@ from ..core.clock import Clock
 from ..state.context import Context
 from ..state.protocols import Member, Place
 from .base import Averaging, Contribution, mean_row, share_weights
-from .timing import CollectiveRun, MessageExchange
+from .exchange import MessageExchange
+from .timing import CollectiveRun
 
 
 class BarrierFreeRound:

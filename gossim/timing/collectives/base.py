@@ -168,12 +168,21 @@ class Averaging(ABC):
         raise NotImplementedError
 
     def crashed(self, worker: Member) -> None:
-        """Remove a crashed `worker`, and discard its contribution if the round is still open."""
+        """Remove a crashed `worker`, and discard its contribution unless the mean already has it."""
         raise NotImplementedError
 
     def failure_noticed(self, worker: Member) -> None:
         """Stop waiting for a crashed `worker`. gossim calls this if the scenario has `heartbeat_timeout_s`."""
         raise NotImplementedError
+
+    def stop_waiting_for(self, worker: Member) -> None:
+        """Repeat the collective that the failure of `worker` has stopped, if any, because the others now know of it."""
+        raise NotImplementedError
+
+    @property
+    def is_interrupted(self) -> bool:
+        """Whether a closed round waits for a contributor that has failed, or for a new process group."""
+        return False
 
     def expect(self, worker: Member) -> None:  # noqa: B027 (only an all-reduce with a barrier can do without a member)
         """Wait for a `worker` again that has recovered after `failure_noticed`, from the next round that opens."""

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator
 from functools import partial
+from itertools import product
 from typing import Any, NamedTuple
 
 import simpy
 
 from ...cluster.collectives.buckets import Overlap
 from ..state.protocols import Member
-from .barrier import AllReduceMean, AllReduceRound
 from .base import Contribution
+from .mean import AllReduceMean
+from .round import AllReduceRound
 
 
 class _Closing(NamedTuple):
@@ -19,7 +21,6 @@ class _Closing(NamedTuple):
 
     members: list[int]
     then_s: Callable[[], float]
-    mean: int
 
 
 class OverlappedMean(AllReduceMean):
@@ -30,8 +31,8 @@ class OverlappedMean(AllReduceMean):
     gradient is, so workers wait only for that bucket and for what remains of earlier ones.
 
     A sum cannot be taken apart. If a round closes without the gradient of a member, which has failed or is late, the
-    finished buckets are therefore void: once the running ones have finished, the whole vector is averaged without
-    overlap. Later rounds overlap again, among the members that remain.
+    finished buckets are therefore void, and the whole vector is averaged without overlap. A failure stops the running
+    buckets, whereas those of a late member finish first. Later rounds overlap again, among the members that remain.
 
     Source: Li et al. 2020, PyTorch Distributed, arXiv:2006.15704, 3.2.3.
     """
@@ -40,7 +41,7 @@ class OverlappedMean(AllReduceMean):
         super().__init__(*args, **kwargs)
         self.buckets = overlap.parts(self.context.message_bytes, self.context.settings.tensor_bytes)
         self._spans: dict[Member, tuple[int, int]] = {}  # when each member computes its last gradient of this round
-        self._has_started = False  # whether a process runs the buckets of this round
+        self._process: simpy.Process | None = None  # runs the buckets of this round
         self._is_void = False
         self._closing: _Closing | None = None
         self._running: dict[int, int] = {}  # the start tick of each running bucket, by index
@@ -49,18 +50,32 @@ class OverlappedMean(AllReduceMean):
     def computes(self, worker: Member) -> None:
         """Record that `worker` has started the gradient that it will contribute to this all-reduce."""
         is_late = self.round.closed.triggered or worker not in self.round.entered
-        if is_late or self._has_started or self.is_guest(worker):
+        if is_late or self._process or self._is_void or self.is_guest(worker):
             return
         self._spans[worker] = worker.compute_span
         if len(self._spans) + len(self.joining) == len(self.awaited):
-            self._has_started = True
-            self.context.clock.process(self._run_buckets(self.round, list(self._spans.values())))
+            self._process = self.context.clock.process(self._run_buckets(self.round, list(self._spans.values())))
 
     def crashed(self, worker: Member) -> None:
         was_computing = self._spans.pop(worker, None) is not None
-        if was_computing and self._has_started and not self.round.closed.triggered:
+        if was_computing and self._process and not self.round.closed.triggered:
             self._is_void = True
+            if self._needs_its_members:
+                self._abort()
+                self._show(self.round, "waiting")
         super().crashed(worker)
+
+    def _abort(self) -> None:
+        if self._process is not None:
+            self._process.defused = True  # the interrupt need not be caught
+            self._process.interrupt()
+        self._process = None
+
+        computing = [worker for worker in self._spans if worker not in self.round.arrived]
+        for worker, number in product(computing, self._running):
+            self._record_bucket_overlap(worker, number)
+        self._running = {}
+        super()._abort()
 
     def bring(self, round_: AllReduceRound, worker: Member, contribution: Contribution) -> simpy.Event:
         if round_.closed.triggered:
@@ -97,10 +112,11 @@ class OverlappedMean(AllReduceMean):
         while self._running:
             yield self._bucket_done
         assert self._closing is not None
+        self._process = None
         if self._is_void:
             super()._run(*self._closing)
         else:
-            self._finish(self._closing.mean)
+            self._finish()
 
     def _begin_bucket(self, round_: AllReduceRound, number: int) -> None:
         """Start a bucket. Recovering workers receive their parameters after the last one."""
@@ -138,17 +154,16 @@ class OverlappedMean(AllReduceMean):
         size_bytes = self.buckets[number].size_bytes
         self.context.timeline.add(worker.index, "message", since, self.context.clock.now, size_bytes=size_bytes)
 
-    def _run(self, members: list[int], then_s: Callable[[], float], mean: int) -> None:
-        if not self._has_started:
-            super()._run(members, then_s, mean)
+    def _run(self, members: list[int], then_s: Callable[[], float]) -> None:
+        if self._process is None:
+            super()._run(members, then_s)
             return
-        self._closing = _Closing(members, then_s, mean)
+        self._closing = _Closing(members, then_s)
         if self.round.arrived.keys() != self._spans.keys():
             self._is_void = True
 
-    def _finish(self, mean: int) -> None:
+    def _finish(self) -> None:
         self._spans = {}
-        self._has_started = False
         self._is_void = False
         self._closing = None
-        super()._finish(mean)
+        super()._finish()

@@ -7,7 +7,7 @@ from typing import Any
 
 from ...base.units import PER_SECOND, ticks
 from ..network.link_sharing import NEVER
-from ..network.network import Network
+from .attempt import Attempt
 
 
 class FormulaRun:
@@ -16,18 +16,18 @@ class FormulaRun:
     These bytes cross the links as one flow for each pair of nodes, and so get their share of the bandwidth.
 
     Args:
-        network: The network.
+        attempt: What sends its flows, and can abort it.
         owner: What runs the collective.
         nodes: The nodes that take part.
         links: Their shared links, if any.
         total_s: Returns the duration of the whole collective under the present conditions.
         traffic: Returns the sender, the receiver and the bytes of each pair.
-        finish: Called at the end, with the share of the bytes that no flow has carried.
+        finish: Called at the end or at an abort, with the share of the bytes that have crossed without a flow.
     """
 
     def __init__(
         self,
-        network: Network,
+        attempt: Attempt,
         owner: object,
         nodes: Sequence[int],
         links: Sequence[Hashable],
@@ -37,14 +37,15 @@ class FormulaRun:
     ):
         self.owner = owner
         self.links = links
-        self._network = network
+        self._attempt = attempt
+        self._network = attempt.network
         self._nodes = nodes
         self._total_s = total_s
         self._traffic = traffic
         self._finish = finish
 
         self._left = 1.0  # the share of the work that remained at the tick `_since`
-        self._since = network.clock.now
+        self._since = self._network.clock.now
         self._duration_s = total_s()
         self._by_flows = 0.0
         self._is_listed = False
@@ -53,6 +54,7 @@ class FormulaRun:
     def begin(self, extra_s: Callable[[], float], is_alone: bool) -> None:
         """Start the collective. `extra_s` returns the delay that follows the formula's time."""
         clock = self._network.clock
+        self._attempt.on_abort[self._abort] = None
         if self._network.changes:
             self._advance(lambda: clock.after(extra_s(), self._end_of_formula))
         else:
@@ -68,17 +70,24 @@ class FormulaRun:
     def compete(self) -> None:
         """Send the bytes that remain as flows."""
         self._is_listed = False
-        elapsed_s = (self._network.clock.now - self._since) / PER_SECOND
-        if elapsed_s >= self._left * self._duration_s and elapsed_s:
+        self._by_flows = self._share_left()
+        if not self._by_flows:
             return
-
-        self._by_flows = self._left - (elapsed_s / self._duration_s if elapsed_s else 0.0)
         for sender, receiver, size_bytes in self._traffic():
             self._send(sender, receiver, self._by_flows * size_bytes)
 
+    def _share_left(self) -> float:
+        """Return the share of the work that the formula has not done yet."""
+        elapsed_s = (self._network.clock.now - self._since) / PER_SECOND
+        if not elapsed_s:
+            return self._left
+        if elapsed_s >= self._left * self._duration_s:
+            return 0.0
+        return self._left - elapsed_s / self._duration_s
+
     def _send(self, sender: int, receiver: int, size_bytes: float) -> None:
         """Start a flow, and wait until it has left. The formula already includes its latency."""
-        transfer = self._network.transfer(sender, receiver, size_bytes, lambda: None, reliable=True, outlives=True)
+        transfer = self._attempt.send(sender, receiver, size_bytes, lambda: None)
         self._awaited += 1
         if transfer.leaves == NEVER:
             transfer.left = self._end_of_part
@@ -101,13 +110,22 @@ class FormulaRun:
 
         clock.at(change, resume)
 
-    def _end_of_formula(self) -> None:
+    def _free_links(self) -> None:
         users = self._network.link_users()
         if users and self._is_listed:
             users.remove_formula(self)
+        self._is_listed = False
+
+    def _abort(self) -> None:
+        self._free_links()
+        self._finish(1 - (self._by_flows or self._share_left()))
+
+    def _end_of_formula(self) -> None:
+        self._free_links()
         self._end_of_part()
 
     def _end_of_part(self) -> None:
         self._awaited -= 1
-        if not self._awaited:
+        if not self._awaited and not self._attempt.is_aborted:
+            del self._attempt.on_abort[self._abort]
             self._finish(1 - self._by_flows)

@@ -31,6 +31,7 @@ class Groups:
         self.workers = workers
         self.new = new
         self.of: dict[int, Averaging] = {}  # the group of each worker, by index
+        self._failed_in: dict[int, Averaging] = {}  # the group that may still wait for a worker that is down
         self._asking: dict[int, simpy.Event] = {}
         self._divisions = 0
         self.on_assigned: Callable[[Any, Averaging], None] | None = None  # for a worker that has not asked yet
@@ -56,7 +57,14 @@ class Groups:
         self._asking.pop(worker.index, None)
         group = self.of.pop(worker.index, None)
         if group is not None:
+            self._failed_in[worker.index] = group
             group.crashed(worker)
+
+    def stop_waiting_for(self, worker: Member) -> None:
+        """Tell the group in which `worker` has failed that the failure is known."""
+        group = self._failed_in.pop(worker.index, None)
+        if group is not None:
+            group.stop_waiting_for(worker)
 
     def _form_groups(self, size: int, lead: int | None, collective: Collective, timeout_s: float | None) -> None:
         asking = self._asking

@@ -89,6 +89,7 @@ class PartialMean:
             worker._give_back(row)
 
         contributors = [worker for worker, _ in contributions]
+        self.context.updates.has_partial_rounds |= contributors != list(self.members)
         members = [worker.index for worker in self.members]
         sizes = self.stages or (self.size_bytes,)
         self.collective.begin_in_turn(members, lambda: self._end(mean, contributors), sizes, mean=mean)

@@ -10,12 +10,12 @@ from ...cluster.collectives.buckets import Overlap
 from ...cluster.collectives.standard import Collective
 from ..state.context import Context
 from ..state.protocols import Member
-from .barrier import AllReduceMean
 from .barrier_free import BarrierFreeMean
 from .base import Averaging
 from .bucketed import OverlappedMean
 from .by_messages import suited_to
 from .groups import Groups
+from .mean import AllReduceMean
 from .partial import PartialMean
 from .values import MeanOfValues
 
@@ -72,6 +72,8 @@ class AllReduces:
             if self.context.detector.is_on:  # the first round does not wait for those that returned during it
                 members = [worker for worker in members if worker.crashed_at is None] or members
             allreduce = MeanOfValues(self.context, members)
+            if self.context.settings.regroup_s:
+                allreduce.connect_from_start(worker for worker in self.workers if not worker._starts_down())
             self.by_members[()] = allreduce
         return allreduce
 
@@ -91,6 +93,18 @@ class AllReduces:
         """Let every all-reduce with fixed members continue without a `worker` that has crashed."""
         for group in list(self.by_members.values()):
             group.failure_noticed(worker)
+        self.groups.stop_waiting_for(worker)
+
+    def returned(self, worker: Member) -> None:
+        """Let the collectives that the failure of `worker` has stopped go on. Its return reveals that failure."""
+        for group in list(self.by_members.values()):
+            group.stop_waiting_for(worker)
+        self.groups.stop_waiting_for(worker)
+
+    @property
+    def is_interrupted(self) -> bool:
+        """Whether any all-reduce will repeat or begin its collective after a pause."""
+        return any(group.is_interrupted for group in (*self.by_members.values(), *self.groups.of.values()))
 
     def finished(self, worker: Member) -> None:
         """Remove a `worker` whose code has returned from every all-reduce."""

@@ -11,12 +11,13 @@ import simpy
 
 from ...base.units import ticks
 from ...cluster.collectives.base import NOTHING, MessageCollective
-from ...cluster.collectives.message_rounds import Links, Round, Sending, all_to_all_s, bytes_by_pair, duration_s, ring
+from ...cluster.collectives.message_rounds import Links, all_to_all_s, bytes_by_pair, duration_s, ring
 from ...cluster.collectives.standard import Collective, CollectiveCost, Direct, Link, RingEvents, RingGather
 from ...cluster.network.latency import latency_groups
-from ..network.link_sharing import NEVER, Transfer
 from ..network.machines import Average
 from ..state.context import Context
+from .attempt import Attempt
+from .exchange import MessageExchange, ring_member
 from .formula import FormulaRun
 
 MAX_TIMED_MEMBERS = 10_000
@@ -61,6 +62,13 @@ class CollectiveRun:
         self._state_bytes = 0  # bytes in flight to recovering workers
         self._idle_since: int | None = None
         self._links: tuple[Sequence[int], Sequence[Hashable]] = ((), ())  # the latest members, and their links
+        self.attempt = Attempt(context.network)
+
+    def abort(self) -> None:
+        """Stop the running collectives, and free their links. None of them finishes, and their bytes count as sent."""
+        aborted = self.attempt
+        self.attempt = Attempt(self.context.network)
+        aborted.abort()
 
     def begin(
         self,
@@ -89,9 +97,12 @@ class CollectiveRun:
         extra_bytes = self._state_bytes
         self._state_bytes = 0
 
+        attempt = self.attempt
+
         def ended() -> None:
-            self.context.network.bytes_carried += extra_bytes
-            finish()
+            if not attempt.is_aborted:
+                self.context.network.bytes_carried += extra_bytes
+                finish()
 
         machines = self.context.machines
         is_alone = self.collective.sends or len(members) == 1 or machines is not None or self._has_links_alone(members)
@@ -100,9 +111,9 @@ class CollectiveRun:
             extra_bytes += cost.size_bytes
             machines.average(Average(members, mean, size, isinstance(self.collective, RingGather)), ended)
         elif len(members) > 1 and isinstance(self.collective, RingEvents):
-            clock.process(self._ring_of_messages(members, then_s, ended, size))
+            clock.process(self._ring_of_messages(attempt, members, then_s, ended, size))
         elif len(members) > 1 and sends:
-            clock.process(self._run_message_exchange(members, then_s, ended, size))
+            clock.process(self._run_message_exchange(attempt, members, then_s, ended, size))
         else:
             self._begin_formula(members, size, at_once, then_s, ended, is_alone)
 
@@ -144,7 +155,7 @@ class CollectiveRun:
             finish()
 
         formula = FormulaRun(
-            network,
+            self.attempt,
             self,
             self._nodes(members),
             self._links_of(members),
@@ -178,7 +189,7 @@ class CollectiveRun:
     def exchange(self, members: Sequence[int], size_bytes: int) -> MessageExchange:
         """Return an exchange in which each member starts independently. All its messages are counted now."""
         self._count(members, size_bytes, self.cost(members, size_bytes))
-        return self._exchange(members, size_bytes)
+        return self._exchange(self.attempt, members, size_bytes)
 
     def cost(self, members: Sequence[int], size_bytes: int, at_once: int = 1) -> CollectiveCost:
         """Return the formula's cost for a vector of `size_bytes`, with `at_once` collectives sharing the bandwidth."""
@@ -301,133 +312,42 @@ class CollectiveRun:
         workers = self.context.settings.workers
         return [*members, *range(workers, workers + self.collective.servers)]
 
-    def _exchange(self, members: Sequence[int], size_bytes: int) -> MessageExchange:
+    def _exchange(self, attempt: Attempt, members: Sequence[int], size_bytes: int) -> MessageExchange:
         rounds = self.collective.rounds(len(members), size_bytes) if len(members) > 1 else None
-        exchange = MessageExchange(self.context, self._nodes(members), rounds or [], self.reduction_s_per_byte)
+        exchange = MessageExchange(attempt, self._nodes(members), rounds or [], self.reduction_s_per_byte)
         for rank in range(len(members), len(exchange.nodes)):  # servers take part from the start
             self.context.clock.process(exchange.part(rank))
         return exchange
 
     def _run_message_exchange(
-        self, members: Sequence[int], then_s: Callable[[], float], finish: Callable[[], None], size_bytes: int
+        self,
+        attempt: Attempt,
+        members: Sequence[int],
+        then_s: Callable[[], float],
+        finish: Callable[[], None],
+        size_bytes: int,
     ) -> Generator[simpy.Event, Any, None]:
         clock = self.context.clock
-        exchange = self._exchange(members, size_bytes)
+        exchange = self._exchange(attempt, members, size_bytes)
         yield clock.all_of([clock.process(exchange.part(rank)) for rank in range(len(members))])
         yield clock.wait(then_s())
         finish()
 
     def _ring_of_messages(
-        self, members: list[int], then_s: Callable[[], float], finish: Callable[[], None], size_bytes: int
+        self,
+        attempt: Attempt,
+        members: list[int],
+        then_s: Callable[[], float],
+        finish: Callable[[], None],
+        size_bytes: int,
     ) -> Generator[simpy.Event, Any, None]:
         clock = self.context.clock
         count = len(members)
         arrivals = [[clock.event() for _ in range(2 * (count - 1))] for _ in members]
         chunk_bytes = size_bytes / count
-        processes = [clock.process(self._ring_member(members, rank, arrivals, chunk_bytes)) for rank in range(count)]
-        yield clock.all_of(processes)
+        parts = [ring_member(attempt, members, rank, arrivals, chunk_bytes) for rank in range(count)]
+        yield clock.all_of([clock.process(part) for part in parts])
 
         reduction_s = (count - 1) / count * size_bytes * self.reduction_s_per_byte
         yield clock.wait(reduction_s + then_s())
         finish()
-
-    def _ring_member(
-        self, members: list[int], rank: int, arrivals: list[list[simpy.Event]], chunk_bytes: float
-    ) -> Generator[simpy.Event, Any, None]:
-        """Run one member of a ring: in each round, send a chunk, then wait until it has left and one has arrived."""
-        clock = self.context.clock
-        network = self.context.network
-        count = len(members)
-        following = (rank + 1) % count
-
-        for number, event in enumerate(arrivals[rank]):
-            arrives = arrivals[following][number]
-            sent = network.transfer(
-                members[rank],
-                members[following],
-                chunk_bytes,
-                arrives.succeed,
-                reliable=True,
-                outlives=True,
-            )
-            yield event
-            # If transfers share a link, a chunk that has not left yet would otherwise slow down the next one.
-            if clock.now < sent.leaves < NEVER:
-                yield clock.until(sent.leaves)
-
-
-class MessageExchange:
-    """The messages of one collective, sent over the simulated links.
-
-    Each rank runs through its rounds independently, starting when its `part` is run.
-
-    Args:
-        context: The context of the simulation.
-        nodes: The node index of each rank.
-        rounds: The messages between ranks, round by round.
-        reduction_s_per_byte: The time to reduce one byte, in seconds.
-    """
-
-    def __init__(self, context: Context, nodes: Sequence[int], rounds: Sequence[Round], reduction_s_per_byte: float):
-        self.context = context
-        self.nodes = nodes
-        self.reduction_s_per_byte = reduction_s_per_byte
-        self._sends: list[dict[int, list[Sending]]] = [{} for _ in nodes]
-        self._receives: list[dict[int, list[Sending]]] = [{} for _ in nodes]
-        self._arrivals: dict[tuple[int, int, int], simpy.Event] = {}
-        self._reached: dict[tuple[int, int], simpy.Event] = {}
-
-        for number, messages in enumerate(rounds):
-            for sending in messages:
-                self._sends[sending.sender].setdefault(number, []).append(sending)
-                self._receives[sending.receiver].setdefault(number, []).append(sending)
-
-    def part(self, rank: int) -> Generator[simpy.Event, Any, None]:
-        """Run through the rounds of one rank. Use it with `yield from`, or start it as a process."""
-        clock = self.context.clock
-        for number in sorted(self._sends[rank].keys() | self._receives[rank].keys()):
-            self._reached_round(rank, number).succeed()
-            sent: list[Transfer] = []
-            outgoing = self._sends[rank].get(number, [])
-            for sending in outgoing:
-                if not sending.early:
-                    yield self._reached_round(sending.receiver, number)
-                sent.append(self._send(sending, number))
-
-            reduced_bytes = 0.0
-            for sending in self._receives[rank].get(number, []):
-                yield self._arrival(sending, number)
-                if sending.adds:
-                    reduced_bytes += sending.size_bytes
-
-            for transfer in sent:
-                yield from self._until_sent(transfer)
-            if reduced_bytes and self.reduction_s_per_byte:
-                yield clock.wait(reduced_bytes * self.reduction_s_per_byte)
-
-    def _send(self, sending: Sending, number: int) -> Transfer:
-        return self.context.network.transfer(
-            self.nodes[sending.sender],
-            self.nodes[sending.receiver],
-            sending.size_bytes,
-            self._arrival(sending, number).succeed,
-            reliable=True,
-            outlives=True,
-        )
-
-    def _until_sent(self, transfer: Transfer) -> Generator[simpy.Event, Any, None]:
-        """Wait until the last byte has left."""
-        clock = self.context.clock
-        if transfer.leaves == NEVER and not transfer.over:
-            has_left = clock.event()
-            transfer.left = has_left.succeed
-            yield has_left
-        if clock.now < transfer.leaves < NEVER:
-            yield clock.until(transfer.leaves)
-
-    def _reached_round(self, rank: int, number: int) -> simpy.Event:
-        """Return the event that `rank` has reached the round `number`."""
-        return self._reached.setdefault((rank, number), self.context.clock.event())
-
-    def _arrival(self, sending: Sending, number: int) -> simpy.Event:
-        return self._arrivals.setdefault((sending.sender, sending.receiver, number), self.context.clock.event())

@@ -11,19 +11,21 @@ import simpy
 from ...base.errors import AlgorithmError
 from ...base.units import ticks
 from ...cluster.collectives.standard import Collective, RingCollective
+from ..core.detector import Patience
 from ..inspection.call_sites import NEVER_CRASHED, Call, senior_of
 from ..state.context import Context
 from ..state.protocols import Member
 from ..vectors.leases import Lease
-from .barrier import AllReduceMean, AllReduceRound
-from .base import hand_in_place, mean_row
+from .base import Decode, hand_in_place, mean_row
+from .mean import AllReduceMean
+from .round import AllReduceRound
 from .timing import CollectiveRun
 
 
 class MeanCall(NamedTuple):
     """What a worker contributes to a round. `call` is None if no worker can fail.
 
-    `more` holds further values of the same collective. Each is replaced by its mean when the round closes.
+    `more` holds further values of the same collective. Each is replaced by its mean, together with that of `row`.
     """
 
     row: int
@@ -47,8 +49,9 @@ class MeanOfValues(AllReduceMean):
         super().__init__(context, members, RingCollective())
         self._runs: dict[Collective, CollectiveRun] = {}
         self._calls: dict[Member, MeanCall] = {}  # of the open round
+        self._closed_calls: dict[Member, MeanCall] = {}  # of the closed round, until it has its mean
         self._left_out: set[Member] = set()  # of the last round that has closed
-        self._patience = context.detector.patience(None, notices_at_once=True)  # of the latest call
+        self._latest_patience = context.detector.patience(None, notices_at_once=True)
 
         self._recovered: dict[Member, simpy.Process] = {}  # the processes of the members that have failed before
         self._called_at: Counter[Member] = Counter()  # each worker's steps at its last call
@@ -59,7 +62,7 @@ class MeanOfValues(AllReduceMean):
 
     def mean(self, worker: Member, call: MeanCall, timeout_s: float | None) -> Generator[simpy.Event, Any, int | None]:
         """Return a row with the mean, which the caller must release, or None if the worker keeps its own value."""
-        self._patience = self.context.detector.patience(timeout_s, notices_at_once=True)
+        self._latest_patience = self.context.detector.patience(timeout_s, notices_at_once=True)
         if call.call is not None:
             self._longest_gap[worker] = max(self._longest_gap[worker], worker.taken - self._called_at[worker])
             self._called_at[worker] = worker.taken
@@ -144,8 +147,17 @@ class MeanOfValues(AllReduceMean):
         self.collective = self._runs[collective]
 
         round_.size_bytes = max(call.size_bytes for call in calls.values())
-        self._average_further_values(calls)
+        self._closed_calls = calls
         super()._close(round_)
+
+    def _compute_mean(self, round_: AllReduceRound, decode: Decode | None) -> None:
+        calls = {worker: call for worker, call in self._closed_calls.items() if worker in round_.arrived}
+        self._closed_calls = {}
+        self._average_further_values(calls)
+        super()._compute_mean(round_, decode)
+
+    def _patience(self) -> Patience:
+        return self._latest_patience
 
     def _average_further_values(self, calls: dict[Member, MeanCall]) -> None:
         first_call = next(iter(calls.values()))
@@ -175,12 +187,12 @@ class MeanOfValues(AllReduceMean):
         self._left_out.discard(worker)
         if worker in self.awaited:
             del self.awaited[worker]
-            self._noticed_at = self.context.clock.now + ticks(self._patience.check_after_s or 0.0)
+            self._noticed_at = self.context.clock.now + ticks(self._latest_patience.check_after_s or 0.0)
             self.context.clock.at_last(self._noticed_at, self._close_if_complete)
         super().crashed(worker)
 
     def _close_if_complete(self) -> None:
-        has_timed_out = self.context.clock.now >= self._noticed_at and not self._patience.awaits_detection
+        has_timed_out = self.context.clock.now >= self._noticed_at and not self._latest_patience.awaits_detection
         if has_timed_out or self.context.detector.knows_all_failures:
             super()._close_if_complete()
 

@@ -47,7 +47,12 @@ IMPURE_NAMES = {"breakpoint", "delattr", "eval", "exec", "globals", "id", "input
 IMPURE_PREFIXES = ("rand", "save", "load")
 """Code is self-contained only if it uses these packages, without the functions that have these names or prefixes."""
 
-LOG_FUNCTIONS = {"critical", "debug", "error", "exception", "getLogger", "info", "log", "warning"}
+LOG_FUNCTIONS = {
+    "logging": {"critical", "debug", "error", "exception", "getLogger", "info", "log", "warning"},
+    "pprint": {"pformat", "pp", "pprint"},
+    "time": {"monotonic", "perf_counter", "process_time", "time"},
+}
+"""The functions, by module, with which code writes and dates its messages."""
 
 NAMESPACES = {"__dict__", "__globals__", "__setattr__", "__delattr__"}  # they bypass ordinary assignments
 DYNAMIC_LOOKUPS = {"getattr", "attrgetter", "methodcaller", "__getattribute__"}
@@ -172,8 +177,8 @@ def _only_writes_text(value: object) -> bool:
     """Return whether a value serves only to print or to log, which a preview mutes."""
     if isinstance(value, logging.Logger | logging.LoggerAdapter):
         return True
-    if _module_of(value) == "logging":
-        return getattr(value, "__name__", "") in LOG_FUNCTIONS
+    if getattr(value, "__name__", None) in LOG_FUNCTIONS.get(_module_of(value), ()):
+        return True
     return any(value is writer for writer in (print, sys.stdout, sys.stderr))
 
 

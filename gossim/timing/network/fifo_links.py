@@ -30,7 +30,7 @@ class Fifo(Unshared):
       accumulates in a backlog, which drains at the receiver's bandwidth.
     - The shared bandwidth of a region is reserved in the order in which transfers start, and later transfers get what
       is left. A worker starts its next transfer when the last byte of the previous one has left. The reservations of a
-      failed worker are not released.
+      failed worker or an aborted collective are not released.
 
     For equal-sized messages with Poisson arrivals, each uplink and downlink is an M/D/1 queue.
     """

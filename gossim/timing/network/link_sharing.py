@@ -27,10 +27,10 @@ class Transfer:
         deliver: Called when the bytes arrive.
         lose: Called if they are permanently lost.
         reliable: Whether they are retransmitted until they arrive.
-        outlives: Whether the transfer continues if its sender crashes.
+        owner: The collective that can abort it. Such a transfer continues if its sender crashes.
         rows: The rows of the message, if the transfer carries one.
         leaves: The tick at which the last byte leaves the sender. If the sender crashes before that, the transfer is
-            lost, unless it `outlives` the sender.
+            lost, unless it has an `owner`.
         gone: Whether the current attempt is lost on the way, so that it never reaches the receiver's link.
         over: Whether the transfer has been delivered or permanently lost.
         exchange: The traffic counters of its sender and receiver, or None for a request.
@@ -44,7 +44,7 @@ class Transfer:
     deliver: Callable[[], Any]
     lose: Callable[[], Any]
     reliable: bool
-    outlives: bool = False
+    owner: object = None
     rows: tuple[int, ...] = ()
     leaves: int = NEVER
     gone: bool = False

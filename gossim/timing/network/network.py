@@ -132,7 +132,7 @@ class Network:
     def has_only_collectives(self) -> bool:
         """Return whether links are shared, and all that is under way belongs to collectives, which cannot pile up."""
         sending = [transfer for transfer in self._transfers if transfer.size_bytes]
-        return bool(self.queues and sending) and all(transfer.outlives for transfer in sending)
+        return bool(self.queues and sending) and all(transfer.owner for transfer in sending)
 
     def can_deliver(self) -> bool:
         """Return whether a message or request is on its way to a node that it can reach now."""
@@ -205,16 +205,16 @@ class Network:
         deliver: Callable[[], Any],
         lose: Callable[[], Any] = lambda: None,
         reliable: bool = False,
-        outlives: bool = False,
+        owner: object = None,
         rows: tuple[int, ...] = (),
     ) -> Transfer:
         """Transfer `size_bytes` bytes, or a request if 0. The caller must add them to the totals with `count`.
 
-        A `reliable` transfer is retransmitted until it arrives. With `outlives`, it continues after its sender has
-        crashed.
+        A `reliable` transfer is retransmitted until it arrives. One with an `owner` continues after its sender has
+        crashed, until that owner aborts it.
         """
         reliable = reliable or self.settings.resend
-        transfer = Transfer(sender, receiver, size_bytes, deliver, lose, reliable, outlives, rows)
+        transfer = Transfer(sender, receiver, size_bytes, deliver, lose, reliable, owner, rows)
         if size_bytes:
             if self._link_users:
                 self._link_users.add_transfer(transfer)
@@ -228,15 +228,26 @@ class Network:
     def crashed(self, sender: int) -> None:
         """Abort the transfers that `sender` has not finished sending, and stop its retransmissions."""
         for transfer in list(self._transfers):
-            if transfer.sender != sender or transfer.outlives:
+            if transfer.sender != sender or transfer.owner:
                 continue
             if transfer.leaves > self.clock.now:
-                if self.idle is not None:
-                    self.idle.ends(transfer)
-                self._finish_transfer(transfer, transfer.lose)
+                self._cancel(transfer)
             else:
                 transfer.reliable = False  # it may still arrive, but cannot be retransmitted
         self.sharing.drop(sender)
+
+    def abort(self, owner: object) -> None:
+        """Abort the transfers of a collective, and free their links."""
+        transfers = [transfer for transfer in self._transfers if transfer.owner is owner]
+        for transfer in transfers:
+            self._cancel(transfer)
+        for sender in sorted({transfer.sender for transfer in transfers}):
+            self.sharing.drop(sender)
+
+    def _cancel(self, transfer: Transfer) -> None:
+        if self.idle is not None and transfer.leaves > self.clock.now:  # otherwise its arrival tells the connection
+            self.idle.ends(transfer)
+        self._finish_transfer(transfer, transfer.lose)
 
     def merged(self, message: Message) -> None:
         """Record that `message` has been merged, so that its weight now belongs to its receiver."""

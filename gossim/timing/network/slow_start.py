@@ -34,7 +34,7 @@ class IdleConnections:
         return self.after_idle_s if idle else 0.0
 
     def ends(self, transfer: Transfer) -> None:
-        """Record that a transfer has arrived, was lost, or was aborted by a crash of its sender."""
+        """Record that a transfer has arrived, was lost, or was aborted."""
         link = transfer.sender, transfer.receiver
         in_flight = self._in_flight.get(link, set())
         if transfer in in_flight:

@@ -146,6 +146,7 @@ def _run_with_outages(
             worker.context.stalls.mark(worker.index, is_down=False)
         worker.come_up()
         worker.context.detector.recovered(worker.index, partial(worker.allreduces.failure_noticed, worker))
+        worker.allreduces.returned(worker)
         worker.returns = outage.parameters
         worker.activity.enter("waiting")
         _start_process(worker, _run_worker(worker))

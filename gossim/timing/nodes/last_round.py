@@ -93,7 +93,7 @@ class LastRound:
     def _can_progress(self, unfinished: list[Worker]) -> bool:
         context = self.context
         now = context.clock.now
-        if context.network.can_deliver():
+        if context.network.can_deliver() or unfinished[0].allreduces.is_interrupted:
             return True
         for worker in unfinished:
             is_in_collective = worker.activity.kind == "sending" and context.network.is_idle

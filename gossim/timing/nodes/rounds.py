@@ -83,6 +83,7 @@ class Rounds(Messaging):
         if self.rounds.awaited:
             yield from self._wait_for_awaited(timeout_s)
         if overlap or missing:
+            self.context.updates.has_partial_rounds = True
             # Messages that arrive at the same instant are taken together, regardless of their order.
             yield self.context.clock.deadline()
 
@@ -134,6 +135,7 @@ class Rounds(Messaging):
             self.rounds.arrival = self.context.clock.event()
             yield self.rounds.arrival | self.context.clock.deadline()
             if self.rounds.awaited:
+                self.context.updates.has_partial_rounds = True
                 return None
 
         messages = self._hand_over_all(self._take_round_messages())
@@ -292,6 +294,7 @@ class Rounds(Messaging):
     def _skip_excused_senders(self) -> None:
         for sender in list(self.rounds.awaited):
             if self._is_excused(sender, self.rounds.number):
+                self.context.updates.has_partial_rounds = True
                 self.rounds.skip(sender)
 
     def _skip_unavailable_senders(self, detects_loss: bool, patience: Patience) -> None:
@@ -311,6 +314,7 @@ class Rounds(Messaging):
             else:
                 unavailable = on_their_way == 0
             if unavailable:
+                self.context.updates.has_partial_rounds = True
                 del rounds.awaited[sender]
 
     def _take_round_messages(self) -> list[Message]:

@@ -18,7 +18,10 @@ REPEATED_SCHEDULE = (
 
 
 class _Average(NamedTuple):
-    """An average outside shared rounds. At the `tick` of its end, all members have the position of its `leader`."""
+    """An average outside shared rounds, which ended at `tick`.
+
+    Its members have the position of its `leader`, until they count a step at a later time.
+    """
 
     tick: int
     leader: Place
@@ -35,6 +38,7 @@ class Scheduled(Recovering):
     gradients: int
     taken: int  # steps counted so far; `steps` also includes finished planned steps
     skipped_steps = 0  # the steps of shared rounds that went on without this worker
+    undone_steps = 0  # the counted steps that restarts have undone
 
     _is_stepped = False  # whether `step` has been called other than for local steps
     _unscheduled_steps = 0  # the counted steps that the optimizer had not taken when the last gradient began
@@ -53,7 +57,7 @@ class Scheduled(Recovering):
     @property
     def counted_place(self) -> int:
         """The steps of the shared rounds that it has taken or skipped."""
-        return self.taken + self.skipped_steps
+        return self.taken - self.undone_steps + self.skipped_steps
 
     @property
     def _next_step(self) -> int:
@@ -72,7 +76,7 @@ class Scheduled(Recovering):
         pace = self._pace_in_run
 
         average = self._last_average
-        if average is not None and average.tick == self.context.clock.now:
+        if average and self.context.schedule.follows_run:
             leader = average.leader
             first_step = leader.step if is_read else leader.optimizer_steps
             step = first_step + self.optimizer.steps - average.own_steps
@@ -80,7 +84,7 @@ class Scheduled(Recovering):
         return self.context.schedule.position(step, pace, fixes=not is_read)
 
     def _outer_pace(self) -> Pace:
-        return self._pace_in_run
+        return self._last_average.leader.pace if self._last_average else self._pace_in_run
 
     def _schedule_counted_step(self) -> None:
         """Tell the clock that the worker takes the step that counts next."""
@@ -88,6 +92,9 @@ class Scheduled(Recovering):
         schedule = context.schedule
         if not (schedule.is_used and self.optimizer):
             return
+
+        if self._last_average and self._last_average.tick < context.clock.now:
+            self._last_average = None
 
         place = self.counted_place
         if context.shares_rounds:
@@ -124,14 +131,14 @@ class Scheduled(Recovering):
     def _skip_to(self, counted_place: int, step: int) -> None:
         """Continue at this place in the shared rounds, with this step of the optimizer."""
         Scheduled.skip_schedule_to(self, step)
-        self.skipped_steps = counted_place - self.taken
+        self.skipped_steps += counted_place - self.counted_place
 
     def lost_steps(self, place: int) -> int:
         """Return how many steps of the shared rounds before `place` it has not taken, and no longer owes."""
         if self.takes_part and not self.finished:
             left_behind_at = self._left_behind_at.counted if self._left_behind_at else 0
             place = min(place, max(self.counted_place, left_behind_at))
-        return max(0, place - self.taken)
+        return max(0, place - (self.taken - self.undone_steps))
 
     def _rejoin_schedule(self) -> None:
         context = self.context
@@ -179,7 +186,7 @@ class Scheduled(Recovering):
             dropped_steps: The uncounted steps that it loses because it was late, or None if it was in time.
         """
         if not self.context.shares_rounds:
-            if self.context.schedule.follows_run and self.optimizer:
+            if self.optimizer:
                 self._last_average = _Average(self.context.clock.now, reached, self.optimizer.steps)
             return
         if self._left_behind_at is None:  # periods may differ, so only such a worker is behind

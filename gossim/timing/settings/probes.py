@@ -127,6 +127,9 @@ class ProbeSettings(Frozen):
         values: Whether each probe stores the parameters of every worker. `Results.values` returns them. By default,
             they are stored if the model has at most 10 parameters, or if they take at most 4 MB in total. With
             `max_every_s`, that size is counted at this interval, and the true size may be up to 32 times as large.
+        recovery: Whether to measure the time to recover from each disturbance that ends. In training, this simulates
+            the task a second time, without these disturbances. The default is true, unless the problem has more than
+            10,000 training samples or a million parameters.
         measures: Your own functions of the workers' parameters, each of which adds a column to the results. Write
             `{column: package.module:function}`, or give a list of functions.
     """
@@ -148,6 +151,7 @@ class ProbeSettings(Frozen):
         BeforeValidator(_true_is_default, json_schema_input_type=RunningAverageSettings | bool | None),
     ] = None
     values: bool | None = None
+    recovery: bool | None = None
     measures: CustomMeasures = ()
 
     @model_validator(mode="after")

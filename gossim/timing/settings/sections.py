@@ -16,6 +16,7 @@ from ...base.validation.fields import (
     Count,
     Frozen,
     Lasting,
+    Quantity,
     named,
 )
 from ...base.validation.violations import MISSING, broken_at, rule_error
@@ -72,6 +73,8 @@ class Settings(Frozen):
         heartbeat_timeout_s: The time after which the workers know that a peer is down or across a partition, in
             seconds. Gossip then chooses other peers, and an all-reduce continues without a failed worker. With null,
             there is no such failure detector.
+        regroup_s: The time that an all-reduce needs to form a new process group after a member has failed or returned,
+            in seconds. With null, it is 0, and gossim says so where it matters.
         byzantine: Rules that make some workers send wrong parameters or gradients.
         restart: Makes synchronous training restart from its last checkpoint after a failure.
         prices: The prices of workers and traffic. They add the column `cost` to the results.
@@ -99,6 +102,7 @@ class Settings(Frozen):
     times_of: TimesOf | None = None
     faults: Annotated[tuple[AnyFault, ...], AS_TUPLE] = ()
     heartbeat_timeout_s: Lasting | None = None
+    regroup_s: Quantity | None = None
     byzantine: ByzantineRules = ()
     restart: Restart | None = None
     prices: Prices | None = None
@@ -108,6 +112,8 @@ class Settings(Frozen):
     save_models: Annotated[str, named("choice", ("none", "mean", "all"))] = "none"
     dtype: Annotated[str, named("dtype", ("auto", "float32", "float64", "tf32"))] = "auto"
     device: Annotated[str, named("device", ("auto", "cpu", "cuda")), BeforeValidator(_reject_gpu_index)] = "auto"
+
+    _planned_until: Until | None = None
 
     @model_validator(mode="after")
     def _check_consistency(self) -> Self:
@@ -285,7 +291,7 @@ class Settings(Frozen):
     @property
     def accounts(self) -> list[str]:
         """The accounting columns that `probes` has, out of `cost`, `energy_kwh` and `goodput`."""
-        fails = self.restart or any(fault.name == "failures" for fault in self.faults)
+        fails = self.restart or any(fault.has_goodput for fault in self.faults)
         return [name for name, has in (("cost", self.prices), ("energy_kwh", self.watts), ("goodput", fails)) if has]
 
     def budget_s(self, traffic_cost: float = 0.0) -> float:
@@ -301,6 +307,16 @@ class Settings(Frozen):
         if until.energy_kwh and self.watts:
             ends.append(3.6e6 * until.energy_kwh / of_all(self.watts, self.workers))
         return min(ends)
+
+    def with_end(self, until: Until) -> Self:
+        """Return settings that repeat this run up to another end. The limit on work that counts stays the same."""
+        repeated = self.model_copy(update={"until": until})
+        repeated._planned_until = self._planned_until or self.until
+        return repeated
+
+    def as_planned(self) -> Self:
+        """Undo `with_end`."""
+        return self.model_copy(update={"until": self._planned_until}) if self._planned_until else self
 
     @property
     def end_s(self) -> float:

@@ -30,6 +30,7 @@ def counting_limit(settings: Settings) -> str | None:
     The lowest limit on work counts if workers that never fail or wait could reach it within the other limits. A limit
     of either kind that is only there for safety therefore changes nothing. The answer is the same for all seeds.
     """
+    settings = settings.as_planned()
     limits = work_limits(settings)
     if not limits:
         return None

@@ -9,8 +9,8 @@ GOSSIP_METHODS = {"gather", "gathered", "gossip", "mix"}
 ROUND_METHODS = {*GOSSIP_METHODS, "all_mean", "group", "invitation"}
 """The methods in which a worker waits for others at the end of a round."""
 
-MESSAGE_METHODS = {"ask", "pull", "receive", "send"}
-"""The methods by which a worker can reach another without waiting for its round."""
+MESSAGE_METHODS = {"ask", "pull", "receive"}
+"""The methods by which a worker gets the vectors of another without waiting for its round."""
 
 
 class Call(NamedTuple):

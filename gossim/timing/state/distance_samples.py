@@ -53,6 +53,7 @@ class SampleTimes:
         rounds: The gossip rounds of a step. The distance falls in each, so they multiply the samples.
 
     Attributes:
+        max_steps: If set, the samples are at most about this many steps apart.
         dense_spans_s: The spans of whole intervals in which an event has shortened the parts, in seconds.
     """
 
@@ -60,6 +61,7 @@ class SampleTimes:
         self.workers = workers
         self.rounds = rounds
         self.step = step
+        self.max_steps: int | None = None
         self.dense_spans_s: list[list[float]] = []
         self._steps = 0  # at the previous probe
         self._edges: list[int] = []  # the tick of that probe, and then the end of each part that has a sample
@@ -78,6 +80,8 @@ class SampleTimes:
         if start > 0:  # dense probes need no more than one sample per step
             steps_per_worker = (steps - self._steps) // self.workers
             count = min(count, max(1, steps_per_worker))
+        if self.max_steps:
+            count = max(count, math.ceil(self._expected_steps(start, end, steps) / self.max_steps))
         count *= self.rounds
         self._steps = steps
         self._edges = [start]
@@ -98,6 +102,12 @@ class SampleTimes:
         if len(samples) > count:
             self._mark_dense(start / PER_SECOND, end / PER_SECOND)
         return samples
+
+    def _expected_steps(self, start: int, end: int, steps: int) -> float:
+        """Return the steps per worker in an interval, at the speed of the previous one, or else without waiting."""
+        if not self._edges:
+            return (end - start) / self.step if self.step else 0.0
+        return (steps - self._steps) / self.workers * (end - start) / (start - self._edges[0])
 
     def count_sample(self) -> None:
         """Record that the next sample was taken."""

@@ -173,6 +173,7 @@ class Member(Peer, Protocol):
     activity: Activity
     compute_span: tuple[int, int]
     crashed_at: int | None
+    crashes: int
     is_outdated: bool
     skipped_steps: int
 
@@ -191,6 +192,8 @@ class Member(Peer, Protocol):
     def _combine(self, out: int, *terms: tuple[float, int]) -> None: ...
 
     def _drop(self, row: int) -> None: ...
+
+    def _starts_down(self) -> bool: ...
 
     def _give_back(self, row: int) -> None: ...
 

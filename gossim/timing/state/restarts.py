@@ -24,6 +24,7 @@ class WorkerCheckpoint(NamedTuple):
     gradients: int
     optimizer_steps: int
     taken: int
+    skipped_steps: int
 
 
 class Restarts:
@@ -89,6 +90,8 @@ class Restarts:
             self._copy(_model_rows(worker), saved.model)
             worker.gradients = saved.gradients
             lost_steps += worker.taken - saved.taken
+            worker.undone_steps += worker.taken - saved.taken
+            worker.skipped_steps = saved.skipped_steps
             if worker.optimizer:
                 worker.optimizer.steps = saved.optimizer_steps
             self._saved[worker.index] = saved._replace(taken=worker.taken)
@@ -108,6 +111,7 @@ class Restarts:
             gradients=worker.gradients,
             optimizer_steps=worker.optimizer.steps if worker.optimizer else 0,
             taken=worker.taken,
+            skipped_steps=worker.skipped_steps,
         )
 
     @staticmethod

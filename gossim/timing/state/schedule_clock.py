@@ -102,6 +102,11 @@ class ScheduleClock:
             return steps // max(1, self._up)
         return int(self._undelayed_mean(steps))
 
+    def run_position(self, steps: int) -> int:
+        """Return the position of the run after `steps` of all workers."""
+        delayed, undelayed = self.delayed_and_undelayed(steps)
+        return delayed if self.follows_run else undelayed
+
     def delayed_and_undelayed(self, steps: int) -> tuple[int, int]:
         """Return the position after `steps` of all workers, and what it would be if lost steps did not delay it."""
         if self._shares_rounds():

@@ -16,6 +16,7 @@ class Updates:
         self._discarded: Counter[int] = Counter()
         self._abandoned: Counter[int] = Counter()
         self.never_run: Counter[int] = Counter()  # the gradients that a worker began only as their round closed
+        self.has_partial_rounds = False  # whether a round has gone on without the vector of a worker
         self._averaged = 0
         self._contributors: set[int] = set()
         self.by_staleness: Counter[int] = Counter()

@@ -1,4 +1,4 @@
-"""The time to agree again, against a closed form and against dense probes."""
+"""The time to agree again, against a closed form, and against dense probes of separate calm runs."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import re
 from pathlib import Path
 
 import numpy as np
+import pandas as pd
 import pytest
 
 import gossim
@@ -68,25 +69,40 @@ def test_averaging_on_a_ring_recovers_at_the_rate_of_its_slowest_mode():
     assert time_s == pytest.approx(math.log(0.1) / math.log(factor), rel=0.15)
 
 
-def from_dense_probes(results, arm, seed, kind):
-    """Apply the definition to probes at a twentieth of a step."""
+def distances_of(results, arm, seed, kind):
     rows = results.workers.query("arm == @arm and seed == @seed")
-    distance = (
-        (rows if kind == "partition" else rows.query("worker == 2")).groupby("time_s")["distance"].mean().dropna()
-    )
-    level = max(1.2 * distance[START_S / 2 : START_S].mean(), 1e-5 * distance.max())
+    affected = rows if kind == "partition" else rows.query("worker == 2")
+    return affected.groupby("time_s")["distance"].mean().dropna()
+
+
+def work_of(results, arm, seed):
+    return results.probes.query("arm == @arm and seed == @seed").set_index("time_s")["gradient_steps"] / 8
+
+
+def from_dense_probes(results, calm_results, arm, seed, kind, is_by_time):
+    """Apply the definition to probes at a twentieth of a step, of a disturbed run and of a separate calm one."""
+    distance = distances_of(results, arm, seed, kind)
+    calm = distances_of(calm_results, arm, seed, kind)
+    work = work_of(results, arm, seed)
+    calm_work = work_of(calm_results, arm, seed)[calm.index]
+
+    at = np.interp(distance.index, calm_work.index, calm_work) if is_by_time else work[distance.index]
+    means = {steps: calm[abs(calm_work - steps) <= 5].mean() for steps in set(at)}
+    level = np.maximum(1.2 * pd.Series([means[steps] for steps in at], distance.index), 1e-5 * distance.max())
+
     after = distance[END_S + 1e-9 :]
-    disturbed = after.iloc[0] if kind == "crash" else distance[END_S - 1 : END_S - 1e-9].mean()
-    if not disturbed > level:
+    at_end = after.index[:1] if kind == "crash" else distance[END_S - 1 : END_S - 1e-9].index
+    disturbed = distance[at_end].mean()
+    if not disturbed > level[at_end].mean():
         return math.nan
 
-    steps = results.probes.query("arm == @arm and seed == @seed").set_index("time_s")["gradient_steps"][END_S:]
-    step_s = 8 * (steps.index[-1] - END_S) / (steps.iloc[-1] - steps.iloc[0])
-    limit = max(level, 0.1 * max(after.iloc[0], disturbed))
+    steps = work[END_S:]
+    step_s = (steps.index[-1] - END_S) / (steps.iloc[-1] - steps.iloc[0])
+    excess = after - np.maximum(level[after.index], 0.1 * max(after.iloc[0], disturbed))
     for time_s in after.index[:-20]:
-        step = after[time_s : time_s + step_s]
-        if step.mean() <= limit:
-            return step[step <= limit].index[0] - END_S
+        step = excess[time_s : time_s + step_s]
+        if step.mean() <= 0:
+            return step[step <= 0].index[0] - END_S
     return math.inf
 
 
@@ -103,24 +119,95 @@ STILL_MOVING = {
 }
 
 
-@pytest.mark.system
-def test_nine_tasks_in_ten_agree_with_dense_probes():
-    pairs = []
-    for kind, sections in DISTURBANCES.items():
-        scenario = TRAINING | sections | {"arms": ARMS, "repeats": 3}
-        if kind != "partition":
-            scenario |= STILL_MOVING
-        dense = gossim.run(scenario | {"probe": {"every_s": STEP_S / 20}}, quiet=True, jobs=1)
-        for task in gossim.run(scenario, quiet=True, jobs=1).disturbances.itertuples():
-            pairs.append((task.recovery_time_s, from_dense_probes(dense, task.arm, task.seed, kind)))
+RATES = {
+    "constant": ({"name": "constant"}, {"time_s": 14}),
+    "seconds": ({"name": "cosine", "over_s": 16}, {"time_s": 14}),
+    "steps": ({"name": "cosine", "over_steps": 140}, {"steps": 120}),
+}
 
+
+def sampled_and_dense(rate, repeats=2):
+    """Yield the recovery time of each task, and that of the reference."""
+    schedule, until = RATES[rate]
+    dense_probes = {"probe": {"every_s": STEP_S / 20, "recovery": False}}
+    for kind, sections in DISTURBANCES.items():
+        calm = TRAINING | {"arms": ARMS, "repeats": repeats, "until": until}
+        if kind != "partition":
+            calm |= STILL_MOVING
+        calm["optimizer"] = calm["optimizer"] | {"schedule": schedule}
+
+        dense = [gossim.run(each | dense_probes, quiet=True, jobs=1) for each in (calm | sections, calm)]
+        for task in gossim.run(calm | sections, quiet=True, jobs=1).disturbances.itertuples():
+            yield task.recovery_time_s, from_dense_probes(*dense, task.arm, task.seed, kind, rate == "seconds")
+
+
+@pytest.mark.system
+@pytest.mark.sample("steps")
+@pytest.mark.parametrize("rate", RATES)
+def test_nine_tasks_in_ten_agree_with_dense_probes(rate):
+    pairs = list(sampled_and_dense(rate))
     assert sum(dense_s > STEP_S for _, dense_s in pairs) > len(pairs) / 3
     assert np.mean([agree(*pair) for pair in pairs]) >= 0.9
 
 
+def recoveries(scenario):
+    return [entry.get("recoveries") for entry in gossim.run(scenario, quiet=True, jobs=1).manifest["runs"]]
+
+
+def test_workers_that_only_wait_are_not_disturbed():
+    """The slowdown ends while the distance of local SGD is high. Push does not wait, so its worker falls behind."""
+    arms = [{"name": "local_sgd", "period": 25}, {"name": "moshpit", "group_size": 2}, "dpsgd", "gosgd_push"]
+    *waiting, (push_s,) = recoveries(TRAINING | STILL_MOVING | DISTURBANCES["slowdown"] | {"arms": arms})
+    assert waiting == [["not disturbed"]] * 3
+    assert push_s > 0
+
+
+def test_the_headline_says_that_no_arm_is_disturbed():
+    scenario = TRAINING | DISTURBANCES["slowdown"] | {"arms": ["allreduce", "dpsgd"], "metric": "recovery_time_s"}
+    assert "No arm is disturbed" in str(gossim.run(scenario, quiet=True, jobs=1))
+
+
+def test_stopping_at_the_target_changes_no_earlier_recovery():
+    """The crash delays the cosine, so the twin needs the position that the limit on steps gives."""
+    optimizer = {"learning_rate": 0.005, "schedule": {"name": "cosine", "over_steps": 200}}
+    scenario = TRAINING | STILL_MOVING | DISTURBANCES["crash"] | {"optimizer": optimizer, "arms": {"a": ARMS["rounds"]}}
+    scenario |= {"until": {"steps": 200}, "probe": {"every_s": 0.5}}
+    whole = gossim.run(scenario, quiet=True)
+    target = {"train_loss": float(whole.probes.set_index("time_s")["train_loss"][12])}
+
+    stopped = gossim.run(scenario | {"target": target, "until": {"steps": 200, "target": True}}, quiet=True)
+    assert stopped.probes["time_s"].max() == 12
+    assert 0 < stopped.disturbances["recovery_time_s"].item() == whole.disturbances["recovery_time_s"].item()
+
+
+def test_a_twin_that_diverges_gives_no_time():
+    """The task loses most of its steps in the outage, and so ends before its unstable rate overflows."""
+    scenario = TRAINING | {"workers": 2, "arms": ["dpsgd"]}
+    scenario["problem"] = {"model": {"name": "quadratic", "dim": 2, "condition_number": 1}}
+    scenario["optimizer"] = {"learning_rate": 30, "schedule": {"name": "cosine", "over_s": 1000}}
+    scenario["faults"] = [
+        {"name": "crash", "workers": [0, 1], "at_s": 0.25, "back_after_s": 13.5, "parameters": "kept"}
+    ]
+    assert recoveries(scenario) == [["no calm run"]]
+
+
+def test_the_twin_changes_no_table_and_can_be_switched_off():
+    scenario = TRAINING | DISTURBANCES["crash"] | {"arms": {"push": ARMS["push"]}}
+    with_twin, without = (gossim.run(scenario | {"probe": {"recovery": on}}, quiet=True) for on in (True, False))
+    assert with_twin.probes.equals(without.probes)
+    assert without.disturbances["recovery_time_s"].isna().all()
+
+
+def test_a_large_problem_needs_the_key():
+    problem = {"model": {"name": "quadratic", "dim": 1_000_001}}
+    scenario = TRAINING | DISTURBANCES["crash"] | {"problem": problem, "arms": {"push": ARMS["push"]}}
+    with pytest.raises(gossim.InputError, match="`probe.recovery: true`"):
+        gossim.run(scenario | {"metric": "recovery_time_s"}, quiet=True)
+
+
 @pytest.fixture(scope="module")
 def crash():
-    """Workers that never communicate are as far apart after the crash as before, but worker 2 falls behind in push."""
+    """Workers that never communicate cannot agree again, but worker 2 falls behind in push."""
     problem = {"model": {"name": "quadratic", "dim": 2, "condition_number": 1, "optimum": {"distribution": "norm"}}}
     arms = {
         "push": ARMS["push"] | {"faults": [DISTURBANCES["crash"]["faults"][0] | {"parameters": "reset"}]},
@@ -135,7 +222,7 @@ def test_an_arm_that_was_not_disturbed_has_no_value_and_no_rank(crash):
     times_s = per_seed(crash).set_index("arm")["recovery_time_s"]
     assert 0 < times_s["push"] < 6
     assert math.isnan(times_s["alone"])
-    assert "not disturbed" in str(crash)
+    assert "no messages" in str(crash)
     assert "alone" not in crash.standings().index
 
 
@@ -183,12 +270,11 @@ def test_arms_that_are_back_before_their_first_samples_tie(repeats):
     assert re.findall(r"≤[\d.]+ s", str(results.with_metric("bias"))) == bounds[2:]
 
 
-@pytest.mark.parametrize(("from_s", "until_s", "reason"), [(0, 1, "no steady time"), (1, 2, "still disturbed")])
-def test_a_disturbed_arm_without_a_value_gets_its_reason(from_s, until_s, reason):
-    network = {"partitions": [{"from_s": from_s, "until_s": until_s, "groups": HALVES}]}
+def test_a_disturbed_arm_without_a_value_gets_its_reason():
+    network = {"partitions": [{"from_s": 1, "until_s": 2, "groups": HALVES}]}
     scenario = TRAINING | {"network": network, "until": {"time_s": 2}, "metric": "recovery_time_s"}
     text = str(gossim.run(scenario | {"arms": {"rounds": ARMS["rounds"], "push": ARMS["push"]}}, quiet=True, jobs=1))
-    assert reason in text
+    assert "still disturbed" in text
     assert "not disturbed" not in text
 
 

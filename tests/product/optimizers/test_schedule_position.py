@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import time
 
 import pytest
 
@@ -150,20 +151,33 @@ def test_every_schedule_is_half_way_at_half_of_the_work(name, condition):
 class ByClock(gossim.Algorithm):
     """Averages the gradients of five seconds, and steps with the mean."""
 
-    prints: bool = False
-
     def worker(self, w):
         while True:
             end_s = w.now_s + 5
             total = w.zeros()
             while w.now_s < end_s:
                 total += yield from w.compute_gradient()
-            w.step((yield from w.all_mean(total / 5)))
+            mean = yield from w.all_mean(total / 5)
+            yield w.wait(0.01)
+            w.step(mean)
+
+
+class OuterByClock(gossim.Algorithm):
+    outer: gossim.algorithms.SharedOptimizer
+
+    def worker(self, w):
+        outer = w.optimizer_on(w.x, self.outer, 5)
+        while True:
+            end_s = w.now_s + 5
+            while w.now_s < end_s:
+                yield from w.local_steps(1)
+            outer.step(outer.x - (yield from w.all_mean(w.x)))
+            w.x = outer.x
 
 
 class TalksByClock(ByClock):
     def worker(self, w):
-        print("printed by", w.index)
+        print("printed by", w.index, "at", time.time())
         logging.getLogger("talks").warning("logged by %d", w.index)
         yield from super().worker(w)
 
@@ -172,6 +186,36 @@ def test_the_members_of_an_average_apply_it_at_one_rate():
     probes = gossim.run(CLUSTER | SLOW | {"arms": {"timed": ByClock()}}, quiet=True).probes
     assert probes["consensus_distance"].max() == 0
     assert probes["train_loss"].iloc[-1] < probes["train_loss"].iloc[0]
+
+
+def test_the_members_of_an_average_share_the_position_of_their_outer_optimizers():
+    """The ninth average is the last. Its 36 steps per worker are seven periods of five, and the first has number 0."""
+    algorithm = OuterByClock(outer={"learning_rate": 0.5, "schedule": RECORDED})
+    assert asked(algorithm, **SLOW, optimizer={"learning_rate": 0.01})[-4:] == [6] * 4
+
+
+class ReadsRate(gossim.Algorithm):
+    steps: bool
+
+    def uses_restart(self):
+        return True
+
+    def worker(self, w):
+        while True:
+            yield from w.checkpoint()
+            mean = yield from w.all_mean((yield from w.compute_gradient()))
+            if self.steps:
+                w.step(mean)
+            else:
+                w.x -= w.learning_rate * mean
+
+
+def test_a_restart_goes_back_in_the_schedule_without_the_optimizer_too():
+    crash = {"name": "crash", "workers": [3], "at_s": 14.5, "back_after_s": 1, "parameters": "kept"}
+    sections = {"faults": [crash], "restart": {"checkpoint_every_s": 9.5, "load_s": 1}}
+    expected = [k for k in (*range(1, 14), *range(10, 40)) for _ in range(4)]
+    for steps in (True, False):  # a replay without the crash follows
+        assert asked(ReadsRate(steps=steps), **sections)[: len(expected)] == expected
 
 
 def test_printing_changes_no_result_and_the_preview_is_silent(capsys, caplog):

@@ -129,7 +129,7 @@ def test_overlap_and_barrier_change_only_the_timing(algorithm: dict[str, Any], b
     [
         (0.1, 1 + 0.2 + 1.6 / 3),  # before its first bucket: the timeout, and then a ring among three
         (0.99, 1 + 0.2 + 1.6 / 3),  # three buckets are done by 1.075 s, and are void
-        (1.01, 0.625 + 0.6),  # the round has closed, so it finishes
+        (1.01, 1.01 + 0.2 + 1.6 / 3),  # the round has closed, but its last buckets are under way
     ],
 )
 def test_a_failure_voids_the_buckets_of_one_round_only(crash_s: float, first_round_s: float) -> None:

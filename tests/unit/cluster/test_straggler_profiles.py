@@ -8,7 +8,6 @@ import re
 import numpy as np
 import pytest
 
-from gossim.analysis.measures.disturbances import disturbances_of
 from gossim.decide.advice.selection import CandidateSelector
 from gossim.decide.advice.short_runs import is_repeatable, is_steady
 from gossim.interactive.controls import controls_of
@@ -16,6 +15,7 @@ from gossim.interactive.scene import _slowdowns
 from gossim.scenario.controls.arms import with_controls
 from gossim.scenario.controls.description import describe_control
 from gossim.scenario.controls.timeouts import Timeouts
+from gossim.scenario.disturbances import disturbances_of
 from gossim.scenario.estimates.cost import cost
 from support.commands import ROOT
 from support.registry import STRAGGLERS

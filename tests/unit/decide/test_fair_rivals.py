@@ -3,12 +3,12 @@
 import pytest
 
 import gossim
-from gossim.analysis.measures.disturbances import disturbances_of
 from gossim.decide.map.entrants import GOSSIP, entrants_of
 from gossim.decide.map.grid import cluster_of
 from gossim.decide.ranking.rules import Rules
 from gossim.scenario.controls.arms import with_controls
 from gossim.scenario.controls.names import BASELINES
+from gossim.scenario.disturbances import disturbances_of
 from support.rankings import keep_benchmarks
 
 pytestmark = [pytest.mark.system, pytest.mark.usefixtures("short_samples")]

@@ -7,11 +7,12 @@ import pytest
 from gossim.analysis.comparisons import caveats
 from gossim.analysis.comparisons.equal_work import score_at_equal_time
 from gossim.analysis.comparisons.speedups import notable_speedup, speedup_of, speedups
-from gossim.analysis.measures.disturbances import Disturbance, arms_by_disturbance, disturbances_of, failure_times_s
+from gossim.analysis.measures.disturbances import arms_by_disturbance, failure_times_s
 from gossim.analysis.measures.records import Averaging, Floor, MixingWeights, Problem, Symptom
 from gossim.analysis.measures.run import measure_run
 from gossim.analysis.measures.shares import stored_shares
 from gossim.analysis.measures.time_use import computing_times
+from gossim.scenario.disturbances import Disturbance, disturbances_of
 from support.synthetic import TIME, compared_run, compared_sweep
 from support.written import AVERAGING, NAN, TRAINING, near, scenario_with, task, written_run
 
@@ -176,7 +177,8 @@ def test_slowdowns_that_differ_only_in_their_factor_count_as_one():
 
     split = {"from_s": 1, "until_s": 3, "groups": [[0], [1, 2]]}
     arms = {"ant": slowed(3), "bee": slowed(5), "cat": slowed(0.25) | {"network": {"partitions": [split]}}}
-    assert arms_by_disturbance(scenario_with(TRAINING | {"arms": arms}), arms) == {
+    parsed = scenario_with(TRAINING | {"arms": arms}).arms
+    assert arms_by_disturbance({name: disturbances_of(arm) for name, arm in parsed.items()}) == {
         Disturbance(1, 3, "partition", 2): ["cat"],
         Disturbance(2, 4, "slowdown", 1, (1,), "faster", 4): ["cat"],
         Disturbance(2, 4, "slowdown", 1, (1,), "slower", 1): ["ant", "bee"],

@@ -10,7 +10,7 @@ from gossim.analysis.measures import durations
 from gossim.analysis.measures.cells import View, spent_by_arm
 from gossim.analysis.measures.censored import median
 from gossim.analysis.measures.common_seeds import in_common_seeds
-from gossim.analysis.measures.disturbances import Disturbance, disturbance_table, disturbances_of, median_effects
+from gossim.analysis.measures.disturbances import disturbance_table, median_effects
 from gossim.analysis.measures.fidelity import deviations
 from gossim.analysis.measures.logged import last_logged, logged_curves
 from gossim.analysis.measures.records import ArmDiagnostics, Work
@@ -24,6 +24,7 @@ from gossim.analysis.measures.throughput import useful_steps, with_work_rate
 from gossim.analysis.measures.time_use import computing_times, time_shares
 from gossim.analysis.measures.trivial_predictor import trivial_scores
 from gossim.problems.data import Dataset
+from gossim.scenario.disturbances import Disturbance, disturbances_of
 from gossim.timing.settings.probe_grid import ProbeGrid
 from support.written import NAN, TRAINING, near, scenario_with, task, written_run
 

@@ -1,0 +1,65 @@
+"""The calm twin of a task: the same task without the disturbances that end. A recovery is measured against it."""
+
+from __future__ import annotations
+
+import math
+
+from ..base.errors import InputError
+from ..base.files.trust import current_trust
+from ..timing.settings import ProbeSettings
+from .arm import Arm
+from .default_probes import LARGE_PARAMETERS, LARGE_SAMPLES
+from .derived import parameter_bytes
+from .disturbances import can_recover, listed_outages
+
+
+def measures_recovery(arm: Arm) -> bool:
+    """Return whether the tasks of an arm have recovery times."""
+    if not can_recover(arm):
+        return False
+    if arm.probe.recovery is not None:
+        return arm.probe.recovery
+    return not _is_costly(arm)
+
+
+def may_need_twin(arm: Arm) -> bool:
+    """Return whether a task of this arm may be simulated twice. Plain averaging has no steady level to compare with."""
+    return measures_recovery(arm) and arm.problem is not None and arm.problem.model.learns
+
+
+def _is_costly(arm: Arm) -> bool:
+    problem = arm.problem
+    if not (problem and problem.model.learns and current_trust().files):
+        return False
+    try:
+        has_many_samples = problem.data is not None and problem.data.train_samples > LARGE_SAMPLES
+        return has_many_samples or parameter_bytes(arm) * 8 // arm.number_bits > LARGE_PARAMETERS
+    except (InputError, MemoryError):  # the run reports it
+        return False
+
+
+def calm_twin(arm: Arm) -> Arm:
+    """Return an arm without the disturbances that end. Its rules stay, because their index seeds their draws."""
+    stragglers = []
+    for rule in arm.compute.stragglers:
+        ends = rule.profile(0).until_s < math.inf
+        stragglers.append(rule.model_copy(update={"factor": 1.0}) if ends else rule)
+
+    periods = [(outage.down_s, outage.up_s) for outage in listed_outages(arm) if outage.up_s < math.inf]
+    sections = {
+        "compute": arm.compute.model_copy(update={"stragglers": tuple(stragglers)}),
+        "faults": tuple(fault.without(periods) for fault in arm.faults),
+        "until": arm.until.model_copy(update={"target": None}),
+        "probe": _bare_probes(arm.probe),
+        "save_models": "none",
+    }
+    if arm.network:
+        lasting = tuple(partition for partition in arm.network.partitions if partition.until_s == math.inf)
+        sections["network"] = arm.network.model_copy(update={"partitions": lasting})
+    return arm.model_copy(update=sections)
+
+
+def _bare_probes(probe: ProbeSettings) -> ProbeSettings:
+    """Return the probes at the same times, without the measurements that a twin does not need."""
+    times = probe.model_dump(include={"every_s", "thin_after", "max_every_s", "train_samples"})
+    return ProbeSettings(**times, final_own_models=False, values=False)

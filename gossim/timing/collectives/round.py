@@ -1,0 +1,87 @@
+"""The state of one round of an all-reduce with a barrier.
+
+A round is *open*, then *closed*, and then *done*. These invariants hold:
+
+- An all-reduce has one current round. The next one opens at the tick at which this one is done.
+- Only an open round accepts rows. Once it is closed, `arrived` can only lose the workers that fail.
+- The round owns the rows in `arrived` until its `mean` is computed, which happens exactly once.
+- While a worker is `lost`, no collective of the round runs.
+- Every worker in `entered` and `joining` receives the same mean. It has no row of a worker that failed before the round
+  was done, unless no other row was left, or the collective cannot be aborted.
+"""
+
+from __future__ import annotations
+
+import simpy
+
+from ..core.clock import Clock
+from ..state.protocols import Member, Place
+
+
+class AllReduceRound:
+    """The state of one round of an all-reduce.
+
+    Attributes:
+        number: The index of the round, from 0.
+        entered: The workers that take part.
+        arrived: The workers that have arrived in time, each with its row.
+        late: The workers that arrived too late for their rows to count.
+        meanwhile: The workers in `arrived` that continue computing during the collective.
+        joining: The recovering workers that wait for the round to finish.
+        guests: The workers that returned during the round, and have not arrived. It does not wait for them.
+        opened_at: The tick from which the round accepts rows.
+        steps: The most steps that a worker has taken for it, if it may close without some workers.
+        closed: The event that the round stops accepting rows.
+        closed_at: The tick at which the round closed.
+        done: The event that the round has finished.
+        mean: The row of the mean, once it has been computed.
+        lost: The workers whose failure has aborted the collective, until the others stop waiting for them.
+        weighted: Whether the mean is weighted by α.
+        size_bytes: The size of the vector on the network, or None for the default message size.
+        reached: The place in the schedule of the furthest worker that arrived in time.
+    """
+
+    size_bytes: int | None = None
+    reached: Place | None = None
+    mean: int | None = None
+    closed_at = 0
+    steps = 0
+
+    def __init__(self, clock: Clock, number: int = 0):
+        self.clock = clock
+        self.number = number
+        self.opened_at = clock.now
+
+        self.meanwhile: dict[Member, None] = {}
+        self.entered: dict[Member, None] = {}
+        self.arrived: dict[Member, int] = {}
+        self.late: dict[Member, None] = {}
+        self.joining: dict[Member, simpy.Event] = {}
+        self.guests: dict[Member, None] = {}
+        self.lost: dict[Member, None] = {}
+
+        self.weighted = False
+        self.closed = clock.event()
+        self.done = clock.event()
+        self.timer_started = self.closing = False
+        self._latest_arrivals: list[Member] = []  # the members that arrived at the tick `_latest_tick`
+        self._latest_tick = -1
+
+    def bring(self, worker: Member, row: int, weighted: bool) -> None:
+        """Record that `worker` has arrived with `row`."""
+        self.arrived[worker] = row
+        if self._latest_tick != self.clock.now:
+            self._latest_tick = self.clock.now
+            self._latest_arrivals = []
+        self._latest_arrivals.append(worker)
+        self.weighted = weighted
+
+    def arrived_now(self) -> list[Member]:
+        """Return the workers that arrived at the current tick, sorted by index."""
+        last = self._latest_arrivals if self._latest_tick == self.clock.now else []
+        return sorted((worker for worker in last if worker in self.arrived), key=lambda worker: worker.index)
+
+    def forget(self) -> None:
+        """Drop the references to the rows, because a pending timeout may keep the round alive for a long time."""
+        self.arrived = {}
+        self._latest_arrivals = []
