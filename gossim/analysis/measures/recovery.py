@@ -49,7 +49,8 @@ MIN_SAMPLES = 4
 class Span(NamedTuple):
     """The start of a disturbance, its end, and the next start or the end of the task.
 
-    It `has_ended` if the task has outlasted it, and no partition continues beyond its end.
+    It `has_ended` if the task has outlasted it, and neither a partition nor another outage of its workers continues
+    beyond its end.
     """
 
     start_s: float
@@ -101,14 +102,19 @@ def _durations(time_s: np.ndarray) -> np.ndarray:
 
 def spans_of(disturbances: Sequence[Disturbance], task_end_s: float) -> list[Span]:
     """Return the span of each disturbance of a task."""
-    partitions = [each for each in disturbances if each.kind == "partition"]
     spans = []
     for each in disturbances:
         later_s = [other.start_s for other in disturbances if other.start_s >= each.end_s]
-        is_covered = any(partition.start_s < each.end_s < partition.end_s for partition in partitions)
+        is_covered = any(_prolongs(other, each) for other in disturbances)
         has_ended = each.end_s < task_end_s and not is_covered
         spans.append(Span(each.start_s, each.end_s, min([*later_s, task_end_s]), has_ended))
     return spans
+
+
+def _prolongs(other: Disturbance, disturbance: Disturbance) -> bool:
+    """Return whether `other` keeps the workers of a disturbance apart or down at its end."""
+    is_down_too = other.kind == "crash" and not set(other.workers).isdisjoint(disturbance.workers)
+    return (other.kind == "partition" or is_down_too) and other.start_s < disturbance.end_s < other.end_s
 
 
 def calm_distances(time_s: np.ndarray, positions: np.ndarray, distance: np.ndarray, at: np.ndarray) -> np.ndarray:
@@ -148,6 +154,8 @@ def recovery_from(samples: Samples, span: Span, is_averaging: bool) -> Recovery:
 
     # A worker that was down has no distance until it returns, and a short disturbance may have no sample.
     at_end = last_part if len(last_part.time_s) else after.select(slice(1))
+    if not len(at_end.time_s):  # the workers have not rejoined yet
+        return Recovery(STILL_DISTURBED)
     disturbed = at_end.mean(at_end.distance)
     if disturbed <= max(ABOVE_CALM * at_end.mean(at_end.calm), floor):
         return Recovery(NOT_DISTURBED)

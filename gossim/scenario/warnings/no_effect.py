@@ -134,5 +134,5 @@ def idle_regrouping(scenario: Compared) -> Iterator[Violation]:
     if arms and not any(arm.faults for arm in arms):
         yield Violation(("regroup_s",), arms[0].regroup_s, "has no effect without faults")
     elif arms and all(is_built_in(type(arm.algorithm)) and not may_regroup(arm) for arm in arms):
-        rule = "has no effect; it needs an all-reduce under faults, without a parameter server, restart or times_of"
+        rule = "affects no arm except controls; it needs an all-reduce without a parameter server, restart or times_of"
         yield Violation(("regroup_s",), arms[0].regroup_s, rule)

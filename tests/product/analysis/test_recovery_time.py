@@ -290,3 +290,18 @@ def test_a_run_without_the_record_says_how_to_get_it(folder):
     manifest.write_text(manifest.read_text().replace('"recoveries"', '"other"'))
     with pytest.raises(gossim.InputError, match="was not recorded.* repeat the command"):
         gossim.Results.open("out").with_metric("recovery_time_s")
+
+
+def test_an_arm_without_the_twin_is_not_called_undisturbed():
+    arms = {"push": ARMS["push"] | {"probe": {"recovery": False}}, "rounds": ARMS["rounds"]}
+    scenario = TRAINING | DISTURBANCES["crash"] | {"arms": arms, "metric": "recovery_time_s"}
+    assert "not measured" in str(gossim.run(scenario, quiet=True, jobs=1))
+
+
+@pytest.mark.parametrize("second", [{"at_s": 6, "back_after_s": 4, "parameters": "kept"}, {"at_s": 7}], ids=str)
+def test_an_outage_that_ends_inside_another_has_no_time(second):
+    (first,) = DISTURBANCES["crash"]["faults"]
+    faults = [first, {"name": "crash", "workers": first["workers"], **second}]
+    scenario = TRAINING | DISTURBANCES["crash"] | {"faults": faults, "arms": {"push": ARMS["push"]}}
+    entry, *_ = gossim.run(scenario, quiet=True, jobs=1).manifest["runs"]
+    assert entry["recoveries"][0] == "still disturbed"
