@@ -73,12 +73,15 @@ def preview(algorithm: Any, settings: Settings | None = None, step_s: float = 1.
     it may have an effect outside its run.
     """
     kind: type = type(algorithm)
+    if is_built_in(kind) and algorithm._parts[0] is not algorithm:  # its start says nothing about its later phases
+        previews = [preview(part, settings, step_s) for part in algorithm._parts]
+        return Preview(tuple(call for seen in previews for call in seen.calls), Observed())
     if is_built_in(kind):
-        return _cached(algorithm, _plain_cluster(min(settings.workers, REDUCED_WORKERS) if settings else 4, step_s))
+        return _cached(algorithm, plain_cluster(min(settings.workers, REDUCED_WORKERS) if settings else 4, step_s))
     effects = effects_of(algorithm)
     if settings is None or settings.workers > MAX_WORKERS or not effects.allows_preview or effects.assigned():
         return Preview((), Observed())
-    cluster = _plain_cluster(settings.workers, step_s)
+    cluster = plain_cluster(settings.workers, step_s)
     cluster = cluster.model_copy(update={"problem": None, "topology": settings.topology})
     return _start(algorithm, cluster, settings) if "settings" in methods_used(kind) else _cached(algorithm, cluster)
 
@@ -96,14 +99,14 @@ def averages_by_clock(algorithm: Any, settings: Settings) -> bool:
 def passes_on(algorithm: Any, field: str) -> bool:
     """Return whether a boolean field of an algorithm becomes the argument of that name in a call of a method."""
     for value in (True, False):
-        calls = preview(algorithm.model_copy(update={field: value}), _plain_cluster(4)).calls
+        calls = preview(algorithm.model_copy(update={field: value}), plain_cluster(4)).calls
         if not any(call.options.get(field) is value for call in calls):
             return False
     return True
 
 
 @cache
-def _plain_cluster(workers: int, step_s: float = 1.0) -> Settings:
+def plain_cluster(workers: int, step_s: float = 1.0) -> Settings:
     sections = {
         "workers": workers,
         "until": {"time_s": 1e6},

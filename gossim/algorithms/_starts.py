@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ..timing.settings import Settings
 from ._base import Algorithm
+from ._preview import plain_cluster
 
 MIXING = "dpsgd, gosgd_push or local_sgd"
 
@@ -28,3 +29,11 @@ def start_cautions(algorithm: Algorithm, settings: Settings) -> list[str]:
     if not (algorithm.servers and _start_apart(settings)):
         return []
     return ["its server starts at the mean of the workers' starts, at no cost, which gives it an advantage over gossip"]
+
+
+def needs_one_start(algorithm: Algorithm, workers: int) -> bool:
+    """Return whether the algorithm, with its hyperparameters, cannot begin with workers that differ."""
+    together = plain_cluster(workers)
+    assert together.problem is not None
+    apart = together.model_copy(update={"problem": together.problem.model_copy(update={"start": "independent"})})
+    return bool(algorithm.one_start) or algorithm.unfit(apart) != algorithm.unfit(together)

@@ -77,6 +77,7 @@ class AllReduce(Algorithm):
 
     family = "synchronous"
     waits_for = "all workers"
+    joins_every_round = True
     counts_samples = True
     one_rate = "applies the same mean gradient on all workers"
     one_start = "averages gradients, not parameters"

@@ -44,6 +44,8 @@ class Choco(Algorithm):
 
     family = "gossip"
     waits_for = "its neighbours"
+    joins_every_round = True
+    has_own_state = True
     all_up = True
     all_messages = True
     cannot_skip = "builds public copies from all earlier messages"

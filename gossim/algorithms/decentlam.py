@@ -38,6 +38,8 @@ class DecentLaM(Algorithm):
 
     family = "gossip"
     waits_for = "its neighbours"
+    joins_every_round = True
+    has_own_state = True
     sends_parameters = True
 
     name: Literal["decentlam"] = "decentlam"

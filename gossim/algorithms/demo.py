@@ -67,6 +67,8 @@ class DeMo(Algorithm):
 
     family = "synchronous"
     waits_for = "all workers"
+    joins_every_round = True
+    has_own_state = True
     one_rate = "applies the same update on all workers"
     one_start = "averages updates, not parameters"
     composite_messages = "sends only some coefficients"

@@ -69,6 +69,8 @@ class DynamicAveraging(Algorithm):
 
     family = "local steps"
     waits_for = "all workers"
+    joins_every_round = True
+    has_own_state = True
     one_start = "measures each worker's drift from a shared average"
     composite_messages = "sends norms as well as vectors"
 

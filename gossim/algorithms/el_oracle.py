@@ -39,6 +39,7 @@ class ELOracle(Algorithm):
 
     family = "gossip"
     waits_for = "its neighbours"
+    joins_every_round = True
     sends_parameters = True
 
     name: Literal["el_oracle"] = "el_oracle"

@@ -66,6 +66,7 @@ class EventTriggered(Algorithm):
     """
 
     family = "gossip"
+    has_own_state = True
     sends_parameters = True
     static = True
 

@@ -39,6 +39,8 @@ class EXTRA(Algorithm):
 
     family = "gossip"
     waits_for = "its neighbours"
+    joins_every_round = True
+    has_own_state = True
     sends_parameters = True
     all_up = True
     all_messages = True

@@ -38,6 +38,7 @@ class GossipPGA(Algorithm):
 
     family = "gossip"
     waits_for = "its neighbours"
+    joins_every_round = True
     sends_parameters = True
 
     name: Literal["gossip_pga"] = "gossip_pga"

@@ -44,6 +44,8 @@ class GradientTracking(Algorithm):
 
     family = "gossip"
     waits_for = "its neighbours"
+    joins_every_round = True
+    has_own_state = True
     sends_parameters = True
     all_up = True
     all_messages = True

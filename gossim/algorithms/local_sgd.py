@@ -75,6 +75,7 @@ class LocalSGD(Algorithm):
 
     family = "local steps"
     waits_for = "all workers, every few steps"
+    joins_every_round = True
     counts_samples = True
     own_epochs = True
 

@@ -56,6 +56,7 @@ class Moshpit(Algorithm):
 
     family = "groups"
     waits_for = "its group"
+    joins_every_round = True
     sends_parameters = True
 
     name: Literal["moshpit"] = "moshpit"

@@ -45,6 +45,8 @@ class NoLoCo(Algorithm):
 
     family = "local steps"
     waits_for = "its partner, every few steps"
+    joins_every_round = True
+    has_own_state = True
     sends_parameters = True
     composite_messages = "sends two vectors in each message"
 

@@ -40,6 +40,8 @@ class QGDSGDm(Algorithm):
 
     family = "gossip"
     waits_for = "its neighbours"
+    joins_every_round = True
+    has_own_state = True
     sends_parameters = True
 
     name: Literal["qg_dsgdm"] = "qg_dsgdm"

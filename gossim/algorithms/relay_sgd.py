@@ -61,6 +61,8 @@ class RelaySGD(Algorithm):
 
     family = "gossip"
     waits_for = "its neighbours"
+    joins_every_round = True
+    has_own_state = True
     sends_parameters = True
     undirected = True
     static = True

@@ -39,6 +39,7 @@ class SGP(Algorithm):
 
     family = "gossip"
     waits_for = "its in-neighbours"
+    joins_every_round = True
     weighted = True
     counts_samples = True
     sends_parameters = True

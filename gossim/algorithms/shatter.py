@@ -54,6 +54,7 @@ class Shatter(Algorithm):
 
     family = "gossip"
     waits_for = "its neighbours"
+    joins_every_round = True
     sends_parameters = True
 
     name: Literal["shatter"] = "shatter"

@@ -48,6 +48,8 @@ class SlowMo(Algorithm):
 
     family = "local steps"
     waits_for = "its neighbours; all workers every few steps"
+    joins_every_round = True
+    has_own_state = True
     sends_parameters = True
 
     name: Literal["slowmo"] = "slowmo"

@@ -44,6 +44,7 @@ class SPARTA(Algorithm):
 
     family = "local steps"
     waits_for = "all workers"
+    joins_every_round = True
     sends_parameters = True
     composite_messages = "sends only some coordinates"
 

@@ -54,6 +54,7 @@ class SWIFT(Algorithm):
     """
 
     family = "gossip"
+    has_own_state = True
     sends_parameters = True
     static = True
 

@@ -158,7 +158,7 @@ def _full_description(entry: Any) -> str:
 
 def algorithms() -> Table:
     """Return a table with one line per algorithm, by family."""
-    from ..algorithms import ALGORITHMS
+    from ..algorithms import NAMED_ALGORITHMS
 
     caption = (
         "`gossim list NAME` shows how to write one in a scenario, and when to use it. To write your own, "
@@ -167,8 +167,8 @@ def algorithms() -> Table:
     table = Table(box=None, pad_edge=False, caption=caption, caption_justify="left")
     for column in ("name", "family", "waits for"):
         table.add_column(column, overflow="fold")
-    for family, name in sorted((kind.family, name) for name, kind in ALGORITHMS.items()):
-        table.add_row(name, family, ALGORITHMS[name].waits_for)
+    for family, name in sorted((kind.family, name) for name, kind in NAMED_ALGORITHMS.items()):
+        table.add_row(name, family, NAMED_ALGORITHMS[name].waits_for)
     return table
 
 
@@ -194,7 +194,7 @@ def _data_summary(name: str) -> str:
 
 def _topic_entries(topic: str) -> Mapping[str, Any]:
     """Return the entries of a topic by name: classes, SciPy distributions or scenario files."""
-    from ..algorithms import ALGORITHMS
+    from ..algorithms import NAMED_ALGORITHMS
     from ..algorithms._aggregation import AGGREGATES
     from ..algorithms._compression import COMPRESSIONS
     from ..cluster.byzantine import BYZANTINE
@@ -214,7 +214,7 @@ def _topic_entries(topic: str) -> Mapping[str, Any]:
         return {**DISTRIBUTIONS, **dict(sorted(continuous_distributions().items()))}
     registries: dict[str, Mapping[str, Any]] = {
         "scenarios": named_scenarios(),
-        "algorithms": ALGORITHMS,
+        "algorithms": NAMED_ALGORITHMS,
         "models": {**MODELS, "package.module:factory": Factory},
         "data": {**DATA, "package.module:factory": DataFactory},
         "partitions": PARTITIONS,

@@ -51,7 +51,6 @@ class Tracer:
             with_gradients=arm.problem is not None,
             stepwise=True,
         )
-        self.nodes: list[Node] = [*self.world.workers, *self.world.servers]
         self.events: list[Record] = []
         self.messages: list[Record] = []
         self.was_due = False
@@ -65,6 +64,10 @@ class Tracer:
         self._alphas = self._current_alphas()
         plane.run(self.world.program.take())
         self.start = [self._state(node.index) for node in self.nodes]
+
+    @property
+    def nodes(self) -> list[Node]:
+        return [*self.world.workers, *self.world.servers]
 
     def run(self, is_due: Callable[[], bool]) -> None:
         """Run until the end of the scenario, until the trace is full, or until `is_due` returns true."""
@@ -162,8 +165,7 @@ class Tracer:
     def _current_alphas(self) -> list[float]:
         if not self._is_weighted:
             return []
-        unit = self.world.network.unit
-        return [float(worker.alpha * unit) for worker in self.world.workers]
+        return list(map(float, self.world.alphas()))
 
     def _state(self, index: int) -> Record:
         alpha = self._alphas[index] if index < len(self._alphas) else None

@@ -83,10 +83,11 @@ def check_arms(
                 raise InputError("compute.time_s = measured: needs --real with gradients, or --times-of")
 
             arm.work_s(0)
-            recipe = Recipe(arm, arm.algorithm, scenario.seeds[0])
-            if name in training:
-                recipe.check()
-            recipe.algorithm.check_size(arm, message_bytes(arm))
+            for part in arm.parts:
+                recipe = Recipe(part, part.algorithm, scenario.seeds[0])
+                if name in training:
+                    recipe.check()
+                recipe.algorithm.check_size(part, message_bytes(part))
 
     if on_gpus:
         return "cuda", "a GPU of the cluster"

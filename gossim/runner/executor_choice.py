@@ -39,7 +39,8 @@ def _gains_from_torch(arm: Arm) -> bool:
 
 
 def _needs_no_torch(arm: Arm) -> bool:
-    if not arm.measures("mean_error") or not is_built_in(type(arm.algorithm)) or compressions(arm.algorithm):
+    compresses = any(map(compressions, arm.algorithm._parts))
+    if not arm.measures("mean_error") or not is_built_in(type(arm.algorithm)) or compresses:
         return False
     from ..numeric.in_numpy.plane import require_supported
 

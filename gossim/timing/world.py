@@ -37,6 +37,7 @@ from .nodes.totals import summarize
 from .nodes.waits import long_waits, waiting_location
 from .nodes.weights import explain_missing_weight
 from .nodes.worker import Worker
+from .phases import PhaseChain
 from .settings import Settings
 from .state.accounting import Stalls, accounting_totals, traffic_cost
 from .state.calls import MESSAGE_METHODS
@@ -84,6 +85,12 @@ class World:
         machines: Machines | None = None,
         is_preview: bool = False,
     ):
+        self._is_weighted = algorithm.weighted
+        phases = algorithm._phases(settings)
+        if phases:
+            settings = phases[0].settings
+            algorithm = phases[0].algorithm
+
         self.context = Context(
             settings,
             algorithm,
@@ -114,19 +121,20 @@ class World:
         self.sample_positions: list[int] | None = None  # if set, it receives the position in the schedule of each
         self.count_steps_at_s: deque[float] = deque()  # ascending times at which to count the steps, if no probe does
         self._steps_between_probes: list[tuple[float, int]] = []
-        self.workers: list[Worker] = []
-        self.servers: list[Server] = []
-        self.allreduces = AllReduces(self.context, self.workers)
-        check_yields(algorithm)
-        self._create_nodes(one)
-        self.context.schedule.workers = self.workers
+        self._completes_round = bool(settings.until.steps and gradient_steps == settings.until.steps * settings.workers)
+        self._has_machines = machines is not None
+        self._last_round: LastRound | None = None
 
-        self._last_round = None
-        if settings.until.steps and gradient_steps == settings.until.steps * settings.workers and machines is None:
-            self._last_round = LastRound(self.context, self.workers, self._finish)
-            self.steps.at_limit = self._last_round.begin
-        elif machines is None:
-            self.steps.at_limit = LastRound(self.context, self.workers, self._finish).cut
+        check_yields(algorithm)
+        if self._is_weighted:
+            self.network.weights = WeightLedger(self.clock, settings.workers, self.network.weight_in_flight)
+        self.servers: list[Server] = []
+        self._populate(one / settings.workers)
+
+        self._chain = None
+        if len(phases) > 1:
+            self._chain = PhaseChain(self.context, phases, one / settings.workers, self._populate, self._switched)
+        self._had_only_waited = all(phase.end_s == math.inf for phase in phases)  # in the phases that are over
 
         self._has_drained = False  # whether all workers have ended, and their last messages have arrived
         self._waits: list[Wait] | None = None  # at the end of the run
@@ -142,7 +150,10 @@ class World:
 
         if "goodput" in settings.accounts:
             self.context.stalls = Stalls(lambda: sum(worker.activity.spent_s("waiting") for worker in self.workers))
-        start_job(self.workers)
+        if self._chain:
+            self._chain.start(self.workers)
+        else:
+            start_job(self.workers)
         for server in self.servers:
             server.start()
 
@@ -153,23 +164,28 @@ class World:
         self._last_probe_tick = -1
         self._schedule_probe()
 
-    def _create_nodes(self, one: Any) -> None:
+    def _populate(self, share: Any) -> list[Worker]:
+        """Create the nodes of the run or of a phase, and return the workers. `share` is the weight α of each."""
         context = self.context
-        settings = self.context.settings
-        algorithm = self.context.algorithm
+        self.workers: list[Worker] = []
+        self.allreduces = AllReduces(context, self.workers)
+        context.steps.workers = self.workers
+        context.schedule.workers = self.workers
+        self._create_nodes(share if context.algorithm.weighted else None)
+
+        if not self._has_machines:
+            last_round = LastRound(context, self.workers, self._finish)
+            self._last_round = last_round if self._completes_round else None
+            self.steps.at_limit = last_round.begin if self._completes_round else last_round.cut
+        return self.workers
+
+    def _create_nodes(self, alpha: Any) -> None:
+        context = self.context
+        count = context.settings.workers
         peers = Peers(self.workers, self.servers)
-
-        alpha = None
-        if algorithm.weighted:
-            alpha = one / settings.workers
-            self.network.weights = WeightLedger(self.clock, settings.workers, self.network.weight_in_flight)
-        self.workers += [
-            CheckedWorker(context, index, alpha, peers, self.allreduces) for index in range(settings.workers)
-        ]
-        self.steps.workers = self.workers
-
-        servers = algorithm.servers_among(settings.workers)
-        self.servers += [Server(context, settings.workers + number, peers) for number in range(servers)]
+        self.workers += [CheckedWorker(context, index, alpha, peers, self.allreduces) for index in range(count)]
+        servers = context.algorithm.servers_among(count)
+        self.servers += [Server(context, count + number, peers) for number in range(servers)]
 
     def event_loop(self, gradients: int, freed_rows: int, evaluate: Evaluate | None = None) -> Iterator[list[Op]]:
         """Run the simulation, and yield the operations emitted so far whenever they fill a window, or a node reads.
@@ -280,6 +296,8 @@ class World:
 
     def summary(self) -> Summary:
         """Return a plain record of the traffic, the activities and the timeline up to the current time."""
+        if self._chain and self.finished:
+            self.context.mistakes |= dict.fromkeys(self._chain.warnings())
         return summarize(
             self.context,
             self.workers,
@@ -300,11 +318,19 @@ class World:
         takes_what_has_arrived = any(call.method in MESSAGE_METHODS for call in context.calls)
         if has_lost_some or takes_what_has_arrived or context.updates.has_partial_rounds:
             return False
-        return context.shares_rounds
+        return context.shares_rounds and self._had_only_waited
+
+    def alphas(self) -> list[Any]:
+        """Return the weight α of each worker. In a phase without weights, all have an equal share."""
+        if not self._is_weighted:
+            return [None] * len(self.workers)
+        if self._chain and not self.context.algorithm.weighted:
+            return [self._chain.share * self.network.unit] * len(self.workers)
+        return [worker.alpha * self.network.unit for worker in self.workers]
 
     def alpha_in_flight(self) -> Any:
         """Return the total weight α of unmerged messages, or None if the algorithm has no weights."""
-        if not self.context.algorithm.weighted:
+        if not self._is_weighted:
             return None
         return self.network.weight_in_flight() * self.network.unit
 
@@ -392,6 +418,10 @@ class World:
         return taking_part(self.workers)
 
     def _have_all_ended(self) -> bool:
+        """Return whether no worker will run again."""
+        return self._have_all_left() and not (self._chain and self._chain.goes_on)
+
+    def _have_all_left(self) -> bool:
         """Return whether some workers have finished, and all others have failed permanently."""
         finished = self.context.finished_workers
         if not finished or (finished < len(self.workers) and not self.context.settings.faults):
@@ -403,6 +433,21 @@ class World:
         if self._have_all_ended():
             self.network.on_idle = self._finish_if_all_ended
             self.clock.after_all(self.clock.now_s, self._finish_if_idle)
+        elif self._chain and self._have_all_left():
+            self.clock.after_all(self.clock.now_s, self._chain.advance)
+
+    def _switched(self) -> None:
+        """Record the end of a phase, which has drained."""
+        self._had_only_waited = self.has_only_waited()
+        self.clock.after_all(self.clock.now_s, self._probe_between)
+
+    def _probe_between(self) -> None:
+        """Probe now, unless the grid or the end of the run does that."""
+        is_on_grid = ticks(self._grid.time_s(self._probe_number - 1)) == self.clock.now
+        if not (is_on_grid or self._last_probe_tick == self.clock.now or self._ends_now()):
+            self._probe(self.clock.now_s)
+            if self.sample_times:
+                self.sample_times.continue_from(self.clock.now)
 
     def _finish_if_idle(self) -> None:
         self._has_drained |= self.network.is_idle
@@ -440,7 +485,7 @@ class World:
         return max(settings.budget_s(traffic_cost(settings, self.network)), self.clock.now_s)
 
     def _by_worker(self) -> ByWorker:
-        return by_worker(self.workers, self.network.unit, self.context.algorithm.weighted)
+        return by_worker(self.workers, self.alphas())
 
     def _probe(self, time_s: float) -> None:
         self._last_probe_tick = self.clock.now
@@ -462,7 +507,7 @@ class World:
             bytes_carried=self.network.bytes_carried,
             messages_sent=self.network.messages_sent,
             alpha_in_flight=self.alpha_in_flight(),
-            alpha_lost=self.network.alpha_lost if self.context.algorithm.weighted else None,
+            alpha_lost=self.network.alpha_lost if self._is_weighted else None,
             by_worker=self._by_worker(),
             served=len(rows) > len(self.workers),
             counts_for=self.context.counts_for,

@@ -92,7 +92,7 @@ def _is_schedule_running(arm: Arm, steps: float, final_steps: float, epochs: flo
 
     `steps` and `final_steps` are per worker, and `epochs` is the length of the run if it is known.
     """
-    inner = (value for _, value in arm.algorithm if isinstance(value, OptimizerSettings))
+    inner = (value for part in arm.algorithm._parts for _, value in part if isinstance(value, OptimizerSettings))
     if any(optimizer.counts_steps for optimizer in inner):
         return True
     if arm.optimizer is None:

@@ -72,8 +72,8 @@ class AlphaHistory:
         """Record the current weights."""
         network = self.world.network
         now_s = self.world.clock.now_s
-        for changes, worker in zip(self.workers, self.world.workers, strict=True):
-            changes.note(now_s, float(worker.alpha * network.unit))
+        for changes, alpha in zip(self.workers, self.world.alphas(), strict=True):
+            changes.note(now_s, float(alpha))
         self.lost.note(now_s, float(network.alpha_lost))
 
         for message in network.in_flight:

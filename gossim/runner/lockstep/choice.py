@@ -50,6 +50,8 @@ def obstacle(task: Task) -> str | None:
         return "it calls a PyTorch optimizer"
     if arm.optimizer and not arm.optimizer.one_rate:
         return "the workers have different learning rates"
+    if arm.has_phases:
+        return "it has phases"
     if arm.algorithm.weighted or arm.algorithm.servers_among(arm.workers) or arm.algorithm.reads_values():
         return "the algorithm has weights α or a server, or reads values"
     if effects_of(arm.algorithm).containers:

@@ -105,7 +105,7 @@ class LockstepWorld(World):
 
     _reason = ""
 
-    def _create_nodes(self, one: Any) -> None:
+    def _create_nodes(self, alpha: Any) -> None:
         context = self.context
         if context.recipe.algorithm_of(0) is not context.algorithm:
             self.leave("each worker has its own period")

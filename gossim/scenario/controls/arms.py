@@ -114,7 +114,8 @@ class ControlRules:
         self.detector = {HEARTBEAT: self.scenario.heartbeat_timeout_s} if detector_notes else {}
         self.cluster = self._parsed(ALONE)
         self.draws = draws_for(self.cluster)
-        reduction = max(getattr(arm.algorithm, "reduction_s_per_byte", 0) for arm in scenario.arms.values())
+        algorithms = (part for arm in scenario.arms.values() for part in arm.algorithm._parts)
+        reduction = max(getattr(algorithm, "reduction_s_per_byte", 0) for algorithm in algorithms)
         self.fixed: ScenarioDict = {"reduction_s_per_byte": reduction} if reduction else {}
         self.arms: dict[str, ScenarioDict] = {}
         self.notes = [*fairness_notes(scenario), *detector_notes]

@@ -68,9 +68,9 @@ def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
         or (arm.problem.data and arm.problem.data.in_files)  # slow reads would delay a group's checkpoints
         or isinstance(arm.optimizer, TorchSettings)
         or len(set(arm.batch_sizes)) > 1
-        or Capability.STATELESS not in capabilities_of(arm.algorithm)
+        or any(Capability.STATELESS not in capabilities_of(part) for part in arm.algorithm._parts)
         or arm.algorithm.reads_values()
-        or methods_used(type(arm.algorithm)) & NEED_OWN_BUFFER
+        or any(methods_used(type(part)) & NEED_OWN_BUFFER for part in arm.algorithm._parts)
     ):
         return None
 

@@ -34,15 +34,24 @@ def in_arms(scenario: Compared, check: Callable[[Arm], Iterator[Violation]]) -> 
 
     A warning about an algorithm is reported at the path of its arm.
     """
-    affected: dict[tuple[tuple[str, ...], Any, str], list[str]] = {}
+    affected: dict[tuple[tuple[str, ...], Any, str], dict[str, None]] = {}
     for name, arm in scenario.arms.items():
-        for warning in check(arm):
+        for warning in (*check(arm), *_in_phases(arm, check)):
             path = ("arms", name, *warning.path) if warning.path[0] == "algorithm" else warning.path
-            affected.setdefault((path, warning.value, warning.rule), []).append(name)
+            affected.setdefault((path, warning.value, warning.rule), {})[name] = None
 
     for (path, value, rule), arms in affected.items():
-        where = "" if len(arms) == len(scenario.arms) or path[0] == "arms" else f", in {arms_phrase(arms)}"
+        where = "" if len(arms) == len(scenario.arms) or path[0] == "arms" else f", in {arms_phrase(list(arms))}"
         yield Violation(path, value, rule + where)
+
+
+def _in_phases(arm: Arm, check: Callable[[Arm], Iterator[Violation]]) -> Iterator[Violation]:
+    for number, part in enumerate(arm.parts if arm.has_phases else ()):
+        for warning in check(part):
+            if warning.path[0] == "algorithm":
+                yield warning._replace(path=("algorithm", "phases", str(number), *warning.path))
+            else:
+                yield warning
 
 
 def arms_phrase(names: list[str]) -> str:

@@ -66,6 +66,10 @@ class Barrier(Membership):
         else:
             self.awaited[worker] = None
 
+    @property
+    def is_running(self) -> bool:
+        return self.round.closed.triggered
+
     def is_guest(self, worker: Member) -> bool:
         return worker in self.round.guests
 

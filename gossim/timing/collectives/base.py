@@ -180,6 +180,11 @@ class Averaging(ABC):
         raise NotImplementedError
 
     @property
+    def is_running(self) -> bool:
+        """Whether a round is being averaged, which a formula does without messages."""
+        return False
+
+    @property
     def is_interrupted(self) -> bool:
         """Whether a closed round waits for a contributor that has failed, or for a new process group."""
         return False

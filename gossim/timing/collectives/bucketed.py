@@ -65,6 +65,12 @@ class OverlappedMean(AllReduceMean):
                 self._show(self.round, "waiting")
         super().crashed(worker)
 
+    def leave(self, worker: Member) -> None:
+        if worker in self._spans and worker not in self.round.arrived and not self.round.closed.triggered:
+            del self._spans[worker]  # the end of its phase has cut off its gradient
+            self._is_void = True
+        super().leave(worker)
+
     def _abort(self) -> None:
         if self._process is not None:
             self._process.defused = True  # the interrupt need not be caught

@@ -102,6 +102,11 @@ class AllReduces:
         self.groups.stop_waiting_for(worker)
 
     @property
+    def is_running(self) -> bool:
+        """Whether an all-reduce among fixed members is under way."""
+        return any(group.is_running for group in self.by_members.values())
+
+    @property
     def is_interrupted(self) -> bool:
         """Whether any all-reduce will repeat or begin its collective after a pause."""
         return any(group.is_interrupted for group in (*self.by_members.values(), *self.groups.of.values()))

@@ -137,6 +137,8 @@ class Observed:
         own_update_s: The first time at which a worker's parameters changed in another way, or it skipped such a step.
         recovered_alone_s: The first time at which a worker recovered without being restored by a group.
         output_changes_s: The times of the probes from which on an output was set, or was no longer set, in turn.
+        switches: For each switch of phases, the time at which it began, the time at which it ended, and the steps of
+            all workers before it.
     """
 
     worked: bool = False
@@ -154,6 +156,7 @@ class Observed:
     own_update_s: float | None = None
     recovered_alone_s: float | None = None
     output_changes_s: list[float] = field(default_factory=list)
+    switches: list[list[float]] = field(default_factory=list)
 
     @classmethod
     def of_entry(cls, entry: Mapping[str, Any]) -> Observed | None:

@@ -286,14 +286,17 @@ class Network:
             self.on_lost(message)
         if message.alpha is not None:
             self.lose_weight(message.alpha)
+        self.drop(message)
+        then()
 
+    def drop(self, message: Message) -> None:
+        """Forget a message that has not been merged, and free its rows."""
         if message.values is None:
             del self.in_flight[message]
             for row in message.rows:
                 self.release(row)
         else:
             self.in_flight.pop(message, None)
-        then()
 
     def is_partitioned(self, sender: int, receiver: int, tick: int) -> bool:
         """Return whether a network partition separates the two workers at `tick`."""

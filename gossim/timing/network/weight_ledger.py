@@ -63,6 +63,7 @@ class WeightLedger:
         self._total = 1.0
         self._recount_below = RECOUNT_BELOW
         self._rate = 1.0  # of the scaled time, which stands still if no weight is left
+        self._is_paused = False
         self._changed_at = 0  # the tick at which the total last changed; the next two count until then
         self._scaled_time = 0.0
         self._ticks_with_weight = 0
@@ -89,6 +90,11 @@ class WeightLedger:
         if alpha and self._total < self._recount_below:
             self._recount_below = -math.inf
             self._clock.at(self._clock.now, self._recount)  # within an event, weight may be between two holders
+
+    def set_paused(self, is_paused: bool) -> None:
+        """Leave the following time out of the means, or count it again."""
+        self._is_paused = is_paused
+        self._set_total(self._total)
 
     def rescale(self, factor: float) -> None:
         """Record that all weights are about to be multiplied by a factor."""
@@ -164,4 +170,4 @@ class WeightLedger:
 
         self._changed_at = self._clock.now
         self._total = total
-        self._rate = 1 / total if total > 0 else 0.0
+        self._rate = 1 / total if total > 0 and not self._is_paused else 0.0

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Generator
 from typing import Any
 from weakref import ref
@@ -24,6 +25,10 @@ from .scheduled import Scheduled
 from .traits import Trait, traits
 
 
+class PhaseOver(BaseException):
+    """Ends the process of a worker that is about to begin a gradient beyond the end of its phase."""
+
+
 class Computing(Scheduled):
     """The part of a worker that computes gradients, waits for their compute time, and applies them."""
 
@@ -40,6 +45,8 @@ class Computing(Scheduled):
     repeated_round_calls = 0  # the further calls of these methods without a step in between
     shared_mean: ref[Vector] | None = None  # the last mean over all workers, until `step` has applied it
     has_altered_mean = False  # whether it has stepped with something else in place of such a mean
+    earlier_gradients = 0  # those of earlier phases
+    last_gradient = math.inf  # the value of `gradients` at which it leaves its phase
     _last_gradient_row = -1
     _accumulate = 1
     _l2 = 0.0
@@ -98,6 +105,11 @@ class Computing(Scheduled):
     def mean_gradient_s(self) -> float:
         """The mean compute time of this worker's gradients so far, in seconds; 0 before the first."""
         return self.computed_s / self.gradients if self.gradients else 0.0
+
+    @property
+    def may_be_unfinished(self) -> int:
+        """The most gradients that were cut off: one at the end, in each crash, and in each switch of phases."""
+        return 1 + self.crashes + len(self.context.observed.switches)
 
     @property
     def minibatches(self) -> int:
@@ -285,6 +297,8 @@ class Computing(Scheduled):
 
     def _prepare_for_work(self) -> None:
         """Prepare for other work: abandon an unfinished pending gradient. Raises RunError during local steps."""
+        if self.gradients >= self.last_gradient:
+            raise PhaseOver
         self._record_work()
         if self._computation is not None:
             self._computation.is_abandoned = self.context.clock.now < self._computation.ends
@@ -352,3 +366,10 @@ class Computing(Scheduled):
             self._spare_row = row
         else:
             rows.release(row)
+
+    def release_scratch_rows(self) -> None:
+        """Release all rows except x, because another worker object takes over."""
+        spare = [] if self._spare_row is None else [self._spare_row]
+        for row in (*spare, *self.drafts, *(self.optimizer.rows if self.optimizer else ())):
+            self.context.program.rows.release(row)
+        self.drafts.clear()

@@ -33,7 +33,7 @@ def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[si
     clock = restarts.clock
     outages = heapq.merge(*(worker._outages() for worker in workers))
     for worker in workers:
-        _start_process(worker, _run_worker(worker))
+        start_process(worker, _run_worker(worker))
 
     outage = next(outages, None)
     while outage:
@@ -60,7 +60,7 @@ def _restart_together(workers: list[Worker], restarts: Restarts) -> Generator[si
         for worker in workers:
             worker.come_up()
             worker.takes_part = True
-            _start_process(worker, _run_worker(worker))
+            start_process(worker, _run_worker(worker))
         restarts.since = clock.now
 
 
@@ -74,12 +74,12 @@ def _start_worker(worker: Worker) -> None:
         worker.takes_part = False
 
     if first is None:
-        _start_process(worker, context.recipe.algorithm_of(worker.index).worker(worker._for_algorithm()))
+        start_process(worker, context.recipe.algorithm_of(worker.index).worker(worker._for_algorithm()))
     else:
         context.clock.process(_run_with_outages(worker, first, outages))
 
 
-def _start_process(worker: Worker, code: Generator[simpy.Event, Any, None]) -> None:
+def start_process(worker: Worker, code: Generator[simpy.Event, Any, None]) -> None:
     worker.running = worker.context.clock.process_of(worker.index, code)
     worker.running.callbacks.append(partial(_process_ended, worker, worker.crashed_at))
 
@@ -127,9 +127,9 @@ def _run_with_outages(
     """Start the worker's process, and stop and restart it at its outages."""
     clock = worker.context.clock
     if worker.takes_part:
-        _start_process(worker, _run_worker(worker))
+        start_process(worker, _run_worker(worker))
     else:
-        _start_process(worker, _stay_idle(worker))
+        start_process(worker, _stay_idle(worker))
 
     while outage:
         yield clock.until(max(clock.now, ticks(outage.down_s)))
@@ -149,7 +149,7 @@ def _run_with_outages(
         worker.allreduces.returned(worker)
         worker.returns = outage.parameters
         worker.activity.enter("waiting")
-        _start_process(worker, _run_worker(worker))
+        start_process(worker, _run_worker(worker))
         outage = next(later_outages, None)
 
 

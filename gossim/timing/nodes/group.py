@@ -85,6 +85,12 @@ class GroupOptions(NamedTuple):
         """Whether a round may close without a member that is up."""
         return bool(self.backup) or self.timeout_s is not None
 
+    @property
+    def has_state(self) -> bool:
+        """Whether an average depends on the earlier ones."""
+        clips = self.aggregate is not None and self.aggregate.name == "clipping"
+        return bool(self.error_feedback) or self.sums_factors or clips
+
     def goes_on_without(self, settings: Settings) -> bool:
         """Return whether an average may continue without some of the members."""
         return bool(settings.faults) or self.drops_late

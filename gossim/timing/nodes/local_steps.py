@@ -146,7 +146,7 @@ class WithLocalSteps(Computing):
 
         plannable = self.context.steps.max_plannable_steps(self)
         if plannable:
-            plannable = min(self.pace.ahead(), limit or plannable, plannable)
+            plannable = int(min(self.pace.ahead(), limit or plannable, plannable, self.last_gradient - self.gradients))
         if plannable and self.busy_until <= self.context.clock.now:
             self.activity.enter("computing")
             self.step_plan = PlannedSteps(self, plannable)

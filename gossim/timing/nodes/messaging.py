@@ -40,7 +40,8 @@ class Messaging(Mailbox):
     @alpha.setter
     def alpha(self, alpha: Any) -> None:
         self._alpha = alpha
-        if ledger := self.context.network.weights:
+        ledger = self.context.network.weights
+        if ledger and self.context.algorithm.weighted:  # a phase may have no weights
             is_number = isinstance(alpha, (float, Real))
             ledger.hold(self.index, float(alpha) if is_number else math.nan)
 

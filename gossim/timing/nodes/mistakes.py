@@ -215,7 +215,7 @@ def _uncounted_minibatches(context: Context, workers: Sequence[Worker]) -> Itera
         return
 
     computed = sum(worker.gradients + worker.selected_minibatches for worker in workers)
-    unfinished = sum(1 + worker.crashes for worker in workers)  # one at the end, and one in each crash
+    unfinished = sum(worker.may_be_unfinished for worker in workers)
     counted = max(counted, context.steps.taken)  # the last round is completed
     if computed - unfinished - context.updates.discarded > (1 + NOTICEABLE_SHARE) * counted:
         yield (

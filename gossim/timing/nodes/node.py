@@ -55,8 +55,11 @@ class Node:
         self.context = context
         self.peers = peers
         self.index = index
-        self.row = context.program.copy(INITIAL_ROW)
-        self._go_to_own_start()
+        if context.kept_rows:
+            self.row = context.kept_rows[index]
+        else:
+            self.row = context.program.copy(INITIAL_ROW)
+            self._go_to_own_start()
         if context.starts:
             self.has_set_x = False
 

@@ -38,7 +38,8 @@ class Scheduled(Recovering):
     gradients: int
     taken: int  # steps counted so far; `steps` also includes finished planned steps
     skipped_steps = 0  # the steps of shared rounds that went on without this worker
-    undone_steps = 0  # the counted steps that restarts have undone
+    undone_steps = 0  # the counted steps that restarts have undone, or by which it led the run at a switch of phases
+    earlier_steps = 0  # the steps of earlier phases, which the algorithm does not see
 
     _is_stepped = False  # whether `step` has been called other than for local steps
     _unscheduled_steps = 0  # the counted steps that the optimizer had not taken when the last gradient began
@@ -52,7 +53,7 @@ class Scheduled(Recovering):
         """The number of steps that this worker has taken."""
         if self.step_plan is not None:
             self.step_plan.settle()
-        return self.taken
+        return self.taken - self.earlier_steps
 
     @property
     def counted_place(self) -> int:
@@ -100,7 +101,7 @@ class Scheduled(Recovering):
         if context.shares_rounds:
             schedule.reach(place)
         else:
-            self._pace_in_run = schedule.mean_steps(context.steps.taken) + 1, self.taken + 1
+            self._pace_in_run = schedule.mean_steps(context.steps.taken) + 1, self.taken - self.undone_steps + 1
 
         # An algorithm that only reads the rate takes its step now.
         position = schedule.position(place, self._pace_in_run, fixes=not self._is_stepped)
@@ -132,6 +133,11 @@ class Scheduled(Recovering):
         """Continue at this place in the shared rounds, with this step of the optimizer."""
         Scheduled.skip_schedule_to(self, step)
         self.skipped_steps += counted_place - self.counted_place
+
+    def begin_phase_at(self, position: int) -> None:
+        """Continue as if it had taken `position` steps, like all other workers."""
+        Scheduled.skip_schedule_to(self, position)
+        self.undone_steps = self.taken - position
 
     def lost_steps(self, place: int) -> int:
         """Return how many steps of the shared rounds before `place` it has not taken, and no longer owes."""

@@ -87,7 +87,6 @@ def _discarded_gradients(context: Context, workers: Sequence[Worker]) -> int:
     for index, unused in context.updates.unused().items():
         if index < len(workers):
             worker = workers[index]
-            unfinished = 1 + worker.crashes  # one at the end, and one in each crash
             begun = worker.gradients - context.updates.never_run[index]
-            discarded += min(unused, max(0, begun - worker.steps - unfinished))
+            discarded += min(unused, max(0, begun - worker.earlier_steps - worker.steps - worker.may_be_unfinished))
     return discarded

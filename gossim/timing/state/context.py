@@ -73,13 +73,10 @@ class Context:
         machines: Machines | None = None,
         is_preview: bool = False,
     ):
-        self.settings = settings
         self.is_preview = is_preview
-        self._original_algorithm = algorithm
-        self.copies: dict[int, Any] = {}  # of the algorithm and what it holds, by the id of each original
-        self.recipe = Recipe(settings, own_copy(algorithm, self.copies), seed)
-        self.algorithm: DistributedAlgorithm = self.recipe.algorithm
         self.seed = seed
+        self.copies: dict[int, Any] = {}  # of the algorithm and what it holds, by the id of each original
+        self._set_algorithm(settings, algorithm)
         self.message_bytes = message_bytes
         self.with_gradients = with_gradients
 
@@ -99,7 +96,7 @@ class Context:
 
         # For each worker, the function that computes its start; empty if all start at the initial row.
         self.starts = start_functions(settings.problem, settings.workers, seed) if with_gradients else []
-        self.topology = settings.topology.build(settings.workers, seed)
+        self.kept_rows: list[int] = []  # the rows of the workers, once a phase has ended
         self.timeline = Timeline(self.clock, timeline_limit)
 
         # A scenario with one worker may have no network settings. It sends nothing through this placeholder.
@@ -111,19 +108,8 @@ class Context:
         # Whether a message that a worker waits for may never arrive. If not, rounds need no bookkeeping for it.
         self.may_miss_messages = bool(settings.faults or links.can_lose_messages or machines)
 
-        self.capabilities = capabilities_of(algorithm)
-        # A step may use several gradients. `until.epochs` then allows fewer steps, which is found out during the run.
-        by_steps = Capability.EPOCHS_BY_STEPS in self.capabilities
-        self.steps_in_epochs = None if by_steps else settings.gradients_in_epochs()
-        self.is_strict = is_strict(algorithm)
-
-        # Planned steps bypass the worker's methods and defer updates of its state, which user code could observe.
-        can_plan = Capability.PLANNED_STEPS in self.capabilities and (self.is_strict or self.steps_in_epochs is None)
-        # If a request can arrive at the instant of a step, their order decides the staleness of its message.
-        asks_workers = "ask" in methods_used(type(algorithm)) and not algorithm.servers
-        can_plan = can_plan and (links.is_bandwidth_limited or not asks_workers)
-        stepwise = stepwise or machines is not None or not can_plan
-        self.steps = Steps(self.clock, self.network, gradient_steps, stepwise, finish)
+        self._is_stepwise = stepwise or machines is not None
+        self.steps = Steps(self.clock, self.network, gradient_steps, self._is_stepwise or not self._can_plan(), finish)
         self.schedule = ScheduleClock(self.recipe, lambda: self.shares_rounds)
 
         self.restarts: Restarts | None = None
@@ -132,16 +118,11 @@ class Context:
 
         self.stalls: Stalls | None = None
         self.updates = Updates()
-        self.checked_sites: set[tuple[object, ...]] = set()  # see `gossim.timing.nodes.checked_worker`
-        self.calls: list[Call] = []  # the first at each of these sites
-        self.cautions: list[str] = []  # the warnings of their rules that did not precede the run
+        self.cautions: list[str] = []  # the warnings of the rules of `calls` that did not precede the run
         self.observed = Observed()
         if settings.optimizer and not settings.optimizer.one_rate:
             self.record_own_update()
 
-        # `Worker.group` can set these two later.
-        self.brings_back = algorithm.brings_back
-        self.clips_mean = algorithm.clips_mean
         self.has_restored = False  # whether `Worker.group` has brought a worker back
         self.averages_ahead = False  # whether real processes all-reduce each gradient without waiting for a command
 
@@ -149,8 +130,6 @@ class Context:
         self.asleep_until = 0  # the tick at which the latest `wait` of any node ends
         self.on_worker_ended: Callable[[], None] = lambda: None  # called when one finishes or fails
         self.on_draw: Callable[[Any], None] = lambda draw: None  # called when a server has drawn clients
-        self.entered_round = 0  # the latest `round` in which a worker has entered a group that drops late members
-        self.awaited_round = -1  # the latest round for whose messages a worker has waited
 
         self.watches = Watches(self.clock)
         self.has_outages = settings.has_outages
@@ -167,6 +146,45 @@ class Context:
         problem = settings.problem if with_gradients else None
         self.counts_for = problem.worker_weights(settings.workers, seed) if problem else None
         self.weights_due = 0  # the number of steps at which `enlarge_weights` checks again
+
+    def _set_algorithm(self, settings: Settings, algorithm: DistributedAlgorithm) -> None:
+        """Set what depends on the algorithm or the topology."""
+        self.settings = settings
+        self._original_algorithm = algorithm
+        self.recipe = Recipe(settings, own_copy(algorithm, self.copies), self.seed)
+        self.algorithm: DistributedAlgorithm = self.recipe.algorithm
+        self.topology = settings.topology.build(settings.workers, self.seed)
+
+        self.capabilities = capabilities_of(algorithm)
+        # A step may use several gradients. `until.epochs` then allows fewer steps, which is found out during the run.
+        by_steps = Capability.EPOCHS_BY_STEPS in self.capabilities
+        self.steps_in_epochs = None if by_steps else settings.gradients_in_epochs()
+        self.is_strict = is_strict(algorithm)
+
+        # `Worker.group` can set these two later.
+        self.brings_back = algorithm.brings_back
+        self.clips_mean = algorithm.clips_mean
+
+        self.checked_sites: set[tuple[object, ...]] = set()  # see `gossim.timing.nodes.checked_worker`
+        self.calls: list[Call] = []  # the first at each of these sites
+        self.entered_round = 0  # the latest `round` in which a worker has entered a group that drops late members
+        self.awaited_round = -1  # the latest round for whose messages a worker has waited
+
+    def _can_plan(self) -> bool:
+        # Planned steps bypass the worker's methods and defer updates of its state, which user code could observe.
+        can_plan = Capability.PLANNED_STEPS in self.capabilities and (self.is_strict or self.steps_in_epochs is None)
+        # If a request can arrive at the instant of a step, their order decides the staleness of its message.
+        asks_workers = "ask" in methods_used(type(self.algorithm)) and not self.algorithm.servers
+        links = self.settings.network
+        return can_plan and (not asks_workers or (links is not None and links.is_bandwidth_limited))
+
+    def enter(self, settings: Settings, algorithm: DistributedAlgorithm) -> None:
+        """Go on with the algorithm and the topology of the next phase."""
+        self._set_algorithm(settings, algorithm)
+        for name in ("_pristine_algorithm", "shares_rounds", "_averages_by_clock"):
+            vars(self).pop(name, None)
+        self.steps.stepwise = self._is_stepwise or not self._can_plan()
+        self.steps.on_step = None
 
     def _build_network(self, links: NetworkSettings) -> Network:
         settings = self.settings

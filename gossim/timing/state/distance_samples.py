@@ -64,6 +64,7 @@ class SampleTimes:
         self.max_steps: int | None = None
         self.dense_spans_s: list[list[float]] = []
         self._steps = 0  # at the previous probe
+        self._start = 0  # of the current interval of the grid
         self._edges: list[int] = []  # the tick of that probe, and then the end of each part that has a sample
         self._taken = 0  # the number of samples since that probe
 
@@ -84,6 +85,7 @@ class SampleTimes:
             count = max(count, math.ceil(self._expected_steps(start, end, steps) / self.max_steps))
         count *= self.rounds
         self._steps = steps
+        self._start = start
         self._edges = [start]
         self._taken = 0
 
@@ -107,11 +109,16 @@ class SampleTimes:
         """Return the steps per worker in an interval, at the speed of the previous one, or else without waiting."""
         if not self._edges:
             return (end - start) / self.step if self.step else 0.0
-        return (steps - self._steps) / self.workers * (end - start) / (start - self._edges[0])
+        return (steps - self._steps) / self.workers * (end - start) / (start - self._start)
 
     def count_sample(self) -> None:
         """Record that the next sample was taken."""
         self._taken += 1
+
+    def continue_from(self, now: int) -> None:
+        """Record a probe between two of the grid, which has used the samples so far."""
+        self._edges = [now, *(max(now, edge) for edge in self._edges[self._taken + 1 :])]
+        self._taken = 0
 
     def shares(self, now: int) -> list[float]:
         """Return the share of the time since the last probe for which each sample stands.

@@ -124,11 +124,11 @@ class ProbeStats(NamedTuple):
         return self.population.participants
 
 
-def by_worker(workers: Sequence[Probed], unit: Any, weighted: bool) -> ByWorker:
-    """Return the statistics of workers whose planned steps are settled. `unit` is the scale of their weights."""
+def by_worker(workers: Sequence[Probed], alphas: list[Any]) -> ByWorker:
+    """Return the statistics of workers whose planned steps are settled."""
     return ByWorker(
         steps=[worker.taken for worker in workers],
-        alpha=[worker.alpha * unit for worker in workers] if weighted else [None] * len(workers),
+        alpha=alphas,
         busy_s=[worker.activity.busy_s for worker in workers],
         waiting_s=[worker.activity.waiting_s for worker in workers],
         takes_part=taking_part(workers),

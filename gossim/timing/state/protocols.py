@@ -64,6 +64,28 @@ class DistributedAlgorithm(Protocol):
 
     def _check_calls(self, calls: Sequence[Any], settings: Any) -> list[str]: ...
 
+    def _phases(self, settings: Any) -> Sequence[PlannedPhase]: ...
+
+
+class PlannedPhase(NamedTuple):
+    """One phase of a run.
+
+    Attributes:
+        algorithm: Its algorithm.
+        settings: The settings of the arm, with its topology.
+        end_steps: The steps of all workers at which it ends, or infinity.
+        end_s: The time at which it ends, or infinity.
+        is_in_step: Whether every worker takes part in every round, so that all can leave at the same step.
+        begins_with_average: Whether an all-reduce of x and the optimizer's state precedes it.
+    """
+
+    algorithm: Any
+    settings: Any
+    end_steps: float
+    end_s: float
+    is_in_step: bool
+    begins_with_average: bool
+
 
 CoordinateSelection = Any
 """A selection of coordinates, which is a function for `Program.apply` with a method `sent_bytes(node)`."""

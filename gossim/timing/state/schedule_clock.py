@@ -113,6 +113,21 @@ class ScheduleClock:
             return int(self.furthest * self._share), self.furthest
         return self.mean_steps(steps), int(self._undelayed_mean(steps))
 
+    def begin_phase(self, steps: int) -> int:
+        """Forget the rounds of a phase that has ended after `steps` of all workers. Returns the next position."""
+        position = self.mean_steps(steps)
+        if self.is_used and self._shares_rounds():
+            position = self.run_position(steps) + 1
+
+        self.furthest = position - 1
+        self._share = 1
+        self._fixed.clear()
+        self.has_shifted_rates = False
+        if position != self.mean_steps(steps):  # the rounds have gone on without some workers
+            self._mean_at_change = position
+            self._steps_at_change = steps
+        return position
+
     def reach(self, place: int) -> None:
         """Record that the step at this place in the shared rounds is being taken."""
         if place > self.furthest:

@@ -51,6 +51,8 @@ class Steps:
         self.is_closed = False  # whether no further gradient may finish; see `gossim.timing.nodes.last_round`
         self.on_step: Callable[[], None] | None = None  # called after each step that was not planned
         self._update_scheduled = self._near_end = False
+        self._mark = math.inf  # a count before the limit at which `_at_mark` is due
+        self._at_mark: Callable[[], None] = lambda: None
 
     @property
     def are_over(self) -> bool:
@@ -60,13 +62,13 @@ class Steps:
     def max_plannable_steps(self, worker: Stepping) -> int:
         """Return how many steps `worker` may plan at once; 0 if none.
 
-        The last step of the run must not be among several planned ones, so towards the end steps are taken one at a
-        time.
+        The last step of the run or of a phase must not be among several planned ones, so towards the end steps are
+        taken one at a time.
         """
         plain = worker.optimizer is None or worker.optimizer.plain
         if self.stepwise or not plain or self.clock.now > MAX_PLANNING_TICK:
             return 0
-        if self.limit == math.inf:
+        if self.limit == self._mark == math.inf:
             return UNLIMITED
         if self._near_end:
             return 1
@@ -86,10 +88,21 @@ class Steps:
     def end_sooner(self, steps: int) -> None:
         """Lower the step limit to `steps`, but allow at least one more step."""
         self.stepwise = True
-        self._cut_plans()
+        self.cut_plans()
         self.limit = min(self.limit, max(steps, self.taken + 1))
 
-    def _cut_plans(self) -> None:
+    def call_at(self, steps: int, callback: Callable[[], None]) -> None:
+        """Call a function at the end of the instant at which the count reaches `steps`."""
+        self._mark = steps
+        self._at_mark = callback
+
+    def round_limit_up(self) -> None:
+        """Raise the limit until all workers can take equally many of the remaining steps."""
+        if self.limit < math.inf:
+            self.limit += (self.taken - self.limit) % len(self.workers)
+
+    def cut_plans(self) -> None:
+        """End all planned steps after the current one."""
         if not self.ahead:
             return
         for worker in self.workers:
@@ -122,19 +135,27 @@ class Steps:
         if not self.is_collecting():
             self.at_limit()
 
+    def _reach_mark(self) -> None:
+        self._near_end = False
+        self._at_mark()
+
     def _unplanned_steps(self) -> float:
-        """Return the number of steps before the run ends that are neither taken nor planned."""
-        return self.limit - self.taken - self.ahead
+        """Return the number of steps before the run or the phase ends that are neither taken nor planned."""
+        return min(self.limit, self._mark) - self.taken - self.ahead
 
     def count(self, steps: int) -> None:
         """Add steps to the total, without their effect on staleness."""
         before = self.taken
         self.taken = self.taken + steps
-        if self.limit < math.inf and not self._near_end and self._unplanned_steps() <= 3 * len(self.workers):
+        has_end = self.limit < math.inf or self._mark < math.inf
+        if has_end and not self._near_end and self._unplanned_steps() <= 3 * len(self.workers):
             self._near_end = True
-            self._cut_plans()
+            self.cut_plans()
         if before < self.limit <= self.taken:
             self.clock.after_all(self.clock.now_s, self._finish_unless_collecting)
+        if self._mark <= self.taken:
+            self._mark = math.inf
+            self.clock.after_all(self.clock.now_s, self._reach_mark)
 
         buffers_are_full = self.ages.kept > MAX_PENDING and self.ages.kept > MAX_PENDING_PER_WORKER * len(self.workers)
         if buffers_are_full and not self._update_scheduled:

@@ -105,9 +105,8 @@ def test_an_outage_file_without_the_chosen_workers_causes_a_warning(tmp_path: Pa
         (8, {"workers": [1]}, False),
     ):
         found = scenario(until={"time_s": end_s}, faults=[fault | chosen]).warnings
-        assert [text.endswith(f": never happens, because the run ends at {end_s} s") for text in found] == [
-            True
-        ] * warns
+        rule = f": never happens, because the run ends at {end_s} s"
+        assert [text.endswith(rule) for text in found] == [True] * warns
     # Nothing is left of it for an arm that lacks the worker, which is no mistake.
     assert not scenario(faults=[fault | {"workers": [3]}], arms=arms(2, 4)).warnings
     assert scenario(until={"gradient_steps": 9}, faults=[fault | {"workers": [0]}]).warnings

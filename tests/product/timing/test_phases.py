@@ -1,0 +1,276 @@
+"""Communication changes during a run, and every built-in algorithm either works as a phase or is refused.
+
+The cluster has a straggler, random step times and slow links, so that messages are in flight at a switch.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+import gossim
+from gossim.algorithms import ALGORITHMS as CLASSES
+from gossim.testing import arm_of, check_executors, check_timing
+from support.algorithms import ALGORITHMS
+
+M = 4
+RATE = 0.05
+MOMENTUM = 0.5
+OPTIMA = np.array([[1.0, -2], [3, 0], [-1, 1], [2, 5]])
+SPECTRA = np.array([[1.0, 2], [0.5, 1], [2, 1.5], [1, 1]])
+CLUSTER = {
+    "workers": M,
+    "dtype": "float64",
+    "until": {"steps": 30},
+    "topology": "ring",
+    "problem": {"model": {"name": "quadratic", "spectrum": SPECTRA.tolist(), "optimum": OPTIMA.tolist()}},
+    "optimizer": {"learning_rate": RATE},
+    "compute": {
+        "time_s": {"distribution": "lognorm", "s": 0.3, "scale": 0.1},
+        "stragglers": [{"workers": [0], "factor": 3}],
+    },
+    "network": {"latency_s": 0.03, "bandwidth_bytes_per_s": 1e4, "sharing": "fair"},
+    "probe": {"every_s": 0.5, "values": True},
+}
+DECAYING = {"learning_rate": RATE, "momentum": MOMENTUM, "schedule": {"name": "linear", "over_steps": 40}}
+EVEN = {"compute": {"time_s": 0.1}}
+AVERAGING = {"problem": {"model": {"name": "average", "values": [1, 2, 4, 9]}}, "optimizer": None}
+PUSH = {"name": "gosgd_push", "push_probability": 0.5}
+RING_STEP = {"name": "dpsgd", "order": "adapt_then_combine"}
+
+ONLY_LAST = {"acid", "adpsgd", "eager_sgd", "prague"}
+WITH_SERVER = {name for name, kind in CLASSES.items() if kind.servers}
+
+
+def phases(*parts):
+    """Each part is an algorithm, followed by its end unless it is last. An integer counts steps."""
+    listed = [{"algorithm": algorithm} for algorithm in parts[::2]]
+    for phase, end in zip(listed, parts[1::2], strict=False):
+        phase["until"] = {"steps": end} if isinstance(end, int) else end
+    return {"name": "phases", "phases": listed}
+
+
+def scenario_of(algorithm, **sections):
+    return gossim.load(CLUSTER | sections | {"arms": {"arm": {"algorithm": algorithm}}})
+
+
+def run(algorithm, **sections):
+    return gossim.run(scenario_of(algorithm, **sections), quiet=True, jobs=1)
+
+
+def switches_of(results):
+    return results.manifest["runs"][0]["observed"]["switches"]
+
+
+def by_hand(*parts):
+    """Return all x after heavy-ball steps. Each part is a mixing matrix, or None for all-reduce, and its end."""
+    x = np.zeros((M, 2))
+    velocity = np.zeros((M, 2))
+    mean = np.full((M, M), 1 / M)
+    begin = 0
+    for mixing, end in parts:
+        if mixing is None:
+            x = mean @ x
+            velocity = mean @ velocity
+        for step in range(begin, end):
+            gradient = SPECTRA * (x - OPTIMA)
+            velocity = MOMENTUM * velocity + (mean @ gradient if mixing is None else gradient)
+            x = x - RATE * (1 - step / 40) * velocity
+            x = x if mixing is None else mixing @ x
+        begin = end
+    return x
+
+
+def test_a_ring_between_two_all_reduces_follows_a_loop_and_pays_for_one_average():
+    ring = (np.eye(M) + np.roll(np.eye(M), 1, 0) + np.roll(np.eye(M), -1, 0)) / 3
+    results = run(phases("allreduce", 10, RING_STEP, 20, "allreduce"), optimizer=DECAYING)
+    assert results.values()[-1] == pytest.approx(by_hand((None, 10), (ring, 20), (None, 30)), abs=1e-12)
+
+    # A ring all-reduce sends 2(M − 1) vectors. That of the switch carries x and the momentum.
+    vectors = (20 + 2) * 2 * (M - 1) + 10 * 2 * M
+    assert results.probes["bytes_sent"].iloc[-1] == 16 * vectors
+    assert [steps for _, _, steps in switches_of(results)] == [10 * M, 20 * M]
+
+
+@pytest.mark.parametrize("algorithm", ["allreduce", PUSH], ids=["allreduce", "push"])
+def test_one_phase_is_the_plain_algorithm(algorithm):
+    assert np.array_equal(run(phases(algorithm)).values(), run(algorithm).values())
+
+
+@pytest.mark.parametrize("algorithm", ["allreduce", "dpsgd", "sgp", {"name": "local_sgd", "period": 3}], ids=str)
+def test_an_algorithm_without_state_may_follow_itself(algorithm):
+    sections = EVEN | {"optimizer": {"name": "adam", "learning_rate": RATE, "schedule": DECAYING["schedule"]}}
+    twice = run(phases(algorithm, 12, algorithm), **sections)
+    assert np.array_equal(twice.values()[-1], run(algorithm, **sections).values()[-1])
+
+
+@pytest.mark.sample("osgp", "gosgd_pull", "hop", "hierarchical", "timed_local_sgd", "diloco", "gradient_tracking")
+@pytest.mark.parametrize("name", sorted(ALGORITHMS.keys() - WITH_SERVER - ONLY_LAST))
+def test_every_algorithm_hands_over_to_all_reduce(name):
+    """Until the switch, the run is the plain one. After it, equal workers descend to the optimum."""
+    sections = {"until": {"steps": 100}, "topology": "complete", "optimizer": {"learning_rate": 0.1}}
+    results = run(phases(ALGORITHMS[name], 12, "allreduce"), **sections)
+    ((ended_s, _, _),) = switches_of(results)
+    before = (results.probes["time_s"] < ended_s / 2).sum()
+    assert np.array_equal(results.values()[:before], run(ALGORITHMS[name], **sections).values()[:before])
+
+    last = results.values()[-1]
+    assert np.ptp(last, axis=0).max() == 0
+    assert last[0] == pytest.approx((SPECTRA * OPTIMA).sum(0) / SPECTRA.sum(0), abs=1e-3)
+
+
+@pytest.mark.sample("eager_sgd", "adpsgd", "demo", "sgp", "slowmo")
+@pytest.mark.parametrize("name", sorted(ALGORITHMS.keys() - WITH_SERVER))
+def test_every_algorithm_takes_over_from_gossip(name):
+    """The weights sum to exactly 1 at every event, nobody is stuck, no rows pile up, and the loss falls."""
+    algorithm = phases(PUSH, 4, ALGORITHMS[name])
+    problem = {"model": {"name": "quadratic", "spectrum": SPECTRA.tolist(), "optimum": [3, -2]}}
+    cluster = CLUSTER | {"until": {"time_s": 12}, "topology": "complete", "problem": problem}
+    cluster["optimizer"] = {"learning_rate": 0.1}
+    check_timing(arm_of(algorithm, cluster))
+    losses = run(algorithm, **cluster).probes["train_loss"]
+    assert losses.iloc[-1] < 0.02 * losses.iloc[0]
+
+
+@pytest.mark.parametrize("name", sorted(WITH_SERVER | ONLY_LAST))
+def test_the_others_are_refused_with_their_reason(name):
+    reason = "can only be the last phase" if name in ONLY_LAST else "has a server"
+    with pytest.raises(gossim.ScenarioError, match=f"phases.0 = {name}: .*{reason}"):
+        scenario_of(phases(ALGORITHMS[name], 5, "allreduce"))
+
+
+OUTER = {"learning_rate": 0.7, "momentum": 0.9}
+VARIANTS = [
+    *(ALGORITHMS[name] for name in sorted(ALGORITHMS.keys() - WITH_SERVER - ONLY_LAST)),
+    {"name": "allreduce", "backup": 1},
+    {"name": "allreduce", "backup": 1, "stop": False},
+    {"name": "allreduce", "timeout_s": 0.05, "buckets": 2},
+    {"name": "allreduce", "collective": {"name": "ring", "events": True, "barrier": False}},
+    {"name": "dpsgd", "timeout_s": 0.2, "local_steps": 2, "gossip_rounds": 2},
+    {"name": "local_sgd", "period": 3, "delayed_average": True},
+    {"name": "local_sgd", "period": 3, "timeout_s": 0.1},
+    {"name": "local_sgd", "period": 2, "compression": {"name": "top_k", "fraction": 0.5}},
+    {"name": "diloco", "period": 4, "fragments": 2, "overlap_steps": 1, "outer": OUTER},
+    {"name": "osgp", "overlap": 2},
+    {"name": "osgp", "overlap": 2, "outstanding": "many"},
+    {"name": "gosgd_pull", "pull_probability": 1, "timeout_s": 0.05},
+    {"name": "moshpit", "group_size": 2, "period": 2, "timeout_s": 0.1},
+]
+ENDS = [({"steps": 5}, {"steps": 11}), ({"time_s": 0.7}, {"time_s": 2.3}), ({"time_s": 0.3}, {"time_s": 0.31})]
+
+
+@settings(max_examples=12)
+@given(
+    st.lists(st.sampled_from(VARIANTS), min_size=2, max_size=2), st.sampled_from(ENDS), st.booleans(), st.integers(0, 9)
+)
+def test_any_two_phases_end_in_equal_workers_with_every_executor(algorithms, ends, is_even, seed):
+    algorithm = phases(algorithms[0], ends[0], algorithms[1], ends[1], "allreduce")
+    cluster = CLUSTER | {"topology": "complete", "until": {"time_s": 16}} | (EVEN if is_even else {})
+    check_timing(arm_of(algorithm, cluster), seed)
+    check_executors(arm_of(algorithm, cluster | {"until": {"steps": 30}}), seed)
+
+    results = run(algorithm, **cluster, seed=seed)
+    assert len(switches_of(results)) == 2
+    assert np.ptp(results.values()[-1], axis=0).max() == 0
+    assert np.abs(results.values()).max() < 20
+
+
+@pytest.mark.parametrize(
+    "following", ["dpsgd", PUSH | {"push_probability": 1}], ids=["without_weights", "with_weights"]
+)
+def test_the_weighted_mean_survives_a_switch(following):
+    results = run(phases(PUSH, 3, following), **AVERAGING, topology="complete", until={"steps": 200})
+    assert results.values()[-1] == pytest.approx(4, abs=1e-9)
+    assert results.probes["alpha_sum"].tolist() == pytest.approx([1] * len(results.probes))
+
+
+def test_the_mean_weights_cover_only_the_phase_that_has_weights():
+    """The straggler pushes least, and so collects weight."""
+    until = {"time_s": 30}
+    alone = run(PUSH, **AVERAGING, until=until).manifest["runs"][0]["mean_weights"]
+    phased = run(phases(PUSH, until, "dpsgd"), **AVERAGING, until={"time_s": 90}).manifest["runs"][0]["mean_weights"]
+    assert phased["largest"] == pytest.approx(alone["largest"], rel=0.02)
+    assert alone["largest"] > 1.5 / M
+
+
+@pytest.mark.parametrize("progress", ["run", "own"])
+def test_the_schedule_continues_at_one_position_after_a_straggler(progress):
+    """A rate that reaches 0 at step 20 leaves the last step of a run of 21 without effect, but not the one before."""
+    schedule = {"name": "milestones", "at_steps": [20], "factor": 0}
+    optimizer = {"learning_rate": RATE, "schedule": schedule, "progress": progress}
+    last = [
+        run(phases(PUSH, 10, "allreduce"), optimizer=optimizer, until={"steps": steps}).values()[-1]
+        for steps in (19, 20, 21)
+    ]
+    assert np.ptp(last[1], axis=0).max() == 0
+    assert np.array_equal(last[1], last[2])
+    assert not np.array_equal(last[0], last[1])
+
+
+@pytest.mark.parametrize("algorithm", [PUSH | {"push_probability": 0.05}, {"name": "local_sgd", "period": 7}], ids=str)
+@pytest.mark.parametrize("end", [50, {"time_s": 4.2}], ids=str)
+def test_planned_steps_give_the_results_of_single_steps(algorithm, end):
+    """A schedule that never changes the rate rules out planning."""
+    constant = {"learning_rate": RATE, "schedule": {"name": "milestones", "at_steps": [10**6], "factor": 0.5}}
+    planned = run(phases(algorithm, end, algorithm), until={"steps": 90})
+    single = run(phases(algorithm, end, algorithm), until={"steps": 90}, optimizer=constant)
+    assert switches_of(planned) == switches_of(single)
+    assert planned.values() == pytest.approx(single.values(), abs=1e-12)
+
+
+def test_a_switch_has_a_probe_and_its_time_is_on_the_screen():
+    """Ten steps take 1 s. The all-reduce of x then takes 2(M − 1) latencies."""
+    network = {"latency_s": 0.05, "bandwidth_bytes_per_s": None}
+    results = run(phases("sgd", 10, "allreduce"), **EVEN, network=network, until={"steps": 15}, probe={"every_s": 0.3})
+    assert switches_of(results) == [pytest.approx([1, 1.3, 10 * M])]
+    assert results.probes.set_index("time_s")["consensus_distance"][1.0] > 0
+    assert "Switching phases took 9% of the time" in str(results)
+
+
+@pytest.mark.parametrize(
+    ("algorithm", "sections", "reason"),
+    [
+        (phases("allreduce", 10, "dpsgd", 10, "sgp"), {}, "must be in steps, and above 10"),
+        (phases("allreduce", 10, "dpsgd", {"time_s": 99}, "sgp"), {}, "must be in steps"),
+        (phases("allreduce", 10, "dpsgd", 20), {}, "the last phase ends with the run"),
+        ({"name": "phases", "phases": [{"algorithm": "sgp"}] * 2}, {}, "is required, except in the last phase"),
+        (phases("sgp", {"steps": 1, "time_s": 1}, "sgp"), {}, "exactly one of"),
+        (phases("sgp", {"epochs": 1}, "sgp"), {}, "has no data"),
+        (phases("sgp", 1, phases("sgp")), {}, "other than phases"),
+        (phases("sgp", 1, "d2"), {"topology": "one_peer_exponential"}, "phases.1 = d2"),
+        (phases("sgp", 1, "sgp"), {"faults": [{"name": "crash", "workers": [1], "at_s": 1}]}, "faults cannot be"),
+    ],
+)
+def test_bad_phases_are_rejected(algorithm, sections, reason):
+    with pytest.raises(gossim.ScenarioError, match=reason):
+        scenario_of(algorithm, **sections)
+
+
+@pytest.mark.parametrize(
+    ("algorithm", "warning"),
+    [
+        (
+            phases(ALGORITHMS["diloco"], 6, ALGORITHMS["diloco"]),
+            "diloco follows itself, but its own state starts afresh",
+        ),
+        (phases({"name": "local_sgd", "period": 4}, 6, "sgp"), "its last round has only 2 of 4 steps"),
+    ],
+)
+def test_a_switch_that_loses_something_has_a_warning(algorithm, warning):
+    assert [warning in text for text in scenario_of(algorithm, topology="complete").warnings] == [True]
+
+
+def test_a_phase_that_never_began_is_reported():
+    (entry,) = run(phases("allreduce", 30, "dpsgd")).manifest["runs"]
+    assert "the run ended in phase 1 of 2" in str(entry)
+
+
+def test_a_varied_key_reaches_a_phase():
+    scenario = scenario_of(phases("dpsgd", 10, "allreduce"))
+    changes = {"arms.arm.algorithm.phases.0.until.steps": 20, "arms.arm.algorithm.phases.0.algorithm.local_steps": 2}
+    assert (
+        scenario.override(changes).arms
+        == scenario_of(phases({"name": "dpsgd", "local_steps": 2}, 20, "allreduce")).arms
+    )
