@@ -198,6 +198,7 @@ class Member(Peer, Protocol):
     crashes: int
     is_outdated: bool
     skipped_steps: int
+    earlier_steps: int
 
     @property
     def corrupt(self) -> Callable[[Sequence[int]], None] | None: ...
