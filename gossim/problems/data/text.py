@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import os
 from typing import ClassVar, Literal
 
@@ -9,7 +10,6 @@ import numpy as np
 
 from ...base.errors import InputError
 from ...base.validation.fields import FileName
-from ...readers.text.cells import is_utf16
 from ._arrays import file_version, require_readable
 from ._bytes import BytesSpec, windows
 from ._dataset import Dataset
@@ -38,7 +38,7 @@ class Text(BytesSpec):
         require_readable(self.file)
         is_large = os.path.getsize(self.file) > MAPPED_TOKENS
         content = np.memmap(self.file, np.uint8, "r") if is_large else np.fromfile(self.file, dtype=np.uint8)
-        if is_utf16(content[:2].tobytes()):
+        if content[:2].tobytes() in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE):
             raise InputError(
                 f"{self.file}: is in UTF-16, where many bytes are 0 and trivial to predict; save it in UTF-8"
             )

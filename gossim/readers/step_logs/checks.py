@@ -15,6 +15,7 @@ from ..hints import HintStyle
 from ..text.header import fold_name
 from ..text.numerals import readings
 from ..text.table import Table
+from .column_names import step_column
 
 WORKERS = ("rank", "worker", "node", "host", "gpu", "device")
 STEPS = ("step", "global_step", "iteration", "iter", "batch_idx")
@@ -44,7 +45,7 @@ def step_log_warnings(
         remedy: What to do if the times are timestamps.
 
     Raises:
-        InputError: If the rows are parts of steps.
+        InputError: If the rows are parts of steps, or the last one is their total.
     """
     times = table.numbers(column) if seconds is None else seconds.tolist()
     if workers is None:
@@ -58,7 +59,11 @@ def step_log_warnings(
         )
     elif len(times) > 3 and math.isclose(times[-1], sum(times[:-1]), rel_tol=1e-3):
         cell = table.rows[-1].cells[table.column_index(column)]
-        yield f"{table.where(column, -1)}{cell}: is the sum of the rows above it, but is read as a step"
+        finding = f"{table.where(column, -1)}{cell}: is the sum of the rows above it"
+        step = step_column(table.names)
+        if step is None or not table.rows[-1].cells[step].isdecimal():
+            raise InputError(f"{finding}, and has no step number; delete that row")
+        yield f"{finding}, but is read as a step"
 
     for index, name in enumerate(table.names):
         if table.rows[0].cells[index][:1].isdecimal():

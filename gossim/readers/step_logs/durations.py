@@ -12,18 +12,20 @@ from ...base.formatting import readable_time
 from ...base.validation.quantities import WITH_UNIT, step_seconds
 from .by_worker import Source, StepRows, Steps, clock_in
 from .checks import mixed_batch_sizes, rises_like_a_clock, step_log_warnings
-from .clock import Comparison, Readings, compare
+from .clock import Comparison, Evaluations, Readings, compare
 from .column_choice import TOLERANCE, choose_source, clock_beside
 from .column_names import TIMED, Role, columns_named, meaning_of, owner_and_metric, tensorboard_tag
 from .outliers import STILL_SLOW
 from .row_filter import hidden_groups
 from .text_logs import MatchedTable
 from .tokens import progress_in, timestamp_in
-from .units import Values, invalid_cell, require_valid, seconds_of
+from .units import Values, invalid_cell, may_be_days, require_valid, seconds_of
 from .workers import Worker
 
 GROSS_TOLERANCE = 1.25
 """A pattern is not suggested if its step times differ from those by the timestamps by more than this factor."""
+
+SECONDS_PER_DAY = 86_400
 
 CHECKED_LINES = 20_000
 """The number of lines of a text log whose timestamps are compared with the step times, over all workers."""
@@ -162,32 +164,43 @@ def _agrees_with_timestamps(log: StepRows, source: Source, steps: dict[Worker, S
     if clock is None and not isinstance(log.table, MatchedTable):
         return False
 
-    seconds = log.values_of(source).seconds
     try:
-        clock_s = log.values_of(clock).seconds if clock else None
+        stamps = log.values_of(clock) if clock else None
         evaluations = log.evaluations(clock)
     except InputError:  # of a column that is not used
         return False
 
-    comparisons: list[tuple[Comparison, bool]] = []
+    clocks_s = [stamps.seconds if stamps else None]
+    if stamps and stamps.doubt and may_be_days(stamps.seconds):
+        clocks_s.append(stamps.seconds * SECONDS_PER_DAY)
+    by_reading = [_worst_comparison(log, source, steps, clock_s, evaluations) for clock_s in clocks_s]
+    if None in by_reading:
+        return False
+
+    worst, is_counted = min(filter(None, by_reading), key=lambda pair: pair[0].factor)
+    if worst.factor <= TOLERANCE:
+        return is_counted
+    _report_disagreement(log, source, clock, worst, is_counted)
+    return False
+
+
+def _worst_comparison(
+    log: StepRows, source: Source, steps: dict[Worker, Steps], clock_s: np.ndarray | None, evaluations: Evaluations
+) -> tuple[Comparison, bool] | None:
+    """Compare the worker whose times differ most from the clock. Also return whether its steps are counted."""
+    seconds = log.values_of(source).seconds
+    comparisons = []
     for worker, stated in steps.items():
         rows = log.groups[worker]
         rows = rows[np.isfinite(seconds[rows])]
-        if clock is None:
+        if clock_s is None:
             rows = rows[: max(10, CHECKED_LINES // len(steps))]
         readings, is_counted = _readings(log, source, rows, clock_s)
         known = np.isfinite(readings.clock_s) & np.isfinite(readings.counts)
         comparison = compare(stated.seconds[: len(rows)][known], readings.at(known), evaluations)
         if comparison:
             comparisons.append((comparison, is_counted))
-    if not comparisons:
-        return False
-
-    worst, is_counted = max(comparisons, key=lambda pair: pair[0].factor)
-    if worst.factor <= TOLERANCE:
-        return is_counted
-    _report_disagreement(log, source, clock, worst, is_counted)
-    return False
+    return max(comparisons, key=lambda pair: pair[0].factor, default=None)
 
 
 def _readings(log: StepRows, source: Source, rows: np.ndarray, clock_s: np.ndarray | None) -> tuple[Readings, bool]:
