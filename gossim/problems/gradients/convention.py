@@ -205,15 +205,17 @@ def _accepted_by(
     `reduction`, on standard outputs. It gets classes that are numbered from 0, or a matrix of regression targets.
     """
 
-    def returns_scalar(convention: Convention) -> bool:
+    def returns_scalar(convention: Convention, on_cpu: bool = False) -> bool:
         given = convention.given(targets, outputs)
-        return reject_cached_draws(f"problem.loss = {loss.name!r}: it", lambda: loss.returns_scalar(outputs, given))
+        arguments = (outputs.cpu(), given.cpu()) if on_cpu else (outputs, given)
+        return reject_cached_draws(f"problem.loss = {loss.name!r}: it", lambda: loss.returns_scalar(*arguments))
 
     is_plain_mean = loss.reduction == "mean" and loss.class_weights is None and loss.name in COPIES
     if standard.is_standard and (is_plain_mean or loss.reduction in (None, "none")):
         try:
             with warnings.catch_warnings(action="ignore"):  # about shapes that it will not get
-                is_scalar = returns_scalar(standard)
+                # On CUDA, a label out of range fails an assertion, after which the process cannot use the GPU.
+                is_scalar = returns_scalar(standard, on_cpu=bool(as_given.labels))
             if is_plain_mean or not is_scalar:
                 return standard._replace(is_scalar=is_scalar)
         except CachedDrawsError:

@@ -121,7 +121,15 @@ class CustomLoss(Loss):
         function = self.function
         if isinstance(function, torch.nn.Module) and isinstance(outputs, torch.Tensor):
             function = _with_buffers_like(function, outputs)
-        return function(outputs, targets)
+        if isinstance(function, torch.nn.BCELoss) and isinstance(outputs, torch.Tensor):  # CUDA would assert instead
+            return _passing_on_divergence(function, outputs, targets)
+
+        try:
+            return function(outputs, targets)
+        except (RuntimeError, ValueError, AssertionError):
+            with suppress(Exception):  # the outputs were not the cause
+                return _passing_on_divergence(function, outputs, targets)
+            raise
 
     def for_any_shape(self) -> CustomLoss:
         return self
@@ -190,6 +198,12 @@ class CustomLoss(Loss):
 
 class Step(CustomLoss):
     """A user's function `f(model, batch)`, which calls the model itself and returns a scalar."""
+
+
+def _passing_on_divergence(function: Callable[..., Any], outputs: torch.Tensor, targets: torch.Tensor) -> Any:
+    """Call a loss that rejects non-finite outputs, and return NaN for them. The CPU reads no value of a GPU."""
+    finite = outputs.nan_to_num(0.5, 0.5, 0.5)
+    return function(finite, targets) + 0 * outputs.sum()
 
 
 def described(value: object) -> str:

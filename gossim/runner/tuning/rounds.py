@@ -54,7 +54,7 @@ def trial_rounds(search: Search, widened: Collection[str], prune: bool) -> Gener
             trials = pd.concat([trials, rows], ignore_index=True)
         elif todo:
             results = yield FullRun(search.trial(todo), str(number + 1))
-            search.note_instabilities(results)
+            search.note(results)
             trials = pd.concat([trials, search.rows([results])], ignore_index=True)
         todo = search.lower_rates(trials, widened) if number < MAX_ROUNDS else []
         if not todo:
@@ -83,7 +83,7 @@ def _pruned_round(
         if not leaders:
             break
         runs.append((yield FullRun(search.trial(leaders), f"{LEADERS}{number}")))
-        search.note_instabilities(runs[-1])
+        search.note(runs[-1])
         failed = {variant.arm for variant in leaders} - search.best_keys(search.rows(runs[-1:])).keys()
         todo = [variant for variant in todo if variant.arm in failed and variant not in leaders]
     in_full = {name for results in runs for name in results.scenario.arms}

@@ -1,0 +1,56 @@
+"""Tuning survives held-out data that are harder than the test data, and a loss that rejects diverged outputs."""
+
+import numpy as np
+import pytest
+import torch
+from torch import nn
+
+import gossim
+
+pytestmark = pytest.mark.system
+
+RATE = "optimizer.learning_rate"
+
+
+@pytest.mark.parametrize("prune", [False, True])
+def test_noisy_labels_do_not_select_a_slow_rate(tmp_path, prune):
+    """A third of the training labels is random. The smallest rate ends at the lowest loss, but is the slowest."""
+    random = np.random.default_rng(0)
+    y = random.integers(0, 3, 900)
+    x = (3 * np.eye(3)[y] + random.normal(size=(900, 3)) / 2).astype("f4")
+    noisy = np.where(random.random(600) < 1 / 3, random.integers(0, 3, 600), y[:600])
+    np.savez(tmp_path / "data.npz", train_x=x[:600], train_y=noisy, test_x=x[600:], test_y=y[600:])
+    scenario = {
+        "workers": 1,
+        "until": {"steps": 200},
+        "target": {"test_accuracy": 0.97},
+        "problem": {"model": "logistic", "data": {"name": "npz", "file": str(tmp_path / "data.npz")}, "batch_size": 16},
+        "optimizer": {"learning_rate": 0.1},
+        "probe": {"every_s": 2},
+        "arms": ["sgd"],
+    }
+    tuned = gossim.tune(scenario, {RATE: [0.01, 0.05, 0.4]}, seeds=2, prune=prune, quiet=True, jobs=1)
+    assert tuned.chosen["sgd"][RATE] == 0.4
+    assert any("selected by the time to validation accuracy" in text for text in tuned.warnings)
+
+
+def own_loss(outputs, targets):
+    return nn.functional.binary_cross_entropy(outputs, targets)
+
+
+@pytest.mark.parametrize("loss", [nn.BCELoss(), own_loss], ids=["module", "function"])
+def test_a_trial_whose_loss_rejects_its_outputs_has_diverged(loss):
+    torch.manual_seed(0)
+    x = torch.randn(200, 4)
+    y = (x[:, :1] > 0).float()
+    model = nn.Sequential(nn.Linear(4, 8), nn.ReLU(), nn.Linear(8, 1), nn.Sigmoid())
+    scenario = {
+        "workers": 2,
+        "until": {"steps": 60},
+        "probe": {"every_s": 30},
+        "problem": {"model": model, "data": ((x[:150], y[:150]), (x[150:], y[150:])), "loss": loss, "batch_size": 16},
+        "optimizer": {"learning_rate": 0.1, "weight_decay": 0.1},
+        "arms": ["allreduce"],
+    }
+    tuned = gossim.tune(scenario, {RATE: [0.1, 1000]}, seeds=1, quiet=True, jobs=1)
+    assert tuned.trials.set_index(RATE)["status"].to_dict() == {0.1: "complete", 1000: "diverged"}
