@@ -35,8 +35,8 @@ SHARED_KEYS = {
     "`gossim list collectives` shows the choices.",
     "buckets": (
         "Splits the gradient into buckets, so that the all-reduce overlaps with the backward pass. Give the number "
-        "of buckets, or a bucket size such as `25 MB`. The value `ddp` selects the sizes of DistributedDataParallel. "
-        "With null, there is no overlap."
+        "of buckets, a list of their relative sizes, or a bucket size such as `25 MB`. The value `ddp` selects the "
+        "sizes of DistributedDataParallel. With null, there is no overlap."
     ),
     "backward_share": (
         "The duration of the backward pass, as a fraction of a gradient's compute time. It matters only with `buckets`."

@@ -7,11 +7,11 @@ from collections.abc import Callable, Sequence
 from itertools import accumulate
 from typing import Annotated, Literal, NamedTuple
 
-from pydantic import Discriminator, Tag, WithJsonSchema
+from pydantic import Discriminator, Field, Tag, WithJsonSchema
 
 from ...base.errors import InputError
 from ...base.limits import BUCKETS
-from ...base.validation.fields import must
+from ...base.validation.fields import AS_TUPLE, Count, must
 from ...base.validation.violations import truncated_yaml
 
 DDP_FIRST_BYTES = 2**20
@@ -35,9 +35,21 @@ NumberOrBytes = Annotated[
 """An integer is the number of buckets. A float (with a decimal point or an exponent) is the bucket size in bytes."""
 
 
+Sizes = Annotated[tuple[Count, ...], AS_TUPLE, Field(min_length=1, max_length=BUCKETS.maximum)]
+"""The relative size of each bucket, in the order of the backward pass."""
+
+
+def _form(value: object) -> str:
+    if isinstance(value, list | tuple):
+        return "a list"
+    return "a word" if isinstance(value, str) else "a number"
+
+
 Buckets = Annotated[
-    Annotated[NumberOrBytes, Tag("a number")] | Annotated[Literal["ddp"], Tag("a word")],
-    Discriminator(lambda value: "a word" if isinstance(value, str) else "a number"),
+    Annotated[NumberOrBytes, Tag("a number")]
+    | Annotated[Literal["ddp"], Tag("a word")]
+    | Annotated[Sizes, Tag("a list")],
+    Discriminator(_form),
 ]
 
 
@@ -56,7 +68,7 @@ class Overlap(NamedTuple):
     PyTorch's DistributedDataParallel.
     """
 
-    buckets: int | float | str
+    buckets: int | float | str | tuple[int, ...]
     backward_share: float
 
     def parts(self, size_bytes: int, tensors: Callable[[], Sequence[int]] = tuple) -> list[Bucket]:
@@ -68,6 +80,10 @@ class Overlap(NamedTuple):
         if isinstance(self.buckets, str):
             ends = _ends_by_ddp(size_bytes, tensors())
             count = len(ends)
+        elif isinstance(self.buckets, tuple | list):
+            count = len(self.buckets)
+            total = sum(self.buckets)
+            ends = [size_bytes * end // total for end in accumulate(self.buckets)]
         elif isinstance(self.buckets, int):
             count = self.buckets
             ends = [size_bytes * number // count for number in range(1, count + 1)]
