@@ -19,6 +19,7 @@ from ..base.errors import InputError
 from ..base.files.shipped import scenario_file
 from ..base.files.trust import current_trust
 from ..base.process.global_rng import import_seeded
+from ..base.process.search_path import added_folders, search_first
 from ..base.process.user_code import is_users_file
 from .yaml_file import lookup_folders, read_scenario
 
@@ -26,9 +27,6 @@ IMPORT_PATH = re.compile(r"(\w+(?:\.\w+)*):[\w.]+")
 
 MANIFESTS = {"scenario.yaml": "manifest.json", "sweep.yaml": "points/**/manifest.json"}
 """The names of stored scenarios, each with a pattern for the manifests that say where its modules were."""
-
-_added_folders: set[Path] = set()
-"""The folders that are on `sys.path` only because of a scenario."""
 
 
 def read_and_import(path: str | Path) -> Any:
@@ -47,10 +45,11 @@ def read_and_import(path: str | Path) -> Any:
     if found:
         searched = sorted(dict.fromkeys(found.values()), key=lambda folder: folder == Path.cwd())
         _reject_imported_namesakes(searched, found, file)
-        _search_first(searched)
+        for folder in reversed(searched):
+            search_first(folder)
 
-    for module, folder in folders.items():
-        if folder:
+    for module, home in folders.items():
+        if home:
             with suppress(Exception, SystemExit):  # validation reports it, with the key that names the module
                 import_seeded(module)
         else:
@@ -108,7 +107,7 @@ def _recorded_folder(module: str, file: Path) -> Path | None:
     if folder is None or not (recorded := _file_in([folder], module)) or not is_users_file(str(recorded)):
         return None
 
-    ordinary = [Path(entry) for entry in ("", *sys.path) if Path(entry) not in _added_folders]
+    ordinary = [Path(entry) for entry in ("", *sys.path) if Path(entry) not in added_folders]
     local = _file_in(ordinary, module)
     if local is None or folder.is_relative_to(Path.cwd()):
         return folder
@@ -127,15 +126,6 @@ def _root_in_manifest(package: str, file: Path) -> Path | None:
         with suppress(OSError, ValueError, LookupError, TypeError):  # it has no such entry, or is damaged
             return Path(json.loads(manifest.read_bytes())["loaded"]["roots"][package])
     return None
-
-
-def _search_first(folders: list[Path]) -> None:
-    """Put the folders at the front of `sys.path`, which helper processes inherit."""
-    for folder in reversed(folders):
-        if folder not in [Path(entry).resolve() for entry in sys.path]:
-            _added_folders.add(folder)
-        if Path(sys.path[0]).resolve() != folder:
-            sys.path.insert(0, str(folder))
 
 
 def _reject_imported_namesakes(folders: list[Path], named: Container[str], file: Path) -> None:
@@ -157,7 +147,7 @@ def _reject_imported_namesakes(folders: list[Path], named: Container[str], file:
 
 def _reject_module_of_another_scenario(module: str, file: Path) -> None:
     """Raise InputError if Python would find a module only because an earlier scenario has it."""
-    added = [folder for folder in _added_folders if str(folder) in sys.path]
+    added = [folder for folder in added_folders if str(folder) in sys.path]
     if other := _file_in(added, module):
         raise InputError(
             f"{file}: the module '{module}' is neither beside this file nor in the working directory; "

@@ -15,6 +15,8 @@ from dataclasses import dataclass, field
 from functools import wraps
 from typing import Any, TypeVar, cast
 
+from .search_path import scenario_folders_first
+
 Cache = dict[Any, Any]
 Result = TypeVar("Result")
 State = TypeVar("State")
@@ -106,7 +108,8 @@ def one_call() -> Iterator[None]:
     call = _Call()
     token = _current.set(call)
     try:
-        yield
+        with scenario_folders_first():
+            yield
     finally:
         _last = call
         _current.reset(token)
