@@ -2,8 +2,6 @@ from __future__ import annotations
 
 from typing import Literal
 
-from pydantic import Field
-
 from gossim.algorithms import (
     Algorithm,
     AnyAggregate,
@@ -86,7 +84,7 @@ class AllReduce(Algorithm):
     collective: AnyCollective = RingCollective()
     timeout_s: Timeout | None = None
     backup: Index = 0
-    stop: bool | None = Field(None, exclude_if=lambda value: value is None)  # stored only if stated
+    stop: bool | None = None
     buckets: Buckets | None = None
     backward_share: SomeProbability = 0.67
     reduction_s_per_byte: Quantity = 0.0

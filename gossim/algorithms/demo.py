@@ -2,7 +2,7 @@ from __future__ import annotations
 
 from typing import Literal, Self
 
-from pydantic import Field, model_validator
+from pydantic import model_validator
 
 from gossim.algorithms import (
     Algorithm,
@@ -81,7 +81,7 @@ class DeMo(Algorithm):
     collective: AnyCollective = RingCollective()
     compression: AnyCompression = NoCompression()
     timeout_s: Timeout | None = None
-    stop: bool | None = Field(None, exclude_if=lambda value: value is None)  # stored only if stated
+    stop: bool | None = None
 
     def worker(self, w: Worker) -> Process:
         cosine = BlockCosine(w, self.chunk, self.sign)

@@ -65,6 +65,7 @@ def from_arrays(
     task: Task,
     columns: Mapping[str, np.ndarray] = MappingProxyType({}),
     ignores: bool = False,
+    is_private: bool = False,
 ) -> Dataset:
     """Build a data set from arrays.
 
@@ -78,11 +79,12 @@ def from_arrays(
         task: The task type. For `regression`, integer targets are converted to floats. For `tokens`, the largest input
             or target determines the vocabulary size.
         columns: Additional columns for partitioning, each with one value per training sample, `(n,)`.
+        is_private: Whether nobody else holds the inputs, so that they need no copy.
 
     Raises:
         InputError: If the shapes, dtypes or values of the arrays are invalid for the task type.
     """
-    train_x, train_y = _validate_split(location, "train", *train, task)
+    train_x, train_y = _validate_split(location, "train", *train, task, is_private)
     notes = tuple(note for name, values in columns.items() for note in respellings(location, name, values))
     columns = {name: column_ranks(location, name, values, len(train_y)) for name, values in columns.items()}
 
@@ -98,7 +100,7 @@ def from_arrays(
         train_y = subset(train_y, kept)
         columns = {name: values[kept] for name, values in columns.items()}
     else:
-        test_x, test_y = _validate_split(location, "test", *test, task)
+        test_x, test_y = _validate_split(location, "test", *test, task, is_private)
 
     if _form(train_x) != _form(test_x):
         raise InputError(
@@ -238,16 +240,18 @@ def with_validation(location: str, data: Dataset, part: Pair) -> Dataset:
     return replace(data, validation=(x, y), label_range=None, narrow_inputs=narrow_inputs)
 
 
-def _validate_split(location: str, part: str, inputs: Any, targets: Any, task: Task) -> Pair:
+def _validate_split(location: str, part: str, inputs: Any, targets: Any, task: Task, is_private: bool = False) -> Pair:
     """Validate the inputs and targets of one split, and return them as arrays.
 
-    Floats keep their precision and integers become int64. The arrays are copied, except for memory-mapped inputs, large
-    memory-mapped token targets, and those that are read on demand.
+    Floats keep their precision and integers become int64. The arrays are copied, except for private or memory-mapped
+    inputs, large memory-mapped token targets, and those that are read on demand.
 
     Raises:
         InputError: If the arrays are invalid for the task type.
     """
-    x = inputs if is_mapped(inputs) or isinstance(inputs, OnDemand) else np.array(inputs)
+    x = inputs
+    if not (is_mapped(inputs) or isinstance(inputs, OnDemand)):
+        x = np.require(inputs, requirements=["C", "W", "E"]) if is_private else np.array(inputs)
     on_disk = task == "tokens" and is_mapped(targets) and targets.size > MAPPED_TOKENS
     y = targets if on_disk or isinstance(targets, OnDemand) else np.array(targets)
 
