@@ -23,7 +23,7 @@ from .inspection.watch import SharedStateWatch
 from .network.machines import Machines
 from .network.traffic import total
 from .network.weight_ledger import WeightLedger
-from .nodes.checked_worker import CheckedWorker, check_yields
+from .nodes.checked_worker import CheckedWorker, check_yields, suggest_public_name
 from .nodes.failures import start_job
 from .nodes.last_round import LastRound
 from .nodes.server import Server
@@ -219,6 +219,7 @@ class World:
                 raise
             except Exception as error:  # a user's code may raise anything
                 original = original_error(error)
+                suggest_public_name(original)
                 if not self.context.algorithm.weighted:
                     explain_missing_weight(original)
                 raise original from original.__cause__

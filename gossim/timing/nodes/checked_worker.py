@@ -20,7 +20,7 @@ from pathlib import Path
 from types import CodeType, FrameType
 from typing import Any
 
-from ...base.errors import AlgorithmError, RunError, place_of
+from ...base.errors import AlgorithmError, RunError, closest, place_of
 from ...base.process.call_cache import cached_for_class
 from ...base.process.user_code import global_value
 from ..state.calls import ROUND_METHODS
@@ -98,6 +98,17 @@ class CheckedWorker(Worker):
                 context.steps_in_epochs -= extra
                 context.steps.end_sooner(context.steps_in_epochs)
         super().count_step()
+
+
+def suggest_public_name(error: BaseException) -> None:
+    """Add the nearest public name to the error about an unknown attribute of a worker. Python suggests private ones."""
+    if isinstance(error, AttributeError) and isinstance(error.obj, Worker) and error.name:
+        public = [name for name in dir(error.obj) if not name.startswith("_")]
+        longer = [name for name in _PUBLIC if name.startswith(f"{error.name}_")]
+        nearest = min(longer, key=len, default=None) or closest(error.name, public)
+        hint = f"; did you mean '{nearest}'?" if nearest else ""
+        error.args = (f"`w` has no attribute '{error.name}'{hint}",)
+        error.name = None
 
 
 def check_yields(algorithm: DistributedAlgorithm) -> None:
