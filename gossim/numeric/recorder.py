@@ -18,6 +18,7 @@ from ..problems.scoring.metrics import SUBOPTIMALITY, Measure
 from ..tables.probe_rows import Measurements, Observations
 from ..tables.running_average import RunningAverage
 from ..timing.settings import ProbeSettings, Settings
+from ..timing.settings.probes import CHEAP_PARAMETERS, MAX_FINAL_MODELS
 from ..timing.state.probe_stats import Population, ProbeStats
 from .arrays import Array, Rows, to_numpy
 from .arrays import stacked as stacked
@@ -28,9 +29,8 @@ if TYPE_CHECKING:  # these import torch
     from .custom_measures import MeasureFunction
     from .in_numpy import ArrayProblem
 
-MAX_FINAL_MODELS = 8
-CHEAP_PARAMETERS = 50_000
-"""The last probe scores that many local models. Of an expensive model, it scores at most one for every two probes."""
+MAX_SAMPLED_MODELS = 8
+"""The last probe scores at most that many local models, if it cannot score all."""
 
 
 def suboptimality_function(arm: Settings, seed: int) -> Callable[[np.ndarray], float] | None:
@@ -218,17 +218,22 @@ class Recorder:
 
         local = [scores for _, scores in measured.own_models]
         if not local:
-            count = MAX_FINAL_MODELS
-            if self.problem.dim > CHEAP_PARAMETERS or getattr(self.problem, "large_operations", False):
-                probes = 1 + math.ceil(self.probe.grid.intervals_until(stats.time_s))
-                probes = min(probes, self.probe.thin_after or probes)  # so that waiting adds no models
-                count = min(count, max(1, probes // 2))
-            workers = stream(self.seed, Purpose.SCORED).permutation(sorted(set(stats.participants)))[:count]
+            present = sorted(set(stats.participants))
+            workers = stream(self.seed, Purpose.SCORED).permutation(present)[: self._final_count(len(present), stats)]
             local = [self.problem.local_losses(stacked(rows[m]), m, part).columns() for m in sorted(workers.tolist())]
 
         columns = [name for name, value in local[0].items() if name.startswith(f"{part}_") and value is not None]
         means = {name: sum(scores[name] for scores in local) / len(local) for name in columns}
         return {"workers": len(local)} | {name: mean for name, mean in means.items() if math.isfinite(mean)}
+
+    def _final_count(self, present: int, stats: ProbeStats) -> int:
+        """Return how many local models the last probe scores. Of an expensive model, one for every two probes."""
+        if self.problem.dim <= CHEAP_PARAMETERS and not getattr(self.problem, "large_operations", False):
+            return present if present <= MAX_FINAL_MODELS else MAX_SAMPLED_MODELS
+
+        probes = 1 + math.ceil(self.probe.grid.intervals_until(stats.time_s))
+        probes = min(probes, self.probe.thin_after or probes)  # so that waiting adds no models
+        return min(MAX_SAMPLED_MODELS, max(1, probes // 2))
 
     def _summarize_scores(self, local: dict[int, dict[str, float | None]]) -> dict[str, float]:
         """Return the mean of each score over all workers, and over the worst tenth (rounded up) of them."""

@@ -11,6 +11,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from ..analysis.measures.settling import values_end_s
+from ..analysis.measures.solution import stored_solution
 from ..analysis.measures.worker_values import FirstCoordinates, first_coordinates
 from ..tables.run_data import RunData
 from .drawing.layout import entries_of, finish_figure
@@ -58,8 +59,21 @@ def has_one_number(results: RunData, arm: str) -> bool:
 def draw_values_of_arm(results: RunData, arm: str, shown: Mapping[str, FirstCoordinates], axes: Axes) -> None:
     """Draw one of the arms that a figure shows."""
     _draw_panel(axes, shown[arm], max(coordinates.values.shape[1] for coordinates in shown.values()))
+    _draw_true_mean(results, arm, shown[arm], axes)
     mark_time_axis(results, axes, [arm])
     axes.set(title=as_text(arm), ylabel="value" if has_one_number(results, arm) else "first coordinate")
+
+
+def _draw_true_mean(results: RunData, arm: str, coordinates: FirstCoordinates, axes: Axes) -> None:
+    """Draw the value that the bias refers to. Of several coordinates, only the mean of the drawn starts is known."""
+    entries = (entry for entry in results.manifest["runs"] if entry["arm"] == arm)
+    entry = next(entry for entry in entries if entry["seed"] == results.scenario.seed)
+    mean = stored_solution(results, entry).get("true_mean")
+    label = "true mean"
+    if mean is None:
+        mean = np.nanmean(coordinates.values[0])
+        label = "initial mean"
+    axes.axhline(mean, color="0.35", linestyle=":", linewidth=points(2.5), label=label)
 
 
 def values_notes(results: RunData, shown: Mapping[str, FirstCoordinates]) -> list[str]:
@@ -97,7 +111,6 @@ def _draw_panel(axes: Axes, coordinates: FirstCoordinates, max_workers: int) -> 
 
     means = values.mean(axis=1)
     axes.plot(times_s, means, color="black", linestyle="--", linewidth=points(2.5), label="mean")
-    axes.axhline(means[0], color="0.35", linestyle=":", linewidth=points(2.5), label="initial mean")
     axes.ticklabel_format(axis="y", useOffset=False)  # a reader would overlook the offset
     if times_s[-1] > 0:
         axes.set_xlim(0, times_s[-1])

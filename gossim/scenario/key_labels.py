@@ -26,6 +26,7 @@ DESCRIBED = {
     r"network\.message_bytes": "message size [bytes]",
     r"network\.tcp_window_bytes": "TCP window [bytes]",
     r"problem\.data\.partition\.alpha": "Dirichlet alpha",
+    r"topology\.mixing": "mixing (neighbour's weight)",
     r"until\.time_s": "length of the run [s]",
     r"probe\.every_s": "time between probes [s]",
 }

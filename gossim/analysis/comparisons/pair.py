@@ -10,6 +10,7 @@ from typing import NamedTuple
 from ...base.formatting import format_score
 from ..measures.censored import median
 from ..measures.durations import are_unequal, needs_durations
+from ..measures.final_measures import is_accuracy
 from ..measures.throughput import THROUGHPUTS
 from .paired_tasks import PairedTasks
 from .significance import ROUNDING, Verdict, verdict
@@ -242,7 +243,7 @@ def _lead(
 
     values = [rows[measure].fillna(0) for rows in tasks.paired(loser, winner)]
     is_positive = all((each > 0).all() for each in values) and not {winner, loser} & {*tasks.converged(measure)}
-    if measure in THROUGHPUTS or (tasks.metric and is_positive):
+    if measure in THROUGHPUTS or (tasks.metric and is_positive and not is_accuracy(tasks.scenario, measure)):
         # The verdict is on the difference, as in the standings. An interval of the ratio that disagrees is omitted.
         higher, lower = values[:: tasks.sign(measure)]
         by_ratio = verdict(higher, lower, comparisons)

@@ -14,7 +14,7 @@ from ...scenario.scenario import Scenario
 from ..measures.averaging import AVERAGING_TIME, BIAS
 from ..measures.censored import median
 from ..measures.final_measures import final_measures
-from ..measures.optional_measures import OPTIONAL_MEASURES, with_optional
+from ..measures.optional_measures import is_optional, with_optional
 from ..measures.records import ArmDiagnostics, SweepData
 from ..measures.sharing import shared
 from ..measures.summary import TIME_TO_MODEL, TIME_TO_TARGET, TIMES
@@ -196,7 +196,7 @@ def table_by_metric(results: SweepData, metric: str | None) -> pd.DataFrame:
     diagnostics = (arm for point in results.diagnostics.values() for arm in point.values())
     if results.metric in table and any(results.metric in arm.optional for arm in diagnostics):
         table = table.drop(columns=results.metric)
-    if metric not in OPTIONAL_MEASURES:
+    if not is_optional(metric):
         return table
     arms = _arm_of_each_row(results, table.reset_index(drop=True))
     return with_optional(table, metric, [each.optional for _, each in arms])

@@ -66,10 +66,15 @@ def sign_of(scenario: Scenario, measure: str) -> int:
     return -1 if is_higher_better(scenario, measure) or measure in RATES else 1
 
 
+def is_accuracy(scenario: Scenario, measure: str) -> bool:
+    """Return whether a measure is a share of correct samples, whose differences are shown in percentage points."""
+    return measure.endswith("_accuracy") and measure not in scenario.custom_measures
+
+
 def has_better_side(scenario: Scenario, measure: str) -> bool:
     """Return whether a measure is a score, an error or a speed. Other measures are only higher or lower."""
     if scenario.target and measure == scenario.target.measure:
         return True
-    if measure in scenario.measured:
-        return bool(scenario.measured[measure].better)
+    if known := scenario._measure_behind(measure):
+        return bool(known.better)
     return measure in (*TO_TARGET, *RATES, "mean_error", BIAS, RECOVERY_TIME)

@@ -23,7 +23,7 @@ def is_higher_better(scenario: Scenario, measure: str) -> bool:
 
     If no arm has the measure, as in a timing-only run, the result is True only for `test_accuracy`.
     """
-    known = scenario.measured.get(measure)
+    known = scenario._measure_behind(measure)
     return known.better == "higher" if known else measure == "test_accuracy"
 
 

@@ -31,8 +31,7 @@ def own_columns(rows: Sequence[ArmResult]) -> Columns:
     if metric is None or metric in block.scenario.custom_measures:
         return {}
     if metric in (BIAS, "mean_error"):
-        cells = list(map(_agreed_cell, rows))
-        return {AGREED: cells} if set(cells) != {"–"} else {}
+        return agreed_range_column(rows)
     if metric in BY_WORKER:
         return _singled_out_columns(rows, *BY_WORKER[metric])
 
@@ -40,6 +39,12 @@ def own_columns(rows: Sequence[ArmResult]) -> Columns:
     if metric in block.scenario.measured and any(not math.isnan(row.block.own(row.name, metric)) for row in differing):
         return {OWN: [format_own_score(row, metric) for row in rows]}
     return {}
+
+
+def agreed_range_column(rows: Sequence[ArmResult]) -> Columns:
+    """Return the number on which the workers of each arm agree, or its range over the seeds."""
+    cells = list(map(_agreed_cell, rows))
+    return {AGREED: cells} if set(cells) != {"–"} else {}
 
 
 def is_in_table(row: ArmResult, worker: int, measure: str) -> bool:

@@ -12,7 +12,7 @@ from pydantic import BeforeValidator, Discriminator, Tag, model_validator
 
 from ...base.errors import RunError
 from ...base.validation.fields import Frozen, SomeProbability, named
-from ...base.validation.violations import broken_at
+from ...base.validation.violations import broken_at, rule_error
 from ...readers.matrices.entries import SparseMatrix
 from ...readers.matrices.mixing import fraction_or_nan
 from .given_weights import GivenWeights, WeightUse
@@ -27,10 +27,17 @@ if TYPE_CHECKING:
 CACHED_ROUNDS = 64
 """The number of rounds whose weights are cached. Workers are rarely more rounds apart than this."""
 
+
+def _rule_or_weight(value: Any) -> Any:
+    if isinstance(value, dict | list):
+        raise rule_error("must be the name of a rule, or the weight of each neighbour; a worker keeps the rest")
+    return fraction_or_nan(value) if isinstance(value, str) and "/" in value else value
+
+
 Mixing = Annotated[
     Annotated[str, named("mixing", UNDIRECTED_MIXING), Tag("a rule")] | Annotated[SomeProbability, Tag("a number")],
     Discriminator(lambda value: "a rule" if isinstance(value, str) else "a number"),
-    BeforeValidator(lambda value: fraction_or_nan(value) if isinstance(value, str) and "/" in value else value),
+    BeforeValidator(_rule_or_weight),
 ]
 
 
@@ -138,7 +145,7 @@ class GraphSettings(TopologySettings):
     """A topology based on a single graph.
 
     Attributes:
-        mixing: How the links are weighted. Give one weight for all links, or the name of a rule that computes the
+        mixing: How the links are weighted. Give the weight of each neighbour, or the name of a rule that computes the
             weights from the graph. The rules are `metropolis_hastings`, `lazy`, `uniform`, `push_sum`, `local_degree`,
             `max_degree` and `best_constant`. The manual's page on topologies gives their formulas.
     """

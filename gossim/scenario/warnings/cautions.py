@@ -7,6 +7,7 @@ from contextlib import suppress
 
 from ...algorithms._base import groups_of, standard_parameter
 from ...algorithms._compression import Compression
+from ...algorithms._rules import compressions
 from ...algorithms._starts import start_cautions
 from ...base.errors import InputError, RunError
 from ...base.validation.violations import Violation
@@ -28,6 +29,11 @@ def arm_cautions(arm: Arm) -> Iterator[Violation]:
     if arm.probe.suboptimality and arm.optimizer and any(part.weight_decay for part in arm.optimizer.by_group()):
         rule = "does not reach 0, because weight_decay is not part of the objective; use problem.l2 instead"
         yield Violation(("probe", "suboptimality"), True, rule)
+
+    has_one_number = arm.workers > 1 and arm.problem is not None and arm.problem.parameters() == 1
+    for compression in compressions(arm.algorithm) if has_one_number else ():
+        rule = "leaves a message of one number unchanged; give each worker a list of values"
+        yield Violation(("algorithm", "compression"), compression.name, rule)
 
     cautions = [*start_cautions(arm.algorithm, arm), *arm.algorithm.cautions(arm)]
     for caution in cautions:

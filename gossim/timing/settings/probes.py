@@ -8,7 +8,6 @@ from pydantic import (
     AfterValidator,
     BeforeValidator,
     ConfigDict,
-    Field,
     GetJsonSchemaHandler,
     model_serializer,
     model_validator,
@@ -36,6 +35,11 @@ from .probe_grid import ProbeGrid
 def _false_is_unset(value: bool | None) -> bool | None:
     """Give `false` the default's form, so that stating it does not make stored work a different run."""
     return value or None
+
+
+CHEAP_PARAMETERS = 50_000
+MAX_FINAL_MODELS = 1024
+"""Up to these numbers of parameters and workers, the last probe scores all local models."""
 
 
 class Until(Frozen):
@@ -118,8 +122,8 @@ class ProbeSettings(Frozen):
             the mean model.
         own_models_sample: With `own_models`, evaluate only this many workers. They are chosen at random, once per seed.
             By default, all workers are evaluated.
-        final_own_models: Whether the last probe also evaluates the local models of up to eight workers. This is skipped
-            if all workers have the same model.
+        final_own_models: Whether the last probe also evaluates the local models: all of up to 1,024 workers, if the
+            model has at most 50,000 parameters, and otherwise up to eight. Equal models are not evaluated again.
         pairwise: Whether to measure the distance between each pair of workers.
         modes: Whether to measure the workers' disagreement along each eigenvector of the mixing matrix. The matrix must
             be fixed and symmetric.
@@ -136,7 +140,7 @@ class ProbeSettings(Frozen):
 
     every_s: Lasting
     thin_after: Count | None = None
-    max_every_s: Lasting | None = Field(default=None, exclude_if=lambda value: value is None)  # stored only if set
+    max_every_s: Lasting | None = None
     train_samples: Count | None = None
     gradient_gap: bool = False
     suboptimality: bool = False
