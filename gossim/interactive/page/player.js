@@ -60,7 +60,7 @@ export class Player {
     if (!this.#replay?.trace.events.length) return
     this.isPlaying = false
     const count = Math.min(Math.max(0, this.position.count + direction), this.#replay.trace.events.length)
-    this.#move(this.#replay.positionAfter(count))
+    this.#move({...this.#replay.positionAfter(count), isStep: true})
     this.onRest()
   }
 

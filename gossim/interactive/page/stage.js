@@ -64,11 +64,19 @@ export class Stage {
     this.player.load(this.#race, cursor)
   }
 
-  /** The time at which a click takes effect: the cursor, rounded up. At either end of the run, it is the start. */
+  /** The time at which a click takes effect: the first round time from the cursor on that follows all shown events. */
   get clickTime() {
     const {position, end} = this.player
-    const perSecond = 10 ** Math.max(0, 1 - Math.floor(Math.log10(this.#replay.trace.step_s) + 0.1))
-    return position.time >= end ? 0 : Math.max(0, Math.ceil(position.time * perSecond - 1e-9) / perSecond)
+    if (position.time >= end) return 0
+    if (position.time === 0 && !position.isStep) return 0 // the run has not begun
+
+    const {step_s, events} = this.#replay.trace
+    const perSecond = 10 ** Math.max(0, 1 - Math.floor(Math.log10(step_s) + 0.1))
+    const atCursor = Math.ceil(position.time * perSecond - 1e-9)
+    // The simulator applies a click before the events of its instant, which would undo them.
+    const shownTime = events[position.count - 1]?.time_s ?? -Infinity
+    const afterShown = Math.floor(shownTime * perSecond + 1e-9) + 1
+    return Math.max(0, atCursor, afterShown) / perSecond
   }
 
   #show() {

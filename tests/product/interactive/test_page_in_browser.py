@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 from collections.abc import Iterator
 from contextlib import closing
@@ -313,7 +314,7 @@ def test_the_keyboard_slows_stops_and_restarts_a_worker_and_the_link_keeps_it(pa
     page.page.press("#link-4-5", "Enter")
     page.settle()
     fragment = page.page.url.split("#")[1]
-    assert fragment == "lesson=rounds&click=slow_1_2_4&click=stop_1_4_9&click=cut_4-5_12&t=12"
+    assert fragment == "lesson=rounds&click=slow_1_2.1_4.1&click=stop_1_4.1_9.1&click=cut_4-5_12.1&t=12.1"
     shown = page.page.text_content("#graph")
     page.open("lesson=sgd")
     page.open(fragment)
@@ -469,6 +470,52 @@ def test_a_cut_changes_nothing_before_its_click(browser: Any) -> None:
         opened.settle()
         assert "click=cut_0-1_20" in opened.page.url
         assert [values_at(time_s) for time_s in (2, 10, 20)] == before
+
+
+def stories_of_steps(opened: Page, steps: int) -> list[tuple[str, list[str]]]:
+    """Go back to before the first event. Then return the story and the workers' numbers after each step."""
+    opened.page.press("#cursor", "Home")
+    while "Click a worker" not in opened.text("#story"):
+        opened.page.keyboard.press(",")
+
+    stories = []
+    for _ in range(steps):
+        opened.page.keyboard.press(".")
+        numbers = opened.page.locator("#graph :is(.value, .weight)").all_text_contents()
+        stories.append((f"{opened.text('#clock')}: {opened.text('#story')}", numbers))
+    return stories
+
+
+@pytest.mark.parametrize("target", ["link", "worker"])
+def test_a_click_after_a_merge_keeps_every_event_up_to_the_cursor(browser: Any, target: str) -> None:
+    with closing(gossim.lab()) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.open("lesson=push_sum&question=5&arm=pull&latency=0.2")
+        opened.show_everything()
+        stories = stories_of_steps(opened, 30)
+        steps = max(number for number, (story, _) in enumerate(stories, 1) if "x ← " in story)
+        shown = stories_of_steps(opened, steps)
+        merge = re.search(r"Worker (\d) .*merges a message from (\d)", shown[-1][0])
+        assert merge
+        ends = "-".join(sorted(merge.groups()))
+
+        # A second click stops the worker.
+        for selector in [f"#link-{ends}"] if target == "link" else [f"#worker-{merge[1]}"] * 2:
+            opened.page.press(selector, "Enter")
+            opened.settle()
+        assert ("click=cut" if target == "link" else "click=stop") in opened.page.url
+        assert stories_of_steps(opened, steps) == shown
+
+
+def test_a_click_takes_effect_at_the_start_until_an_event_was_stepped_to(browser: Any) -> None:
+    with closing(gossim.lab()) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.open("lesson=rounds")
+        opened.show_everything()
+        opened.click("#worker-1")
+        assert "click=slow_1_0&" in opened.page.url
+        stories_of_steps(opened, 1)
+        assert opened.text("#clock") == "0.0 s"
+        opened.click("#worker-2")
+        assert "click=slow_2_0.1&" in opened.page.url
 
 
 def assert_address_shows_the_same(browser: Any, opened: Page) -> None:
