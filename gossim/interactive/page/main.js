@@ -246,8 +246,9 @@ function click(workers) {
   const isTheTask = !progress.isDone && !state.clicks.length && wanted[0]?.workers.join() === workers.join()
   if (isTheTask && progress.prediction !== null) return change({clicks: wanted}) // later, it would have little effect
   const time = stage.clickTime
-  const {isPlaying, position, end} = stage.player
-  change({clicks: afterClick(state.clicks, workers, time)}, position.time >= end ? fromStart() : {time, isPlaying})
+  const {isPlaying, end} = stage.player
+  if (time >= end) byId("over").hidden = false // until the cursor moves
+  else change({clicks: afterClick(state.clicks, workers, time)}, {time, isPlaying})
 }
 
 function runCode(code) {

@@ -66,8 +66,7 @@ export class Stage {
 
   /** The time at which a click takes effect: the first round time from the cursor on that follows all shown events. */
   get clickTime() {
-    const {position, end} = this.player
-    if (position.time >= end) return 0
+    const {position} = this.player
     if (position.time === 0 && !position.isStep) return 0 // the run has not begun
 
     const {step_s, events} = this.#replay.trace
@@ -80,6 +79,7 @@ export class Stage {
   }
 
   #show() {
+    byId("over").hidden = true
     if (this.#race) this.#race.show(this.player.position)
     else this.#showRun()
     this.onShow()

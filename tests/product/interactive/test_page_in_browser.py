@@ -253,6 +253,7 @@ def test_a_saved_lab_plays_from_its_file(browser: Any, tmp_path: Path) -> None:
         opened.click("#tab-rounds")
         opened.page.press("#cursor", "End")
         assert "target at 25 s" in opened.text("#measure .reading")
+        opened.page.press("#cursor", "Home")
         opened.click("#worker-1")
         assert "only the first run" in opened.text("#error")
 
@@ -516,6 +517,21 @@ def test_a_click_takes_effect_at_the_start_until_an_event_was_stepped_to(browser
         assert opened.text("#clock") == "0.0 s"
         opened.click("#worker-2")
         assert "click=slow_2_0.1&" in opened.page.url
+
+
+def test_a_click_after_the_end_keeps_the_earlier_ones_and_says_why(browser: Any) -> None:
+    with closing(gossim.lab()) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.open("lesson=push_sum&click=stop_1_10")
+        opened.page.press("#cursor", "End")
+        address = opened.page.url
+        for selector in ("#worker-1", "#link-0-1"):
+            opened.page.press(selector, "Enter")
+            opened.settle()
+            assert opened.page.url == address
+            assert opened.page.get_by_text("The run is over").is_visible()
+        assert opened.page.text_content("#worker-1 .badge") == "1: stopped"
+        opened.page.press("#cursor", "Home")
+        assert opened.page.is_hidden("#over")
 
 
 def assert_address_shows_the_same(browser: Any, opened: Page) -> None:
