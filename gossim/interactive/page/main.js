@@ -96,7 +96,7 @@ function run(cursor, problems = []) {
   progress.isShowable = false
   canContinue = false
   isExtended = Boolean(cursor.isExtended)
-  writeLink(state, cursor, isExtended)
+  updateLink(cursor)
   parts.reveal(state, startOf(lesson, state.question))
   showPanels()
   const path = isExtended ? "more" : "run"
@@ -112,8 +112,8 @@ function more() {
   run({...stage.player.cursor, isPlaying: false, isExtended: true})
 }
 
-function updateLink() {
-  writeLink(state, stage.player.cursor, isExtended)
+function updateLink(cursor = stage.player.cursor) {
+  writeLink(state, cursor, isExtended, parts.isSwitchedOn)
 }
 
 /** The cursor with which a longer trace replaces its preview. */
@@ -189,6 +189,7 @@ function showPanels() {
 
 function onSwitch() {
   if (!parts.showsEverything) stage.charts.restoreView()
+  updateLink()
   showPanels()
 }
 
@@ -261,7 +262,8 @@ function useBuiltIn() {
 }
 
 function openLink() {
-  const {state: linked, cursor, problems} = readLink(lessons)
+  const {state: linked, cursor, showsEverything, problems} = readLink(lessons)
+  parts.isSwitchedOn = showsEverything
   approvedCode = null
   enter(linked, cursor ?? fromStart(), problems)
 }

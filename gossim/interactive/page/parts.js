@@ -22,8 +22,16 @@ export class Parts {
     byId("everything").addEventListener("change", onSwitch)
   }
 
+  get isSwitchedOn() {
+    return byId("everything").checked
+  }
+
+  set isSwitchedOn(isOn) {
+    byId("everything").checked = isOn
+  }
+
   get showsEverything() {
-    return !this.#isGuided || byId("everything").checked
+    return !this.#isGuided || this.isSwitchedOn
   }
 
   /** Start with the parts of a question. The user's own scenario has all parts. */

@@ -2,7 +2,7 @@
 
 import {isEmbedded} from "./host.js"
 
-const OWN_KEYS = ["lesson", "question", "arm", "seed", "click", "code", "t"]
+const OWN_KEYS = ["lesson", "question", "arm", "seed", "click", "code", "t", "everything"]
 
 const CLICK = /^(slow|stop|cut)_(\d+(?:-\d+)?)_([\d.]+)(?:_([\d.]+))?$/
 
@@ -23,7 +23,10 @@ export const requestOf = ({lesson, arm, seed, values, clicks}) => ({lesson, arm,
 /** A text that is the same for two states if one's run is the beginning of the other's. */
 export const identityOf = state => JSON.stringify({...state, values: {...state.values, duration: undefined}})
 
-/** Read a state, and a cursor or null, from the URL. What it leaves out is as at the start of its question. */
+/**
+ * Read a state, a cursor or null, and the switch "Show everything" from the URL. What it leaves out is as at the start
+ * of its question.
+ */
 export function readLink(lessons) {
   const link = new URLSearchParams(location.hash.slice(1))
   const lesson = lessons.find(each => each.name === link.get("lesson")) ?? lessons[0]
@@ -44,11 +47,11 @@ export function readLink(lessons) {
     clicks: clicks.filter(Boolean),
     code: link.get("code"),
   }
-  return {state, cursor: parseCursor(link.get("t")), problems}
+  return {state, cursor: parseCursor(link.get("t")), showsEverything: link.get("everything") === "1", problems}
 }
 
 /** Write a state to the URL. It has the cursor only while the run is paused. */
-export function writeLink(state, {time, count, isPlaying}, isExtended) {
+export function writeLink(state, {time, count, isPlaying}, isExtended, showsEverything) {
   if (isEmbedded) return
   const link = new URLSearchParams({lesson: state.lesson})
   if (state.question) link.set("question", state.question + 1)
@@ -60,6 +63,7 @@ export function writeLink(state, {time, count, isPlaying}, isExtended) {
   }
   const moment = count === undefined ? time : `${time}_${count}`
   if (!isPlaying) link.set("t", isExtended ? `${moment}_more` : moment)
+  if (showsEverything) link.set("everything", 1)
   if (state.code !== null) link.set("code", state.code)
   history.replaceState(null, "", `#${link}`)
 }

@@ -550,6 +550,18 @@ def test_the_address_keeps_a_step_and_a_skip(browser: Any, buttons: list[str]) -
         assert_address_shows_the_same(browser, opened)
 
 
+def test_the_address_keeps_the_switch(browser: Any) -> None:
+    with closing(gossim.lab()) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.open("lesson=rounds")
+        for shows in (True, False):
+            opened.show_everything(shows)
+            with closing(Page(browser, lab.url)) as other:
+                other.open(opened.page.url.split("#")[1])
+                assert other.page.is_checked("#everything") == shows
+                assert other.visible_controls() == opened.visible_controls()
+                assert other.page.is_hidden("#error")
+
+
 def test_the_address_keeps_the_end_of_a_run_that_has_played(browser: Any) -> None:
     with closing(gossim.lab()) as lab, closing(Page(browser, lab.url)) as opened:
         opened.open("lesson=pair&t=2.9")
