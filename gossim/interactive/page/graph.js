@@ -5,6 +5,7 @@ import {rebuild, set, setText, svg} from "./dom.js"
 import {fixed, number, vector} from "./format.js"
 
 const RING = 164
+const LABEL_REACH = 207 // a label that is centred further out leaves the viewBox of #graph
 const LARGEST_DISC = 33
 const DISC_OF_A_PAIR = 62
 const MOST_DOTS = 600
@@ -112,8 +113,13 @@ export class Graph {
     const [halo, disc, , , , badge, index] = element.children
     set(disc, {r: r.toFixed(1)})
     set(halo, {r: (outer + Math.min(5, this.radius / 4)).toFixed(1)})
-    set(badge, {transform: `translate(${this.isPlain ? x / 3 : 0} ${((y > 1 ? 1 : -1) * (outer + 8 * scale)).toFixed(1)}) scale(${scale})`})
-    set(index, {x: (outward.x * (outer + 14)).toFixed(1), y: (outward.y * (outer + 14)).toFixed(1)})
+
+    // A heavy disc would push its labels onto the texts above and below the graph.
+    const reach = this.isPlain ? Infinity : LABEL_REACH
+    const inView = offset => Math.min(reach - y, Math.max(-reach - y, offset)).toFixed(1)
+    const badgeY = inView((y > 1 ? 1 : -1) * (outer + 8 * scale))
+    set(badge, {transform: `translate(${this.isPlain ? x / 3 : 0} ${badgeY}) scale(${scale})`})
+    set(index, {x: (outward.x * (outer + 14)).toFixed(1), y: inView(outward.y * (outer + 14))})
     return r
   }
 

@@ -586,3 +586,25 @@ def test_the_workers_and_the_player_fit_the_first_screen_of_a_phone(browser: Any
         for part in ("#cluster", "#play", "#cursor"):
             sync_api.expect(opened.page.locator(part)).to_be_in_viewport(ratio=1)
         assert opened.page.locator("#tab-pair").bounding_box()["width"] >= 44
+
+
+def test_the_labels_of_heavy_workers_cover_no_text_around_the_graph(browser: Any) -> None:
+    labels_outside = """graph => {
+        const {top, bottom} = graph.getBoundingClientRect()
+        const cursor = document.getElementById("cursor")
+        const outside = new Set()
+        for (let step = 0; step <= 100; step++) {
+            cursor.value = cursor.max * step / 100
+            cursor.dispatchEvent(new Event("input"))
+            for (const label of graph.querySelectorAll(".badge, .index")) {
+                const box = label.getBoundingClientRect()
+                if (box.height && (box.top < top || box.bottom > bottom)) outside.add(label.textContent)
+            }
+        }
+        return [...outside]
+    }"""
+    data = gossim.load("straggler").written() | {"until": {"time_s": 3}}
+    with closing(gossim.lab(data)) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.open("click=slow_0_0")
+        assert "9,610 parameters" in opened.text("#projection")
+        assert opened.page.locator("#graph").evaluate(labels_outside) == []
