@@ -20,8 +20,10 @@ def declared_weight_use(algorithm: Declarations) -> WeightUse | None:
     return algorithm.uses_weights if sum("uses_weights" in vars(base) for base in type(algorithm).__mro__) > 1 else None
 
 
-def round_rules(options: Options, algorithm: Declarations, settings: Settings) -> Iterator[Objection]:
-    """The rules of waiting for the neighbours' messages."""
+def round_rules(
+    options: Options, algorithm: Declarations, settings: Settings, keeps_mean: bool = False
+) -> Iterator[Objection]:
+    """The rules of waiting for the neighbours' messages. With `keeps_mean`, the lost ones do not change the mean."""
     if settings.workers == 1:
         return
     if options["timeout_s"] is None and options.get("skip_after_s") is None:
@@ -34,13 +36,13 @@ def round_rules(options: Options, algorithm: Declarations, settings: Settings) -
         if settings.faults and not algorithm.all_up:
             rule = "must have a timeout_s if workers can fail: a neighbour's message may never arrive"
             yield from unless_detected(settings, rule)
-    yield from (Objection(text, "warn") for text in _round_cautions(algorithm, settings))
+    yield from (Objection(text, "warn") for text in _round_cautions(algorithm, settings, keeps_mean))
 
 
-def _round_cautions(algorithm: Declarations, settings: Settings) -> list[str]:
+def _round_cautions(algorithm: Declarations, settings: Settings, keeps_mean: bool) -> list[str]:
     """Return what goes wrong if rounds continue without a message."""
     cautions = []
-    if settings.loses_messages:
+    if settings.loses_messages and not keeps_mean:
         effect = "rounds go on after a lost message, so averaging no longer preserves the mean"
         if algorithm.weighted:
             effect += ", and the lost weight makes the steps η/w grow without bound"
@@ -53,8 +55,26 @@ def _round_cautions(algorithm: Declarations, settings: Settings) -> list[str]:
     return cautions
 
 
+def _cuts_keep_mean(options: Options, algorithm: Declarations, settings: Settings) -> bool:
+    """Return whether `w.gossip` loses messages only in both directions of a link, whose ends keep equal weights.
+
+    A cut must last for the whole run. At its start or its end, a round can lose the message of only one direction.
+    """
+    if settings.network is None or not settings.loses_messages or settings.loses_at_random:
+        return False
+    if any(cut.from_s > 0 or cut.until_s < settings.end_s for cut in settings.network.partitions):
+        return False
+    if algorithm.weighted or options["weights"] is not None:
+        return False
+
+    topology = settings.topology
+    if topology.unfit_to_average(undirected=True):
+        return False
+    return topology.unfit_weights(settings.workers, "average", undirected=True) is None
+
+
 def gossip_rules(options: Options, algorithm: Declarations, settings: Settings) -> Iterator[Objection]:
-    yield from round_rules(options, algorithm, settings)
+    yield from round_rules(options, algorithm, settings, _cuts_keep_mean(options, algorithm, settings))
     aggregate = options["aggregate"]
     if options["weights"] is not None or settings.workers == 1:
         return

@@ -18,7 +18,7 @@ from gossim.interactive.lessons import Lesson
 from gossim.interactive.request import Request
 from gossim.problems.threads import threads_for_torch
 from support.commands import ROOT
-from support.playground import LESSONS, STARTERS, alpha_sums, asked, assert_same_as_run, states, traced
+from support.playground import LESSONS, STARTERS, alpha_sums, asked, assert_same_as_run, question, states, traced
 
 pytestmark = pytest.mark.system
 
@@ -263,3 +263,11 @@ def test_an_exported_run_names_its_cut_links(links: list[list[int]], clause: str
     result = asked("rounds", values=SHORT, clicks=[{"kind": "cut", "workers": link, "from_s": 5} for link in links])
     screen = str(gossim.run(yaml12.read(result["scenario"]), quiet=True))
     assert clause in " ".join(screen.split())
+
+
+def test_the_export_of_a_lasting_cut_keeps_the_mean_and_has_no_warning_about_it() -> None:
+    task = question("rounds", 4)
+    answer = asked("rounds", values=task["start"]["values"], clicks=task["change"]["clicks"])
+    results = gossim.run(yaml12.read(answer["scenario"]), quiet=True)
+    assert results.scenario.warnings == []
+    assert results.values()[-1].mean() == pytest.approx(35, abs=1e-9)

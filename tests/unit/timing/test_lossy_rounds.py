@@ -145,6 +145,29 @@ def test_a_warning_says_that_the_mean_changes():
     assert any("no longer preserves the mean" in str(warning) for warning in data.warnings)
 
 
+@pytest.mark.parametrize(
+    ("topology", "interval", "loss", "keeps_mean"),
+    [
+        ("ring", (0, 21), None, True),
+        ("star", (0, 21), None, True),
+        ("ring", (0, 21), 0.3, False),
+        ("ring", (1.5, 21), None, False),
+        ("ring", (0, 1.5), None, False),
+        ("static_exponential", (0, 21), None, False),
+    ],
+)
+def test_a_cut_link_gets_that_warning_only_if_the_mean_can_change(topology, interval, loss, keeps_mean):
+    cut = {"groups": [[0], [1]], "from_s": interval[0], "until_s": interval[1]}
+    data = scenario(
+        workers=5,
+        topology=topology,
+        algorithm={"name": "dpsgd", "timeout_s": 1},
+        network={**LOSSY, "loss": loss, "partitions": [cut]},
+        until={"time_s": 20},
+    )
+    assert any("no longer preserves the mean" in warning for warning in data.warnings) != keeps_mean
+
+
 def test_push_sum_goes_on_after_nearly_all_weight_is_lost():
     """A third of the weight is left after each round, which would underflow within 700 rounds."""
     network = {**IN_STEP["network"], "loss": 1.0}
