@@ -224,3 +224,11 @@ def test_the_numbers_and_the_paused_marker_follow_a_zoom(opened: Opened) -> None
     page.wait_for_timeout(200)
     assert chart.locator(".ytick").all_text_contents() == numbers
     assert not opened.wrong
+
+
+def test_keys_in_sentences_are_shown_as_code(browser: Browser, tmp_path: Path) -> None:
+    small_run(network={"latency_s": 5, "bandwidth_bytes_per_s": None}).report(tmp_path / "report.html")
+    opened = Opened(browser, tmp_path / "report.html")
+    assert "until" in opened.page.locator("main code").all_inner_texts()
+    assert "`" not in opened.page.inner_text("main")
+    opened.context.close()

@@ -20,7 +20,7 @@ from gossim.report import animation as animations
 from gossim.report import animation_page
 from gossim.report.animation import node_layout
 from gossim.report.curves import tick_marks
-from gossim.report.page import page
+from gossim.report.page import page, with_code
 from support.algorithms import OWN_PUSH
 from support.commands import gossim_command
 from support.reports import EVIL, data_of, small_run, weight_at
@@ -40,7 +40,7 @@ def text(results: Results) -> str:
 
 
 def test_answer_table_and_scenario_are_in_the_page(results: Results, text: str) -> None:
-    assert text.index(answer_html(results, details=True)) < text.index("Final results")
+    assert text.index(with_code(answer_html(results, details=True))) < text.index("Final results")
     assert re.search(r"Final results</h2>\s*<details><summary>[^<]*means", text)
     for steps in results.summary()["gradient_steps"]:
         assert f"<td>{steps:,.0f}" in text
@@ -63,6 +63,11 @@ def test_pages_have_file_names_instead_of_absolute_paths(tmp_path: Path) -> None
         for text in (page(shown), animation_page(shown)):
             assert tmp_path.parent.name not in text
             assert "private data" not in text
+
+
+def test_code_spans_end_at_tags_but_not_at_line_breaks() -> None:
+    assert with_code("<p>`gossim<br>tune` or `a`</p>") == "<p><code>gossim<br>tune</code> or <code>a</code></p>"
+    assert with_code("<td>a`</td><td>b`</td>") == "<td>a`</td><td>b`</td>"
 
 
 def test_names_are_escaped(text: str) -> None:
