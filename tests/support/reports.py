@@ -5,11 +5,12 @@ from __future__ import annotations
 import json
 import re
 from bisect import bisect_right
+from pathlib import Path
 from typing import Any
 
 import gossim
 from gossim.report.curves import charts
-from gossim.results import Results
+from gossim.results import Results, SweepResults
 from support.scenarios import BASE
 
 EVIL = "<script>alert(1)</script> & <b>"
@@ -25,6 +26,13 @@ def small_run(**sections: Any) -> Results:
     }
     data = {**BASE, "title": f"One & {EVIL}", "until": {"time_s": 2.0}, "repeats": 2, "arms": arms, **sections}
     return gossim.run(gossim.Scenario.parse(data))
+
+
+def small_sweep(out: Path) -> SweepResults:
+    """Write a sweep of two arms over two numbers of workers, without figures."""
+    arms = {"gossip": {"algorithm": "dpsgd"}, EVIL: {"algorithm": "allreduce"}}
+    data = {**BASE, "title": f"One & {EVIL}", "until": {"time_s": 0.5}, "arms": arms}
+    return gossim.sweep(data | {"sweep": {"workers": [2, 4]}}, out=out, jobs=1, figures=False)
 
 
 def data_of(page: str) -> dict[str, Any]:

@@ -13,7 +13,8 @@ from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Page, sync_playwright
 
 from support.browser import CHROMIUM
-from support.reports import EVIL, small_run
+from support.commands import gossim_command
+from support.reports import EVIL, small_run, small_sweep
 from support.speed import LONGEST_S
 
 pytestmark = [pytest.mark.system, pytest.mark.skipif(CHROMIUM is None, reason="Chromium is not installed")]
@@ -232,3 +233,21 @@ def test_keys_in_sentences_are_shown_as_code(browser: Browser, tmp_path: Path) -
     assert "until" in opened.page.locator("main code").all_inner_texts()
     assert "`" not in opened.page.inner_text("main")
     opened.context.close()
+
+
+def test_the_report_of_a_sweep_has_its_answer_and_figures(browser: Browser, tmp_path: Path) -> None:
+    results = small_sweep(tmp_path)
+    done = gossim_command("report", tmp_path)
+    assert (done.returncode, done.stdout) == (0, f"{tmp_path / 'report.html'}\n"), done.stderr
+
+    with browser.new_context(offline=True) as context:
+        page = context.new_page()
+        page.set_content(results._repr_html_())
+        headline = page.inner_text("p >> nth=0").replace("`", "")
+        page.goto((tmp_path / "report.html").as_uri())
+        assert page.inner_text("h1") == f"One & {EVIL}"
+        assert headline in page.inner_text("main")
+        widths = page.locator("img").evaluate_all("images => images.map(image => image.naturalWidth)")
+        assert len(widths) == len(results.plot()) > 0
+        assert all(widths)
+        assert Axe().run(page).response["violations"] == []

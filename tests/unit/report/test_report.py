@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import html
 import re
+import shutil
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -23,7 +24,7 @@ from gossim.report.curves import tick_marks
 from gossim.report.page import page, with_code
 from support.algorithms import OWN_PUSH
 from support.commands import gossim_command
-from support.reports import EVIL, data_of, small_run, weight_at
+from support.reports import EVIL, data_of, small_run, small_sweep, weight_at
 from support.scenarios import BASE, only_arm
 
 pytestmark = pytest.mark.system
@@ -232,3 +233,39 @@ def test_report_does_not_import_a_custom_algorithm(folder: Path) -> None:
     done = gossim_command("report", "run", cwd=folder)
     assert done.returncode == 0, done.stderr
     assert "theirs" not in sys.modules
+
+
+def heading_of_report(directory: Path) -> str:
+    done = gossim_command("report", directory)
+    assert done.returncode == 0, done.stderr
+    (heading,) = re.findall("<h1>(.*?)</h1>", (directory / "report.html").read_text(encoding="utf-8"))
+    return html.unescape(heading)
+
+
+def test_the_heading_of_a_point_names_its_values(tmp_path: Path) -> None:
+    for point in small_sweep(tmp_path).sweep.points:
+        heading = heading_of_report(tmp_path / "points" / point.name)
+        assert heading == f"One & {EVIL}: workers={point.values['workers']}"
+
+
+def test_the_report_of_an_unfinished_sweep_names_the_missing_points(tmp_path: Path) -> None:
+    first, second = small_sweep(tmp_path / "sweep").sweep.points
+    shutil.rmtree(tmp_path / "sweep" / "points" / second.name)
+    done = gossim_command("report", "sweep", "--out", "page.html", cwd=tmp_path)
+    assert done.returncode == 0, done.stderr
+    assert "not complete: workers=4." in (tmp_path / "page.html").read_text(encoding="utf-8")
+
+    shutil.rmtree(tmp_path / "sweep" / "points" / first.name)
+    done = gossim_command("report", "sweep", cwd=tmp_path)
+    assert done.returncode == 2
+    assert "no point of this sweep has results" in done.stderr
+
+
+def test_a_tuned_sweep_and_its_points_have_reports(tmp_path: Path) -> None:
+    data = {**BASE, "title": "Tuned", "until": {"time_s": 0.5}, "sweep": {"workers": [2, 4]}}
+    tuned = gossim.tune(data, {"optimizer.learning_rate": [0.01, 0.1]}, out=tmp_path, jobs=1)
+    assert heading_of_report(tmp_path).startswith("Tuned")
+    text = (tmp_path / "report.html").read_text(encoding="utf-8")
+    assert html.escape(tuned.result_table(tuned.view).text()) in text
+    assert "<img" in text
+    assert heading_of_report(tuned.points[1].path).endswith(": workers=4")
