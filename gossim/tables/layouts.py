@@ -109,7 +109,7 @@ RUN = Layout(
 
 SWEEP = Layout(
     markers=("sweep.yaml",),
-    moved=("sweep.parquet", "tasks.json", "probes.json", "analysed", "figures", "points"),
+    moved=("sweep.parquet", "tasks.json", "probes.json", "analysed", "figures", "report.html", "points"),
     copied=("sweep.yaml",),
     headers=("points/*/manifest.json",),
     is_finished=_has_all_points,
@@ -117,7 +117,7 @@ SWEEP = Layout(
 
 TUNED_SWEEP = Layout(
     markers=("tuned_sweep.yaml",),
-    moved=("sweep.parquet", "figures", "points"),
+    moved=("sweep.parquet", "figures", "report.html", "points"),
     copied=(),
     headers=("points/*/run/manifest.json", f"points/*/{TRIALS}/*/*.json"),
     is_finished=_has_content("sweep.parquet"),
