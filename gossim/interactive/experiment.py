@@ -175,8 +175,8 @@ def _longest_round_trip_s(arm: Arm, seed: int) -> float:
     one_way_s = 0.0
     for link in permutations(range(arm.nodes), 2):
         transfer_s = network.links.takes_s(*link, arm.workers * size_bytes)
-        one_way_s = max(one_way_s, network.latency_s(*link) + transfer_s)
-    return 2 * (one_way_s + network.settings.message_overhead_s)
+        one_way_s = max(one_way_s, network.message_delay_s(*link) + transfer_s)
+    return 2 * one_way_s
 
 
 def _expose_collective(data: ScenarioDict, arm: Arm) -> list[str]:

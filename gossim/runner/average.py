@@ -116,7 +116,7 @@ def average(
     results = _run(scenario) if states_latency else _run_in_rounds(scenario)
 
     (arm,) = scenario.arms.values()
-    has_delays = arm.network and (arm.network.latency_s or arm.network.jitter_s or arm.network.is_rate_limited)
+    has_delays = arm.network is not None and arm.network.has_delays
     results.manifest["counts_rounds"] = not (has_delays or "compute" in sections)
     log_diagnosis(results)
     return results

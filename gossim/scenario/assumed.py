@@ -13,6 +13,7 @@ from ..algorithms import ALGORITHMS
 from ..base.process.console import DEFAULTS
 from ..base.validation.describe import ASSUMED_DEFAULTS
 from ..base.validation.violations import Violation, truncated_yaml
+from ..cluster.network.section import DELAY_KEYS
 from ..problems import MODELS
 from .defaults import NO_CLUSTER, is_stated, is_timing_only, omits_cluster
 from .overrides import ScenarioDict, get_path
@@ -141,8 +142,8 @@ def lacks_step_time(written: Mapping[str, Any], assumed: Mapping[str, ScenarioDi
 
 def inherited_from_no_cluster(given: Mapping[str, Any], arm: Mapping[str, Any]) -> list[str]:
     """Return the keys that a valid arm with its own delays gets from `NO_CLUSTER`, which is meant to have none."""
-    delays = (LATENCY, BANDWIDTH, "network.jitter_s", "network.message_overhead_s", "network.places")
-    if not (omits_cluster(given) and any(get_path(arm, key) for key in delays)):
+    states_delays = any(get_path(arm, f"network.{key}") for key in DELAY_KEYS)
+    if not (omits_cluster(given) and states_delays):
         return []
     return [key for key in (STEP_TIME, LATENCY, BANDWIDTH) if not is_stated(arm, key)]
 

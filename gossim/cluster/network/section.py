@@ -31,6 +31,10 @@ from .places import ByPlace, Places
 SHARINGS = ("none", "fifo", "fair")
 """The modes in which concurrent transfers share a worker's links; see `gossim.timing.network.link_sharing`."""
 
+ADDED_DELAYS = ("latency_s", "jitter_s", "message_overhead_s", "after_idle_s")
+DELAY_KEYS = (*ADDED_DELAYS, "bandwidth_bytes_per_s", "tcp_window_bytes", "places")
+"""The keys that make a message take time: those that add a delay, and those that limit its rate."""
+
 
 class NetworkSettings(Frozen):
     """The network between the workers.
@@ -127,6 +131,18 @@ class NetworkSettings(Frozen):
     def window(self, seed: int) -> Window | None:
         """Return the TCP window with the latencies of this seed, or None if no window is set."""
         return None if self.tcp_window_bytes is None else Window(self.tcp_window_bytes, self.latency_s, seed)
+
+    def message_delay_s(self, latency_s: float) -> float:
+        """Return the delay of every message that carries a vector, on a link with this latency.
+
+        The time of its bytes, its jitter and a slow start come on top, because they differ between messages.
+        """
+        return latency_s + self.message_overhead_s
+
+    @property
+    def has_delays(self) -> bool:
+        """Whether a message can take any time to cross a link."""
+        return self.is_rate_limited or any(getattr(self, key) for key in ADDED_DELAYS)
 
     @property
     def is_rate_limited(self) -> bool:

@@ -98,7 +98,7 @@ def link(arm: Arm) -> Link:
     network = arm.network
     assert network is not None
     bandwidth = network.bandwidth_bytes_per_s
-    latency_s = float(network.latency_s) + network.message_overhead_s  # type: ignore[arg-type]
+    latency_s = network.message_delay_s(float(network.latency_s))  # type: ignore[arg-type]
     s_per_byte = 1 / (float(bandwidth) * network.efficiency) if bandwidth else 0.0  # type: ignore[arg-type]
     return Link(latency_s, s_per_byte, 0.0)
 

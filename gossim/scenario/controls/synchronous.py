@@ -247,7 +247,7 @@ def _message_times_s(arm: Arm, center: int, others: list[int], seed: int) -> np.
     size_bytes = message_bytes(arm)
 
     def one_way_s(sender: int, receiver: int) -> float:
-        return network.latency_s(sender, receiver) + network.links.takes_s(sender, receiver, size_bytes)
+        return network.message_delay_s(sender, receiver) + network.links.takes_s(sender, receiver, size_bytes)
 
     return np.array([one_way_s(center, other) + one_way_s(other, center) for other in others])
 

@@ -15,6 +15,7 @@ from ...cluster.compute.replay import Replay
 from ...cluster.compute.stragglers import Straggler
 from ...cluster.compute.work_time import WorkTime
 from ...cluster.durations import Distribution
+from ...cluster.network.section import NetworkSettings
 from ...cluster.times_of import Kind
 from ...cluster.topology.base import GraphSettings
 from ...cluster.topology.matchings import Matchings
@@ -157,12 +158,12 @@ def _collective_messages(arm: Arm, steps: float, size_bytes: int) -> float:
     if arm.network is None or arm.workers == 1:
         return 0
     rounds = steps / arm.workers / arm.steps_per_round
-    latency_s = arm.network.latency_s if isinstance(arm.network.latency_s, float) else 0.0
+    link = Link(_known_delay_s(arm.network), 0.0, 0.0)
     messages = 0.0
     for group in groups_of(arm.algorithm, arm):
         if group.collective.sends:
             members = min(arm.workers, group.size or len(group.members or ()) or arm.workers)
-            each = group.collective.cost(members, size_bytes, Link(latency_s, 0.0, 0.0))
+            each = group.collective.cost(members, size_bytes, link)
             in_time = arm.until.time_s / each.seconds if arm.until.time_s and each.seconds else math.inf
             messages = max(messages, min(rounds, in_time) * each.messages * arm.workers / members)
     return messages
@@ -207,10 +208,15 @@ def _waiting_s(arm: Arm, size_bytes: float) -> float:
     """Return the time of one message per gossip round if workers wait for their peers, and otherwise 0."""
     if arm.network is None or arm.workers == 1 or not waits_for_others(arm.algorithm, arm):
         return 0.0
-    latency_s = arm.network.latency_s
     bytes_per_s = arm.network.bandwidth_bytes_per_s
     sending_s = size_bytes / bytes_per_s if isinstance(bytes_per_s, float) else 0.0
-    return arm.gossip_rounds * (sending_s + (latency_s if isinstance(latency_s, float) else 0.0))
+    return arm.gossip_rounds * (sending_s + _known_delay_s(arm.network))
+
+
+def _known_delay_s(network: NetworkSettings) -> float:
+    """Return the delay of a message. A latency that differs between links or over time counts as 0."""
+    latency_s = network.latency_s if isinstance(network.latency_s, float) else 0.0
+    return network.message_delay_s(latency_s)
 
 
 def mean_gradient_s(arm: Arm, end_s: float) -> float:

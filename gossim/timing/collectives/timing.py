@@ -217,13 +217,12 @@ class CollectiveRun:
         size_bytes = vectors * self.context.message_bytes
         network.count(len(joining), size_bytes * len(joining), [(donor, worker, size_bytes) for worker in joining])
         self._state_bytes = size_bytes * len(joining)
-        overhead_s = network.settings.message_overhead_s
 
         def takes_s() -> float:
             sending_s = 0.0
             for worker in joining:
                 sending_s += network.links.takes_s(donor, worker, size_bytes, after_s=sending_s)
-            return sending_s + max((network.latency_s(donor, worker) + overhead_s for worker in joining), default=0.0)
+            return sending_s + max((network.message_delay_s(donor, worker) for worker in joining), default=0.0)
 
         return takes_s
 
@@ -290,17 +289,13 @@ class CollectiveRun:
         bandwidths = [network.links.bandwidth(sender, receiver) for sender, receiver in hops]
         slowest = min(*bandwidths, *region_rates, *window_rates)
 
-        round_s = latency_s + network.settings.message_overhead_s
+        round_s = network.settings.message_delay_s(latency_s)
         return Link(round_s, at_once / slowest, self.reduction_s_per_byte)
 
     def _over_links_s(self, members: Sequence[int], size_bytes: int) -> float | None:
         """Return the time of the collective's messages on the links that they use, or None if they are unknown."""
         network = self.context.network
-
-        def latency_s(sender: int, receiver: int) -> float:
-            return network.latency_s(sender, receiver) + network.settings.message_overhead_s
-
-        links = Links(latency_s, network.links, self.reduction_s_per_byte)
+        links = Links(network.message_delay_s, network.links, self.reduction_s_per_byte)
         count = len(members)
         if type(self.collective) is Direct:  # avoids listing p² messages
             group = latency_groups(network.settings.latency_s)

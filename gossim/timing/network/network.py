@@ -120,6 +120,10 @@ class Network:
             seconds = self._latency_s[link] = latency_s(self.settings.latency_s, sender, receiver, self.seed)
         return seconds
 
+    def message_delay_s(self, sender: int, receiver: int) -> float:
+        """Return the `NetworkSettings.message_delay_s` of the link from `sender` to `receiver`, now."""
+        return self.settings.message_delay_s(self.latency_s(sender, receiver))
+
     @property
     def is_idle(self) -> bool:
         """Whether no message or request is on its way."""
@@ -326,7 +330,7 @@ class Network:
                 self._jitter_s[link] = self.settings.jitter_s.draws(self.seed, Purpose.JITTER, *link)
             latency_s += next(self._jitter_s[link])
         if transfer.size_bytes:
-            latency_s += self.settings.message_overhead_s
+            latency_s = self.settings.message_delay_s(latency_s)
             if self.idle is not None:
                 latency_s += self.idle.startup_delay_s(transfer)
 

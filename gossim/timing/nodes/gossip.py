@@ -223,8 +223,8 @@ class Gossiping(WithGradients):
         others = (self.peers.workers[sender] for sender in reachable)
         if self._averaged_at == clock.now and not any(other.takes_part and not other.finished for other in others):
             network = self.context.network
-            latency_s = max(network.latency_s(sender, self.index) for sender in senders if sender != self.index)
-            yield clock.wait(latency_s + size_bytes / network.rates(self.index).down)
+            delay_s = max(network.message_delay_s(sender, self.index) for sender in senders if sender != self.index)
+            yield clock.wait(delay_s + size_bytes / network.rates(self.index).down)
         self._averaged_at = clock.now
 
     def _tell_values(

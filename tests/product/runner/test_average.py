@@ -237,3 +237,11 @@ def test_the_first_probe_shows_the_start(algorithm):
     values = gossim.average(x0, "complete", 2, algorithm).values()[:, :, 0]
     assert (values[0] == x0).all()
     assert values[1].var() < 0.8 * x0.var()
+
+
+@pytest.mark.parametrize(
+    ("network", "label"),
+    [({"loss": 0.0}, "rounds"), ({"message_overhead_s": 2.5}, "time [s]"), ({"after_idle_s": 2.5}, "time [s]")],
+)
+def test_seconds_count_as_rounds_only_if_messages_take_no_time(network, label):
+    assert gossim.average(X0, rounds=8, network=network).time_label.endswith(label)
