@@ -26,6 +26,11 @@ LINUX_WINDOW_BYTES = 4 * MIB
 RESNET_50_BYTES = 4 * 25_557_032
 SGP_COMPUTE_S = (0.1, 0.2, 0.3)
 """Assumed times of a gradient, because the source states none."""
+SGP_BASELINE = {"name": "allreduce", "collective": "recursive_doubling"}
+"""The all-reduce of PyTorch's former `tcp` backend (`DataChannelTCP::allReduce`), which SGP's authors used on Ethernet.
+
+Source: facebookresearch/stochastic_gradient_push (33c362c), `README.md` and `job_scripts/submit_AR_ETH.sh`.
+"""
 
 
 def rows() -> Iterator[Row]:
@@ -79,13 +84,15 @@ def _sgp_rows(data: dict[str, Any]) -> Iterator[Row]:
     links = _links(1e-4, data["bit_per_s"], RESNET_50_BYTES, None)
     measured = data["allreduce_hours"] / data["sgp_hours"]
 
-    def steps(algorithm: str, topology: str, compute_s: float) -> int:
-        arm = arm_of(data["nodes"], {"name": algorithm}, links, 100.0, {"time_s": compute_s}, topology)
+    def steps(algorithm: dict[str, Any], topology: str, compute_s: float) -> int:
+        arm = arm_of(data["nodes"], algorithm, links, 100.0, {"time_s": compute_s}, topology)
         return ran(arm, 0, timeline=False).workers[0].taken
 
     for compute_s in SGP_COMPUTE_S:
-        simulated = steps("sgp", "one_peer_exponential", compute_s) / steps("allreduce", "complete", compute_s)
-        yield Row("speedup of SGP over all-reduce", f"{compute_s} s", "gradients of 0.1 to 0.3 s", measured, simulated)
+        sgp_steps = steps({"name": "sgp"}, "one_peer_exponential", compute_s)
+        simulated = sgp_steps / steps(SGP_BASELINE, "complete", compute_s)
+        method = "recursive doubling, gradients of 0.1 to 0.3 s"
+        yield Row("speedup of SGP over all-reduce", f"{compute_s} s", method, measured, simulated)
 
 
 def table(found: Sequence[Row]) -> str:

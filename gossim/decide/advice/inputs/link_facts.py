@@ -82,7 +82,7 @@ def _readable_speed(bytes_per_s: float) -> str:
 
 def best_case_caveat(options: Options) -> str:
     return (
-        "The all-reduce here is a best case that keeps the links busy. Real ones have taken several times as long, "
+        "The all-reduce here is a best case that keeps the links busy. Real ones can take about twice as long, "
         "which makes every method that communicates less more attractive. Check the baseline against a measured "
         f"step of your job, or pass measured all-reduce times with {options.format_hint.name('network')}."
     )
