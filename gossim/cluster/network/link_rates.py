@@ -119,7 +119,8 @@ class LinkRates:
             rates = _worker_rates(bandwidth, seed) if self._has_pair_bandwidths else rates_of(bandwidth, seed, devices)
             self.worker = payload_rates(rates, efficiency)
 
-        self._uplinks = self._has_pair_bandwidths and getattr(bandwidth, "uplink", None) is not None
+        self.has_uplinks = self._has_pair_bandwidths and getattr(bandwidth, "uplink", None) is not None
+        """Whether the nodes of a region share a link to the other regions."""
         is_uniform = isinstance(bandwidth, int | float | None) and window is None
         self.same_rate = self.worker(0).up if is_uniform else None
         """The rate of every transfer, if all links have the same one."""
@@ -150,7 +151,7 @@ class LinkRates:
 
     def uplinks(self, sender: int, receiver: int) -> tuple[End, ...]:
         """Return the region uplinks that a transfer between these workers shares with the rest of their regions."""
-        if not self._uplinks or self._region[sender] == self._region[receiver]:
+        if not self.has_uplinks or self._region[sender] == self._region[receiver]:
             return ()
         return ("out", self._region[sender]), ("in", self._region[receiver])
 

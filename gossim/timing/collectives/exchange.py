@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Generator, Sequence
 from typing import Any
 
@@ -47,8 +48,8 @@ class MessageExchange:
         self.reduction_s_per_byte = reduction_s_per_byte
         self._sends: list[dict[int, list[Sending]]] = [{} for _ in nodes]
         self._receives: list[dict[int, list[Sending]]] = [{} for _ in nodes]
-        self._arrivals: dict[tuple[int, int, int], simpy.Event] = {}
-        self._reached: dict[tuple[int, int], simpy.Event] = {}
+        self._arrivals = defaultdict[tuple[int, int, int], simpy.Event](self.clock.event)
+        self._reached = defaultdict[tuple[int, int], simpy.Event](self.clock.event)
 
         for number, messages in enumerate(rounds):
             for sending in messages:
@@ -98,7 +99,7 @@ class MessageExchange:
 
     def _reached_round(self, rank: int, number: int) -> simpy.Event:
         """Return the event that `rank` has reached the round `number`."""
-        return self._reached.setdefault((rank, number), self.clock.event())
+        return self._reached[rank, number]
 
     def _arrival(self, sending: Sending, number: int) -> simpy.Event:
-        return self._arrivals.setdefault((sending.sender, sending.receiver, number), self.clock.event())
+        return self._arrivals[sending.sender, sending.receiver, number]

@@ -17,7 +17,7 @@ from ...cluster.network.link_rates import End, LinkRates
 from ..core.clock import Clock
 from .flows import Checked, Flow, Star, batched, split_due
 from .link_sharing import NEVER, Transfer, Unshared
-from .max_min import LinkEnd, RestOfRoute, new_rates, passages, settle
+from .max_min import LinkEnd, Passages, new_rates, passages, settle
 from .traffic import PAIRS
 
 FOREVER = float(NEVER)
@@ -25,7 +25,8 @@ FOREVER = float(NEVER)
 CROWD = 32
 """The number of flows above which an end is updated in bulk.
 
-All its changes at one tick are then applied together, and a single event checks all its flows.
+All its changes at one tick are then applied together, and a single event checks all its flows. If regions
+share links, all ends are updated in bulk, because a change at one region's link reaches many others.
 """
 
 STAR_FACTOR = 2
@@ -33,11 +34,28 @@ STAR_FACTOR = 2
 
 
 class _Route(NamedTuple):
-    """The ends that a connection passes through, with their keys. `passages` pairs each end with the others."""
+    """The ends that a connection passes through, with their keys.
+
+    `limiting` has the ends that can be the bottleneck of a flow while it is alone at the others. `passages` pairs each
+    end with these.
+    """
 
     keys: tuple[End, ...]
     ends: tuple[LinkEnd[Flow], ...]
-    passages: list[tuple[LinkEnd[Flow], LinkEnd[Flow] | RestOfRoute[Flow]]]
+    limiting: tuple[LinkEnd[Flow], ...]
+    passages: Passages[Flow]
+
+
+def _include_shared_ends(new: Flow) -> None:
+    """Count all ends of a flow as limiting once it shares one that was left out. Only a `new` flow can cause that."""
+    for end in new.link_ends:
+        if len(end.flows) == 1:
+            continue
+        for flow in (next(iter(end.flows)), new):  # any flow between these two was checked when it was new
+            if end not in flow.limiting:
+                flow.limiting = flow.link_ends
+                for passed, others in passages(flow.link_ends, flow.limiting):
+                    passed.flows[flow] = others
 
 
 class Fair(Unshared):
@@ -57,7 +75,7 @@ class Fair(Unshared):
         self._ends: dict[End, LinkEnd[Flow]] = {}
         # The queue of each connection: the transfer that is being sent, followed by those that are waiting.
         self._connections: dict[tuple[int, int], deque[tuple[Transfer, Callable[[], None]]]] = {}
-        self._started_ends: Sequence[LinkEnd[Flow]] = ()  # the ends used by the transfer that has just started
+        self._started_ends: Sequence[LinkEnd[Flow]] = ()  # the limiting ends of the transfer that has just started
         self._last_arrival: dict[tuple[int, int], int] = {}
         self._changing: set[End] = set()  # ends whose next capacity change is scheduled
         self._crowded: dict[LinkEnd[Flow], None] = {}  # ends whose bulk update is pending
@@ -83,17 +101,20 @@ class Fair(Unshared):
             self.clock.after(latency_s, arrive)
             return
 
-        keys, self._started_ends, route_passages = route
+        keys, ends, limiting, route_passages = route
         if self.links.measured:
             for key in keys:
                 if key[0] != "pair":  # the rate that the window allows is constant
                     self._track_capacity(key)
 
-        flow = Flow(transfer, latency_s, arrive, transfer.size_bytes, self._started_ends)
+        flow = Flow(transfer, latency_s, arrive, transfer.size_bytes, ends, limiting)
         for end, others in route_passages:
             end.flows[flow] = others
+        if self.links.has_uplinks:
+            _include_shared_ends(flow)
         if self._stars:
             self._join_star(flow)
+        self._started_ends = flow.limiting
 
     def drop(self, sender: int) -> None:
         uplink = self._ends.get(("up", sender))
@@ -117,7 +138,21 @@ class Fair(Unshared):
 
         ends = tuple([self._ends[key] for key in keys])
         bottleneck = min([end.capacity for end in ends])
-        return _Route(keys, ends, passages(ends)) if bottleneck < math.inf else None
+        if bottleneck == math.inf:
+            return None
+
+        limiting = self._limiting_ends(keys) if self.links.has_uplinks else ends
+        return _Route(keys, ends, limiting, passages(ends, limiting))
+
+    def _limiting_ends(self, keys: Sequence[End]) -> tuple[LinkEnd[Flow], ...]:
+        """Return the ends of a route, without those of nodes and pairs that are as fast as a region's link on it."""
+        ends = [self._ends[key] for key in keys]
+        of_regions = [self._ends[key] for key in keys if key[0] in ("out", "in")]
+        if not of_regions or self.links.measured:  # a measured capacity may fall
+            return tuple(ends)
+
+        slowest = min([end.capacity for end in of_regions])
+        return tuple([end for end in ends if end in of_regions or end.capacity < slowest])
 
     def _end_keys(self, sender: int, receiver: int, gone: bool) -> tuple[End, ...]:
         """Return the keys of the ends on a route. A lost (`gone`) transfer skips those of the receiver."""
@@ -190,7 +225,7 @@ class Fair(Unshared):
                 self._stars.pop(star.hub).dissolve()
 
         self._connections[link].popleft()
-        self._recompute_rates((*flow.link_ends, *self._start_queued(link)))
+        self._recompute_rates((*flow.limiting, *self._start_queued(link)))
 
     def _finish(self, flow: Flow) -> None:
         transfer = flow.transfer
@@ -210,7 +245,7 @@ class Fair(Unshared):
     def _recompute_rates(self, ends: Sequence[LinkEnd[Flow]]) -> None:
         """Recompute rates after a change at these ends, and schedule the checks of the affected flows."""
         for end in ends:
-            if len(end.flows) > CROWD or self._crowded:
+            if len(end.flows) > CROWD or self._crowded or self.links.has_uplinks:
                 if not self._crowded:
                     self.clock.at(self.clock.now, self._update_crowded)
                 self._crowded.update(dict.fromkeys(ends))
@@ -233,6 +268,10 @@ class Fair(Unshared):
                     if star is not None:
                         self._stars[end] = star
 
+        if not self._stars:
+            self._schedule_together([*self._set_rates(settle(ends))])
+            return
+
         sooner: Checked = []
         for end in settle(ends):
             star = self._stars.get(end)
@@ -240,7 +279,10 @@ class Fair(Unshared):
         self._schedule_together(sooner)
 
     def _schedule_together(self, flows: Checked) -> None:
-        due = min([flow.ends_at for flow in flows], default=NEVER)
+        if not flows:
+            return
+
+        due = min([flow.ends_at for flow in flows])
         if due < NEVER:
             self.clock.at(due, self._check_together, flows, due)
         for flow in flows:

@@ -34,7 +34,7 @@ class Flow:
 
     `left` is the number of bytes that remained at the tick `since`. `ends_at` is the tick at which the flow finishes at
     its current rate. `due` is the tick of its next check, which may be earlier. If the flow belongs to a `star`, `slot`
-    is its index in the star's arrays.
+    is its index in the star's arrays. `limiting` has those of its `link_ends` that can be its bottleneck.
     """
 
     transfer: Transfer
@@ -42,6 +42,7 @@ class Flow:
     arrive: Callable[[], Any]
     left: float
     link_ends: Sequence[LinkEnd[Flow]] = ()
+    limiting: Sequence[LinkEnd[Flow]] = ()
     rate: float = 0.0
     since: int = 0
     ends_at: int = NEVER

@@ -58,7 +58,7 @@ class LinkEnd(Generic[Flow]):
 
 
 class RestOfRoute(Generic[Flow]):
-    """The other ends of a flow, for flows that do not pass through exactly two ends."""
+    """The other ends of a flow, unless exactly one other end can limit it."""
 
     __slots__ = ("ends",)
 
@@ -75,11 +75,19 @@ class RestOfRoute(Generic[Flow]):
         return lowest
 
 
-def passages(ends: Sequence[LinkEnd[Flow]]) -> list[tuple[LinkEnd[Flow], LinkEnd[Flow] | RestOfRoute[Flow]]]:
-    """Pair each end on the route of a flow with the other ends on that route."""
-    if len(ends) == 2:
+Passages = list[tuple[LinkEnd[Flow], LinkEnd[Flow] | RestOfRoute[Flow]]]
+
+
+def passages(ends: Sequence[LinkEnd[Flow]], limiting: Sequence[LinkEnd[Flow]]) -> Passages[Flow]:
+    """Pair each end on the route of a flow with the other ends on that route that are `limiting`."""
+    if len(ends) == len(limiting) == 2:  # the common case, which random peers meet with almost every message
         return [(ends[0], ends[1]), (ends[1], ends[0])]
-    return [(end, RestOfRoute([other for other in ends if other is not end])) for end in ends]
+
+    pairs: Passages[Flow] = []
+    for end in ends:
+        others = [other for other in limiting if other is not end]
+        pairs.append((end, others[0] if len(others) == 1 else RestOfRoute(others)))
+    return pairs
 
 
 def settle(ends: Iterable[LinkEnd[Flow]]) -> Iterable[LinkEnd[Flow]]:

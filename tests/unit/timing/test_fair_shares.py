@@ -19,7 +19,7 @@ class Flow:
 
 
 def add_flow(flow, ends):
-    for end, others in passages(ends):
+    for end, others in passages(ends, ends):
         end.flows[flow] = others
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import numpy as np
 import pytest
@@ -12,6 +13,7 @@ import pytest
 import gossim
 from gossim import ScenarioError
 from gossim.testing import check_executors
+from gossim.timing.network import fair_links
 from gossim.timing.network.fifo_links import Reservations, reserve
 from support.algorithms import WITHOUT_READS
 from support.ledger import ledger
@@ -94,16 +96,38 @@ def test_updated_shares_agree_with_shares_computed_for_all_with_regions() -> Non
         assert arrivals(network(section), flows) == pytest.approx(_fluid(section, flows), rel=1e-9)
 
 
+@pytest.mark.parametrize("seed", range(12))
+def test_links_that_are_faster_than_a_region_limit_only_the_flows_that_share_them(seed: int) -> None:
+    """Half of the workers' links are faster than a region's. Transfers start together, at ten instants."""
+    random = np.random.default_rng(seed)
+    section = {
+        "regions": [[0, 1, 2], [3, 4], [5]], "within": 9.0, "between": 5.0, "uplink": [5.0, 6.0, 3.0],
+        "up": random.uniform(2, 8, 6).tolist(), "down": random.uniform(2, 8, 6).tolist(),
+    }  # fmt: skip
+    pairs = random.permutation([(s, r) for s in range(6) for r in range(6) if s != r]).tolist()
+    flows = [(s, r, float(random.uniform(1, 12)), 2.0 * int(random.integers(10))) for s, r in pairs]
+    assert arrivals(network(section), flows) == pytest.approx(_fluid(section, flows), rel=1e-9)
+
+
+def test_shared_links_of_regions_are_settled_once_per_instant() -> None:
+    flows = [(0, 2, 30.0, 0.0), (1, 3, 30.0, 0.0), (0, 3, 30.0, 0.0)]
+    with patch.object(fair_links, "settle", side_effect=fair_links.settle) as settle:
+        assert arrivals(network(REGIONS | {"uplink": 9.0}), flows) == pytest.approx([10.0] * 3)
+    assert settle.call_count == 2
+
+
 def _fluid(section: dict[str, Any], flows: list[tuple[int, int, float, float]]) -> list[float]:
     region = {worker: number for number, members in enumerate(section["regions"]) for worker in members}
     capacity: dict[Any, float] = {("up", w): rate for w, rate in enumerate(section["up"])}
+    capacity |= {("down", w): rate for w, rate in enumerate(section["down"] or ())}
     paths: list[list[Any]] = []
     for s, r, *_ in flows:
         together = region[s] == region[r]
         capacity["pair", (s, r)] = section["within" if together else "between"]
         crossing = [] if together else [("out", region[s]), ("in", region[r])]
         capacity |= {end: section["uplink"][end[1]] for end in crossing}
-        paths.append([("up", s), ("pair", (s, r)), *crossing])
+        downlink = [("down", r)] if section["down"] else []
+        paths.append([("up", s), ("pair", (s, r)), *crossing, *downlink])
     left: dict[int, float] = {}
     now, ended = 0.0, [0.0] * len(flows)
     starts = sorted((start, number) for number, (*_, start) in enumerate(flows))
