@@ -2,16 +2,17 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
-from typing import Annotated, Literal, Self
+from typing import Annotated, Any, Literal, Self
 
-from pydantic import Field, model_validator
+from pydantic import BeforeValidator, Field, model_validator
 
+from ..base.validation.chosen import ChosenBy
 from ..base.validation.fields import AS_TUPLE, Count, Frozen, Positive, PositiveQuantity
 from ..base.validation.violations import MISSING, broken_at, rule_error
 from ..cluster.topology import AnyTopology, WeightUse
 from ..timing.settings import Settings
 from ..timing.state.protocols import PlannedPhase
-from . import AnyAlgorithm
+from . import ALGORITHMS
 from ._base import Algorithm, averages_every_gradient, groups_of, is_built_in
 from ._objection import Objection
 from ._starts import needs_one_start
@@ -50,6 +51,14 @@ class PhaseEnd(Frozen):
         return None
 
 
+def _require_built_in(value: Any) -> Any:
+    name = value.get("name") if isinstance(value, dict) else getattr(value, "name", value)
+    is_custom = not is_built_in(type(value)) if isinstance(value, Algorithm) else ":" in str(name)
+    if is_custom or name == "phases":
+        raise rule_error("must be a built-in algorithm other than phases")
+    return value
+
+
 class Phase(Frozen):
     """One phase.
 
@@ -59,7 +68,7 @@ class Phase(Frozen):
         until: When the phase ends. The last phase has no such key, and ends with the run.
     """
 
-    algorithm: AnyAlgorithm
+    algorithm: Annotated[Algorithm, ChosenBy("name", ALGORITHMS), BeforeValidator(_require_built_in)]
     topology: AnyTopology | None = None
     until: PhaseEnd | None = None
 
@@ -91,14 +100,6 @@ class Phases(Algorithm):
 
     name: Literal["phases"] = "phases"
     phases: Annotated[tuple[Phase, ...], AS_TUPLE] = Field(min_length=1)
-
-    @model_validator(mode="after")
-    def _check_algorithms(self) -> Self:
-        for number, algorithm in enumerate(self._parts):
-            if isinstance(algorithm, Phases) or not is_built_in(type(algorithm)):
-                rule = "must be a built-in algorithm other than phases"
-                raise broken_at(("phases", number, "algorithm"), algorithm.name, rule)
-        return self
 
     @model_validator(mode="after")
     def _check_ends(self) -> Self:
@@ -204,14 +205,14 @@ class Phases(Algorithm):
 
 
 def _is_in_step(algorithm: Algorithm, settings: Settings) -> bool:
-    drops_late = any(group.drops_late for group in groups_of(algorithm, settings))
+    drops_late = any(options.drops_late for options in groups_of(algorithm, settings))
     return algorithm.joins_every_round and not drops_late
 
 
 def _has_state(algorithm: Algorithm, settings: Settings) -> bool:
     if algorithm.has_own_state or getattr(algorithm, "delayed_average", False):
         return True
-    return any(group.has_state for group in groups_of(algorithm, settings))
+    return any(options.has_state for options in groups_of(algorithm, settings))
 
 
 def _needs_average(before: PlannedPhase, algorithm: Algorithm) -> bool:
@@ -238,8 +239,8 @@ def _reasons_against(phase: Phase, planned: PlannedPhase) -> Iterator[str]:
         yield "ends in epochs, but the problem has no data; give steps"
 
     groups = groups_of(algorithm, settings)
-    has_open_groups = any(group.size or group.trigger for group in groups)
-    may_desert_group = not planned.is_in_step and not all(group.collective.in_front for group in groups)
+    has_open_groups = any(options.size or options.trigger for options in groups)
+    may_desert_group = not planned.is_in_step and not all(options.collective.in_front for options in groups)
     asks = "ask" in algorithm._expected_methods(settings) and not algorithm.weighted  # a reply with α can be merged
     if has_open_groups or may_desert_group or asks:
         yield "would leave an exchange half done at a switch, so it can only be the last phase"

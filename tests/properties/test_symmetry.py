@@ -193,8 +193,9 @@ def test_the_answer_of_a_sweep_is_recomputed(measure, seeds, ratios, rng):
             assert_printed(cell, [factors[value]])
             assert ("lower" if ratios[value - 1] < 1 else "higher") in cell
         else:
-            low, high = map(float, re.findall(f"-?{NUMBER}", cell))
-            assert low <= float(f"{medians.loc[value, 'ant'] - medians.loc[value, 'sync']:.2g}") <= high
+            low, high = map(float, re.findall(f"-?{NUMBER}", cell.replace(",", "")))
+            scale = 100 if measure == "test_accuracy" else 1  # in percentage points
+            assert low <= float(f"{scale * (medians.loc[value, 'ant'] - medians.loc[value, 'sync']):.2g}") <= high
             assert cell.startswith("better" if wins else "worse")
 
 

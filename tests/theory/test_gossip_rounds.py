@@ -102,10 +102,9 @@ def test_a_resumed_run_is_the_whole_run(order, tmp_path, pretend):
     assert resumed.probes.equals(run(dpsgd(order, 3), CLUSTER).probes)
 
 
-def test_one_round_is_not_stored():
+def test_one_round_is_the_default():
     stated, default = (run(algorithm).scenario.to_yaml() for algorithm in (dpsgd(ORDERS[0], 1), "dpsgd"))
     assert stated == default
-    assert "gossip_rounds" not in stated
 
 
 class WithField(DPSGD):

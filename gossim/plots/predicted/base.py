@@ -72,7 +72,7 @@ def violated_async_assumptions(arm: Arm) -> list[str]:
         and compute_time.distribution == "expon"
         and not compute_time.__pydantic_extra__.get("loc")
     )
-    instantaneous = network is not None and network.latency_s == 0 and network.bandwidth_bytes_per_s is None
+    instantaneous = network is not None and not network.has_delays
 
     violated = []
     if not exponential:

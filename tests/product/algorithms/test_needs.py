@@ -63,8 +63,8 @@ def test_every_algorithm_belongs_to_a_known_family() -> None:
 
 def test_the_list_has_the_family_and_the_explanation_has_the_needs() -> None:
     names, families, waits = listed_columns("algorithms")
-    assert sorted(names) == sorted(REGISTRY)
-    assert set(families) == FAMILIES
+    assert sorted(names) == sorted([*REGISTRY, "phases"])
+    assert set(families) == {*FAMILIES, "combination"}
     assert waits[names.index("ringmaster")] == "the server"
 
     explained = {name: " ".join(command("list", name)[1].split()) for name in ("gosgd_push", "ringmaster", "extra")}

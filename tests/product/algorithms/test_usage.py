@@ -51,6 +51,6 @@ def test_an_algorithm_without_them_is_listed_too(monkeypatch):
     class Plain(Algorithm):
         """Do nothing."""
 
-    monkeypatch.setattr("gossim.algorithms.ALGORITHMS", {"plain": Plain})
+    monkeypatch.setattr("gossim.algorithms.NAMED_ALGORITHMS", {"plain": Plain})
     assert "Do nothing." in command("list", "plain")[1]
     assert "plain" in command("list", "algorithms")[1]

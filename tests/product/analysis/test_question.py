@@ -55,10 +55,7 @@ def test_the_keys_choose_the_measure_and_the_reference():
     assert standings["outcome"]["often"] == "reference"
     assert results.standings("ring")["outcome"]["ring"] == "reference"
     assert all("often" in sentence for sentence in results.sentences())
-    assert (
-        'The arm "often" sends 24 kB, lower than "sync" (30 kB). For comparison, the arm "ring" sends 252 kB'
-        in screen(results)
-    )
+    assert 'The baseline "often" sends 24 kB. In comparison, "sync" sends 1.3× more (30 kB)' in screen(results)
     assert "vs often" in screen(results)
     assert screen(results.with_metric("steps_per_s")) != screen(results)
 

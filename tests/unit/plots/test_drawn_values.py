@@ -306,7 +306,7 @@ def test_the_values_are_those_of_each_worker_in_the_first_seed(averaged, figure_
         for worker, column in enumerate(values.T):
             assert_line(axes, f"worker {worker}", TIMES_S, column)
         assert_line(axes, "mean", TIMES_S, values.mean(axis=1))
-        assert line_of(axes, "initial mean").get_ydata() == near([values[0].mean()] * 2)
+        assert line_of(axes, "true mean").get_ydata() == near([0.5] * 2)  # of the scenario
 
 
 @pytest.mark.parametrize("figure_name", ["alpha", "overview"])

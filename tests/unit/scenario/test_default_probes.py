@@ -55,7 +55,7 @@ def run(scenario, *arguments, **options):
 def test_which_scenarios_get_further_probes(changes, grid):
     scenario = gossim.Scenario.parse(RACE | changes)
     assert grids(scenario) == {grid}
-    assert ("max_every_s" in scenario.to_yaml()) == bool(grid[2])
+    assert bool(scenario.to_data()["probe"]["max_every_s"]) == bool(grid[2])
     assert any("probe" in warning for warning in scenario.warnings) == scenario.stops_at_target
 
 

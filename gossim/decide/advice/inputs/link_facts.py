@@ -82,8 +82,8 @@ def _readable_speed(bytes_per_s: float) -> str:
 
 def best_case_caveat(options: Options) -> str:
     return (
-        "The all-reduce here is a best case that keeps the links busy. Real ones can take about twice as long, "
-        "which makes every method that communicates less more attractive. Check the baseline against a measured "
+        "The all-reduce here is a best case that keeps the links busy. Real ones can take two to four times as "
+        "long, which makes every method that communicates less more attractive. Check the baseline against a measured "
         f"step of your job, or pass measured all-reduce times with {options.format_hint.name('network')}."
     )
 

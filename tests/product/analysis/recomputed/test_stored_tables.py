@@ -1,6 +1,5 @@
 """The stored tables agree with each other, so that the other tests of this folder may compute from them."""
 
-import itertools
 
 import numpy as np
 import pytest
@@ -16,7 +15,6 @@ def test_the_scenarios_have_no_symmetry(stored):
     tasks = stored.tasks["push"]
     assert tasks[stored.loss].is_unique
     assert tasks["mean_consensus_distance"].median() != pytest.approx(tasks["consensus_distance"].median(), rel=0.02)
-    assert tasks["own_models"].max() < stored.scenario["workers"]
     assert (tasks["alpha_lost"] > 0).all() == bool(stored.outages)
     if stored.target:
         assert [stored.misses(arm) for arm in stored.arms] == [0, 3, 0]
@@ -62,7 +60,7 @@ def test_the_bytes_of_gossip_are_those_of_its_messages(stored):
     assert_allclose(probes["bytes_sent"], 4 * parameters * probes["messages_sent"])
 
 
-def test_the_final_score_of_the_own_models_is_the_mean_of_some_of_them(stored):
+def test_the_final_score_of_the_own_models_is_the_mean_of_all_of_them(stored):
     """A run that scores every worker at every probe has the same models."""
     probe = stored.scenario["probe"] | {"own_models": True}
     arms = {"push": stored.scenario["arms"]["push"]}
@@ -70,5 +68,4 @@ def test_the_final_score_of_the_own_models_is_the_mean_of_some_of_them(stored):
     losses = scored.own_models.groupby("worker")["test_loss"].last()
 
     task = stored.tasks["push"].iloc[0]
-    means = np.mean(list(itertools.combinations(losses, int(task["own_models"]))), axis=1)
-    assert np.isclose(means, task["own_loss"], rtol=1e-9, atol=0).sum() == 1
+    assert task["own_loss"] == pytest.approx(losses.mean(), rel=1e-9)

@@ -45,5 +45,6 @@ def test_the_list_reads_on_a_narrow_terminal_as_on_a_wide_one(columns: int, monk
     listed = commands.gossim_command("list", "algorithms").stdout
     lines = listed.splitlines()
     assert max(map(cell_len, lines)) <= columns
-    assert sorted(line.split()[0] for line in lines[1 : len(ALGORITHMS) + 1]) == sorted(ALGORITHMS)
-    assert len(lines) <= len(ALGORITHMS) + 4
+    names = sorted([*ALGORITHMS, "phases"])
+    assert sorted(line.split()[0] for line in lines[1 : len(names) + 1]) == names
+    assert len(lines) <= len(names) + 4

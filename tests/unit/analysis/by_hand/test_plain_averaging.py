@@ -85,7 +85,7 @@ def test_an_arm_has_the_medians_and_the_majority_of_its_completed_seeds():
         averaged(3, [4, 99], [4, 0], entry={"status": "diverged"}),
     ]
     arm = averaging_by_arm(written_run(AVERAGING, *seeds))["ant"]
-    assert arm == (near(4e-4), near(0.2), 3, True, True, True, True, None, None)
+    assert arm == (near(4e-4), near(0.2), 3, True, True, True, True, None, None, None, {})
 
     half = averaging_by_arm(written_run(AVERAGING, seeds[0], averaged(1, [25, 0.85], [25, 0.04], apart=1)))["ant"]
     assert (half.is_settled, half.is_wrong) == (False, False)

@@ -92,7 +92,7 @@ def test_all_arms_are_compared_with_the_stated_baseline_instead_of_the_synchrono
     assert [pair.names for pair in block.headline_pairs] == [("ant", "bee")]
 
 
-@pytest.mark.parametrize(("measure", "words"), [(TIME, "misses it"), (LOSS, "diverged")])
+@pytest.mark.parametrize(("measure", "words"), [(TIME, "misses test loss 0.001"), (LOSS, "diverged")])
 def test_a_baseline_without_a_result_stays_the_baseline(measure, words):
     run = compared_run({"ant": times(0.5), "sync": SYNC, "bee": MISSED}, measure, baseline="bee")
     assert [run.all_arms.baseline_of(arm) for arm in ("ant", "sync")] == ["bee", "bee"]

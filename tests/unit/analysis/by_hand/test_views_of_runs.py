@@ -38,7 +38,7 @@ def test_a_view_shows_the_target_then_the_loss_then_the_error():
         (View(x="rounds"), [TRAINING], "must be one of time, steps, samples, bytes"),
         (View(columns=3), [TRAINING], "must be 1 or 2"),
         (View("test_los"), [TRAINING], "did you mean 'test_loss'"),
-        (View("alpha_sum"), [TRAINING], "cannot be drawn as a curve"),
+        (View("idle_share"), [TRAINING], "cannot be drawn as a curve"),
         (View(x="samples"), [AVERAGING], "arm 'ant' has no data"),
         (View(), [TRAINING, WITH_TARGET], "different kinds of targets"),
     ],
