@@ -22,11 +22,17 @@ def _switches(results: RunData, arm: str) -> pd.DataFrame:
 
 
 def typical_switches(results: RunData, arm: str) -> pd.DataFrame:
-    """Return the medians over the seeds for each switch: `time_s`, `end_s`, `gradient_steps` and `steps_per_worker`."""
+    """Return a row for each switch.
+
+    `time_s`, `gradient_steps` and `steps_per_worker` are medians over the seeds. In all seeds, the switch lies between
+    `first_s` and `last_s`.
+    """
     if not results.scenario.arms[arm].has_phases:
         return pd.DataFrame()
-    medians = _switches(results, arm).groupby("number")[COLUMNS[2:]].median()
-    return medians.assign(steps_per_worker=medians["gradient_steps"] / results.scenario.arms[arm].workers)
+    by_number = _switches(results, arm).astype(float).groupby("number")
+    table = by_number[["time_s", "gradient_steps"]].median()
+    table["steps_per_worker"] = table["gradient_steps"] / results.scenario.arms[arm].workers
+    return table.assign(first_s=by_number["time_s"].min(), last_s=by_number["end_s"].max())
 
 
 def switching_share(results: RunData, arm: str, durations_s: dict[int, float]) -> float:

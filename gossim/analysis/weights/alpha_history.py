@@ -77,7 +77,7 @@ class AlphaHistory:
         self.lost.note(now_s, float(network.alpha_lost))
 
         for message in network.in_flight:
-            if message not in self.unmerged:
+            if message.alpha is not None and message not in self.unmerged:  # a phase may have no weights
                 flight = Flight(message.sender, message.receiver, float(message.alpha * network.unit), now_s)
                 self.unmerged[message] = flight
                 self.flights.append(flight)

@@ -14,6 +14,7 @@ import gossim
 from gossim.algorithms import ALGORITHMS as CLASSES
 from gossim.testing import arm_of, check_executors, check_timing
 from support.algorithms import ALGORITHMS
+from support.interrupted import NEVER, Stopped
 
 M = 4
 RATE = 0.05
@@ -274,3 +275,28 @@ def test_a_varied_key_reaches_a_phase():
         scenario.override(changes).arms
         == scenario_of(phases({"name": "dpsgd", "local_steps": 2}, 20, "allreduce")).arms
     )
+
+
+MIXED = phases(PUSH, 8, "dpsgd", 16, "allreduce")
+
+
+@pytest.mark.parametrize("time_s", [0.5, 3])
+def test_a_resumed_run_is_the_whole_run(time_s, tmp_path, pretend):
+    pretend.checkpoints_after(gradients=M)
+    scenario = scenario_of(MIXED, optimizer=DECAYING)
+    with pytest.raises(KeyboardInterrupt):
+        gossim.run(scenario, tmp_path, checkpoint_every_s=0, progress=Stopped(0, time_s), jobs=1)
+    progress = Stopped(NEVER)
+    resumed = gossim.run(scenario, tmp_path, progress=progress, jobs=1)
+    assert progress.resumed_after
+    assert resumed.probes.equals(run(MIXED, optimizer=DECAYING).probes)
+
+
+@pytest.mark.draws
+@pytest.mark.system
+def test_the_figures_and_the_report_mark_the_switches(tmp_path):
+    results = run(MIXED)
+    ticks = [line for line in results.plot("loss_by_steps").axes[0].lines if line.get_marker() == "|"]
+    assert list(ticks[0].get_xdata()) == [8, 16]
+    results.report(tmp_path / "report.html")
+    assert "phase 3" in (tmp_path / "report.html").read_text("utf-8")
