@@ -86,7 +86,7 @@ class Phases(Algorithm):
 
     Workers keep x, α and the optimizer's state. The schedule continues, at one position for all. An algorithm's own
     state, such as an outer momentum, starts afresh. If the next algorithm needs equal workers or has no α, a ring
-    all-reduce of x and the optimizer's state comes first, weighted by α. Its time and its bytes count.
+    all-reduce of x and the optimizer's state comes first. It keeps the weighted mean. Its time and its bytes count.
 
     Servers, custom algorithms, faults, partitions, `byzantine`, `restart`, `times_of` and `--real` are rejected.
     `adpsgd`, `acid`, `prague` and `eager_sgd` can only be last.
@@ -161,8 +161,12 @@ class Phases(Algorithm):
         """Return the warnings about the switches. Each phase also gets those of an arm."""
         cautions = []
         began = 0
-        for number, phase in enumerate(self.phases):
+        only_averages = settings.problem is not None and not settings.problem.model.learns
+        for number, (phase, planned) in enumerate(zip(self.phases, self._phases(settings), strict=True)):
             algorithm = phase.algorithm
+            if only_averages and planned.begins_with_average:
+                cautions.append(f"phases.{number}: it begins with an all-reduce, which solves the averaging by itself")
+
             follows_itself = number and algorithm.name == self.phases[number - 1].algorithm.name
             if follows_itself and _has_state(algorithm, settings):
                 cautions.append(f"phases.{number}: {algorithm.name} follows itself, but its own state starts afresh")

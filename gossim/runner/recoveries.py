@@ -96,7 +96,7 @@ class _Measurement:
 
         if not self._world.network.messages_sent:
             return Recovery(NO_MESSAGES)
-        if disturbance.kind != "crash" and self._world.has_only_waited():
+        if disturbance.kind != "crash" and self._world.has_only_waited(disturbance.start_s):
             return Recovery(NOT_DISTURBED)
         return recovery_from(Samples(time_s, steps, distances[number], self._calm(number)), span, False)
 

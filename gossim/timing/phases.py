@@ -34,7 +34,7 @@ class PhaseChain:
         phases: All phases.
         share: The initial weight α of a worker.
         new_workers: Replaces the workers of the world by new ones with this α, and returns them.
-        on_switch: Called when a phase has drained.
+        on_switch: Called with a phase when it has drained.
 
     Attributes:
         share: The weight α that each worker has while the algorithm has no weights.
@@ -46,7 +46,7 @@ class PhaseChain:
         phases: Sequence[PlannedPhase],
         share: Any,
         new_workers: Callable[[Any], list[Worker]],
-        on_switch: Callable[[], None],
+        on_switch: Callable[[PlannedPhase], None],
     ):
         self.context = context
         self.phases = phases
@@ -75,6 +75,7 @@ class PhaseChain:
         context = self.context
         phase = self.phases[self._number]
         self._workers = workers
+        context.has_next_phase = self._number + 1 < len(self.phases)
         if context.network.weights:
             context.network.weights.set_paused(not phase.algorithm.weighted)
 
@@ -145,7 +146,7 @@ class PhaseChain:
         context.finished_workers = 0
         if not self._is_averaging:
             self._empty_mailboxes()
-            self._on_switch()
+            self._on_switch(self.phases[self._number])
             if self.phases[self._number + 1].begins_with_average:
                 self._begin_average()
                 return
@@ -171,14 +172,17 @@ class PhaseChain:
             start_process(worker, self._average(worker))
 
     def _average(self, worker: Worker) -> Process:
-        """All-reduce x and the optimizer's state, each weighted by α if there are weights."""
+        """All-reduce x and the optimizer's state, so that the mean model keeps its value and its momentum."""
         rows = [worker.row, *(worker.optimizer.state if worker.optimizer else ())]
         vectors = [worker._vector(row) for row in rows]
         if worker.optimizer is None and (optimizer := self.context.settings.optimizer):  # a timing-only run
             vectors += [worker.zeros()] * optimizer.state_vectors
         if worker.alpha is not None and self.share:
             weight = float(worker.alpha / self.share) / worker.counts_for  # the all-reduce applies `counts_for`
-            vectors = [weight * vector for vector in vectors]
+            if self.context.algorithm.counts_samples:  # it divides its steps by α, so α cancels for the momentum
+                vectors[0] = weight * vectors[0]
+            else:
+                vectors = [weight * vector for vector in vectors]
 
         means = yield from Worker.all_mean(worker, *vectors)
         for row, mean in zip(rows, means if len(vectors) > 1 else [means], strict=False):

@@ -44,7 +44,7 @@ from .state.calls import MESSAGE_METHODS
 from .state.context import Context
 from .state.distance_samples import SampleTimes
 from .state.probe_stats import ByWorker, Population, ProbeStats, by_worker, taking_part
-from .state.protocols import DistributedAlgorithm, Peers
+from .state.protocols import DistributedAlgorithm, Peers, PlannedPhase
 from .vectors.leases import MAX_UNCOLLECTED
 from .vectors.readings import Evaluate
 
@@ -134,7 +134,8 @@ class World:
         self._chain = None
         if len(phases) > 1:
             self._chain = PhaseChain(self.context, phases, one / settings.workers, self._populate, self._switched)
-        self._had_only_waited = all(phase.end_s == math.inf for phase in phases)  # in the phases that are over
+        self._waits_only_since_s = 0.0  # the end of the last phase in which workers did more than wait
+        self._earlier_omissions = 0  # in the phases that are over
 
         self._has_drained = False  # whether all workers have ended, and their last messages have arrived
         self._waits: list[Wait] | None = None  # at the end of the run
@@ -309,17 +310,21 @@ class World:
             steps_between_probes=self._steps_between_probes,
         )
 
-    def has_only_waited(self) -> bool:
-        """Return whether the workers share their rounds, and no round has gone on without one of them.
+    def has_only_waited(self, since_s: float) -> bool:
+        """Return whether the workers have shared their rounds since then, and no round has gone on without one of them.
 
         A slowdown or a partition has then changed only the times, and no parameter.
         """
         context = self.context
-        has_lost_some = context.has_had_crash or self.network.messages_lost or context.updates.unused()
+        has_lost_some = context.has_had_crash or self._omissions() > self._earlier_omissions
         takes_what_has_arrived = any(call.method in MESSAGE_METHODS for call in context.calls)
         if has_lost_some or takes_what_has_arrived or context.updates.has_partial_rounds:
             return False
-        return context.shares_rounds and self._had_only_waited
+        return context.shares_rounds and since_s >= self._waits_only_since_s
+
+    def _omissions(self) -> int:
+        """Return the number of lost messages and unused updates."""
+        return self.network.messages_lost + self.context.updates.unused().total()
 
     def alphas(self) -> list[Any]:
         """Return the weight α of each worker. In a phase without weights, all have an equal share."""
@@ -437,9 +442,14 @@ class World:
         elif self._chain and self._have_all_left():
             self.clock.after_all(self.clock.now_s, self._chain.advance)
 
-    def _switched(self) -> None:
+    def _switched(self, phase: PlannedPhase) -> None:
         """Record the end of a phase, which has drained."""
-        self._had_only_waited = self.has_only_waited()
+        # If the clock ends a phase, waiting changes the step at which that happens.
+        if phase.end_s < math.inf or not self.has_only_waited(self.clock.now_s):
+            self._waits_only_since_s = self.clock.now_s
+        self._earlier_omissions = self._omissions()
+        self.context.updates.has_partial_rounds = False
+
         self.clock.after_all(self.clock.now_s, self._probe_between)
 
     def _probe_between(self) -> None:

@@ -260,6 +260,9 @@ class Gossiping(WithGradients):
         assert message.round is not None
         if self.context.may_miss_messages:
             self.rounds.land(message.sender, message.round)
+        if self.finished and self.context.has_next_phase:  # it was sent ahead, for a round beyond the phase
+            self.context.network.drop(message)
+            return
         if not self.up or self.finished or (message.round < self._round and not message.note.skips):
             self.context.network.lose(message)
             return

@@ -167,6 +167,7 @@ class Context:
 
         self.checked_sites: set[tuple[object, ...]] = set()  # see `gossim.timing.nodes.checked_worker`
         self.calls: list[Call] = []  # the first at each of these sites
+        self.has_next_phase = False
         self.entered_round = 0  # the latest `round` in which a worker has entered a group that drops late members
         self.awaited_round = -1  # the latest round for whose messages a worker has waited
 
@@ -181,6 +182,9 @@ class Context:
     def enter(self, settings: Settings, algorithm: DistributedAlgorithm) -> None:
         """Go on with the algorithm and the topology of the next phase."""
         self._set_algorithm(settings, algorithm)
+        if not self.is_preview:  # a preview lists the calls of all phases
+            self.checked_sites.clear()
+            self.calls.clear()
         for name in ("_pristine_algorithm", "shares_rounds", "_averages_by_clock"):
             vars(self).pop(name, None)
         self.steps.stepwise = self._is_stepwise or not self._can_plan()

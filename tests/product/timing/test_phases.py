@@ -300,3 +300,29 @@ def test_the_figures_and_the_report_mark_the_switches(tmp_path):
     assert list(ticks[0].get_xdata()) == [8, 16]
     results.report(tmp_path / "report.html")
     assert "phase 3" in (tmp_path / "report.html").read_text("utf-8")
+
+
+def test_the_average_after_push_sum_keeps_the_momentum_under_sample_weights():
+    skewed = {"name": "digits", "partition": {"name": "dirichlet", "alpha": 0.1}}
+    sections = {
+        "problem": {"model": "logistic", "data": skewed, "batch_size": 8, "weighting": "samples"},
+        "optimizer": {"learning_rate": 0.01, "momentum": 0.9},
+        "topology": "complete",
+        "until": {"steps": 12},
+    }
+    plain, switched = (run(each, **sections) for each in ("allreduce", phases("sgp", 6, "allreduce")))
+    assert switched.probes["train_loss"].iloc[-1] == pytest.approx(plain.probes["train_loss"].iloc[-1], rel=1e-9)
+
+
+@pytest.mark.parametrize("first", [("dpsgd", 8), (PUSH, 5), ("allreduce", {"time_s": 0.5})])
+def test_a_slowdown_in_a_phase_that_only_waits_disturbs_nothing(first):
+    slowdown = {"name": "temporary", "workers": [0], "factor": 20, "from_s": 2, "until_s": 4}
+    results = run(phases(*first, "dpsgd"), compute={"time_s": 0.1, "stragglers": [slowdown]}, until={"time_s": 7})
+    assert len(results.disturbances) == 1
+    assert results.disturbances["recovery_time_s"].isna().all()
+    assert results.manifest["runs"][0]["messages_lost"] == 0
+
+
+def test_an_average_that_solves_plain_averaging_gets_a_warning():
+    assert any("solves the averaging" in each for each in scenario_of(phases("sgp", 3, "dpsgd"), **AVERAGING).warnings)
+    assert not any("solves" in each for each in scenario_of(phases("dpsgd", 3, "sgp"), **AVERAGING).warnings)

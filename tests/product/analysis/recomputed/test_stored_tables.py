@@ -1,6 +1,5 @@
 """The stored tables agree with each other, so that the other tests of this folder may compute from them."""
 
-
 import numpy as np
 import pytest
 from numpy.testing import assert_allclose
