@@ -156,7 +156,7 @@ def _muted() -> Iterator[None]:
             yield
         finally:
             logging.disable(disabled)
-            logging.root.handlers[:] = handlers  # `logging.info` adds one if there is none, for the discarded stream
+            logging.root.handlers[:] = handlers  # `logging.info` adds a missing one, for the discarded stream
 
 
 def _start(algorithm: Any, cluster: Settings, shown: Settings) -> Preview:

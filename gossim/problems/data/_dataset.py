@@ -188,7 +188,7 @@ class Dataset:
                 sha256.update(f"{dtype} {array.shape}".encode())
                 samples = max(DIGEST_BYTES // max(array[:1].nbytes, 1), 1)
                 for first in range(0, len(array), samples):
-                    sha256.update(np.ascontiguousarray(array[first : first + samples], dtype).view(np.uint8))
+                    sha256.update(np.ascontiguousarray(array[first : first + samples], dtype).view(np.uint8).data)
         return sha256.hexdigest()
 
 

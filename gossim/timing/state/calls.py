@@ -34,7 +34,7 @@ def couples_all_workers(calls: Sequence[Call], workers: int) -> bool:
         return False
 
     groups = [call.options for call in calls if call.method == "group"]
-    if any((group.get("size") or workers) < workers for group in groups):  # a random group takes whoever is free
+    if any((group.get("size") or workers) < workers for group in groups):  # a random group takes the free workers
         return False
 
     has_full_group = any(len(group.get("members") or range(workers)) >= workers for group in groups)

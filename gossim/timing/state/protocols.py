@@ -28,7 +28,8 @@ class DistributedAlgorithm(Protocol):
 
     `weighted` says whether workers carry mixing weights α that sum to 1. `servers` is the number of additional nodes.
     `brings_back` says whether the algorithm itself restores the parameters of a recovering worker. `clips_mean`
-    says whether gradients are clipped when they are applied, instead of when they are computed.
+    says whether gradients are clipped when they are applied, instead of when they are computed. `counts_samples` says
+    whether the algorithm weights each worker by its `counts_for`.
 
     Methods with the signature `(self, node, message, reply)` are request handlers; see `gossim.timing.nodes.rpc`.
     """
@@ -36,6 +37,7 @@ class DistributedAlgorithm(Protocol):
     weighted: ClassVar[bool]
     brings_back: ClassVar[bool]
     clips_mean: ClassVar[bool]
+    counts_samples: ClassVar[bool]
     uses_topology: ClassVar[bool]
     servers: ClassVar[int]
 
