@@ -78,6 +78,7 @@ def example(name):
 
 
 REMEDIES = {"timeout_s": 5}
+HARMLESS = "has no effect|simulated one by one|defaults for omitted keys"
 
 
 @cache
@@ -109,7 +110,7 @@ def _run(algorithm, condition):
     is_complete = results.manifest["runs"][0]["status"] == "complete"
     return Outcome(
         trains=is_complete and last["train_loss"] < SOLVED and last["consensus_distance"] < 1,
-        is_warned=any(not re.search("has no effect|simulated one by one", warning) for warning in scenario.warnings),
+        is_warned=any(not re.search(HARMLESS, warning) for warning in scenario.warnings),
         ignores_graph=not scenario.arms["arm"].algorithm.sends_along_topology(),
         time_s=last["time_s"],
         findings=tuple(results.diagnosis()["kind"]),

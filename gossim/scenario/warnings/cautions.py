@@ -30,7 +30,9 @@ def arm_cautions(arm: Arm) -> Iterator[Violation]:
         rule = "does not reach 0, because weight_decay is not part of the objective; use problem.l2 instead"
         yield Violation(("probe", "suboptimality"), True, rule)
 
-    has_one_number = arm.workers > 1 and arm.problem is not None and arm.problem.parameters() == 1
+    problem = arm.problem
+    # With data, counting the parameters would load them, and could import the user's code.
+    has_one_number = arm.workers > 1 and problem is not None and problem.data is None and problem.parameters() == 1
     for compression in compressions(arm.algorithm) if has_one_number else ():
         rule = "leaves a message of one number unchanged; give each worker a list of values"
         yield Violation(("algorithm", "compression"), compression.name, rule)

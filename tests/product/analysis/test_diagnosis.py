@@ -230,7 +230,7 @@ def test_findings_are_in_the_log_the_verdicts_the_report_and_the_figures(tmp_pat
     results.report(tmp_path / "report.html")
     section = (tmp_path / "report.html").read_text(encoding="utf-8").partition(">Diagnosis</h2>")[2][:1000]
     assert "made no progress" in section
-    assert "passes a scalar to `w.all_mean`" in section
+    assert "passes a scalar to <code>w.all_mean</code>" in section
     with only("overview", "loss"):
         figures = results.plot()
     for figure in figures.values():

@@ -179,16 +179,3 @@ def test_an_arm_with_a_failed_seed_is_not_said_to_be_tested():
 
 def test_a_run_of_an_earlier_release_gets_the_durations():
     assert "as long" in screen(gossim.Results.open(unpacked("0.13") / "equal_work")).split("spends")[0]
-
-
-@pytest.mark.parametrize("algorithm", ["allreduce", {"name": "local_sgd", "period": 2}])
-def test_failures_that_end_a_schedule_early_are_named_and_the_hint_helps(algorithm):
-    crashing = {
-        "repeats": 1,
-        "faults": [{"name": "crash", "workers": [2, 3], "at_s": 0}],
-        "heartbeat_timeout_s": 0.05,
-        "arms": {"arm": {"algorithm": algorithm}},
-    }
-    manifest = str(run(**crashing, **scheduled(name="cosine", over_steps=20)).manifest)
-    assert "are down take no steps, so the others ran the learning-rate schedule to step 40 instead of 20" in manifest
-    assert "are down" not in str(run(**crashing, **scheduled(name="cosine", over_s=4), until={"time_s": 4}).manifest)

@@ -217,7 +217,8 @@ def test_rounding_orders_no_distances_on_a_quadratic(metric, noise, optimum):
 def test_a_crowded_table_keeps_the_final_distance():
     arms = ["gosgd_push", {"name": "gosgd_pull", "timeout_s": 0.1}]
     cluster = {"compute": {"time_s": 0.1}, "network": {"latency_s": 0.005, "loss": 0.2}}
-    text = screen(run(SIX_LINES | cluster | {"repeats": 3, "arms": arms}))
+    vectors = {"model": {"name": "average", "dim": 2}}  # with one number, the agreed value takes the place
+    text = screen(run(SIX_LINES | cluster | {"problem": vectors, "repeats": 3, "arms": arms}))
     assert "Σα fell" in text
     assert "The distance is the average" in text
 

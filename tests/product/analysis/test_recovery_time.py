@@ -126,6 +126,14 @@ RATES = {
 }
 
 
+# A partition only delays an all-reduce, and the timeout of `dpsgd` does not give up on a slow neighbour.
+ONLY_WAIT = {("partition", "synchronous"), ("partition", "periodic"), ("slowdown", "rounds")}
+
+
+def final_loss(results, arm, seed):
+    return results.probes.query("arm == @arm and seed == @seed")["train_loss"].iloc[-1]
+
+
 def sampled_and_dense(rate, repeats=2):
     """Yield the recovery time of each task, and that of the reference."""
     schedule, until = RATES[rate]
@@ -138,7 +146,14 @@ def sampled_and_dense(rate, repeats=2):
 
         dense = [gossim.run(each | dense_probes, quiet=True, jobs=1) for each in (calm | sections, calm)]
         for task in gossim.run(calm | sections, quiet=True, jobs=1).disturbances.itertuples():
-            yield task.recovery_time_s, from_dense_probes(*dense, task.arm, task.seed, kind, rate == "seconds")
+            if (kind, task.arm) not in ONLY_WAIT:
+                yield task.recovery_time_s, from_dense_probes(*dense, task.arm, task.seed, kind, rate == "seconds")
+                continue
+
+            if rate == "steps":  # waiting changes no parameter
+                disturbed_loss, calm_loss = (final_loss(each, task.arm, task.seed) for each in dense)
+                assert disturbed_loss == pytest.approx(calm_loss, rel=1e-5)
+            yield task.recovery_time_s, math.nan
 
 
 @pytest.mark.system

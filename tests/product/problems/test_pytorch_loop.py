@@ -196,7 +196,7 @@ def scheduled(make, steps, **schedule):
 )
 def test_a_scheduler_that_collapses_early_must_state_its_unit(make, collapse):
     steps = 3 * collapse
-    with pytest.raises(InputError, match=f'after {collapse} of {steps} steps.*"every": "epoch".*"every": "step"'):
+    with pytest.raises(InputError, match=f'after {collapse} of {steps} steps.*scheduler, "epoch".*scheduler, "step"'):
         gossim.load(scheduled(make, steps))
     assert "scheduler" not in str(gossim.load(scheduled(make, steps - 1)).warnings)
     for every in ("step", "epoch"):
@@ -263,7 +263,7 @@ class Counting(optim.SGD):
 
 REJECTED = {
     "attribute 'calls'": lambda model: Counting(model.parameters()),
-    "or the pair": lambda model: {"optimizer": sgd(model)},
+    "must be one optimizer": lambda model: {"optimizer": sgd(model)},
     "LBFGS": lambda model: optim.LBFGS(model.parameters()),
     "Adafactor.*factored": lambda model: optim.Adafactor(model.parameters()),
     "ReduceLROnPlateau": lambda model: (optimizer := sgd(model), lr_scheduler.ReduceLROnPlateau(optimizer)),
@@ -461,7 +461,7 @@ def test_fast_workers_that_outrun_their_scheduler_are_reported(caplog):
         assert ("took more than 8 steps" in caplog.text) == (progress == "own")
     caplog.clear()
     gossim.run(described | {"arms": [{"name": "allreduce", "backup": 2}]})
-    assert "took more than 8 steps" in caplog.text
+    assert "took more than 8 steps" not in caplog.text  # the schedule follows the work, and not the rounds
 
 
 def test_a_step_gets_dictionaries_by_key_and_never_a_single_sample():

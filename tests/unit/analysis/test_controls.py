@@ -237,14 +237,17 @@ def test_accumulation_keeps_the_samples_of_limits_and_schedules(until, then):
     results = timed(**FOUR_STEPS_AWAY, until=until, optimizer=optimizer)
     control = results.scenario.arms["sync_accumulate"]
     assert control.accumulate * results.summary().loc["sync_accumulate", "gradient_steps"] == 192
-    for step in range(12):
-        assert control.optimizer.schedule.at(step, 0) == results.scenario.optimizer.schedule.at(4 * step, 0)
+    assert control.optimizer.schedule == results.scenario.optimizer.schedule
+    assert control.optimizer.schedule_speed == 4
 
 
 @pytest.mark.parametrize("schedule", [{"name": "math:sqrt"}, {"name": "step", "over_steps": 1, "factor": 0.99}])
-def test_a_schedule_that_cannot_be_converted_is_named(schedule):
+def test_a_function_and_a_short_period_are_scaled_too(schedule):
     scenario = gossim.load(TASK | FOUR_STEPS_AWAY | {"optimizer": {"learning_rate": 0.1, "schedule": schedule}})
-    assert sum("schedule" in note for note in with_controls(scenario)[1]) == 1
+    controlled, notes = with_controls(scenario)
+    control = controlled.arms["sync_accumulate"]
+    assert control.optimizer.schedule_speed == control.accumulate > 1
+    assert not any("schedule" in note for note in notes)
 
 
 def test_a_search_over_another_key_also_tunes_the_rate_of_each_arm():

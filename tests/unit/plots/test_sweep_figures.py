@@ -354,7 +354,7 @@ def test_sweep_figure_labels_do_not_overlap_and_are_not_clipped(arms: int, width
         ("faults.1.at_s", "faults, entry 1: at [s]"),
         ("compute.time_s.3", "time per gradient [s], entry 3"),
         ("optimizer.name", "optimizer"),
-        ("arms.ring.topology.mixing", "topology: mixing, in ring"),
+        ("arms.ring.topology.mixing", "mixing (neighbour's weight), in ring"),
         ("arms.p_0.1.algorithm.outer.learning_rate", "outer: learning rate, in p_0.1"),
     ],
 )
