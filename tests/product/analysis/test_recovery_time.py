@@ -150,7 +150,8 @@ def sampled_and_dense(rate, repeats=2):
                 yield task.recovery_time_s, from_dense_probes(*dense, task.arm, task.seed, kind, rate == "seconds")
                 continue
 
-            if rate == "steps":  # waiting changes no parameter
+            # Waiting changes no parameter. On the ring, it changes which workers take the last steps.
+            if rate == "steps" and kind == "partition":
                 disturbed_loss, calm_loss = (final_loss(each, task.arm, task.seed) for each in dense)
                 assert disturbed_loss == pytest.approx(calm_loss, rel=1e-5)
             yield task.recovery_time_s, math.nan
