@@ -183,3 +183,24 @@ def test_no_synchronous_control_is_clearly_faster_than_the_reference(advise, num
     scenario = cluster | sections | {"problem": "none", "arms": {"reference": reference}}
     speeds = gossim.run(scenario, controls=True, gradients=False, quiet=True).summary()["steps_per_s"]
     assert speeds.filter(like="sync_").max() < 1.05**2 * speeds["reference"]
+
+
+def ddp_step_s(sent_share):
+    """Four workers send 52 MB over 2.5 Gbit/s. The buckets are those of the 32-bit gradients, whatever is sent."""
+    total_bytes = 52e6
+    done_bytes = 0
+    free_s = 0.0
+    for size_bytes in (2**20, 25 * 2**20, total_bytes - 26 * 2**20):
+        done_bytes += size_bytes
+        ready_s = 0.3 * (0.33 + 0.67 * done_bytes / total_bytes)
+        free_s = max(free_s, ready_s) + 2 * (3 / 4) * size_bytes * sent_share * 8 / 2.5e9
+    return free_s
+
+
+@pytest.mark.system
+def test_the_16_bit_hook_keeps_the_buckets_of_ddp(advise, monkeypatch):
+    keep_candidates(monkeypatch, "dpsgd")
+    advice = advise(step_time="0.3s", workers=4, latency=0, bandwidth="2.5Gbit/s", model_size="52MB")
+    row = advice.frame().loc["ddp"]
+    assert row["time_s"] == pytest.approx(ddp_step_s(1), rel=0.02)
+    assert row["time_16_bit_s"] == pytest.approx(ddp_step_s(0.5), rel=0.02)

@@ -46,3 +46,20 @@ def test_a_damaged_analysis_is_found_again(content, folder):
 def test_the_second_argument_is_not_the_directory():
     with pytest.raises(gossim.InputError, match="over = folder: .* write out="):
         gossim.sweep(SCENARIO, "folder")
+
+
+@pytest.mark.system
+def test_a_smaller_sweep_records_the_values_that_the_larger_one_omitted(folder):
+    scenario = {key: SCENARIO[key] for key in ("workers", "optimizer")} | {
+        "until": {"time_s": 5},
+        "problem": {"model": "logistic", "data": "digits"},
+        "compute": {"time_s": 0.1},
+        "arms": ["allreduce", "adpsgd"],
+    }
+
+    def points_with_values(*latencies_s):
+        gossim.sweep(scenario, {"network.latency_s": list(latencies_s)}, "out", jobs=1, quiet=True, figures=False)
+        return len(list(Path("out").glob("points/*/parameters.parquet")))
+
+    assert points_with_values(0.01, 0.02, 0.03, 0.04) == 0
+    assert points_with_values(0.03, 0.04) == 2

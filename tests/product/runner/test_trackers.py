@@ -149,7 +149,7 @@ def test_wandb_gets_each_probe_offline(tmp_path, monkeypatch):
     results = run(tmp_path, "wandb")
     assert [call.kwargs["mode"] for call in wandb.init.call_args_list] == ["offline"] * 4
     assert len({call.kwargs["id"] for call in wandb.init.call_args_list}) == 4
-    private = {"disable_git": True, "x_disable_meta": True, "x_save_requirements": False}
+    private = {"disable_git": True, "x_disable_meta": True, "x_save_requirements": False, "host": "gossim"}
     assert private.items() <= wandb.Settings.call_args.kwargs.items()
     logged = [call.args[0]["train_loss"] for call in wandb.init.return_value.log.call_args_list]
     assert sorted(logged) == sorted(results.probes["train_loss"])

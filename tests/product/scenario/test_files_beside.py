@@ -1,5 +1,6 @@
 """A scenario uses the files and modules beside it, also in helper processes and when its stored copy runs."""
 
+import subprocess
 import sys
 from pathlib import Path
 
@@ -106,3 +107,12 @@ def test_a_stored_run_does_not_guess_between_two_projects(folder):
     done = gossim_command("run", "out/scenario.yaml", "--out=again", cwd=folder / "copy")
     assert done.returncode == 2
     assert "which differs from" in done.stderr
+
+
+def test_the_folder_of_a_scenario_shadows_no_module_of_the_script():
+    experiment("experiment", 2)
+    Path("experiment/settings.py").write_text("RATE = 2\n")
+    Path("settings.py").write_text("RATE = 1\n")
+    script = "import gossim; gossim.load('experiment/s.yaml'); import settings; print(settings.RATE)"
+    Path("script.py").write_text(script)
+    assert subprocess.run([sys.executable, "script.py"], capture_output=True, text=True, check=True).stdout == "1\n"

@@ -62,3 +62,7 @@ def test_ddp_buckets_use_the_model_tensors_or_warn():
     assert buckets(None, message_bytes="60 MiB") == ([size * 2**20 for size in (1, 25, 25)], True)
     mlp = {"model": {"name": "mlp", "hidden": [400, 400]}, "data": {"name": "digits"}, "batch_size": 2}
     assert buckets(mlp) == ([8 * (401 * 10 + 401 * 400)], False)
+
+
+def test_a_list_gives_the_relative_sizes_of_the_buckets():
+    assert Overlap((1, 3), 1.0).parts(100) == [(25, pytest.approx(0.25)), (75, pytest.approx(1.0))]
