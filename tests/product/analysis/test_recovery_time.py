@@ -267,7 +267,7 @@ def test_the_headline_and_compare_count_the_misses():
     complete = {"algorithm": {"name": "dpsgd", "timeout_s": 0.01}, "topology": "complete"}
     rare = {"algorithm": {"name": "gosgd_push", "push_probability": 0.01}}
     results = averaging_after_a_partition({"complete": complete, "rare": rare}, until_s=30, repeats=4)
-    assert "misses it in 4 of 4 seeds" in " ".join(str(results).split())
+    assert "misses its former range in 4 of 4 seeds" in " ".join(str(results).split())
     row = results.compare().set_index("measure").loc["recovery_time_s"]
     assert (row["first_reached"], row["second_reached"]) == (4, 0)
 
