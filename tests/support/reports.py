@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from bisect import bisect_right
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -28,11 +29,11 @@ def small_run(**sections: Any) -> Results:
     return gossim.run(gossim.Scenario.parse(data))
 
 
-def small_sweep(out: Path) -> SweepResults:
-    """Write a sweep of two arms over two numbers of workers, without figures."""
+def small_sweep(out: Path, workers: Sequence[int] = (2, 4)) -> SweepResults:
+    """Write a sweep of two arms over some numbers of workers, without figures."""
     arms = {"gossip": {"algorithm": "dpsgd"}, EVIL: {"algorithm": "allreduce"}}
     data = {**BASE, "title": f"One & {EVIL}", "until": {"time_s": 0.5}, "arms": arms}
-    return gossim.sweep(data | {"sweep": {"workers": [2, 4]}}, out=out, jobs=1, figures=False)
+    return gossim.sweep(data | {"sweep": {"workers": list(workers)}}, out=out, jobs=1, figures=False)
 
 
 def data_of(page: str) -> dict[str, Any]:

@@ -32,8 +32,8 @@ def accumulation_for(averaging_s: float, step_s: float) -> int:
 def accumulating(cluster: Arm, count: int, timeout_s: float | None) -> ScenarioDict:
     """Return the values, by dotted key, with which an all-reduce has `count` times as many gradients per round.
 
-    Limits in steps are divided by `count`, and schedules run `count` times as fast, so that both span
-    the same samples as before.
+    Limits in steps are divided by `count`, and schedules run `count` times as fast, so that both span the same samples
+    as before.
     """
     values: ScenarioDict = {ACCUMULATE: cluster.accumulate * count}
     if timeout_s is not None:

@@ -45,11 +45,11 @@ def assumed_values(scenario: Compared) -> Iterator[Violation]:
             (measured,) = links.keys() - stated
             partly_measured.append(f"{measured} = as measured between network.places (but {stated[0]} is as stated)")
 
-    trained = scenario.arms.values() if current_trust().files else ()
+    readable = scenario.arms.values() if current_trust().files else ()  # their outages may be in a file
     others = dict.fromkeys(partly_measured)
     if any(arm.regroup_s is None and may_regroup(arm) for arm in scenario.arms.values()):
         others["regroup_s = 0 (an all-reduce forms a new group at once)"] = None
-    if any(arm.probe.recovery is None and can_recover(arm) and not measures_recovery(arm) for arm in trained):
+    if any(arm.probe.recovery is None and can_recover(arm) and not measures_recovery(arm) for arm in readable):
         others["probe.recovery = false (a recovery time would double the time of this large problem)"] = None
     yield from about_assumed(keys, others)
 

@@ -182,9 +182,6 @@ class Context:
     def enter(self, settings: Settings, algorithm: DistributedAlgorithm) -> None:
         """Go on with the algorithm and the topology of the next phase."""
         self._set_algorithm(settings, algorithm)
-        if not self.is_preview:  # a preview lists the calls of all phases
-            self.checked_sites.clear()
-            self.calls.clear()
         for name in ("_pristine_algorithm", "shares_rounds", "_averages_by_clock"):
             vars(self).pop(name, None)
         self.steps.stepwise = self._is_stepwise or not self._can_plan()

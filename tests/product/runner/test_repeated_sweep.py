@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pandas as pd
 import pytest
 
 import gossim
@@ -63,3 +64,20 @@ def test_a_smaller_sweep_records_the_values_that_the_larger_one_omitted(folder):
 
     assert points_with_values(0.01, 0.02, 0.03, 0.04) == 0
     assert points_with_values(0.03, 0.04) == 2
+
+
+@pytest.mark.system
+def test_a_smaller_sweep_adds_the_values_of_an_arm_that_the_larger_one_omitted(folder):
+    scenario = {key: SCENARIO[key] for key in ("workers", "optimizer")} | {
+        "until": {"time_s": 5},
+        "problem": {"model": "logistic", "data": "digits"},
+        "compute": {"time_s": 0.1},
+        "arms": {"four": {"algorithm": "adpsgd"}, "two": {"algorithm": "adpsgd", "workers": 2}},
+    }
+
+    def arms_with_values(*latencies_s):
+        gossim.sweep(scenario, {"network.latency_s": list(latencies_s)}, "out", jobs=1, quiet=True, figures=False)
+        return {frozenset(pd.read_parquet(file)["arm"]) for file in Path("out").glob("points/*/parameters.parquet")}
+
+    assert arms_with_values(0.01, 0.02, 0.03, 0.04) == {frozenset({"two"})}
+    assert arms_with_values(0.03, 0.04) == {frozenset({"two", "four"})}

@@ -268,6 +268,18 @@ def test_a_phase_that_never_began_is_reported():
     assert "the run ended in phase 1 of 2" in str(entry)
 
 
+@pytest.mark.parametrize("steps", [4, 12, 20])
+def test_a_stop_at_the_target_cuts_the_whole_run_short(steps):
+    sections = {"optimizer": DECAYING, "probe": {"every_s": 0.1}}
+    whole = run(MIXED, **sections).probes
+    loss = whole.loc[whole["gradient_steps"] >= M * steps, "train_loss"].iloc[0]
+    reached_s = whole.loc[whole["train_loss"] <= loss, "time_s"].min()
+
+    stopped = run(MIXED, **sections, target={"train_loss": float(loss)}, until={"steps": 30, "target": True}).probes
+    assert reached_s <= stopped["time_s"].iloc[-1] < whole["time_s"].iloc[-1]
+    assert list(stopped["train_loss"]) == list(whole["train_loss"][: len(stopped)])
+
+
 def test_a_varied_key_reaches_a_phase():
     scenario = scenario_of(phases("dpsgd", 10, "allreduce"))
     changes = {"arms.arm.algorithm.phases.0.until.steps": 20, "arms.arm.algorithm.phases.0.algorithm.local_steps": 2}

@@ -261,6 +261,16 @@ def test_the_report_of_an_unfinished_sweep_names_the_missing_points(tmp_path: Pa
     assert "no point of this sweep has results" in done.stderr
 
 
+def test_a_changed_sweep_keeps_no_outdated_report(tmp_path: Path) -> None:
+    small_sweep(tmp_path)
+    assert gossim_command("report", tmp_path).returncode == 0
+    small_sweep(tmp_path)
+    assert (tmp_path / "report.html").exists()
+
+    small_sweep(tmp_path, workers=[2, 3, 4])
+    assert not (tmp_path / "report.html").exists()
+
+
 def test_a_tuned_sweep_and_its_points_have_reports(tmp_path: Path) -> None:
     data = {**BASE, "title": "Tuned", "until": {"time_s": 0.5}, "sweep": {"workers": [2, 4]}}
     tuned = gossim.tune(data, {"optimizer.learning_rate": [0.01, 0.1]}, out=tmp_path, jobs=1)

@@ -63,6 +63,14 @@ def test_a_mistake_names_its_line_and_the_correction(name):
     assert re.search(correction, str(raised.value))
 
 
+def test_an_unknown_method_gets_the_nearest_public_name():
+    def worker(w):
+        yield w.compute()
+
+    with pytest.raises(AttributeError, match="did you mean 'compute_gradient'"):
+        run(worker)
+
+
 def test_a_sample_index_must_be_local():
     def worker(w):
         yield from w.compute_gradient(batch=[0, w.samples])
