@@ -51,7 +51,8 @@ def _show_sweep(tuned: TunedSweep, store: Path, quiet: bool) -> None:
     for answer in tuned._answers():
         console.print(answer, end="\n\n")
 
-    console.print(f"chosen by the {runs[0].criterion}")
+    criteria = dict.fromkeys(run.criterion for run in runs)
+    console.print(f"chosen by the {'; at other points, by the '.join(criteria)}")
     table = tuned.result_table(tuned.view)
     console.print(table.text_caption())
     for index, cell in enumerate(table.cells):

@@ -31,7 +31,22 @@ def test_noisy_labels_do_not_select_a_slow_rate(tmp_path, prune):
     }
     tuned = gossim.tune(scenario, {RATE: [0.01, 0.05, 0.4]}, seeds=2, prune=prune, quiet=True, jobs=1)
     assert tuned.chosen["sgd"][RATE] == 0.4
-    assert any("selected by the time to validation accuracy" in text for text in tuned.warnings)
+    assert tuned.criterion.startswith("time to validation accuracy 0.")
+    assert "0.97" not in tuned.criterion
+    assert any(f"selected by the {tuned.criterion} instead" in text for text in tuned.warnings)
+
+
+def test_each_arm_names_the_criterion_that_chose_its_value():
+    scenario = {
+        "workers": 1,
+        "until": {"steps": 20},
+        "target": {"train_loss": 0.01},
+        "problem": {"model": {"name": "quadratic", "spectrum": [1], "start": [1], "optimum": [0]}},
+        "optimizer": {"learning_rate": 0.1},
+        "arms": {"long": "sgd", "short": {"algorithm": "sgd", "until": {"steps": 2}}},
+    }
+    tuned = gossim.tune(scenario, {RATE: [0.1, 0.2]}, seeds=1, quiet=True, jobs=1)
+    assert tuned.criterion == "time to train loss 0.01 for long, and by the final train loss for short"
 
 
 def own_loss(outputs, targets):
