@@ -161,7 +161,7 @@ def _overrun_schedule(context: Context, workers: Sequence[Worker]) -> Iterator[s
 
 
 def _delayed_schedule(context: Context) -> Iterator[str]:
-    """Say if time, cost or energy has ended a run whose learning rate would be clearly lower without lost steps."""
+    """Say if time, cost or energy has ended a run in which lost steps have delayed a decay of the learning rate."""
     optimizer = _scheduled_optimizer(context)
     schedule = context.schedule
     if not (optimizer and optimizer.follows_run and schedule.counts_work) or context.recipe.samples_clients:
@@ -174,12 +174,15 @@ def _delayed_schedule(context: Context) -> Iterator[str]:
     reached, undelayed = schedule.delayed_and_undelayed(context.steps.taken)
     if undelayed <= (1 + NOTICEABLE_SHARE) * reached + 1:
         return
+
+    positions = (max(0, schedule.first_loss or 0), reached, undelayed)
     try:
-        factor, undelayed_factor = (optimizer.factor_at(at, context.clock.now_s) for at in (reached, undelayed))
+        *factors, undelayed_factor = (optimizer.factor_at(at, context.clock.now_s) for at in positions)
     except RunError:  # a user's schedule may end before that step
         return
 
-    if factor > FAR_APART * undelayed_factor:
+    # A decay that has ended by now was delayed too, if it followed the first loss.
+    if max(factors) > FAR_APART * undelayed_factor:
         limit = f"until.{context.recipe.counting_limit}"
         yield (
             f"the run ended before {limit}, and lost steps had delayed the learning-rate schedule: it reached step "

@@ -48,6 +48,7 @@ class ScheduleClock:
     Attributes:
         is_used: Whether any optimizer has a schedule in steps or epochs.
         furthest: The highest place in the shared rounds at which a step has counted, or -1.
+        first_loss: The position from which on steps were lost, if any were.
         has_shifted_rates: Whether a step outside shared rounds has had another position than its own number.
         recorded: If it is not None, it receives the position of each counted step, by worker and gradient.
     """
@@ -62,6 +63,7 @@ class ScheduleClock:
         optimizer = settings.optimizer
         self.is_used = optimizer is not None and optimizer.counts_steps
         self.follows_run = optimizer is not None and optimizer.follows_run
+        self.first_loss: int | None = None
         self.has_shifted_rates = False
         self.recorded: dict[tuple[int, int], int] | None = None
 
@@ -87,6 +89,8 @@ class ScheduleClock:
         if not self.is_used:
             self._up += count
             return
+        if self.first_loss is None:
+            self.first_loss = self.run_position(steps)
         self._mean_at_change = self._undelayed_mean(steps)
         self._steps_at_change = steps
         self._up += count
@@ -133,6 +137,8 @@ class ScheduleClock:
         if place > self.furthest:
             self.furthest = place
             self._share = self._share_before(place)
+            if self.first_loss is None and self._share < 1:
+                self.first_loss = place
 
     def _share_before(self, place: int) -> Fraction | int:
         if not (self._rounds_count_work and place):

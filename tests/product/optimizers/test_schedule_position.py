@@ -237,6 +237,15 @@ def test_a_decay_that_lost_steps_have_delayed_is_reported(name, faults, caplog):
     assert ("lost steps had delayed the learning-rate schedule" in caplog.text) == bool(faults)
 
 
+@pytest.mark.parametrize("name", ["gosgd_push", "dpsgd"])
+@pytest.mark.parametrize(("milestone", "is_delayed"), [(2, False), (10, True)])
+def test_a_finished_decay_was_delayed_only_if_it_followed_the_crash(name, milestone, is_delayed, caplog):
+    optimizer = {"learning_rate": 0.01, "schedule": {"name": "milestones", "at_steps": [milestone]}}
+    scenario = CLUSTER | CRASH | {"optimizer": optimizer, "compute": {"time_s": 1}, "arms": [name]}
+    gossim.run(scenario | {"until": {"steps": 40, "time_s": 41}}, quiet=True)
+    assert ("lost steps had delayed the learning-rate schedule" in caplog.text) == is_delayed
+
+
 def test_the_speed_scales_the_position_and_rounds_down():
     optimizer = {"learning_rate": 0.01, "schedule": RECORDED, "schedule_speed": 1 / 3}
     assert asked({"name": "sgd"}, workers=1, optimizer=optimizer) == [k // 3 for k in range(3, 40)]
