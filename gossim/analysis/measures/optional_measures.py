@@ -12,6 +12,7 @@ import pandas as pd
 
 from ...base.formatting import round_significant
 from ...problems.scoring.metrics import part_of
+from ...scenario.disturbances import MAX_OUTAGES
 from ...tables.run_data import RunData
 from .mixing_weights import weight_totals
 from .own_scores import final_own_scores
@@ -28,8 +29,8 @@ OPTIONAL_MEASURES = {
     GRADIENT_STALENESS: "has a server that applies the workers' gradients",
     MESSAGE_STALENESS: "merges messages",
     RECOVERY_TIME: (
-        "computes gradients, and has a partition, an outage or a slowdown that ends; "
-        "a large problem also needs `probe.recovery: true`"
+        f"computes gradients, and has a partition, a slowdown or one of at most {MAX_OUTAGES} outages that ends; "
+        "`probe.recovery` must be true, which is not the default for a large problem"
     ),
 }
 """What an arm needs to have each measure."""

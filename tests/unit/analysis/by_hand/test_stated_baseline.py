@@ -29,7 +29,7 @@ def test_a_miss_has_its_seeds():
 def test_a_baseline_that_misses_is_still_named_first():
     text = headline({"base": [math.nan] * 5, "close": CLOSE, "slow": SLOW})
     assert text.startswith('The baseline "base" misses test loss 0.001 in 5 of 5 seeds.')
-    assert '"close" needs 12.5 s and "slow" needs 36 s' in text
+    assert '"close" reaches test loss 0.001 in 12.5 s and "slow" needs 36 s' in text
 
 
 def test_untested_arms_get_their_values():
