@@ -1,10 +1,10 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Annotated, Any, Literal, Self
 
-from pydantic import BeforeValidator, Field, model_validator
+from pydantic import BeforeValidator, model_validator
 
 from ..base.validation.chosen import ChosenBy
 from ..base.validation.fields import AS_TUPLE, Count, Frozen, Positive, PositiveQuantity
@@ -99,10 +99,13 @@ class Phases(Algorithm):
     waits_for = "as in each phase"
 
     name: Literal["phases"] = "phases"
-    phases: Annotated[tuple[Phase, ...], AS_TUPLE] = Field(min_length=1)
+    phases: Annotated[tuple[Phase, ...], AS_TUPLE]
 
     @model_validator(mode="after")
     def _check_ends(self) -> Self:
+        if not self.phases:
+            raise broken_at(("phases",), [], "must not be empty")
+
         *earlier, last = self.phases
         if last.until is not None:
             rule = "the last phase ends with the run; use the scenario's `until` instead"
@@ -139,6 +142,12 @@ class Phases(Algorithm):
                 )
             )
         return planned
+
+    def _with_ends(self, ends: Sequence[PhaseEnd]) -> Self:
+        """Return the first phases with these ends, followed by one that ends with the run."""
+        pairs = zip(self.phases, [*ends, None], strict=False)
+        phases = tuple(phase.model_copy(update={"until": end}) for phase, end in pairs)
+        return self.model_copy(update={"phases": phases})
 
     def _objections(self, settings: Settings) -> list[Objection]:
         """Return what is wrong with the combination. Each phase is also checked as an arm."""

@@ -22,7 +22,7 @@ from ..analysis.measures.recovery import (
 )
 from ..base.errors import NeedsTorch, ProcessLost, RunError
 from ..scenario.arm import Arm
-from ..scenario.calm_twin import calm_twin
+from ..scenario.calm_twin import calm_twin, with_same_switches
 from ..scenario.disturbances import Disturbance, affected_workers, disturbances_of
 from ..tables.manifest import TaskEntry
 from ..tables.recording import Recording
@@ -114,7 +114,7 @@ class _Measurement:
     def _twin(self) -> Series | None:
         """The samples of the calm twin, for the same workers, or None if it diverges or fails."""
         task = self._task
-        arm = calm_twin(task.arm)
+        arm = with_same_switches(calm_twin(task.arm), self._world.context.observed.switches, self._is_by_time)
         arm = arm.with_end(self._end_of_twin(arm.until))
         scenario = task.scenario.model_copy(update={"arms": task.scenario.arms | {task.name: arm}})
 

@@ -16,7 +16,7 @@ from ..base.validation.violations import Violation, truncated_yaml
 from ..cluster.network.section import DELAY_KEYS
 from ..problems import MODELS
 from .defaults import NO_CLUSTER, is_stated, is_timing_only, omits_cluster
-from .overrides import ScenarioDict, get_path
+from .overrides import ScenarioDict, get_path, phase_prefixes
 
 LATENCY = "network.latency_s"
 BANDWIDTH = "network.bandwidth_bytes_per_s"
@@ -70,8 +70,12 @@ def assumed_values(sections: Mapping[str, Any], assumed_in_shared: Collection[st
 
 def assumed_hyperparameters(arm: Mapping[str, Any]) -> ScenarioDict:
     """Return the values that the algorithm of an arm needs, by dotted key. The arm may be invalid."""
-    key = PROBABILITIES.get(str(get_path(arm, "algorithm.name")))
-    return {key: VALUES[key]} if key and not is_stated(arm, key) else {}
+    values = {}
+    for prefix in ("", *phase_prefixes(arm)):
+        key = PROBABILITIES.get(str(get_path(arm, f"{prefix}algorithm.name")))
+        if key and not is_stated(arm, prefix + key):
+            values[prefix + key] = VALUES[key]
+    return values
 
 
 def _is_rate_limited(sections: Mapping[str, Any]) -> bool:
@@ -151,7 +155,8 @@ def inherited_from_no_cluster(given: Mapping[str, Any], arm: Mapping[str, Any]) 
 def about_assumed(keys: Collection[str], others: Iterable[str] = ()) -> Iterator[Violation]:
     """Yield one line with the values of these keys, and with `others` that are already described, if there are any."""
     remarks = {BANDWIDTH: " (unlimited)", STEP_TIME: " (one second per step)"}
-    values = [f"{key} = {truncated_yaml(value)}{remarks.get(key, '')}" for key, value in VALUES.items() if key in keys]
+    assumed = [key for key in VALUES if any(each.endswith(key) for each in keys)]  # that of a phase has a prefix
+    values = [f"{key} = {truncated_yaml(VALUES[key])}{remarks.get(key, '')}" for key in assumed]
     values.extend(others)
     if values:
         yield Violation((DEFAULTS,), None, ", ".join(values))

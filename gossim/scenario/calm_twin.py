@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 
+from ..algorithms.phases import PhaseEnd, Phases
 from ..base.errors import InputError
 from ..base.files.trust import current_trust
 from ..timing.settings import ProbeSettings
@@ -57,6 +59,26 @@ def calm_twin(arm: Arm) -> Arm:
         lasting = tuple(partition for partition in arm.network.partitions if partition.until_s == math.inf)
         sections["network"] = arm.network.model_copy(update={"partitions": lasting})
     return arm.model_copy(update=sections)
+
+
+def with_same_switches(twin: Arm, switches: Sequence[Sequence[float]], is_by_time: bool) -> Arm:
+    """Return a twin that switches phases where its task did, so that both are in one phase wherever they are compared.
+
+    Args:
+        twin: The calm twin.
+        switches: The `Observed.switches` of the task.
+        is_by_time: Whether the two are compared at equal times, instead of after equal work.
+    """
+    if not isinstance(twin.algorithm, Phases):
+        return twin
+
+    ends = []
+    for time_s, _, steps in switches:
+        if is_by_time:
+            ends.append(PhaseEnd(time_s=time_s))
+        else:
+            ends.append(PhaseEnd(steps=max(1, round(steps / twin.workers))))
+    return twin.model_copy(update={"algorithm": twin.algorithm._with_ends(ends)})
 
 
 def _bare_probes(probe: ProbeSettings) -> ProbeSettings:

@@ -34,7 +34,7 @@ class PhaseChain:
         phases: All phases.
         share: The initial weight α of a worker.
         new_workers: Replaces the workers of the world by new ones with this α, and returns them.
-        on_switch: Called with a phase when it has drained.
+        on_switch: Called when a phase has drained.
 
     Attributes:
         share: The weight α that each worker has while the algorithm has no weights.
@@ -46,7 +46,7 @@ class PhaseChain:
         phases: Sequence[PlannedPhase],
         share: Any,
         new_workers: Callable[[Any], list[Worker]],
-        on_switch: Callable[[PlannedPhase], None],
+        on_switch: Callable[[], None],
     ):
         self.context = context
         self.phases = phases
@@ -146,7 +146,7 @@ class PhaseChain:
         context.finished_workers = 0
         if not self._is_averaging:
             self._empty_mailboxes()
-            self._on_switch(self.phases[self._number])
+            self._on_switch()
             if self.phases[self._number + 1].begins_with_average:
                 self._begin_average()
                 return

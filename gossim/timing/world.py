@@ -44,7 +44,7 @@ from .state.calls import MESSAGE_METHODS
 from .state.context import Context
 from .state.distance_samples import SampleTimes
 from .state.probe_stats import ByWorker, Population, ProbeStats, by_worker, taking_part
-from .state.protocols import DistributedAlgorithm, Peers, PlannedPhase
+from .state.protocols import DistributedAlgorithm, Peers
 from .vectors.leases import MAX_UNCOLLECTED
 from .vectors.readings import Evaluate
 
@@ -442,10 +442,9 @@ class World:
         elif self._chain and self._have_all_left():
             self.clock.after_all(self.clock.now_s, self._chain.advance)
 
-    def _switched(self, phase: PlannedPhase) -> None:
+    def _switched(self) -> None:
         """Record the end of a phase, which has drained."""
-        # If the clock ends a phase, waiting changes the step at which that happens.
-        if phase.end_s < math.inf or not self.has_only_waited(self.clock.now_s):
+        if not self.has_only_waited(self.clock.now_s):
             self._waits_only_since_s = self.clock.now_s
         self._earlier_omissions = self._omissions()
         self.context.updates.has_partial_rounds = False

@@ -237,6 +237,7 @@ def test_a_switch_has_a_probe_and_its_time_is_on_the_screen():
         (phases("allreduce", 10, "dpsgd", {"time_s": 99}, "sgp"), {}, "must be in steps"),
         (phases("allreduce", 10, "dpsgd", 20), {}, "the last phase ends with the run"),
         ({"name": "phases", "phases": [{"algorithm": "sgp"}] * 2}, {}, "is required, except in the last phase"),
+        (phases(), {}, "must not be empty"),
         (phases("sgp", {"steps": 1, "time_s": 1}, "sgp"), {}, "exactly one of"),
         (phases("sgp", {"epochs": 1}, "sgp"), {}, "has no data"),
         (phases("sgp", 1, phases("sgp")), {}, "other than phases"),
@@ -338,3 +339,28 @@ def test_a_slowdown_in_a_phase_that_only_waits_disturbs_nothing(first):
 def test_an_average_that_solves_plain_averaging_gets_a_warning():
     assert any("solves the averaging" in each for each in scenario_of(phases("sgp", 3, "dpsgd"), **AVERAGING).warnings)
     assert not any("solves" in each for each in scenario_of(phases("dpsgd", 3, "sgp"), **AVERAGING).warnings)
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "schedule"),
+    [("allreduce", "adpsgd", {"name": "constant"}), (PUSH, "allreduce", {"name": "linear", "over_s": 40})],
+)
+def test_a_recovery_does_not_depend_on_the_unit_of_a_switch(first, second, schedule):
+    """Without the slowdown, a switch in steps would come much earlier, and one in seconds after many more steps."""
+    slowdown = {"name": "temporary", "workers": [1, 2, 3], "factor": 10, "from_s": 2, "until_s": 12}
+    sections = {
+        "compute": {"time_s": 0.1, "stragglers": [slowdown]},
+        "optimizer": {"learning_rate": RATE, "schedule": schedule},
+        "until": {"time_s": 20},
+    }
+    by_time = run(phases(first, {"time_s": 8 if first == "allreduce" else 16}, second), **sections)
+    ((_, _, steps),) = switches_of(by_time)
+    by_steps = run(phases(first, round(steps / M), second), **sections)
+    assert by_time.manifest["runs"][0]["recoveries"] == by_steps.manifest["runs"][0]["recoveries"]
+
+
+def test_a_phase_gets_the_default_probability_of_an_arm():
+    scenario = scenario_of(phases("gosgd_push", 3, "gosgd_pull"))
+    push, pull = (phase.algorithm for phase in scenario.arms["arm"].algorithm.phases)
+    assert (push.push_probability, pull.pull_probability) == (0.5, 0.5)
+    assert any("push_probability = 0.5" in warning for warning in scenario.warnings)
