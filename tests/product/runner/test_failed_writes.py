@@ -287,7 +287,7 @@ def test_a_ranking_does_not_mix_packages(home, pretend):
     ("change", "status", "words"),
     [
         (lambda stored: stored["environment"].update(device="cuda"), 2, "device was cuda and is cpu"),
-        (lambda stored: stored["environment"]["versions"].update(gossim="0.0"), 0, "was begun by gossim 0.0"),
+        (lambda stored: stored["environment"]["versions"].update(gossim="0.0"), 0, "held the work of gossim 0.0"),
         (lambda stored: stored.pop("environment"), 2, "its `environment` is invalid"),
     ],
 )
