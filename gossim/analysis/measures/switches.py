@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from statistics import median
 
+import numpy as np
 import pandas as pd
 
 from ...tables.run_data import RunData
@@ -33,6 +34,14 @@ def typical_switches(results: RunData, arm: str) -> pd.DataFrame:
     table = by_number[["time_s", "gradient_steps"]].median()
     table["steps_per_worker"] = table["gradient_steps"] / results.scenario.arms[arm].workers
     return table.assign(first_s=by_number["time_s"].min(), last_s=by_number["end_s"].max())
+
+
+def probes_around_switches(results: RunData, arm: str, times_s: np.ndarray) -> np.ndarray:
+    """Return the indices of the probe of each switch and of the next one, given the probe times of the first seed."""
+    switches = _switches(results, arm)
+    ends_s = switches.loc[switches["seed"] == results.scenario.seed, "end_s"].to_numpy(dtype=float)
+    following = np.searchsorted(times_s, ends_s, side="right")
+    return np.union1d(following - 1, following).clip(0, len(times_s) - 1)
 
 
 def switching_share(results: RunData, arm: str, durations_s: dict[int, float]) -> float:

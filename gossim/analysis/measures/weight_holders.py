@@ -66,6 +66,8 @@ def misread_weight(results: RunData, arm: str, times_s: pd.Series) -> MisreadWei
     record = recorded_weights(results).get((arm, seed))
     if not (record and (record["heavy"] or record["light"])):
         return None
+    if not all(part.weighted for part in results.scenario.arms[arm].algorithm._parts):
+        return None  # the means omit the phases without weights, which the probes include
 
     means = {int(worker): share for worker, share in (record["heavy"] | record["light"]).items()}
     for worker in workers_with_outages(results, arm):  # its mean omits times that the probes include

@@ -315,6 +315,24 @@ def test_the_figures_and_the_report_mark_the_switches(tmp_path):
     assert "phase 3" in (tmp_path / "report.html").read_text("utf-8")
 
 
+@pytest.mark.draws
+@pytest.mark.system
+def test_no_weight_is_drawn_in_flight_after_a_switch_to_all_reduce():
+    results = run(phases(PUSH | {"push_probability": 1}, {"time_s": 1.1}, "allreduce"), **EVEN, probe={"every_s": 1})
+    ((_, end_s, _),) = switches_of(results)
+    (band,) = (each for each in results.plot("alpha").axes[0].collections if each.get_label() == "in flight")
+    time_s, lower_edge = band.get_paths()[0].vertices.T
+    assert 1 < time_s[lower_edge < 0.999].max() <= end_s
+
+
+@pytest.mark.draws
+@pytest.mark.system
+def test_the_equal_shares_of_a_later_phase_are_not_called_biased_probes():
+    straggler = {"time_s": 0.1, "stragglers": [{"workers": [0], "factor": 10}]}
+    results = run(phases(PUSH, {"time_s": 10}, "dpsgd"), compute=straggler, until={"time_s": 60})
+    assert results.plot("alpha").axes[0].get_title() == "arm"
+
+
 def test_the_average_after_push_sum_keeps_the_momentum_under_sample_weights():
     skewed = {"name": "digits", "partition": {"name": "dirichlet", "alpha": 0.1}}
     sections = {
