@@ -30,7 +30,7 @@ OPTIONAL_MEASURES = {
     MESSAGE_STALENESS: "merges messages",
     RECOVERY_TIME: (
         f"computes gradients, and has a partition, a slowdown or one of at most {MAX_OUTAGES} outages that ends; "
-        "`probe.recovery` must be true, which is not the default for a large problem"
+        "it also needs `probe.recovery: true`, which is the default unless the problem is large"
     ),
 }
 """What an arm needs to have each measure."""
