@@ -216,6 +216,7 @@ def statements(name, folder):
     return [BASE | shared | (own() if callable(own) else own) for own in both]
 
 
+@pytest.mark.system
 @pytest.mark.sample("crash_or_file", "safety_steps_after_crash", "safety_time_after_crash", "schedule_or_scheduler")
 @pytest.mark.parametrize("name", PAIRS)
 def test_the_arms_have_the_same_numbers(name, folder):

@@ -76,7 +76,8 @@ def test_three_rounds_on_the_one_peer_exponential_graph_are_an_exact_average():
 @pytest.mark.parametrize("order", ORDERS)
 def test_a_recovered_worker_steps_in_the_same_round_as_the_others(order):
     crash = {"name": "crash", "workers": [0], "at_s": 0.5, "back_after_s": 1.03, "parameters": "kept"}
-    timed = CLUSTER | {"until": {"time_s": 20}, "probe": {"every_s": 10}, "heartbeat_timeout_s": 0.2}
+    timed = CLUSTER | {"until": {"time_s": 20}, "heartbeat_timeout_s": 0.2}
+    timed["probe"] = {"every_s": 10, "recovery": False}
     steps = [run(dpsgd(order, 3), timed | {"faults": faults}).probes["gradient_steps"] for faults in ([], [crash])]
     undisturbed, recovered = (each.diff().iloc[-1] for each in steps)
     assert recovered == pytest.approx(undisturbed, abs=WORKERS)

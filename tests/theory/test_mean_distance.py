@@ -27,6 +27,7 @@ SHARED = {
     "compute": {"time_s": 0.1},
     "network": INSTANT,
     "dtype": "float64",
+    "probe": {"recovery": False},
 }
 CONDITIONS = {
     "starts": {"problem": {"model": MODEL, "start": {"distribution": "norm", "scale": 5}}},

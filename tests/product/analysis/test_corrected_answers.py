@@ -104,6 +104,7 @@ def test_only_an_algorithm_that_declares_its_rounds_has_them(kind, rounds, is_wa
     assert any("not 3 times; `gossip_rounds`" in warning for warning in entry.get("warnings", [])) == is_warned
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("values", "expected"),
     [

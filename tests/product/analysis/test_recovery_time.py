@@ -183,6 +183,7 @@ def test_the_headline_says_that_no_arm_is_disturbed():
     assert "No arm is disturbed" in str(gossim.run(scenario, quiet=True, jobs=1))
 
 
+@pytest.mark.system
 def test_stopping_at_the_target_changes_no_earlier_recovery():
     """The crash delays the cosine, so the twin needs the position that the limit on steps gives."""
     optimizer = {"learning_rate": 0.005, "schedule": {"name": "cosine", "over_steps": 200}}
@@ -308,6 +309,7 @@ def test_a_run_without_the_record_says_how_to_get_it(folder):
         gossim.Results.open("out").with_metric("recovery_time_s")
 
 
+@pytest.mark.system
 def test_an_arm_without_the_twin_is_not_called_undisturbed():
     arms = {"push": ARMS["push"] | {"probe": {"recovery": False}}, "rounds": ARMS["rounds"]}
     scenario = TRAINING | DISTURBANCES["crash"] | {"arms": arms, "metric": "recovery_time_s"}

@@ -56,6 +56,7 @@ def test_a_new_kind_of_fault_gets_controls_a_disturbance_and_a_recovery(monkeypa
     assert controls["sync_backup"]["algorithm"]["backup"] == 2
 
 
+@pytest.mark.system
 def test_many_outages_are_no_disturbances_but_still_get_backup_workers(folder):
     """Three of the six workers are down half of the time, and nobody notices it before they return."""
 

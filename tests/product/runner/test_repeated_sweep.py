@@ -36,6 +36,7 @@ def test_no_point_is_analysed_again(folder, monkeypatch):
     assert any(arms["gosgd_push"].findings for arms in first.diagnostics.values())
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("content", ["", "[]", '{"of": 1}'])
 def test_a_damaged_analysis_is_found_again(content, folder):
     first = sweep()

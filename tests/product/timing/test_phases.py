@@ -107,6 +107,7 @@ def test_an_algorithm_without_state_may_follow_itself(algorithm):
     assert np.array_equal(twice.values()[-1], run(algorithm, **sections).values()[-1])
 
 
+@pytest.mark.system
 @pytest.mark.sample("osgp", "gosgd_pull", "hop", "hierarchical", "timed_local_sgd", "diloco", "gradient_tracking")
 @pytest.mark.parametrize("name", sorted(ALGORITHMS.keys() - WITH_SERVER - ONLY_LAST))
 def test_every_algorithm_hands_over_to_all_reduce(name):
@@ -269,6 +270,7 @@ def test_a_phase_that_never_began_is_reported():
     assert "the run ended in phase 1 of 2" in str(entry)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("steps", [4, 12, 20])
 def test_a_stop_at_the_target_cuts_the_whole_run_short(steps):
     sections = {"optimizer": DECAYING, "probe": {"every_s": 0.1}}
@@ -293,6 +295,7 @@ def test_a_varied_key_reaches_a_phase():
 MIXED = phases(PUSH, 8, "dpsgd", 16, "allreduce")
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("time_s", [0.5, 3])
 def test_a_resumed_run_is_the_whole_run(time_s, tmp_path, pretend):
     pretend.checkpoints_after(gradients=M)
@@ -359,6 +362,7 @@ def test_an_average_that_solves_plain_averaging_gets_a_warning():
     assert not any("solves" in each for each in scenario_of(phases("dpsgd", 3, "sgp"), **AVERAGING).warnings)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("first", "second", "schedule"),
     [("allreduce", "adpsgd", {"name": "constant"}), (PUSH, "allreduce", {"name": "linear", "over_s": 40})],

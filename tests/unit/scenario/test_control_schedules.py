@@ -27,7 +27,8 @@ SCENARIO = {
         ({"time_s": 10, "gradient_steps": 400}, 0.25),
     ],
 )
-def test_one_worker_decays_at_the_end_of_its_steps(until, speed):
+def test_one_worker_decays_at_the_end_of_its_steps(until, speed, pretend):
+    pretend.limits(steps_to_choose_controls=8)
     scenario, _ = with_controls(gossim.load(SCENARIO | {"until": until}))
     assert scenario.arms["one_worker"].optimizer.schedule_speed == speed
     assert scenario.arms["sync_best"].optimizer.schedule_speed == 1
