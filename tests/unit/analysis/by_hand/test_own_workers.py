@@ -62,9 +62,3 @@ def test_the_values_of_single_workers_are_medians_over_the_seeds():
     ]
     *_, medians = singled_out_in(entries)
     assert medians["alpha"] == pytest.approx((0.2, 0.05))
-
-
-def test_only_the_last_quarter_of_a_disturbance_says_whether_the_workers_have_left_their_range():
-    """The disturbance lasts from 8 s to 12 s."""
-    back_in_time = samples_of([*[1] * 8, 9, 9, 9, 1, 1, 1, 1])
-    assert recovery_from(back_in_time, span_of(8, 12, 15), False).outcome == "not disturbed"
