@@ -26,7 +26,7 @@ def round_rules(
     """The rules of waiting for the neighbours' messages. With `keeps_mean`, the lost ones do not change the mean."""
     if settings.workers == 1:
         return
-    if options["timeout_s"] is None and options.get("skip_after_s") is None:
+    if options["timeout_s"] is None:
         if settings.loses_messages and not algorithm.all_messages:
             yield from unless_detected(
                 settings,

@@ -205,6 +205,7 @@ SYNONYMS = {
     "powersgd": "low_rank",
     **dict.fromkeys(("random_matching", "random_matchings", "random_pairs"), "redrawn_regular"),
     "diging": "gradient_tracking",
+    "skip_after_s": "timeout_s",
 }
 """Names that papers and other tools use, mapped to their nearest equivalents in gossim."""
 

@@ -27,9 +27,8 @@ SHARED_KEYS = {
     ),
     "timeout_s": (
         "How long a worker waits for a reply or for an all-reduce, in seconds. In a round of gossip, as in `dpsgd`, "
-        "the timeout does not cut off a neighbour that merely computes slowly. It applies only to failed neighbours, "
-        "lost messages and, in some algorithms, neighbours that are already in a later round. If your scenario needs "
-        "a timeout and has none, gossim reports an error."
+        "the timeout is no deadline. The worker gives up only on a message that was lost, or that its neighbour will "
+        "never send. If your scenario needs a timeout and has none, gossim reports an error."
     ),
     "collective": "The implementation of the all-reduce, which determines how long an all-reduce takes. "
     "`gossim list collectives` shows the choices.",

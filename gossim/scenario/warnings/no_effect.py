@@ -10,10 +10,11 @@ from ...algorithms._base import groups_of, is_built_in, standard_parameter
 from ...base.errors import InputError
 from ...base.files import trust
 from ...base.validation.violations import Violation
+from ...timing.state.calls import has_only_gossip_rounds
 from ..arm import Arm
 from ..compared import Compared
 from ..unused import rules
-from .by_arm import arms_phrase
+from .by_arm import arms_phrase, in_arms
 
 
 def absent_workers(scenario: Compared) -> Iterator[Violation]:
@@ -118,6 +119,23 @@ def idle_detector(scenario: Compared) -> Iterator[Violation]:
     if arms and not any(arm.has_outages for arm in arms):
         rule = "has no effect without faults or partitions; it detects neither slow workers nor random losses"
         yield Violation(("heartbeat_timeout_s",), arms[0].heartbeat_timeout_s, rule)
+
+
+def idle_timeouts(scenario: Compared) -> Iterator[Violation]:
+    """Warn about timeouts in rounds of gossip, unless some arm needs one for the same algorithm."""
+    unreliable = [arm for arm in scenario.arms.values() if arm.faults or arm.loses_messages]
+    needed = {part.algorithm.name for arm in unreliable for part in arm.parts}
+
+    def check(arm: Arm) -> Iterator[Violation]:
+        algorithm = arm.algorithm
+        timeout_s = getattr(algorithm, "timeout_s", None)
+        if timeout_s is None or algorithm.name in needed or not is_built_in(type(algorithm)):
+            return
+        if arm.workers > 1 and has_only_gossip_rounds(algorithm._expected_methods(arm)):
+            rule = "has no effect in the simulation, because no worker can fail and no message can be lost"
+            yield Violation(("algorithm", "timeout_s"), timeout_s, f"{rule}; in rounds of gossip, it is no deadline")
+
+    return in_arms(scenario, check)
 
 
 def may_regroup(arm: Arm) -> bool:

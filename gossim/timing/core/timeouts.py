@@ -1,78 +1,93 @@
-"""A worker that waits with a `timeout_s` periodically checks whether its peers are still up."""
+"""A node that waits with a `timeout_s` periodically checks whether it waits in vain."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
-import simpy
+from collections.abc import Callable, Collection
 
 from ...base.units import ticks
 from .clock import Clock
 
 
-class TimeoutWatch:
-    """The periodic checks of one waiting worker.
-
-    The first check is `timeout_s` after the wait starts. Conceptually, checks repeat with this period, but their
-    outcome changes only when an awaited worker goes down, starts another round or loses a message. Only the first check
-    after such a change is therefore scheduled. With a timeout of 0, it is at the end of the instant of the change.
-    """
-
-    def __init__(self, clock: Clock, timeout_s: float):
-        self.clock = clock
-        self.begun = clock.now
-        self.every = max(1, ticks(timeout_s))
-        self.first = 1 if timeout_s else 0  # the multiple of the period at which the checks begin
-        self.due = -1
-        self._schedule_check(self.first)
-
-    def next(self) -> simpy.Event:
-        """Return the event of the next check."""
-        self.event = self.clock.event()
-        return self.event
-
-    def changed(self) -> None:
-        """Schedule a check at the next multiple of the period, which may be the current tick."""
-        elapsed = self.clock.now - self.begun
-        periods = -(-elapsed // self.every)  # rounded up
-        self._schedule_check(max(self.first, periods))
-
-    def _schedule_check(self, multiple: int) -> None:
-        tick = self.begun + multiple * self.every
-        if tick != self.due:
-            self.due = tick
-            self.clock.at_last(tick, self._check)
-
-    def _check(self) -> None:
-        self.due = -1  # a later change at this same tick triggers another check
-        if not self.event.triggered:
-            self.event.succeed()
-
-
 class Watches:
-    """The watches of all workers that wait with a timeout, indexed by the workers that they wait for."""
+    """The watches of all nodes that wait with a timeout, indexed by the workers that they wait for."""
 
     def __init__(self, clock: Clock):
         self.clock = clock
         self.by_awaited: dict[int, dict[TimeoutWatch, None]] = {}
 
-    def begin(self, awaited: Iterable[int], timeout_s: float) -> TimeoutWatch:
-        """Start and return a watch for the `awaited` workers. The caller must remove it with `end`."""
-        watch = TimeoutWatch(self.clock, timeout_s)
-        for index in awaited:
-            self.by_awaited.setdefault(index, {})[watch] = None
-        return watch
-
-    def end(self, watch: TimeoutWatch, awaited: Iterable[int]) -> None:
-        """Remove a `watch` that was started for the `awaited` workers."""
-        for index in awaited:
-            del self.by_awaited[index][watch]
+    @property
+    def has_due_check(self) -> bool:
+        """Whether a node waits in vain, and has yet to notice that."""
+        return any(watch.is_due for watches in self.by_awaited.values() for watch in watches)
 
     def changed(self, index: int) -> None:
-        """Notify the watches that node `index` has gone down or started another round."""
+        """Notify the watches that node `index` has gone down, finished, or moved on."""
         for watch in self.by_awaited.get(index, ()):
-            watch.changed()
+            watch.changed(index)
 
     def all_changed(self) -> None:
         for index in self.by_awaited:
             self.changed(index)
+
+
+class TimeoutWatch:
+    """The periodic checks of one waiting node. The caller must `end` them.
+
+    The first check is `timeout_s` after the wait starts, and the checks repeat with this period. With a timeout of 0,
+    they are at the end of every instant. Only a check that will find something is scheduled, so a timeout that never
+    expires changes no event.
+
+    Args:
+        watches: What tells the watch about changes of the awaited workers.
+        timeout_s: The period of the checks.
+        awaited: The workers for which the node still waits. The caller may remove some at any time.
+        is_in_vain: Returns whether the wait for a worker is in vain.
+        give_up: Called with each worker for which a check finds that.
+    """
+
+    __slots__ = ("_awaited", "_begun", "_give_up", "_is_in_vain", "_timeout_s", "_watched", "_watches", "is_due")
+
+    def __init__(
+        self,
+        watches: Watches,
+        timeout_s: float,
+        awaited: Collection[int],
+        is_in_vain: Callable[[int], bool],
+        give_up: Callable[[int], None],
+    ):
+        self._watches = watches
+        self._timeout_s = timeout_s
+        self._awaited = awaited
+        self._is_in_vain = is_in_vain
+        self._give_up = give_up
+        self._begun = watches.clock.now
+        self.is_due = False  # whether a check is scheduled
+
+        self._watched = tuple(awaited)
+        for index in self._watched:
+            watches.by_awaited.setdefault(index, {})[self] = None
+            self.changed(index)
+
+    def changed(self, index: int) -> None:
+        """Schedule the next check if the wait for this worker is now in vain. It may be at the current tick."""
+        if self.is_due or index not in self._awaited or not self._is_in_vain(index):
+            return
+
+        clock = self._watches.clock
+        period = max(1, ticks(self._timeout_s))
+        periods = -((self._begun - clock.now) // period)  # rounded up
+        if self._timeout_s:
+            periods = max(1, periods)
+        self.is_due = True
+        clock.at_last(self._begun + periods * period, self._check)
+
+    def end(self) -> None:
+        self._awaited = ()
+        for index in self._watched:
+            del self._watches.by_awaited[index][self]
+
+    def _check(self) -> None:
+        self.is_due = False
+        for index in list(self._awaited):
+            if self._is_in_vain(index):
+                self._give_up(index)

@@ -24,6 +24,11 @@ class Call(NamedTuple):
     steps: int = 0
 
 
+def has_only_gossip_rounds(methods: set[str]) -> bool:
+    """Return whether these methods wait for the neighbours in rounds, and never for an all-reduce or a server."""
+    return bool(methods & GOSSIP_METHODS) and methods & ROUND_METHODS <= GOSSIP_METHODS
+
+
 def couples_all_workers(calls: Sequence[Call], workers: int) -> bool:
     """Return whether these calls make all workers wait for each other, directly or through others.
 

@@ -147,15 +147,15 @@ def test_a_run_names_what_it_contradicts_or_leaves_unused(worker, members, secti
 
 @pytest.mark.parametrize("down_s", [3.0, 3.1, 3.25, 3.7])
 @pytest.mark.parametrize("computes_first", [True, False])
-@pytest.mark.parametrize("call", [("gossip", "timeout_s"), ("gossip", "skip_after_s"), ("all_mean", "timeout_s")])
-def test_two_averages_in_a_loop_stay_apart_after_a_recovery(call, computes_first, down_s):
+@pytest.mark.parametrize("method", ["gossip", "all_mean"])
+def test_two_averages_in_a_loop_stay_apart_after_a_recovery(method, computes_first, down_s):
     def worker(w):
         state = {"y": w.zeros() + 1000}
         while True:
             yield from w.local_steps(int(computes_first))
             state["x"] = w.x
             for key in ("x", "y"):
-                state[key] = yield from getattr(w, call[0])(state[key], **{call[1]: 0.1})
+                state[key] = yield from getattr(w, method)(state[key], timeout_s=0.1)
             w.x = state["x"]
             yield from w.local_steps(int(not computes_first))
 
