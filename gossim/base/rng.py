@@ -69,6 +69,7 @@ class Purpose(StrEnum):
     SERVER = "server"
     REPLAY_START = "replay_start"
     DISTANCE_SAMPLES = "distance_samples"
+    DONORS = "donors"
 
 
 Function = TypeVar("Function", bound=Callable[..., Any])
