@@ -92,8 +92,7 @@ def alone(data: ScenarioDict, source: str = "scenario") -> Scenario:
 def step_time_s(data: ScenarioDict) -> float:
     """Return the mean time of a step on a benchmark, without its stragglers."""
     arm = alone(data).arms["alone"]
-    equal = arm.compute.model_copy(update={"stragglers": ()})
-    return mean_gradient_s(arm.model_copy(update={"compute": equal}), math.inf)
+    return mean_gradient_s(arm.without_stragglers(), math.inf)
 
 
 def _limit_by_time(data: ScenarioDict, changes: Mapping[str, Any], steps_factor: float) -> None:

@@ -143,7 +143,7 @@ def _distinct_workers(arm: Arm) -> set[int]:
 def _step_while_slow_s(arm: Arm, worker: int) -> float:
     """Return the mean time of a worker's step in the first seed, if its passing slowdowns all coincide."""
     compute = arm.compute
-    healthy = arm.model_copy(update={"compute": compute.model_copy(update={"stragglers": ()})})
+    healthy = arm.without_stragglers()
     if isinstance(compute.time_s, Distribution) or compute.time_s == "measured":  # it is the same for all workers
         step_s = mean_gradient_s(healthy, math.inf)
     else:
