@@ -123,7 +123,7 @@ def test_without_momentum_it_is_adpsgd_with_exchanges_at_random_times() -> None:
 
 def test_acid_follows_its_published_pseudo_code() -> None:
     """Algorithm 1, in no time: (x, x̃) ← exp(s [[−η, η], [η, −η]]) (x, x̃) before each event, which is a gradient of one
-    worker or an exchange of two. The unit of time is the mean of the gradients that a worker has begun."""
+    worker or an exchange of two. The unit of time is the mean of the gradients that a worker has finished."""
     exchanges = 1.5
     run = Run({"name": "acid", "exchanges_per_gradient": exchanges}, network=IMMEDIATE)
     eta, alpha = constants(M, exchanges)
@@ -133,7 +133,7 @@ def test_acid_follows_its_published_pseudo_code() -> None:
     count, talked = [0] * M, 0
 
     def unit(m: int) -> float:
-        return float(np.mean(took[m][: count[m] + 1]))
+        return float(np.mean(took[m][: max(1, count[m])]))
 
     def mix(m: int, now: float) -> None:
         over = (1 - math.exp(-2 * eta * (now - since[m]) / unit(m))) / 2
@@ -148,6 +148,7 @@ def test_acid_follows_its_published_pseudo_code() -> None:
     queue = sorted(following(m, 0.0) for m in range(M))
     while min(count) < K:
         now, m, exchange = heapq.heappop(queue)
+        count[m] += not exchange
         mix(m, now)
         if exchange:
             peer = sorted([(m - 1) % M, (m + 1) % M])[int(next(uniform[m]) * 2)]
@@ -156,10 +157,10 @@ def test_acid_follows_its_published_pseudo_code() -> None:
             x[m], x[peer] = x[m] + apart / 2, x[peer] - apart / 2
             tilde[m], tilde[peer] = tilde[m] + alpha * apart, tilde[peer] - alpha * apart
         else:
-            point, gradient = (each.numpy() for each in run.problem.seen[m, count[m]])
+            point, gradient = (each.numpy() for each in run.problem.seen[m, count[m] - 1])
             np.testing.assert_allclose(point, at[m], rtol=1e-8, atol=1e-9)  # the clock counts whole picoseconds
             x[m], tilde[m] = x[m] - ETA * gradient, tilde[m] - ETA * gradient
-            at[m], count[m] = x[m], count[m] + 1
+            at[m] = x[m]
         heapq.heappush(queue, following(m, now))
     assert talked > K * M
 

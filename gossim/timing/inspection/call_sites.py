@@ -218,7 +218,7 @@ class CallSites:
         calls = [last_calls[worker] for worker in workers if worker != call.worker and worker in last_calls]
         return not calls or self.recurs(call, senior_of(calls))
 
-    def is_in_step(self, call: Call, others: Sequence[Call]) -> bool:
+    def may_go_on(self, call: Call, others: Sequence[Call]) -> bool:
         """Return False if a worker must repeat its call until its longest-running neighbour makes it too."""
         senior = senior_of([call, *others])
         return self.match(call, senior) or not self.recurs(call, senior)
