@@ -69,6 +69,11 @@ def periods_in_epochs(section: BaseModel) -> Iterator[tuple[str, Fraction, str |
         yield name, _epochs(getattr(section, name)) or Fraction(0), kind.steps_each
 
 
+def rounds_per_period(section: Any) -> int:
+    """Return the length of the period that is given in rounds, or 1 if there is none. It must not be in epochs."""
+    return next((getattr(section, name) for name, kind in _period_fields(type(section)) if kind.steps_each), 1)
+
+
 Period = Annotated[Count, OrEpochs()]
 """A number of local steps. A scenario may also give it in epochs; a running algorithm always sees an integer."""
 

@@ -9,7 +9,8 @@ import math
 import statistics
 from typing import NamedTuple
 
-from ...algorithms._base import averages_every_gradient, groups_of, waits_for_others
+from ...algorithms._base import averages_every_gradient, groups_of
+from ...algorithms._coupling import waits_for_messages
 from ...cluster.collectives.base import Link
 from ...cluster.compute.replay import Replay
 from ...cluster.compute.stragglers import Straggler
@@ -206,7 +207,7 @@ def run_length(arm: Arm, size_bytes: float) -> tuple[float, float]:
 
 def _waiting_s(arm: Arm, size_bytes: float) -> float:
     """Return the time of one message per gossip round if workers wait for their peers, and otherwise 0."""
-    if arm.network is None or arm.workers == 1 or not waits_for_others(arm.algorithm, arm):
+    if arm.network is None or arm.workers == 1 or not waits_for_messages(arm.algorithm, arm):
         return 0.0
     bytes_per_s = arm.network.bandwidth_bytes_per_s
     sending_s = size_bytes / bytes_per_s if isinstance(bytes_per_s, float) else 0.0

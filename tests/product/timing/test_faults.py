@@ -300,7 +300,7 @@ def test_synchronous_workers_stay_equal_under_failures(parameters: str, timeout_
     arm = synchronous(
         timeout_s=timeout_s,
         faults=[{"name": "churn", "mean_up_s": 1.0, "mean_down_s": 0.3, "parameters": parameters}],
-        until={"time_s": 40.0},
+        until={"time_s": 60.0},
         compute={"time_s": {"distribution": "expon", "scale": 0.1}},
         network={"latency_s": 0.01, "bandwidth_bytes_per_s": 1e4, "sharing": "none"},
         optimizer={"learning_rate": 0.05, "momentum": 0.5},
