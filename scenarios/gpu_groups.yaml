@@ -1,7 +1,7 @@
 # A timing-only simulation of two days of a large training job. Each worker is a group of 64 machines with 8 GPUs each
 # that holds one replica of a model with 70 billion parameters, so its speed, bandwidth, price and power are those of
 # 512 GPUs. These values are illustrative; the failure rate is that of Llama 3 (arXiv:2407.21783). Look at the goodput:
-# the fraction of time that is not lost to failures.
+# the share of the time that goes into steps that are kept.
 title: Groups of GPUs that fail, with and without restarts
 repeats: 4
 until: {time_s: 48 h}

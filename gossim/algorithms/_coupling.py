@@ -7,29 +7,39 @@ declares, and from the calls of a preview. A run adds the calls that it has seen
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import ClassVar, Protocol
 
 from ..base.validation.periods import periods_in_epochs
 from ..timing.settings import Settings
 from ..timing.state.calls import GOSSIP_METHODS, MESSAGE_METHODS, ROUND_METHODS, Call
 from ._group_rules import stated_groups
+from ._objection import Declarations
 from ._preview import preview
-
-if TYPE_CHECKING:
-    from ._base import Algorithm
 
 EXTREME_STEPS_S = (0.001, 100.0)
 """Two step times. An algorithm that counts its steps takes equally many with both before it first averages."""
 
 
-def waits_for_messages(algorithm: Algorithm, settings: Settings, later_calls: Sequence[Call] = ()) -> bool:
+class Coupled(Declarations, Protocol):
+    """What an `Algorithm` declares about its waits and its rounds."""
+
+    waits_for: ClassVar[str]
+    joins_every_round: ClassVar[bool]
+    own_epochs: ClassVar[bool]
+
+    def _calls(self, settings: Settings) -> tuple[Call, ...]: ...
+
+    def training_at_once(self, workers: int) -> float: ...
+
+
+def waits_for_messages(algorithm: Coupled, settings: Settings, later_calls: Sequence[Call] = ()) -> bool:
     """Return whether a worker waits for messages of other nodes, so that a slow network slows down its sending."""
     if algorithm.waits_for != "nobody" or _restarts(algorithm, settings):
         return True
     return any(map(_waits, [*algorithm._calls(settings), *later_calls]))
 
 
-def shares_rounds(algorithm: Algorithm, settings: Settings, later_calls: Sequence[Call] = ()) -> bool:
+def shares_rounds(algorithm: Coupled, settings: Settings, later_calls: Sequence[Call] = ()) -> bool:
     """Return whether the workers wait for each other after equally many steps."""
     if _restarts(algorithm, settings):
         return True
@@ -43,7 +53,7 @@ def shares_rounds(algorithm: Algorithm, settings: Settings, later_calls: Sequenc
     return has_rounds and not _averages_by_clock(algorithm, settings)
 
 
-def ends_at_equal_steps(algorithm: Algorithm, settings: Settings) -> bool:
+def ends_at_equal_steps(algorithm: Coupled, settings: Settings) -> bool:
     """Return whether every worker joins every round with the same period, so that all can stop at the same step."""
     if not algorithm.joins_every_round or has_own_periods(algorithm):
         return False
@@ -51,12 +61,12 @@ def ends_at_equal_steps(algorithm: Algorithm, settings: Settings) -> bool:
     return not drops_late and shares_rounds(algorithm, settings)
 
 
-def has_own_periods(algorithm: Algorithm) -> bool:
+def has_own_periods(algorithm: Coupled) -> bool:
     """Return whether a period is given in each worker's own epochs."""
     return algorithm.own_epochs and any(periods_in_epochs(algorithm))
 
 
-def _restarts(algorithm: Algorithm, settings: Settings) -> bool:
+def _restarts(algorithm: Coupled, settings: Settings) -> bool:
     return settings.restart is not None and algorithm.uses_restart()
 
 
@@ -86,7 +96,7 @@ def _couple_all_workers(calls: Sequence[Call], workers: int) -> bool:
     return methods.isdisjoint(MESSAGE_METHODS)
 
 
-def _averages_by_clock(algorithm: Algorithm, settings: Settings) -> bool:
+def _averages_by_clock(algorithm: Coupled, settings: Settings) -> bool:
     """Return whether the number of steps before the first average depends on how long a step takes."""
     averaging = ROUND_METHODS - {"group"}
     counts = set()

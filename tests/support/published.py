@@ -16,6 +16,8 @@ M, K, ETA = 5, 25, 0.05
 SAME: dict[str, Any] = {"rtol": 1e-10, "atol": 1e-11}
 UNEVEN: dict[str, Any] = {"compute": {"time_s": {"distribution": "lognorm", "s": 0.4, "scale": 0.1}}, "workers": M}
 IMMEDIATE = {"latency_s": 0.0, "bandwidth_bytes_per_s": None}
+BRIEF = {"latency_s": 1e-6, "bandwidth_bytes_per_s": None}
+"""A network on which a message counts as soon as it arrives, since it has taken time."""
 Vectors = np.ndarray
 
 CYCLE = np.roll(np.eye(M), 1, axis=0)

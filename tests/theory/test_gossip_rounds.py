@@ -63,8 +63,7 @@ def test_each_round_is_sent_and_only_the_first_overlaps(order, step_s):
     last = run(dpsgd(order, 3), CLUSTER).probes.iloc[-1]
     assert last["time_s"] == pytest.approx(STEPS * step_s)
 
-    begun = STEPS * 3 + (order == "combine_then_adapt")  # the next step has sent its first messages
-    assert last["messages_sent"] == begun * WORKERS * 2
+    assert last["messages_sent"] == STEPS * 3 * WORKERS * 2
 
 
 def test_three_rounds_on_the_one_peer_exponential_graph_are_an_exact_average():

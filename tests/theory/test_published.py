@@ -252,14 +252,15 @@ def test_overlapped_push_matches_the_published_code(overlap: int, topology: str,
                     u[m], w[m] = u[m] / (len(receivers) + 1), w[m] / (len(receivers) + 1)
                     for receiver in receivers:
                         came[receiver][m, exchange[m]] = now + delay, u[m], w[m]
-                        messages += 1
+                        messages += now + delay < 3000
                     looking.remove(m)
                     ends_at[m] = now + times[m]
                     changed = True
         for m in looking:
             if age[m] < overlap:
                 ends_at[m] = now + times[m]  # not all is there: go on
-    assert run.world.network.messages_sent == messages
+    unmerged = 0 if delay else sum(map(len, came))  # a message that takes no time counts when it is merged
+    assert run.world.network.messages_sent == messages - unmerged
     assert [worker.steps for worker in run.world.workers] == count
     held = [float(worker.alpha) * M for worker in run.world.workers]
     np.testing.assert_allclose(held, w, **SAME)

@@ -51,7 +51,8 @@ def event_triggered_loop(problem, threshold, decay, gamma):
         x = x + gamma * (W @ sent - sent) - RATE * all_gradients(problem, x, k - 1)
         triggered = (x - sent).norm(dim=1) > threshold / k**decay
         sent[triggered] = x[triggered]
-        broadcasts += int(triggered.sum())
+        if k < STEPS:  # the last ones are still under way
+            broadcasts += int(triggered.sum())
     return x, broadcasts
 
 
@@ -89,7 +90,7 @@ def test_random_broadcasts_have_their_probability_and_need_no_gradients():
     algorithm = {"name": "event_triggered", "send_probability": 0.3}
     sections = {**IN_STEP, "workers": M, "until": {"time_s": 40}, "topology": "ring"}
     results = gossim.run(scenario(algorithm=algorithm, **sections), gradients=False, quiet=True)
-    drawn = sum(int((random_stream(0, "peers", m).random(40) < 0.3).sum()) for m in range(M))
+    drawn = sum(int((random_stream(0, "peers", m).random(39) < 0.3).sum()) for m in range(M))
     assert results.probes["messages_sent"].iloc[-1] == 2 * (M + drawn)
 
 
@@ -199,7 +200,7 @@ def test_scaffold_matches_its_loop(run, workers, count, weighting):
     count = count or workers
     _, stats, rows = run(arm)
     assert_equal(rows[-1][-1], scaffold_loop(gradients_of(arm), torch.tensor(samples).double(), count, 3, 0.8))
-    messages = 2 * count * rounds + count  # the next round has just begun
+    messages = 2 * count * rounds
     assert stats[-1].gradient_steps == count * STEPS
     assert stats[-1].messages_sent == messages
     assert stats[-1].bytes_sent == messages * 2 * VECTOR_BYTES

@@ -62,7 +62,7 @@ def reject_keys_for_epochs(section: type[BaseModel], data: Mapping[Any, Any]) ->
             raise broken_at((key,), data[key], f"unknown key; write `{meant}: {truncated_yaml(data[key])} epochs`")
 
 
-def periods_in_epochs(section: BaseModel) -> Iterator[tuple[str, Fraction, str | None]]:
+def periods_in_epochs(section: Any) -> Iterator[tuple[str, Fraction, str | None]]:
     """Yield the name, the number of epochs and `steps_each` of each field that is given in epochs, rounds last."""
     kinds = [(name, kind) for name, kind in _period_fields(type(section)) if isinstance(getattr(section, name), str)]
     for name, kind in sorted(kinds, key=lambda entry: entry[1].steps_each is not None):
@@ -70,7 +70,7 @@ def periods_in_epochs(section: BaseModel) -> Iterator[tuple[str, Fraction, str |
 
 
 def rounds_per_period(section: Any) -> int:
-    """Return the length of the period that is given in rounds, or 1 if there is none. It must not be in epochs."""
+    """Return the length of the period that is given in rounds, or 1 without one. It must not be in epochs."""
     return next((getattr(section, name) for name, kind in _period_fields(type(section)) if kind.steps_each), 1)
 
 

@@ -18,6 +18,9 @@ import pandas as pd
 from ...cluster.compute.replay import Replay
 from ...cluster.durations import Distribution
 from ...cluster.network.over_time import OverTime
+from ...cluster.outages import scheduled_outages
+from ...scenario.arm import Arm
+from ...scenario.disturbances import disturbances_of
 from ...scenario.overrides import ScenarioDict
 from ...timing.settings import Settings
 from .run_length import STANDARD_ERROR, StepLog
@@ -80,6 +83,13 @@ def is_steady(cluster: Settings) -> bool:
         and all(rule.time_independent for rule in cluster.compute.stragglers)
         and not (isinstance(source, Replay) and source.at_end == "stop")
     )
+
+
+def has_scheduled_changes(cluster: Arm) -> bool:
+    """Return whether a partition, an outage, a slowdown or a replayed trace changes the cluster at stated times."""
+    has_outages = any(not outage.is_absence for outage in scheduled_outages(cluster.faults, cluster.workers))
+    has_trace = cluster.network is not None and cluster.network.changes
+    return has_outages or has_trace or bool(disturbances_of(cluster))
 
 
 def is_repeatable(cluster: Settings) -> bool:

@@ -133,7 +133,7 @@ def idle_timeouts(scenario: Compared) -> Iterator[Violation]:
             return
         if arm.workers > 1 and has_only_gossip_rounds(algorithm._expected_methods(arm)):
             rule = "has no effect in the simulation, because no worker can fail and no message can be lost"
-            yield Violation(("algorithm", "timeout_s"), timeout_s, f"{rule}; in rounds of gossip, it is no deadline")
+            yield Violation(("algorithm", "timeout_s"), timeout_s, f"{rule}; in rounds of gossip, it is not a deadline")
 
     return in_arms(scenario, check)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator
+from collections.abc import Generator
 from functools import partial
 from itertools import product
 from typing import Any, NamedTuple
@@ -14,13 +14,14 @@ from ..state.protocols import Member
 from .base import Contribution
 from .mean import AllReduceMean
 from .round import AllReduceRound
+from .state_transfer import StateTransfer
 
 
 class _Closing(NamedTuple):
     """The arguments of `AllReduceMean._run`, which are known once a round has closed."""
 
     members: list[int]
-    then_s: Callable[[], float]
+    state: StateTransfer | None
 
 
 class OverlappedMean(AllReduceMean):
@@ -134,7 +135,7 @@ class OverlappedMean(AllReduceMean):
         finish = partial(self._finish_bucket, round_, number)
         begin = partial(self.collective.begin, members, finish, self.buckets[number].size_bytes, len(self._running))
         if self._closing and number == len(self.buckets) - 1:
-            begin(self._closing.then_s)
+            begin(self._closing.state)
         else:
             begin()
 
@@ -160,11 +161,11 @@ class OverlappedMean(AllReduceMean):
         size_bytes = self.buckets[number].size_bytes
         self.context.timeline.add(worker.index, "message", since, self.context.clock.now, size_bytes=size_bytes)
 
-    def _run(self, members: list[int], then_s: Callable[[], float]) -> None:
+    def _run(self, members: list[int], state: StateTransfer | None) -> None:
         if self._process is None:
-            super()._run(members, then_s)
+            super()._run(members, state)
             return
-        self._closing = _Closing(members, then_s)
+        self._closing = _Closing(members, state)
         if self.round.arrived.keys() != self._spans.keys():
             self._is_void = True
 

@@ -10,6 +10,7 @@ import pytest
 
 from support import algorithms
 from support.engine import random_stream, run_to_end
+from support.published import BRIEF
 from support.registry import ALGORITHMS
 from support.scenarios import only_arm, world_of
 
@@ -105,12 +106,12 @@ SENT: dict[str, tuple[dict[str, Any], Callable[[dict[str, Any]], float]]] = {
 
 
 def sent(parameters: dict[str, Any], dtype: str = "float32", message_bytes: int = N) -> int:
-    """Bytes after K gradients of 0.1 s, and the half of another; messages take no time."""
+    """Bytes after K gradients of 0.1 s, and the half of another. Every message arrives within that half."""
     arm = only_arm(
         algorithm=parameters,
         workers=M,
         compute={"time_s": 0.1},
-        network={"latency_s": 0.0, "bandwidth_bytes_per_s": None},
+        network=BRIEF,
         topology=algorithms.on_a_ring(parameters["name"]),
         until={"time_s": (K + 0.5) * 0.1},
         dtype=dtype,

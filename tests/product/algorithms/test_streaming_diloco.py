@@ -53,14 +53,13 @@ def test_only_communication_that_is_not_overlapped_takes_time(
     ring = {"name": "ring", "events": True, "barrier": barrier}
     world = run(9, fragments=fragments, overlap_steps=late, collective=ring)
     assert world.clock.now_s == pytest.approx(9 + 2 * seconds)
-    averages = 2 * fragments + (fragments == 4)  # with four, one more begins as the run ends
-    assert world.network.bytes_sent == averages * 2 * 3 * 384 // fragments
+    assert world.network.bytes_sent == 2 * fragments * 2 * 3 * 384 // fragments
 
 
 @pytest.mark.parametrize("fragments", [1, 2, 4])
 def test_message_size_is_divided_by_the_number_of_fragments(fragments: int) -> None:
     """The bytes of the first average, which begins after H/P steps, are a P-th of the vector's, and so is its time."""
-    assert run(4 // fragments, fragments=fragments).network.bytes_sent == 2 * 3 * 384 // fragments
+    assert run(4 // fragments + 1, fragments=fragments).network.bytes_sent == 2 * 3 * 384 // fragments
     intervals = run(9, fragments=fragments).timeline.intervals
     times = {round(i.end_s - i.start_s, 9) for i in intervals if i.activity == "sending"}
     assert times == {0.6 / fragments}

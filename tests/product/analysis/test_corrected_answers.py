@@ -30,6 +30,8 @@ def test_lost_messages_are_no_backlog_unless_the_run_has_no_record_of_its_queues
 
     for entry in results.manifest["runs"]:
         entry.pop("backlog", None)
+        entry["warnings"] = ["the uplink of worker 0 was given more than it can carry"]
+        entry.pop("warning_kinds", None)
     assert list(results.diagnosis()["kind"]) == ["overloaded_link"]
 
 

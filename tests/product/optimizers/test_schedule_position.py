@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import time
+from unittest import mock
 
 import pytest
 
@@ -32,11 +33,15 @@ def test_a_slow_worker_decays_with_the_run():
     assert last_rates(SLOW | {"optimizer": LINEAR | {"progress": "own"}})[3] > 0.07
 
 
-@pytest.mark.parametrize("unreached", [{}, {"steps": 10**6}])
-def test_a_crash_does_not_delay_the_decay_of_a_timed_run(unreached):
+@pytest.mark.parametrize(
+    ("limit", "position"),
+    [({}, 30), ({"steps": 31}, 14), ({"steps": 10**6}, 14)],
+    ids=["time", "near_work", "far_work"],
+)
+def test_a_crash_delays_the_decay_exactly_if_work_is_limited(limit, position):
     crash = {"name": "crash", "workers": [2, 3], "at_s": 0.5}
-    rates = last_rates({"compute": {"time_s": 1}, "until": {"time_s": 30.5} | unreached, "faults": [crash]})
-    assert rates[0] == pytest.approx(0.1 * (1 - 30 / 40), abs=0.1 / 40)
+    rates = last_rates({"compute": {"time_s": 1}, "until": {"time_s": 30.5} | limit, "faults": [crash]})
+    assert rates[0] == pytest.approx(0.1 * (1 - position / 40), abs=0.1 / 40)
 
 
 def test_a_crash_does_not_delay_the_decay_of_a_server():
@@ -77,7 +82,8 @@ def asked(algorithm, **sections):
     }
     loaded = gossim.load(scenario | sections)
     ASKED.clear()
-    gossim.run(loaded, quiet=True, jobs=1)
+    with mock.patch("gossim.timing.nodes.mistakes._share_of_peak", return_value=None):  # it asks again at the end
+        gossim.run(loaded, quiet=True, jobs=1)
     return [position for position in ASKED if position]  # validation asks for position 0 too
 
 
@@ -249,3 +255,23 @@ def test_a_finished_decay_was_delayed_only_if_it_followed_the_crash(name, milest
 def test_the_speed_scales_the_position_and_rounds_down():
     optimizer = {"learning_rate": 0.01, "schedule": RECORDED, "schedule_speed": 1 / 3}
     assert asked({"name": "sgd"}, workers=1, optimizer=optimizer) == [k // 3 for k in range(3, 40)]
+
+
+COSINE = {"learning_rate": 0.1, "schedule": {"name": "cosine", "over_steps": 40}}
+UNFINISHED = "of its peak"
+
+
+@pytest.mark.parametrize(
+    ("sections", "is_said"),
+    [
+        ({"until": {"time_s": 40}}, True),
+        ({"until": {"time_s": 400}}, False),
+        ({"until": {"steps": 40}}, False),
+        ({"until": {"time_s": 40}, "optimizer": COSINE | {"schedule": {"name": "cosine", "over_s": 40}}}, False),
+    ],
+    ids=["apart", "both_finished", "limit_on_work", "schedule_in_seconds"],
+)
+def test_the_screen_says_if_arms_end_at_different_points_of_a_decay(sections, is_said):
+    scenario = CLUSTER | SLOW | {"optimizer": COSINE, "arms": ["allreduce", "gosgd_push"]} | sections
+    screen = " ".join(str(gossim.run(scenario, quiet=True)).split())
+    assert (UNFINISHED in screen) == is_said

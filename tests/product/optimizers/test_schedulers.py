@@ -52,37 +52,44 @@ def loaded(make_scheduler, *every, **sections):
     return gossim.load(scenario(model, (optimizer, make_scheduler(optimizer), *every)) | sections)
 
 
-EARLY = {
-    "half_in_a_tenth": (lambda sgd: lr_scheduler.MultiStepLR(sgd, [12], 0.5), "half after 12 of 120"),
-    "a_tenth_in_a_third": (lambda sgd: lr_scheduler.MultiStepLR(sgd, [40], 0.1), "a tenth after 40 of 120"),
-    "second_group": (lambda sgd: lr_scheduler.LambdaLR(sgd, [lambda k: 1, lambda k: 0.8**k]), "half after 4 of 120"),
+NEED_EVERY = {
+    "no_length": lambda sgd: lr_scheduler.ExponentialLR(sgd, 0.98),
+    "constant_function": lambda sgd: lr_scheduler.LambdaLR(sgd, lambda _: 1),
+    "length_in_epochs": lambda sgd: lr_scheduler.CosineAnnealingLR(sgd, 30),
+    "one_step_more": lambda sgd: lr_scheduler.OneCycleLR(sgd, 0.1, total_steps=121, cycle_momentum=False),
 }
-ORDINARY = {
-    "half_later": lambda sgd: lr_scheduler.MultiStepLR(sgd, [13], 0.5),
-    "a_tenth_later": lambda sgd: lr_scheduler.MultiStepLR(sgd, [41], 0.1),
-    "cyclic": lambda sgd: lr_scheduler.CyclicLR(sgd, 0.001, 0.1, 4, cycle_momentum=False),
+SPAN_THE_RUN = {
+    "T_max": lambda sgd: lr_scheduler.CosineAnnealingLR(sgd, 120),
+    "total_steps": lambda sgd: lr_scheduler.OneCycleLR(sgd, 0.1, total_steps=120, cycle_momentum=False),
+    "total_iters": lambda sgd: lr_scheduler.LinearLR(sgd, 1, 0, 120),
 }
 
 
-@pytest.mark.parametrize("name", EARLY)
-def test_an_early_decay_needs_every(name):
-    make_scheduler, words = EARLY[name]
-    with pytest.raises(gossim.InputError, match=rf'{words}(.|\n)*scheduler, "epoch"\)'):
-        loaded(make_scheduler)
+@pytest.mark.parametrize("name", NEED_EVERY)
+def test_a_scheduler_that_does_not_span_the_run_needs_every(name):
+    with pytest.raises(gossim.InputError, match=r'scheduler, "epoch"\)(.|\n)*scheduler, "step"\)'):
+        loaded(NEED_EVERY[name])
     for every in ("step", "epoch"):
-        assert loaded(make_scheduler, every).optimizer.schedule.every == every
+        assert loaded(NEED_EVERY[name], every).optimizer.schedule.every == every
 
 
-@pytest.mark.parametrize("name", ORDINARY)
-def test_an_ordinary_scheduler_steps_after_every_step(name):
-    assert loaded(ORDINARY[name]).optimizer.schedule.every == "step"
+@pytest.mark.parametrize("name", SPAN_THE_RUN)
+def test_a_scheduler_that_spans_the_run_steps_after_every_step(name):
+    assert loaded(SPAN_THE_RUN[name]).optimizer.schedule.every == "step"
+    assert loaded(SPAN_THE_RUN[name], workers=2, until={"gradient_steps": 240}).optimizer.schedule.every == "step"
 
 
-def test_a_safety_limit_does_not_make_a_decay_early():
+def test_a_limit_on_time_states_no_steps():
     """A step takes a second, so the run has 120."""
-    assert loaded(ORDINARY["half_later"], until={"time_s": 120, "steps": 10**6}).until.steps == 10**6
+    with pytest.raises(gossim.InputError, match="state when"):
+        loaded(SPAN_THE_RUN["T_max"], until={"time_s": 120})
+
+
+def test_a_loaded_scheduler_is_not_judged_again():
+    shorter = gossim.load(loaded(SPAN_THE_RUN["T_max"]).written() | {"until": {"steps": 10}})
+    assert shorter.optimizer.schedule.every == "step"
 
 
 def test_every_is_a_step_or_an_epoch():
     with pytest.raises(gossim.InputError, match="every"):
-        loaded(ORDINARY["half_later"], "batch")
+        loaded(SPAN_THE_RUN["T_max"], "batch")

@@ -81,16 +81,15 @@ def test_messages_lost_in_a_partition_use_only_the_senders_bandwidth(resend: boo
     """10 bytes each at 10 a second, 0 and 1 apart from 2 and 3 between 1 and 2.5 s.
 
     0→2 is sent at 1.2 s and shares the uplink of 0 with 0→1: both are out at 3.2 s, and 0→2 is lost. 3→2 has the
-    downlink of 2 for itself. 1→3, sent before, would come at 1.8 s and is lost as well. Sent again, they are under way
-    from 3.4 and 2 s on, of which the second meets the partition again and goes at 3.2 s.
+    downlink of 2 for itself. 1→3, sent before, would come at 1.8 s and is lost as well. With `resend`, both wait until
+    2.5 s, so that 0→1 has its uplink for itself.
     """
     flows = [(0, 2, 10.0, 1.2), (0, 1, 10.0, 1.2), (3, 2, 10.0, 1.2), (1, 3, 10.0, 0.8)]
     network = {
         "latency_s": 0.0, "bandwidth_bytes_per_s": 10.0, "sharing": "fair", "resend": resend, "resend_timeout_s": 0.2,
         "partitions": [{"from_s": 1.0, "until_s": 2.5, "groups": [[0, 1], [2, 3]]}],
     }  # fmt: skip
-    lost = [4.4, 4.2] if resend else [math.nan, math.nan]
-    expected = [lost[0], 3.2, 2.2, lost[1]]
+    expected = [3.5, 2.2, 2.2, 3.5] if resend else [math.nan, 3.2, 2.2, math.nan]
     assert arrivals(network, flows) == pytest.approx(expected, nan_ok=True)
 
 
@@ -219,7 +218,7 @@ def test_an_overloaded_link_causes_a_warning(share: str, caplog: pytest.LogCaptu
     assert ("overloaded_link" in set(results.diagnosis()["kind"])) == has_queue
     assert len(after_the_run) <= 5, "a cluster of a thousand workers would fill the screen"
     last, used = results.probes.iloc[-1], results.activities
-    assert last["bytes_sent"] == 4 * 100 * 4000
+    assert last["bytes_sent"] == 4 * (24 if has_queue else 96) * 4000  # a message takes at least 0.4 s
     assert results.exchanges["bytes_carried"].sum() == last["bytes_carried"] <= last["bytes_sent"]
     carried = results.exchanges.groupby("sender")["bytes_carried"].sum()
     assert used["up_utilisation"].to_numpy() == pytest.approx(carried.to_numpy() / 1e5)

@@ -375,7 +375,7 @@ def test_the_remaining_workers_of_a_ring_form_a_smaller_ring() -> None:
     _, stats, _ = trajectory(arm)
     # The first round closes at 0.2 s; each then takes 0.1 s and 2(3 − 1) latencies: 0.4 s, 0.7 s, …, 1.9 s.
     assert stats[-1].gradient_steps == 3 * 6
-    assert stats[-1].messages_sent == 7 * 2 * 2 * 3
+    assert stats[-1].messages_sent == 6 * 2 * 2 * 3
 
 
 def test_waiting_for_a_lost_reply_ends_at_the_timeout() -> None:
@@ -402,7 +402,7 @@ def test_a_late_answer_is_still_merged() -> None:
     steps_of(world)
     merged = sum(row["merged"] for row in table_rows(world, "exchanges"))
     assert merged > 200
-    assert world.network.messages_sent - merged == len(world.network.in_flight) < 20
+    assert 0 <= world.network.messages_sent - merged <= len(world.network.in_flight) < 20
     assert sum(worker.alpha for worker in world.workers) + world.alpha_in_flight() == pytest.approx(1)
 
 
@@ -419,6 +419,7 @@ def test_messages_not_completely_sent_before_a_crash_are_lost() -> None:
         world = world_of(only_arm(**common, network=network, faults=[crash(0, 0.35)]))
         steps_of(world)
         assert (world.network.messages_sent, world.network.messages_lost) == (3, 3)
+        assert world.network.bytes_sent == 800 * (0.25 + 0.15 + 0.05 if sharing == "none" else 0.25)
         assert world.network.alpha_lost == 0.5
 
 

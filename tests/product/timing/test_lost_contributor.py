@@ -58,12 +58,12 @@ def test_the_others_wait_and_repeat_the_collective(name):
 
 @pytest.mark.parametrize("sharing", ["fair", "fifo"])
 @pytest.mark.parametrize("options", [{}, MESSAGES], ids=["formula", "messages"])
-def test_an_abort_frees_the_links_but_its_bytes_are_sent(options, sharing):
+def test_an_abort_frees_the_links_and_counts_the_bytes_that_had_left(options, sharing):
     """A ring of n sends 2(n − 1) vectors, and takes 2(n − 1)/n · 5 s. Its first chunks would leave until 3 s."""
     network = {"latency_s": 0, "bandwidth_bytes_per_s": 200, "message_bytes": 1000, "sharing": sharing}
     results = timed({"name": "allreduce", **options}, network=network, heartbeat_timeout_s=0.1, until={"time_s": 11})
     assert gradient_starts_s(results) == pytest.approx([2.6 + 7.5])
-    assert results.probes["bytes_sent"].iloc[-1] == (8 + 6) * 1000
+    assert results.probes["bytes_sent"].iloc[-1] == (8 * 0.5 / 8 + 6) * 1000  # it had run for 0.5 s of 8 s
 
 
 def test_a_permanent_failure_that_nobody_notices_is_an_error():

@@ -183,16 +183,20 @@ def test_any_two_phases_end_in_equal_workers_with_every_executor(algorithms, end
     "following", ["dpsgd", PUSH | {"push_probability": 1}], ids=["without_weights", "with_weights"]
 )
 def test_the_weighted_mean_survives_a_switch(following):
-    results = run(phases(PUSH, 3, following), **AVERAGING, topology="complete", until={"steps": 200})
-    assert results.values()[-1] == pytest.approx(4, abs=1e-9)
+    """After the first two steps the rate is 0, so that the workers only average."""
+    schedule = {"name": "milestones", "at_steps": [2], "factor": 0}
+    sections = {"optimizer": {"learning_rate": RATE, "schedule": schedule}, "topology": "complete"}
+    alone = run(PUSH, **sections, until={"steps": 400})
+    results = run(phases(PUSH, 10, following), **sections, until={"steps": 400})
+    assert results.values()[-1] == pytest.approx(alone.values()[-1], abs=1e-9)
     assert results.probes["alpha_sum"].tolist() == pytest.approx([1] * len(results.probes))
 
 
 def test_the_mean_weights_cover_only_the_phase_that_has_weights():
     """The straggler pushes least, and so collects weight."""
     until = {"time_s": 30}
-    alone = run(PUSH, **AVERAGING, until=until).manifest["runs"][0]["mean_weights"]
-    phased = run(phases(PUSH, until, "dpsgd"), **AVERAGING, until={"time_s": 90}).manifest["runs"][0]["mean_weights"]
+    alone = run(PUSH, until=until).manifest["runs"][0]["mean_weights"]
+    phased = run(phases(PUSH, until, "dpsgd"), until={"time_s": 90}).manifest["runs"][0]["mean_weights"]
     assert phased["largest"] == pytest.approx(alone["largest"], rel=0.02)
     assert alone["largest"] > 1.5 / M
 
@@ -357,9 +361,44 @@ def test_a_slowdown_in_a_phase_that_only_waits_disturbs_nothing(first):
     assert results.manifest["runs"][0]["messages_lost"] == 0
 
 
-def test_an_average_that_solves_plain_averaging_gets_a_warning():
-    assert any("solves the averaging" in each for each in scenario_of(phases("sgp", 3, "dpsgd"), **AVERAGING).warnings)
-    assert not any("solves" in each for each in scenario_of(phases("dpsgd", 3, "sgp"), **AVERAGING).warnings)
+def test_a_switch_that_would_solve_plain_averaging_is_refused():
+    with pytest.raises(gossim.InputError, match="solves"):
+        scenario_of(phases("sgp", 3, "dpsgd"), **AVERAGING)
+    assert not scenario_of(phases("dpsgd", 3, "sgp"), **AVERAGING).warnings
+
+
+def test_more_than_a_hundred_phases_are_refused():
+    scenario_of(phases(*[part for end in range(1, 100) for part in ("dpsgd", end)], "dpsgd"))
+    with pytest.raises(gossim.InputError, match="100"):
+        scenario_of(phases(*[part for end in range(1, 101) for part in ("dpsgd", end)], "dpsgd"))
+
+
+def test_a_period_in_own_epochs_is_refused_before_the_last_phase():
+    problem = {"model": "logistic", "data": "digits"}
+    fedavg = {"name": "local_sgd", "period": "1 epoch"}
+    scenario_of(phases("dpsgd", 5, fedavg), problem=problem)
+    with pytest.raises(gossim.InputError, match="epoch"):
+        scenario_of(phases(fedavg, 5, "dpsgd"), problem=problem)
+
+
+DILOCO = {"name": "diloco", "period": 2, "outer": {"momentum": 0, "schedule": {"name": "linear", "over_steps": 12}}}
+DILOCO["outer"] |= {"learning_rate": 0.7, "nesterov": False}
+
+
+@pytest.mark.parametrize(
+    ("algorithm", "sections"),
+    [
+        (DILOCO, {}),
+        ("dpsgd", {"topology": "one_peer_exponential"}),
+        ("dpsgd", {"topology": {"name": "redrawn_regular", "degree": 2}}),
+        ("allreduce", {"optimizer": DECAYING}),
+    ],
+    ids=["outer_schedule", "varying_graph", "random_graph", "third_phase"],
+)
+def test_later_phases_continue_what_varies_with_the_round(algorithm, sections):
+    whole = run(algorithm, **sections, until={"steps": 20})
+    cut = run(phases(algorithm, 6, algorithm, 14, algorithm), **sections, until={"steps": 20})
+    assert cut.values()[-1] == pytest.approx(whole.values()[-1], abs=1e-12)
 
 
 @pytest.mark.system

@@ -118,7 +118,7 @@ def test_a_round_costs_a_download_and_an_upload_and_waits_only_for_its_clients()
     world = world_of(only_arm(**sections, algorithm=FEDAVG), with_gradients=False)
     last = probes_of(world)[-1]
     assert world.servers[0].version == ROUNDS
-    assert last.messages_sent == 2 * 3 * ROUNDS + 3  # the next round's downloads have begun
+    assert last.messages_sent == 2 * 3 * ROUNDS
     assert last.bytes_carried == 2 * 3 * ROUNDS * 800
     assert last.by_worker.steps == [PERIOD * sum(m in clients for clients in rounds) for m in range(WORKERS)]
 
@@ -157,7 +157,7 @@ def test_the_server_goes_on_if_its_only_client_fails(algorithm, back_after_s):
     sections = {**TIMING, "network": SLOW_LINKS, "faults": [crash], "until": {"time_s": 1.5 + 4 * 2.5}}
     _, *probes, last = probes_of(world_of(only_arm(**sections, algorithm=algorithm), with_gradients=False))
     assert {len(probe.participants) for probe in probes} == {1}
-    assert (last.gradient_steps, last.messages_sent) == (4 * PERIOD, 1 + 2 * 4 + 1)
+    assert (last.gradient_steps, last.messages_sent) == (4 * PERIOD, 1 + 2 * 4)
 
 
 def test_one_asynchronous_client_at_a_time_is_sequential_sgd():

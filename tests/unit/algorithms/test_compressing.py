@@ -15,7 +15,7 @@ from gossim.testing import check_executors
 from support.algorithms import ALGORITHMS, STREAMING, can_compress, can_feed_errors_back
 from support.engine import applied, random_stream
 from support.ledger import ledger
-from support.published import ETA, IMMEDIATE, K, M, Memory, Run, largest
+from support.published import BRIEF, ETA, K, M, Memory, Run, largest
 from support.registry import ALGORITHMS as REGISTRY
 from support.scenarios import only_arm, world_of
 from support.several import DIM
@@ -141,7 +141,7 @@ SIZES = {"top_k": 80 * 8, "random_k": 80 * 4, "sign": 200 // 8 + 4, "quantize": 
 def sent(name: str, seconds: float, **keys: Any) -> int:
     """Bytes after that time, of 8 workers with a gradient of 200 numbers of 4 bytes every 0.1 s."""
     arm = only_arm(
-        algorithm={**ALGORITHMS[name], **keys}, workers=8, compute={"time_s": 0.1}, network=IMMEDIATE,
+        algorithm={**ALGORITHMS[name], **keys}, workers=8, compute={"time_s": 0.1}, network=BRIEF,
         until={"time_s": seconds}, dtype="float32",
     )  # fmt: skip
     world = world_of(arm)

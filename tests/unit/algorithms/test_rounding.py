@@ -15,7 +15,7 @@ from gossim.testing import check_executors, trajectory
 from support.algorithms import ALGORITHMS, WEIGHTED, can_compress, on_a_ring
 from support.engine import applied, random_key, random_stream
 from support.ledger import ledger
-from support.published import ETA, IMMEDIATE, RING, K, M, Run, Vectors
+from support.published import BRIEF, ETA, IMMEDIATE, RING, K, M, Run, Vectors
 from support.registry import ALGORITHMS as REGISTRY
 from support.scenarios import only_arm, world_of
 from support.several import Several
@@ -94,7 +94,7 @@ def test_a_fragment_is_quantized_separately() -> None:
 
 def test_only_messages_between_groups_are_quantized() -> None:
     algorithm = rounded("hierarchical", push_probability=1.0)
-    world = world_of(only_arm(algorithm=algorithm, compute={"time_s": 0.1}, network=IMMEDIATE, until={"time_s": 1.05}))
+    world = world_of(only_arm(algorithm=algorithm, compute={"time_s": 0.1}, network=BRIEF, until={"time_s": 1.05}))
     list(world.event_loop(100, 10**9))
     assert world.network.bytes_sent == 10 * 4 * (WHOLE + SMALL)
 

@@ -32,7 +32,8 @@ def test_overlapping_outages_are_merged() -> None:
         Crash(workers=(0, 1), at_s=9.0, back_after_s=1.0, parameters="kept"),
         Crash(workers=(0,), at_s=10.0),
     ]
-    assert list(outages_of(faults, 0, 0, 2)) == [Outage(1.0, 5.0, "reset"), Outage(9.0, math.inf, "kept")]
+    merged = [Outage(1.0, 5.0, "reset"), Outage(9.0, math.inf, "kept", gone_s=10.0)]
+    assert list(outages_of(faults, 0, 0, 2)) == merged
     assert list(outages_of(faults, 0, 1, 2)) == [Outage(9.0, 10.0, "kept")]
 
 

@@ -23,7 +23,7 @@ SCENARIO = {
         ({"epochs": 2}, 0.25),
         ({"steps": 100}, 1),
         ({"steps": 100, "gradient_steps": 10**6}, 1),
-        ({"time_s": 10, "gradient_steps": 401}, 1),
+        ({"time_s": 10, "gradient_steps": 401}, 0.25),
         ({"time_s": 10, "gradient_steps": 400}, 0.25),
     ],
 )

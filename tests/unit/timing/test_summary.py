@@ -27,7 +27,7 @@ def test_a_summary_is_plain_data_that_does_not_change_with_the_simulation() -> N
     assert (final.duration_s, final.workers, final.gradient_steps) == (10.0, 3, 30)
     assert final.activity_s["computing"] == [10.0] * 3
     assert 0 < halfway.messages_sent < final.messages_sent == sum(pair.messages for pair in final.pairs)
-    assert sum(size or 0 for size in final.uplinks.sent_bytes) == world.network.bytes_sent
+    assert sum(pair.sent_bytes for pair in final.pairs) == world.network.bytes_sent
 
 
 def test_a_downlink_has_the_same_bytes_among_too_many_pairs(pretend) -> None:
