@@ -129,12 +129,13 @@ FORMULA_PREFIXES = ("=", "+", "-", "@", "\t", "\r")
 """The characters that start a formula in a spreadsheet."""
 
 
+def escaped(cell: Any) -> Any:
+    """Return a cell of a CSV file, with ' prefixed if it is a string that starts like a formula."""
+    return f"'{cell}" if isinstance(cell, str) and cell.startswith(FORMULA_PREFIXES) else cell
+
+
 def escape_formulas(frame: pd.DataFrame) -> pd.DataFrame:
-    """Return `frame` with ' prefixed to every string or heading that starts like a formula. Numbers are unchanged."""
-
-    def escaped(cell: Any) -> Any:
-        return f"'{cell}" if isinstance(cell, str) and cell.startswith(FORMULA_PREFIXES) else cell
-
+    """Return `frame` with its strings and headings `escaped`. Numbers are unchanged."""
     strings = frame.select_dtypes(exclude=["number", "bool"])
     quoted = strings.map(escaped)
     return frame.assign(**{str(name): quoted[name] for name in strings}).rename(columns=escaped)

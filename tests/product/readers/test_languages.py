@@ -1,0 +1,83 @@
+"""Headers, units and labels are read right in several languages and encodings, or the file is refused."""
+
+from __future__ import annotations
+
+import numpy as np
+import pytest
+
+import gossim
+
+
+def step_s(folder, text, encoding="utf-8", **options):
+    file = folder / "steps.txt"
+    file.write_bytes(text.encode(encoding))
+    compute = {"time_s": {"replay": str(file), "at_end": "wrap", **options}}
+    scenario = {"workers": 1, "until": {"steps": 4}, "problem": "none", "compute": compute, "arms": ["sgd"]}
+    return gossim.run(scenario, quiet=True).probes["time_s"].iloc[-1] / 4
+
+
+def table(header, row, first=0):
+    return f"{header}\n" + lines(row, first)
+
+
+def lines(row, first=0):
+    return "".join(row.format(step) + "\n" for step in range(first, 12))
+
+
+@pytest.mark.parametrize(
+    ("header", "row", "expected_s"),
+    [
+        ("step time_ms", "{} 250", 0.25),
+        ("step time (ms)", "{} 250", 0.25),
+        ("step time", "{} 0.25", 0.25),
+        ("step time", "0.25", 0.25),
+        ("time (ms)", "1 250", 1.25),
+        ("time ms", "1 250", 1.25),
+        ("step time_ms", "1\u202f250", 1.25),
+        ("step,time\u202f(ms)", "{},250", 0.25),
+        ("succès,time_ms", "{},250", 0.25),
+    ],
+)
+def test_a_header_has_as_many_names_as_its_rows_have_numbers(tmp_path, header, row, expected_s):
+    assert step_s(tmp_path, table(header, row)) == pytest.approx(expected_s)
+
+
+@pytest.mark.parametrize("header", ["step time_ms", "step time (ms)", "step ms"])
+def test_rows_that_fit_both_one_column_and_two_are_refused(tmp_path, header):
+    with pytest.raises(gossim.InputError, match="may be one number or 2"):
+        step_s(tmp_path, table(header, "{} 250", first=1))
+
+
+@pytest.mark.parametrize("space", [" ", "\xa0", "\u2009", "\u202f", "\u3000", "\t"])
+def test_any_space_may_precede_a_unit(tmp_path, space):
+    assert step_s(tmp_path, lines(f"step {{}} took 250{space}ms"), pattern=r"took ([\d.]+)") == pytest.approx(0.25)
+
+
+@pytest.mark.parametrize("unit", ["?s", "┬╡s", "¬µs", "Вµs", "碌s"])
+def test_a_garbled_unit_is_refused(tmp_path, unit):
+    with pytest.raises(gossim.InputError):
+        step_s(tmp_path, lines(f"step {{}} took 850 {unit}"), pattern=r"took ([\d.]+)")
+    with pytest.raises(gossim.InputError):
+        step_s(tmp_path, table(f"step,time ({unit})", "{},850"), column=f"time ({unit})")
+
+
+@pytest.mark.parametrize(
+    ("words", "encoding"),
+    [("après succès", "utf-8"), ("après succès", "cp1252"), ("worker’s ✓", "utf-8"), ("耗时s", "utf-8")],
+)
+def test_a_word_that_ends_in_s_is_not_a_unit(tmp_path, words, encoding):
+    text = lines(f"{words} step {{}} took 0.25")
+    assert step_s(tmp_path, text, encoding, pattern=r"took ([\d.]+)") == pytest.approx(0.25)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "shift_jis", "euc_jp", "gbk", "big5"])
+def test_different_labels_stay_different(tmp_path, encoding):
+    labels = ["松", "西", "林", "森"]
+    points = np.random.default_rng(0).normal(size=200)
+    rows = [f"{point:.3f},{labels[number % 4]}" for number, point in enumerate(points)]
+    (tmp_path / "data.csv").write_bytes("\n".join(["x,label", *rows]).encode(encoding))
+
+    data = {"name": "csv", "file": str(tmp_path / "data.csv"), "target": "label"}
+    scenario = {"workers": 1, "until": {"steps": 1}, "problem": {"model": "logistic", "data": data}, "arms": ["sgd"]}
+    results = gossim.run(scenario | {"optimizer": {"learning_rate": 0.1}}, quiet=True)
+    assert results.values().shape[-1] == 4 * 2  # a weight and a bias for each class
