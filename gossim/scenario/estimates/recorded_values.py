@@ -15,10 +15,13 @@ from ..scenario import Scenario
 from .cost import FEW_PARAMETERS, values_bytes
 
 DEFAULT_BYTES = 4_000_000
-"""The size up to which a run, or a whole sweep, records the values of a larger model by default."""
+"""The size up to which a run records the values of a larger model by default."""
 
 MAX_EXCESS = 32
 """Probes at intervals below `probe.max_every_s` may multiply that size by at most this factor."""
+
+OF_SWEEPS = 1
+"""A budget into which only the values of at most `FEW_PARAMETERS` parameters fit, whatever the size of the sweep."""
 
 OF_TRIALS = -1
 """Like a budget of 0, it records no values. It also omits the samples of the consensus distance."""
