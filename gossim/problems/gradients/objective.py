@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Literal, NamedTuple
@@ -151,14 +151,37 @@ class ModelAt:
         return functional_call(self.network, self.parameters, inputs, named)
 
 
+def _step_or_nan(step: Step, network: Any, batch: Any) -> Any:
+    """Call a step. If it raises after an output of the model that is not finite, the run has diverged."""
+    try:
+        return step.function(network, batch)
+    except Exception:
+        if not _fails_after_divergence(step, network, batch):
+            raise
+    return math.nan * sum(parameter.sum() for parameter in network.parameters())
+
+
+def _fails_after_divergence(step: Step, network: nn.Module, batch: Any) -> bool:
+    """Repeat a step that has raised, and return whether the last output of a module was not finite.
+
+    Earlier outputs do not count, because a sound model may mask scores with infinity.
+    """
+    outputs: list[Any] = [None]
+    with ExitStack() as hooks, suppress(Exception):
+        for module in network.modules():
+            hooks.enter_context(module.register_forward_hook(lambda _module, _inputs, output: outputs.append(output)))
+        step.function(network, batch)
+    return not all(tensor.isfinite().all() for tensor in tensors_in(outputs[-1]))
+
+
 def _call_step(step: Step, model: Model, batch: Any) -> torch.Tensor:
     """Call a step with a real module, because it may use any of its methods."""
     if isinstance(model, ModelAt):
         holder = nn.Sequential(model.network)
-        vars(holder)["forward"] = partial(step.function, model.network)
+        vars(holder)["forward"] = partial(_step_or_nan, step, model.network)
         value = functional_call(holder, {f"0.{name}": each for name, each in model.parameters.items()}, (batch,))
     else:
-        value = step.function(model, batch)
+        value = _step_or_nan(step, model, batch)
     if not (isinstance(value, torch.Tensor) and value.numel() == 1 and value.is_floating_point()):
         raise InputError(f"problem.step = {step.name!r}: returns {described(value)}, but must return a scalar tensor")
     return value

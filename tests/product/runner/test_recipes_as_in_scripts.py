@@ -199,6 +199,7 @@ def test_a_linear_cycle_keeps_its_last_rate_instead_of_a_negative_one():
     optimizer = SGD(model.parameters(), 0.1)
     scheduler = lr_scheduler.OneCycleLR(optimizer, 0.5, 10, anneal_strategy="linear")
     problem = {"model": model, "data": ((torch.eye(64), torch.arange(64) % 10), None), "batch_size": 2}
-    scenario = {"workers": 1, "until": {"time_s": 14}, "problem": problem, "optimizer": (optimizer, scheduler)}
+    scenario = {"workers": 1, "until": {"time_s": 14}, "problem": problem}
+    scenario["optimizer"] = optimizer, scheduler, "step"
     rates = gossim.run(scenario | {"arms": {"a": Logging()}}).logs["value"]
     assert rates[9:14].tolist() == pytest.approx([0.5 / 25 / 1e4] * 5)
